@@ -2,11 +2,13 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::UNIX_EPOCH;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use sha2::{Digest, Sha256};
 use zip::write::{SimpleFileOptions, ZipWriter};
 
@@ -14,12 +16,11 @@ use crate::bench::target_directory;
 use crate::{program, root};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-const ARCH: &str = std::env::consts::ARCH;
 
 /// The name of the wheel. On PyPI, `stormglass` is another project.
 const WHEEL: &str = "stormglass_cli";
 
-/// Make an archive and a wheel of the command, without the built-in systems. Publishes nothing
+/// Make an archive and a wheel of the command, with all built-in systems. Publishes nothing
 #[derive(clap::Args)]
 pub(crate) struct Dist {
     /// The `stormglass` binary to package, built for the host [default: build it in release mode]
@@ -28,6 +29,30 @@ pub(crate) struct Dist {
     /// The folder for both files [default: dist in the target folder]
     #[arg(long, value_name = "DIR")]
     output: Option<PathBuf>,
+}
+
+/// The platform of a package, with the names of `std::env::consts`.
+#[derive(Clone, Copy)]
+struct Platform {
+    os: &'static str,
+    arch: &'static str,
+}
+
+impl Platform {
+    const HOST: Platform = Platform { os: std::env::consts::OS, arch: std::env::consts::ARCH };
+
+    /// Returns the tag by which pip decides whether it can install a wheel with this program.
+    fn wheel_tag(self, program: &[u8]) -> io::Result<String> {
+        match (self.os, self.arch) {
+            ("linux", arch) => newest_glibc(program)
+                .map(|glibc| format!("manylinux_2_{glibc}_{arch}"))
+                .ok_or_else(|| io::Error::other("the program is not linked with glibc")),
+            // The first version for Apple silicon, which is also Rust's default.
+            ("macos", "aarch64") => Ok("macosx_11_0_arm64".to_owned()),
+            ("windows", "x86_64") => Ok("win_amd64".to_owned()),
+            (os, arch) => Err(io::Error::other(format!("there are no packages for {os} on {arch}"))),
+        }
+    }
 }
 
 /// A file of a package.
@@ -50,19 +75,21 @@ impl Member {
 
 impl Dist {
     pub(crate) fn run(&self) -> Result<(), String> {
-        let program = program::small(self.program.as_deref())?;
+        let program = self.program.clone().map_or_else(program::build, Ok)?;
+        let program = fs::read(&program).map_err(|error| format!("{}: {error}", program.display()))?;
         let output = self.output.clone().unwrap_or_else(|| target_directory().join("dist"));
-        let files = pack(&program, &output).map_err(|error| format!("{}: {error}", output.display()))?;
+        let files = pack(program, Platform::HOST, &output)
+            .map_err(|error| format!("{}: {error}", output.display()))?;
         files.iter().for_each(|file| println!("{}", file.display()));
         Ok(())
     }
 }
 
 /// Writes the archive and the wheel, and returns their paths.
-fn pack(program: &Path, output: &Path) -> io::Result<[PathBuf; 2]> {
-    let command = Member { mode: 0o755, ..Member::new("stormglass".into(), fs::read(program)?) };
-    let glibc = newest_glibc(&command.content)
-        .ok_or_else(|| io::Error::other(format!("{} is not linked with glibc", program.display())))?;
+fn pack(program: Vec<u8>, platform: Platform, output: &Path) -> io::Result<[PathBuf; 2]> {
+    let tag = platform.wheel_tag(&program)?;
+    let name = if platform.os == "windows" { "stormglass.exe" } else { "stormglass" };
+    let command = Member { mode: 0o755, ..Member::new(name.into(), program) };
     let mut documents = Vec::new();
     for name in ["LICENSE-APACHE", "LICENSE-MIT", "README.md"] {
         collect(&root().join(name), name, &mut documents)?;
@@ -77,7 +104,7 @@ fn pack(program: &Path, output: &Path) -> io::Result<[PathBuf; 2]> {
     }
     documents.sort_by(|a, b| a.path.cmp(&b.path));
     fs::create_dir_all(output)?;
-    Ok([archive(&command, &documents, output)?, wheel(&command, &documents, glibc, output)?])
+    Ok([archive(&command, &documents, platform, output)?, wheel(&command, &documents, &tag, output)?])
 }
 
 /// Adds a file, or all in a folder except what running the examples leaves there.
@@ -105,26 +132,47 @@ fn newest_glibc(program: &[u8]) -> Option<u32> {
     memchr::memmem::find_iter(program, PREFIX).filter_map(minor).max()
 }
 
-fn archive(command: &Member, documents: &[Member], output: &Path) -> io::Result<PathBuf> {
-    let name = format!("stormglass-{VERSION}-{ARCH}-linux");
-    let staging = tempfile::tempdir()?;
-    for member in documents.iter().chain([command]) {
-        let path = staging.path().join(&name).join(&member.path);
-        fs::create_dir_all(path.parent().expect("it is in the staging folder"))?;
-        fs::write(&path, &member.content)?;
-        fs::set_permissions(&path, fs::Permissions::from_mode(member.mode))?;
+fn archive(command: &Member, documents: &[Member], platform: Platform, output: &Path) -> io::Result<PathBuf> {
+    let name = format!("stormglass-{VERSION}-{}-{}", platform.arch, platform.os);
+    let members = Vec::from_iter(documents.iter().chain([command]).map(|member| member.below(&name)));
+    if platform.os == "windows" {
+        write_zip(members, output.join(format!("{name}.zip")))
+    } else {
+        write_tar(members, output.join(format!("{name}.tar.gz")))
     }
-    let path = output.join(format!("{name}.tar.gz"));
-    let mut tar = Command::new("tar");
-    tar.args(["--owner=0", "--group=0", "--sort=name", "-czf", "-", &name]).current_dir(staging.path());
-    let status = tar.stdout(File::create(&path)?).status()?;
-    if status.success() { Ok(path) } else { Err(io::Error::other(format!("tar: {status}"))) }
+}
+
+fn write_tar(members: Vec<Member>, path: PathBuf) -> io::Result<PathBuf> {
+    // The files get the time at which the archive is made.
+    let file = File::create(&path)?;
+    let time = file.metadata()?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+    let mut tar = tar::Builder::new(GzEncoder::new(file, Compression::default()));
+    for member in members {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(member.content.len() as u64);
+        header.set_mode(member.mode);
+        header.set_mtime(time.as_secs());
+        header.set_uid(0);
+        header.set_gid(0);
+        tar.append_data(&mut header, member.path, &member.content[..])?;
+    }
+    tar.into_inner()?.finish().map(|_| path)
+}
+
+fn write_zip(members: Vec<Member>, path: PathBuf) -> io::Result<PathBuf> {
+    let mut zip = ZipWriter::new(File::create(&path)?);
+    for member in members {
+        zip.start_file(member.path, SimpleFileOptions::default().unix_permissions(member.mode))?;
+        zip.write_all(&member.content)?;
+    }
+    zip.finish()?;
+    Ok(path)
 }
 
 /// Writes a wheel without Python code (PEP 427). Installers put `scripts` into `bin/`, and `data` into the prefix.
-fn wheel(command: &Member, documents: &[Member], glibc: u32, output: &Path) -> io::Result<PathBuf> {
+fn wheel(command: &Member, documents: &[Member], platform: &str, output: &Path) -> io::Result<PathBuf> {
     let name = format!("{WHEEL}-{VERSION}");
-    let tag = format!("py3-none-manylinux_2_{glibc}_{ARCH}");
+    let tag = format!("py3-none-{platform}");
     let metadata = format!(
         "Metadata-Version: 2.1\nName: {WHEEL}\nVersion: {VERSION}\nLicense: {}\n\
          Summary: Deterministic simulation testing of unmodified servers\n",
@@ -140,14 +188,7 @@ fn wheel(command: &Member, documents: &[Member], glibc: u32, output: &Path) -> i
     let lines: String = members.iter().map(record_line).chain([format!("{record},,\n")]).collect();
     members.push(Member::new(record, lines));
 
-    let path = output.join(format!("{name}-{tag}.whl"));
-    let mut zip = ZipWriter::new(File::create(&path)?);
-    for member in members {
-        zip.start_file(member.path, SimpleFileOptions::default().unix_permissions(member.mode))?;
-        zip.write_all(&member.content)?;
-    }
-    zip.finish()?;
-    Ok(path)
+    write_zip(members, output.join(format!("{name}-{tag}.whl")))
 }
 
 fn record_line(Member { path, content, .. }: &Member) -> String {
@@ -159,11 +200,29 @@ mod tests {
     use super::*;
 
     #[test]
+    fn packages_are_named_after_their_platform() {
+        let folder = tempfile::tempdir().unwrap();
+        let packages = |os, arch| pack(Vec::new(), Platform { os, arch }, folder.path());
+        let ends = |path: &PathBuf, end| assert!(path.to_string_lossy().ends_with(end), "{path:?}");
+
+        let [archive, wheel] = packages("macos", "aarch64").unwrap();
+        ends(&archive, "-aarch64-macos.tar.gz");
+        ends(&wheel, "-py3-none-macosx_11_0_arm64.whl");
+        let [archive, wheel] = packages("windows", "x86_64").unwrap();
+        ends(&archive, "-x86_64-windows.zip");
+        ends(&wheel, "-py3-none-win_amd64.whl");
+        for package in [archive, wheel] {
+            let zip = zip::ZipArchive::new(File::open(package).unwrap()).unwrap();
+            assert!(zip.file_names().any(|name| name.ends_with("/stormglass.exe")));
+        }
+        packages("freebsd", "x86_64").unwrap_err();
+    }
+
+    #[test]
     fn both_packages_have_the_command_and_the_examples() {
         let folder = tempfile::tempdir().unwrap();
-        let program = folder.path().join("program");
-        fs::write(&program, "\0GLIBC_2.2.5\0GLIBC_2.34\0GLIBC_2.9\0").unwrap();
-        let [archive, wheel] = pack(&program, folder.path()).unwrap();
+        let program = "\0GLIBC_2.2.5\0GLIBC_2.34\0GLIBC_2.9\0";
+        let [archive, wheel] = pack(program.into(), Platform::HOST, folder.path()).unwrap();
 
         let listed =
             String::from_utf8(Command::new("tar").arg("tvzf").arg(archive).output().unwrap().stdout).unwrap();

@@ -64,6 +64,7 @@ fn copy(from: &Path, to: &Path, name: &str) -> io::Result<()> {
         let (from, to) = (entry.path(), to.join(entry.file_name()));
         match entry.file_type()? {
             kind if kind.is_dir() => copy(&from, &to, name)?,
+            #[cfg(unix)]
             kind if kind.is_symlink() => std::os::unix::fs::symlink(fs::read_link(from)?, to)?,
             _ => fs::write(to, fs::read_to_string(from)?.replace(TEMPLATE, name))?,
         }

@@ -1,5 +1,6 @@
 //! Programs of the workspace as the development commands use them: built, copied, called.
 
+use std::env::consts::EXE_SUFFIX;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -11,7 +12,7 @@ use crate::root;
 
 /// Builds the command with the profile `release`.
 pub(crate) fn build() -> Result<PathBuf, String> {
-    build_with(&["--release"]).map(|()| target_directory().join("release/stormglass"))
+    build_with(&["--release"]).map(|()| target_directory().join(format!("release/stormglass{EXE_SUFFIX}")))
 }
 
 /// Builds the command with the profile `dev`.
