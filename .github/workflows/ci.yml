@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [tidy, lint, api, packages, test, services]
+        part: [tidy, lint, api, packages, test, services, platforms]
     steps:
       - uses: actions/checkout@v4
       # A fixed version, so that a new lint does not fail an unrelated change.
@@ -28,3 +28,44 @@ jobs:
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
         if: matrix.part == 'test'
       - run: .ci/run ${{ matrix.part }}
+
+  # Writes the digests and the finding with which the other platforms are compared.
+  reference:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup default 1.95.0
+      - run: cargo xtask platforms host
+      - uses: actions/upload-artifact@v4
+        with:
+          name: reference
+          path: target/platforms/results/host/
+          if-no-files-found: error
+
+  platform:
+    needs: reference
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04-arm, macos-15, windows-2025]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup default 1.95.0
+      - uses: actions/download-artifact@v4
+        with:
+          name: reference
+          path: target/reference
+      - run: cargo xtask platforms host --against target/reference
+      # The other built-in systems must compile there too.
+      - run: cargo check --package stormglass
+
+  action:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/install
+      - run: stormglass check docs/examples/fine.jsonl --model kv

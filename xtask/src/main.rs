@@ -15,6 +15,7 @@ mod figure;
 mod new_system;
 mod packages;
 mod page;
+mod platforms;
 mod program;
 mod real_bugs;
 mod servers;
@@ -49,6 +50,7 @@ enum Command {
     Figure(figure::Figure),
     NewSystem(new_system::NewSystem),
     Packages(packages::Packages),
+    Platforms(platforms::Platforms),
     RealBugs(real_bugs::RealBugs),
     Servers(servers::Servers),
     Services(services::Services),
@@ -78,6 +80,7 @@ fn main() -> ExitCode {
         Command::Figure(figure) => figure.run(),
         Command::NewSystem(system) => system.run(),
         Command::Packages(packages) => packages.run(),
+        Command::Platforms(platforms) => platforms.run(),
         Command::RealBugs(bugs) => bugs.run(),
         Command::Servers(servers) => servers.run(),
         Command::Services(services) => services.run(),

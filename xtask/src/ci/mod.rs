@@ -16,7 +16,7 @@ pub(crate) use step::Step;
 use step::timed;
 
 use crate::workspace::Workspace;
-use crate::{api, conformance, packages, tidy};
+use crate::{api, conformance, packages, platforms, tidy};
 
 /// An environment variable that is set for the tests, so that a test that starts CI does not start itself.
 const RUNNING: &str = "STORMGLASS_CI_RUNNING";
@@ -60,6 +60,8 @@ enum Part {
     Services,
     /// Check that the framework's machine code size is within the limits in `xtask/code-size.json`
     Size,
+    /// Clippy for macOS, Windows and arm64 Linux, and the tutorial without the simulated kernel
+    Platforms,
 }
 
 impl Ci {
@@ -98,13 +100,6 @@ impl Ci {
             (Part::Tidy, _) => timed("cargo xtask tidy", tidy::check),
             (Part::Lint, Some(packages)) => {
                 Step::new("fmt --all -- --check").run()?;
-                if scope.has("stormglass-sim") {
-                    // What platforms without a simulated Linux compile. The other profile keeps it apart from other builds.
-                    let apart = "--config profile.dev.package.stormglass-sim.opt-level=2";
-                    self.build(format!("check -p stormglass-sim {apart}"))
-                        .with("STORMGLASS_FORCE_FALLBACK", "1")
-                        .run()?;
-                }
                 self.build(format!("clippy {packages} --all-targets -- -D warnings")).run()
             }
             (Part::Api, _) if scope.has("stormglass") => {
@@ -138,6 +133,10 @@ impl Ci {
                     "test --manifest-path scenarios/external/crates/services/Cargo.toml --no-default-features --tests {quick}"
                 ))
                 .run_tests(skipped)
+            }
+            (Part::Platforms, _) if scope.has("stormglass-tools") => {
+                platforms::lint()?;
+                self.test_without_kernel(skipped)
             }
             _ => Ok(()),
         }
@@ -174,6 +173,15 @@ impl Ci {
             }
         }
         Ok(())
+    }
+
+    /// Runs the portable tests as platforms without a simulated kernel compile them. With the packages of the core,
+    /// it reuses their dependencies. The other profile keeps the simulator apart from its usual build.
+    fn test_without_kernel(&self, skipped: &mut Vec<String>) -> Result<(), String> {
+        let core = split::core(&Workspace::read()?);
+        let apart = "--config profile.test.package.stormglass-sim.opt-level=0";
+        let tests = self.tests(&format!("{core} --test portable {apart}"));
+        tests.with("STORMGLASS_FORCE_FALLBACK", "1").run_tests(skipped)
     }
 
     /// Returns the `cargo test` step for `selection`. Property tests get a fixed seed, so that they

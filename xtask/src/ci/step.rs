@@ -42,7 +42,9 @@ impl Step {
     }
 
     fn command(&self) -> Command {
-        let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+        let own = self.variables.iter().find(|(name, _)| *name == "CARGO").map(|(_, cargo)| cargo.into());
+        let mut command =
+            Command::new(own.or_else(|| env::var_os("CARGO")).unwrap_or_else(|| "cargo".into()));
         command.args(self.arguments.split_whitespace()).envs(self.variables.clone()).current_dir(root());
         command
     }
