@@ -23,8 +23,6 @@ pub(super) struct Build {
     folder: PathBuf,
     /// The target, if it is not the host's.
     target: Option<&'static str>,
-    /// The profile of cargo: `demo` builds fastest, and `test` optimises the simulator and the systems.
-    profile: &'static str,
     /// The emulator that takes a program and its arguments.
     runner: Option<PathBuf>,
     variables: Vec<(&'static str, String)>,
@@ -37,7 +35,6 @@ impl Build {
             toolchain: Toolchain::Current,
             folder: root().join(crate::bench::target_directory()),
             target: None,
-            profile: "demo",
             runner: None,
             variables: Vec::new(),
         };
@@ -62,7 +59,7 @@ impl Build {
             ("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER", runner.display().to_string()),
         ];
         let (toolchain, folder) = (Toolchain::conda()?, folder().join("emulated"));
-        Ok(Build { toolchain, folder, target: Some(ARM64), profile: "test", runner: Some(runner), variables })
+        Ok(Build { toolchain, folder, target: Some(ARM64), runner: Some(runner), variables })
     }
 
     fn windows() -> Result<Build, String> {
@@ -85,14 +82,7 @@ impl Build {
             ("WINEDLLOVERRIDES", "mscoree,mshtml,winemenubuilder.exe=".to_owned()),
         ];
         let folder = folder().join("emulated");
-        Ok(Build {
-            toolchain,
-            folder,
-            target: Some(MINGW),
-            profile: "demo",
-            runner: Some("wine".into()),
-            variables,
-        })
+        Ok(Build { toolchain, folder, target: Some(MINGW), runner: Some("wine".into()), variables })
     }
 
     /// Builds the command, and runs the tests in `scenarios/harness/tests/portable`. Selecting both at once
@@ -106,11 +96,7 @@ impl Build {
     /// Returns a call of the command that [`Build::build_and_test`] has built.
     pub(super) fn command(&self) -> Command {
         let suffix = if self.target == Some(MINGW) { ".exe" } else { EXE_SUFFIX };
-        let profile = self.folder.join(self.target.unwrap_or_default()).join(if self.profile == "test" {
-            "debug"
-        } else {
-            self.profile
-        });
+        let profile = self.folder.join(self.target.unwrap_or_default()).join("demo");
         let program = profile.join(format!("stormglass{suffix}"));
         let mut command = Command::new(self.runner.as_ref().unwrap_or(&program));
         command.args(self.runner.is_some().then_some(&program)).envs(self.variables.clone());
@@ -119,8 +105,7 @@ impl Build {
 
     fn cargo(&self, subcommand: &str, selection: &str) -> Step {
         let target = self.target.map(|target| format!(" --target {target}")).unwrap_or_default();
-        let step =
-            self.toolchain.cargo(format!("{subcommand} --profile {} {selection}{target}", self.profile));
+        let step = self.toolchain.cargo(format!("{subcommand} --profile demo {selection}{target}"));
         let step = step.with("CARGO_TARGET_DIR", self.folder.display().to_string());
         self.variables.iter().fold(step, |step, (name, value)| step.with(name, value))
     }
