@@ -48,6 +48,7 @@ pub mod bugs;
 pub mod coordinator;
 pub mod message;
 pub mod protocol;
+mod slashes;
 pub mod spec;
 pub mod store;
 pub mod worker;

@@ -20,6 +20,7 @@ use stormglass_sim::sync::Mutex;
 
 use crate::bugs::{Bug, Bugs};
 use crate::message::{Answer, Attempt, Bytes, CommitOutput, JobId, ReadInput, WriteOutput};
+use crate::slashes::with_slashes;
 use crate::spec::{Observation, Probe};
 
 requests! {
@@ -163,11 +164,11 @@ impl Store {
     async fn write(&self, request: WriteOutput) -> Answer<()> {
         self.check_job(request.job)?;
         let path = self.path_to_write(request.reduce, request.attempt);
-        let failed = |error: io::Error| format!("{}: {error}", path.display());
+        let failed = |error: io::Error| format!("{}: {error}", with_slashes(&path));
         let received = self.received(request.reduce, request.attempt);
         let mut received = received.lock().await;
         if request.offset > received.unwrap_or(0) {
-            return Err(format!("{}: the data before byte {} is lost", path.display(), request.offset));
+            return Err(format!("{}: the data before byte {} is lost", with_slashes(&path), request.offset));
         }
         // Not truncated: a late copy of the first piece must not remove the others. Bytes that an earlier
         // process received of the same attempt are equal.
@@ -192,7 +193,7 @@ impl Store {
         self.check_job(request.job)?;
         let (temporary, path) =
             (self.temporary_path(request.reduce, request.attempt), self.final_path(request.reduce));
-        let failed = |error: io::Error| format!("{}: {error}", path.display());
+        let failed = |error: io::Error| format!("{}: {error}", with_slashes(&path));
         if fs::try_exists(&path).await.map_err(failed)? {
             if !self.durable.borrow().contains(&request.reduce) {
                 self.publish_again(request.reduce).await.map_err(failed)?;
@@ -205,7 +206,7 @@ impl Store {
         let received = self.received(request.reduce, request.attempt);
         let mut received = received.lock().await;
         if *received != Some(request.length) {
-            let path = temporary.display();
+            let path = with_slashes(&temporary);
             return Err(format!("{path}: some of its {} bytes are missing", request.length));
         }
         let file = File::open(&temporary).await.map_err(failed)?;

@@ -37,6 +37,9 @@ fn the_errors_of_a_simulated_disk_have_their_kinds() {
         let folder = Path::new("/data");
         fs::create_dir(folder).await.unwrap();
         write_and_read(folder).await.unwrap();
+        // A node may send this text, so it is part of the run.
+        let missing = fs::read("/missing").await.unwrap_err();
+        assert_eq!(missing.to_string(), "No such file or directory (os error 2)");
         let results = [
             fs::create_dir(folder).await,
             fs::remove_dir(folder).await,

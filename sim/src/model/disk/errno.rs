@@ -1,5 +1,5 @@
 //! The errors of a disk. They have the host's error numbers, so that code under test can match on `kind()`
-//! or on `raw_os_error()`, as with a real disk.
+//! or, except on Windows, on `raw_os_error()`, as with a real disk.
 
 use std::io;
 

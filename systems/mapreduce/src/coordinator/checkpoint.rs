@@ -12,12 +12,13 @@ use stormglass_base::storage::frames::{self, Damaged};
 use stormglass_sim::fs::{self, File};
 
 use crate::protocol::LogRecord;
+use crate::slashes::with_slashes;
 
 /// Why a checkpoint cannot be opened or used any longer.
 #[derive(Debug, thiserror::Error)]
 pub enum CheckpointError {
     /// An operation on the disk failed.
-    #[error("cannot {action} {}: {source}", path.display())]
+    #[error("cannot {action} {}: {source}", with_slashes(path))]
     Io {
         /// The operation.
         action: &'static str,
@@ -27,7 +28,7 @@ pub enum CheckpointError {
         source: io::Error,
     },
     /// The file is damaged.
-    #[error("{}: {source}", path.display())]
+    #[error("{}: {source}", with_slashes(path))]
     Damaged {
         /// The file.
         path: PathBuf,
@@ -35,7 +36,7 @@ pub enum CheckpointError {
         source: Damaged,
     },
     /// The file is not a checkpoint, or one of another version.
-    #[error("{}: record {index} is not a record of a checkpoint", path.display())]
+    #[error("{}: record {index} is not a record of a checkpoint", with_slashes(path))]
     Foreign {
         /// The file.
         path: PathBuf,
@@ -43,7 +44,10 @@ pub enum CheckpointError {
         index: usize,
     },
     /// The checkpoint is of another job.
-    #[error("{} is of another job: with other input, another application or another number of outputs", path.display())]
+    #[error(
+        "{} is of another job: with other input, another application or another number of outputs",
+        with_slashes(path)
+    )]
     OtherJob {
         /// The file.
         path: PathBuf,

@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::CheckpointError;
 use crate::bugs::Bugs;
 use crate::protocol::{Job, Policy, Progress};
+use crate::slashes::with_slashes;
 use crate::spec::Probe;
 use crate::store;
 
@@ -83,7 +84,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The output directory failed.
-    #[error("cannot use {} for output: {source}", path.display())]
+    #[error("cannot use {} for output: {source}", with_slashes(path))]
     Store {
         /// The directory.
         path: PathBuf,

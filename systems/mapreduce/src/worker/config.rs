@@ -10,6 +10,7 @@ use futures::future::LocalBoxFuture;
 use crate::app;
 use crate::bugs::Bugs;
 use crate::message::{JobInfo, Task};
+use crate::slashes::with_slashes;
 use crate::spec::Probe;
 
 /// A callback that is awaited before each task, by which a story can delay tasks or crash the worker.
@@ -103,7 +104,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The directory failed.
-    #[error("the worker cannot use its directory {}: {source}", path.display())]
+    #[error("the worker cannot use its directory {}: {source}", with_slashes(path))]
     Directory {
         /// The directory.
         path: PathBuf,

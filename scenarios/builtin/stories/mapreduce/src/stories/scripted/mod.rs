@@ -32,7 +32,7 @@ use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World};
 
 /// How the error of a failing disk appears in messages.
-const EIO: &str = if cfg!(windows) { "os error 1117" } else { "os error 5" };
+const EIO: &str = "os error 5";
 
 /// More than the few messages take by which the story's times differ from the coordinator's.
 const MARGIN: Duration = Duration::from_millis(300);

@@ -12,14 +12,9 @@ use super::follower::{catch_up, restart};
 use super::host::{DISK_WORK, answer};
 use super::scripted_leader::ScriptedLeader;
 
-/// The host's number of the error, which on Windows is `ERROR_IO_DEVICE`.
-const EIO: i32 = if cfg!(windows) { 1117 } else { 5 };
-/// The host's number of the error, which on Windows is `ERROR_DISK_FULL`.
-const ENOSPC: i32 = if cfg!(windows) { 112 } else { 28 };
-
-/// The faults of a simulated disk, with the numbers of their errors.
+/// The faults of a simulated disk, with the numbers of their errors: EIO and ENOSPC.
 const FAULTS: [(Fault, i32); 4] =
-    [(Fault::WriteError, EIO), (Fault::SyncError, EIO), (Fault::ReadError, EIO), (Fault::NoSpace, ENOSPC)];
+    [(Fault::WriteError, 5), (Fault::SyncError, 5), (Fault::ReadError, 5), (Fault::NoSpace, 28)];
 
 pub(super) fn stories() -> Vec<Story> {
     vec![
@@ -104,7 +99,7 @@ async fn check_error(
         return None;
     }
     if let Some(Error::Storage(StorageError::Io { path, source, .. })) = &*host.error.borrow()
-        && source.raw_os_error() == Some(number)
+        && source.to_string().ends_with(&format!("(os error {number})"))
     {
         return Some(Path::new("/").join(path).into());
     }
