@@ -99,7 +99,7 @@ async fn check_error(
         return None;
     }
     if let Some(Error::Storage(StorageError::Io { path, source, .. })) = &*host.error.borrow()
-        && source.raw_os_error() == Some(number)
+        && source.to_string().ends_with(&format!("(os error {number})"))
     {
         return Some(Path::new("/").join(path).into());
     }
