@@ -1,3 +1,5 @@
+//! Deterministic simulation tests of Rust code. Begin with the module [`cluster`].
+//!
 #![doc = include_str!("../README.md")]
 
 mod campaign;

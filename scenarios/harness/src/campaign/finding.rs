@@ -16,6 +16,7 @@ use crate::recording::{self, Store};
 use crate::run::catalog::Catalog;
 use crate::support::inputs::Hashes;
 use crate::support::terminal::print_note;
+use crate::support::unguarded::LIKELY_CAUSE;
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -152,8 +153,10 @@ impl Finding {
         let then = Attachments::read(path).environment;
         let cause = match then.and_then(|then| then.differences(&Environment::current())) {
             Some(differences) => format!("these environment variables differ: {differences}"),
-            None => "the file, a limit or an input was changed, or the run is not deterministic: `determinism` finds out"
-                .to_owned(),
+            None => format!(
+                "the file, a limit or an input was changed, or the run is not deterministic: `determinism` finds \
+                 out{LIKELY_CAUSE}"
+            ),
         };
         Some(format!("it no longer fails, although this program saved it, so no fix explains that; {cause}"))
     }
