@@ -75,7 +75,6 @@ async fn executables(stage: Stage) {
 
 #[test]
 #[ignore = "part of another test"]
-#[expect(clippy::disallowed_methods, reason = "code that does not know the simulator")]
 fn as_executable() {
     // Only its exit shows that an executable has failed.
     std::panic::set_hook(Box::new(|_| std::process::abort()));

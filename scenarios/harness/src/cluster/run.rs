@@ -49,7 +49,8 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
             if takes_part {
                 probe(&stage, &mut client, pace).await;
                 _ = is_served.send(());
-                driver.operate(&client.name().to_owned(), &mut client, pace).await;
+                let name = client.name().to_owned();
+                driver.operate(&name, &mut client, pace).await;
                 tally.final_from.update(|from| from.or(Some(stage.world().now().as_nanos() as u64)));
                 driver.read_finally(&mut client, pace).await;
             }
