@@ -304,7 +304,7 @@ fn memory() {
         .stdout("10 runs");
     let replay = "replay findings/rough.hungry-7.json";
     call(folder.path(), &format!("{replay} --memory 400M")).code(1).stdout("ABORT");
-    call(folder.path(), &format!("{replay} --memory 4G")).code(0).stderr("it no longer fails (abort");
+    call(folder.path(), &format!("{replay} --memory 4G")).code(3).stderr("no fix explains that");
     call(folder.path(), "fuzz rough/hungry --memory lots").code(64).stderr("'lots' is not a size");
 }
 

@@ -118,7 +118,12 @@ fn moved_place() {
     again()
         .stdout("1 findings run, 0 still fail")
         .stderr("corpus/min.json: passes, but no longer repeats the run that failed: the program does not use the random streams `cli::fragile::hurried#");
-    call(folder.path(), "replay corpus/min.json")
+    // After a real renaming, the finding is one of another program.
+    let mut earlier: Value =
+        serde_json::from_str(&fs::read_to_string(folder.path().join("corpus/min.json")).unwrap()).unwrap();
+    earlier["stormglass"] = "0.2.1+0000000000000000".into();
+    fs::write(folder.path().join("earlier.json"), earlier.to_string()).unwrap();
+    call(folder.path(), "replay earlier.json --tries 0")
         .code(0)
         .stderr("it no longer fails (")
         .stderr(". The file overrides decisions of `cli::fragile::hurried#");
@@ -158,15 +163,15 @@ fn ends_earlier() {
     assert!(small["expected"]["at_ns"].as_u64().unwrap() <= until, "{small}");
     let said = call(folder.path(), "replay min.json").code(1).stdout("NOT LINEARIZABLE");
     assert_eq!(said.err, "", "the same failure");
-    // If it is cut off even earlier, it passes, as if the bug were fixed.
+    // If it is cut off even earlier, it passes. That is no fix, because the program is the same.
     fs::create_dir(folder.path().join("corpus")).unwrap();
     let mut less = small;
     less["until_ns"] = (until / 8).into();
     fs::write(folder.path().join("corpus/less.json"), less.to_string()).unwrap();
     call(folder.path(), "replay corpus/less.json")
-        .code(0)
+        .code(3)
         .stdout("holds after")
-        .stderr("it no longer fails (the history is not linearizable: a read is stale)");
+        .stderr("no fix explains that");
     // The corpus cuts it off at the same time.
     fs::rename(folder.path().join("min.json"), folder.path().join("corpus/min.json")).unwrap();
     call(folder.path(), "fuzz rough/goes_on --from 0 --seeds 0 --corpus corpus --findings kept")
