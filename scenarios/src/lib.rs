@@ -4,8 +4,8 @@
 //!
 //! # In a test
 //! A [`story`] is a test that runs with many seeds, and a [`cluster`] test needs only your server and a client. A failure is
-//! reduced to the faults that it needs, and explained. Tests need only the crate `stormglass-harness`, which builds faster, and
-//! whose page has a complete example.
+//! reduced to the faults that it needs, and explained. Tests need only the crate `stormglass-harness`, which builds faster.
+//! Its documentation begins with a complete example.
 //!
 //! [`check`] runs a closure with many seeds within any function, and only reports the first one that fails.
 //!

@@ -123,8 +123,8 @@ impl Waiters {
     }
 }
 
-/// Makes native nodes announce their messages, disk changes and lines from now on. Without this call, only programs that
-/// enter the simulated kernel do, so that other tests do not pay for it.
+/// Makes native nodes emit events for their messages, disk changes and log lines from now on. By default only linked
+/// processes and executables emit them, so that tests which need no events stay fast.
 pub fn include_native_nodes() {
     with_world(|world| {
         world.event_waiters.is_used = true;

@@ -25,7 +25,7 @@ pub(super) enum Toolchain {
 }
 
 impl Toolchain {
-    /// Returns a toolchain for all of [`TARGETS`], and installs it if necessary.
+    /// Returns a toolchain that can compile for every one of [`TARGETS`]. Installs missing ones with micromamba or rustup.
     pub(super) fn for_all_targets() -> Result<Toolchain, String> {
         if TARGETS.iter().all(|target| is_installed(target)) {
             Ok(Toolchain::Current)

@@ -62,8 +62,8 @@ impl Workload<KvOp, Option<String>> {
 }
 
 impl Workload<ListOp, Vec<u64>> {
-    /// Creates appends and reads on one list that starts empty, such as a replicated log. It also shows an operation that
-    /// takes effect twice.
+    /// Returns a workload of appends and reads on one list that starts empty, such as a replicated log. It also
+    /// detects an append that takes effect twice.
     pub fn list() -> Self {
         let decode = |op| match op {
             Op::Read => ListOp::Read,

@@ -17,8 +17,8 @@
 //! budget is reserved for the environment: if the system uses up the rest, every fault and operation that can
 //! be removed is still removed.
 //!
-//! Runs that take seconds are reduced in another order: see [`costly`]. A large run of a Rust story gets that
-//! search first, and then this one.
+//! Runs that take seconds are reduced faults first: see [`costly`]. A large run of a Rust story is first
+//! reduced that way, and the result then goes through the steps above.
 
 mod candidates;
 mod costly;

@@ -1,4 +1,4 @@
-//! Records the evidence that only a story file has, such as whether the clients ever reached a server.
+//! Records whether the run of a story file has tested anything, for example whether a client reached a server.
 
 use std::rc::Rc;
 

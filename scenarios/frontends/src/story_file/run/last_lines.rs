@@ -1,4 +1,4 @@
-//! Keeps the last lines of each program, with which a stall or an undecided run is explained.
+//! Keeps the last lines that each program printed, for the message of a stalled or undecided run.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -18,7 +18,7 @@ pub struct Effect {
     pub is_refusal: bool,
 }
 
-/// What the answers so far could show.
+/// A summary of the replies that clients have received, which decides whether the run has tested anything.
 #[derive(Debug, Default)]
 pub struct Answers {
     answered: u64,

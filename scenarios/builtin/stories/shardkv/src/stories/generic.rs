@@ -67,7 +67,7 @@ async fn generic(stage: Stage) {
     }
 }
 
-/// Lets both groups join, and then lets one after the other leave and return.
+/// Keeps shards moving: adds both replica groups, and then removes and re-adds each in turn.
 async fn administer(stage: Stage) {
     let mut controller = ControllerClient::new(addresses(CONTROLLER), prompt());
     let join = |gid| ConfigChange::Join([(gid, addresses(&name(gid)))].into());
