@@ -94,6 +94,9 @@ impl Launcher {
         let tracee = Tracee::adopt(self.clone(), self.spawn()?).or_else(|_| refuse(NO_FIRST_STOP))?;
         tracee.proc_file("maps").map(drop).or_else(|error| unavailable(OUTER_PROC, error.into()))?;
         let prepared = tracee.set_options().and_then(|()| {
+            // With huge pages the resident size would depend on the host. The setting belongs to the address
+            // space, so before `execve` it would also apply to the simulator.
+            _ = tracee.call(libc::SYS_prctl, [libc::PR_SET_THP_DISABLE as u64, 1, 0, 0, 0, 0]);
             let end = image::ADDRESSES.end;
             tracee.call(libc::SYS_munmap, [end, layout::TOP - end, 0, 0, 0, 0])?;
             tracee.call(libc::SYS_mmap, shared_page(image::SHARED, libc::MAP_FIXED, image::PAGE_FILE))?;
@@ -205,8 +208,6 @@ impl Child<'_> {
             _ = call(libc::SYS_close, [image::RECEIVED]);
             _ = call(libc::SYS_close_range, [3, u32::MAX.into(), libc::CLOSE_RANGE_CLOEXEC.into()]);
             lift_address_limit()?;
-            // With huge pages the resident size would depend on the host.
-            _ = call(libc::SYS_prctl, [libc::PR_SET_THP_DISABLE as u64, 1]);
             self.step = "it does not let rdtsc fault";
             call(libc::SYS_prctl, [libc::PR_SET_TSC as u64, libc::PR_TSC_SIGSEGV as u64])?;
             self.step = TRACING;
