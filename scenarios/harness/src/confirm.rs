@@ -17,7 +17,6 @@ use crate::support::error::CommandError;
 use crate::support::fault_table::{FaultName, Kind};
 use crate::support::streams::{REACTIONS, RandomStream};
 use crate::support::{prefix, test_program};
-use crate::weather::{Entry, Script};
 use crate::{Story, recording, run};
 
 /// How completely a fault can be injected on the real kernel.
@@ -42,6 +41,7 @@ impl Injection {
                 Injection::Partial("the node is killed instead, and keeps its unsynced data")
             }
             Some(SlowNodes) => Injection::Partial("its messages are delayed, but its disk is not"),
+            None if noun == FaultName::FINAL_RESTART.noun => Injection::Full,
             _ => Injection::None,
         }
     }
@@ -73,22 +73,13 @@ pub struct RealRun {
     pub has_jitter: bool,
     /// The shared libraries that the programs loaded in the simulated run.
     pub libraries: Vec<PathBuf>,
-    script: Vec<Entry>,
 }
 
 impl RealRun {
-    /// Calls `prepare` and then runs the story in this process. `tables` maps each node's name to
-    /// the story file table that defines the node.
-    pub fn perform(
-        &self,
-        mut story: Story,
-        tables: BTreeMap<String, String>,
-        prepare: impl Fn(World) + Send + Sync + 'static,
-    ) -> RunResult {
-        let script = Script::Follow { entries: self.script.clone(), tables };
+    /// Calls `prepare` and then runs the story in this process.
+    pub fn perform(&self, mut story: Story, prepare: impl Fn(World) + Send + Sync + 'static) -> RunResult {
         let body = story.run.clone();
         story.run = Arc::new(move |stage| {
-            stage.record.borrow().storm.borrow_mut().script = Some(script.clone());
             prepare(stage.world());
             body(stage)
         });
@@ -115,7 +106,7 @@ impl Confirmation {
         let manifest = manifest_of(path).ok().flatten().filter(|it| it.verify().is_ok());
         let files = manifest.iter().flat_map(|it| it.contents()).map(|it| PathBuf::from(&it.query.name));
         let libraries = files.filter(|path| is_library(path)).collect();
-        let replay = |unit| limits.pool(1).record(Unit { lists_script: true, ..unit });
+        let replay = |unit| limits.pool(1).record(unit);
         let (outcome, decisions) = match manifest {
             Some(manifest) => recording::with_recorded(manifest, || replay(finding.unit()))??,
             None => replay(current.clone())?,
@@ -124,17 +115,18 @@ impl Confirmation {
         // Drop the schedule and the end time: Linux schedules a real run, which may fail later.
         let mut unit = Unit { schedule: Schedule::default(), until_ns: None, ..current };
         pin_faults(&mut unit.overrides, &decisions);
-        let mut script = outcome.script.clone();
-        script.retain(|entry| can_inject(entry.kind.name()));
+        let mut steps = outcome.steps.clone();
+        steps.retain(|step| can_inject(step.kind.name()));
         let taken = Vec::from_iter(decisions.into_iter().filter(|it| it.value != it.calm));
         let has_jitter = taken.iter().any(|it| it.decision_kind() == Some(DecisionKind::Latency));
         let mut missing = missing_faults(finding.expected.as_ref().unwrap_or(&outcome), &taken);
-        missing.extend(script.iter().filter(|entry| entry.was_triggered).map(|entry| MissingFault {
-            fault: format!("{} at a certain disk operation or message", entry.kind.name().noun),
+        let untimed = steps.iter_mut().filter_map(|step| step.forget_hidden_events().then_some(step.kind));
+        missing.extend(untimed.map(|kind| MissingFault {
+            fault: format!("{} at a certain disk operation or message", kind.name().noun),
             instead: Some("it comes at the same time of the storm instead"),
         }));
         Ok(Confirmation {
-            run: RealRun { unit, has_jitter, libraries, script },
+            run: RealRun { unit: unit.with_steps(steps), has_jitter, libraries },
             missing,
             has_replayed,
             finding,
@@ -186,7 +178,7 @@ fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
     }
     overrides.points.retain(|stream, _| match stream.as_str().into() {
         // Drop event-triggered faults, recognisable by a suffix on the stream name, because
-        // `RealRun::script` already injects them.
+        // the steps already include them.
         plain @ Happens(fault) => can_inject(fault) && *stream == plain.to_string(),
         other => other != REACTIONS,
     });

@@ -11,6 +11,7 @@ mod failing;
 mod failures;
 mod native_store;
 mod passing;
+mod planner;
 mod sabotage;
 mod sharing;
 mod store;

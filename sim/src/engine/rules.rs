@@ -5,6 +5,8 @@
 pub struct SimulatorRules {
     /// Whether the simulator behaves as it did for findings of format 4 and earlier.
     pub is_before_format_5: bool,
+    /// Whether it behaves as it did for findings of format 5 and earlier.
+    pub is_before_format_6: bool,
     /// Whether all programs get the ext4 model, whatever the test has chosen.
     pub forces_ext4: bool,
     /// Whether what the thread of the world prints always reaches the world. A test runner may capture it in
@@ -13,6 +15,10 @@ pub struct SimulatorRules {
 }
 
 impl SimulatorRules {
-    pub(crate) const USUAL: SimulatorRules =
-        SimulatorRules { is_before_format_5: false, forces_ext4: false, gets_output_of_own_thread: false };
+    pub(crate) const USUAL: SimulatorRules = SimulatorRules {
+        is_before_format_5: false,
+        is_before_format_6: false,
+        forces_ext4: false,
+        gets_output_of_own_thread: false,
+    };
 }

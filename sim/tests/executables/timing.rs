@@ -39,8 +39,12 @@ fn timed_under(rules: SimulatorRules, program: &Program, timing: Timing, config:
     Timed { millis: outcome.unwrap(), is_reported: sim.executables().throttled.contains("job") }
 }
 
-const LEGACY: SimulatorRules =
-    SimulatorRules { is_before_format_5: true, forces_ext4: false, gets_output_of_own_thread: false };
+const LEGACY: SimulatorRules = SimulatorRules {
+    is_before_format_5: true,
+    is_before_format_6: true,
+    forces_ext4: false,
+    gets_output_of_own_thread: false,
+};
 
 /// Checks that a program runs unthrottled, except when replaying a finding in an old format.
 #[track_caller]
@@ -209,6 +213,34 @@ fn a_rarely_active_thread_runs_between_two_critical_sections() {
             // SAFETY: the pointer is to a live `u32`. The call imitates releasing a contended lock.
             unsafe { libc::syscall(libc::SYS_futex, &0_u32, libc::FUTEX_WAKE, 1) };
             IS_TORN.store(false, SeqCst);
+            if round % 20 == 0 {
+                ask.send(()).unwrap();
+            }
+        }
+        drop(ask);
+        assert!(observer.join().unwrap() >= 3);
+    });
+    output(program.processors(2));
+}
+
+#[test]
+fn a_rarely_active_thread_runs_after_an_uncontended_unlock() {
+    static IS_TORN: AtomicBool = AtomicBool::new(false);
+    needs_tracing!();
+    let program = node(|| {
+        let (ask, asked) = mpsc::channel();
+        let observer = thread::spawn(move || asked.iter().filter(|()| IS_TORN.load(SeqCst)).count());
+        let mut mutex = libc::PTHREAD_MUTEX_INITIALIZER;
+        for round in 1..=1280 {
+            thread::sleep(Duration::from_millis(10));
+            for is_torn in [true, false] {
+                // SAFETY: the mutex is initialised and stays in place, and this thread unlocks what it has locked.
+                unsafe {
+                    libc::pthread_mutex_lock(&raw mut mutex);
+                    IS_TORN.store(is_torn, SeqCst);
+                    libc::pthread_mutex_unlock(&raw mut mutex);
+                }
+            }
             if round % 20 == 0 {
                 ask.send(()).unwrap();
             }

@@ -81,6 +81,13 @@ impl CheckSpec {
         }
     }
 
+    /// Returns whether every read must reflect all earlier writes, whenever it is made.
+    pub fn forbids_stale_reads(&self) -> bool {
+        use Level::{Linearizable, StrictSerializable, StrongSnapshotIsolation};
+        self.own_workload().is_none()
+            && matches!(self.level(), Linearizable | StrictSerializable | StrongSnapshotIsolation)
+    }
+
     /// Indexes the history's writes for comparison with the final reads. Returns `None` if that
     /// comparison is unnecessary at this consistency level, or unsupported for this data type.
     pub fn ledger(&self, history: &[Operation]) -> Option<Ledger> {

@@ -7,7 +7,6 @@
 mod linux;
 mod report;
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use clap::Args;
@@ -54,8 +53,6 @@ pub(crate) struct Confirm {
 #[derive(Serialize, Deserialize)]
 struct Request {
     run: RealRun,
-    /// Maps each node's name to the name of its `[[node]]` table in the story file.
-    tables: BTreeMap<String, String>,
     /// The disk size in bytes for nodes that do not set `memory` in the story file. A node's disk
     /// is a tmpfs, so it is sized by the memory limit.
     memory: u64,
@@ -88,7 +85,6 @@ impl Confirm {
                 "{node} runs in a container image, which `confirm` does not support"
             )));
         }
-        let tables = story_file::tables(&subject.unit.story);
         let mut confirmation = Confirmation::prepare(Path::new(&name), subject.unit, self.limits)?;
         if !confirmation.has_replayed {
             print_note("the finding does not replay in the simulator, so these runs may have other faults");
@@ -96,7 +92,7 @@ impl Confirm {
         if !self.reduced_workload {
             confirmation.restore_workload();
         }
-        let mut request = Request { run: confirmation.run.clone(), tables, memory: self.limits.memory };
+        let mut request = Request { run: confirmation.run.clone(), memory: self.limits.memory };
         request.run.unit.shows_logs = self.logs;
 
         let mut report = Report::new(&expected, &confirmation);

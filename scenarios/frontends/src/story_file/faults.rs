@@ -19,6 +19,7 @@ pub(super) struct Storm {
     pub(super) recovery: Duration,
     pub(super) kinds: Vec<Kind>,
     max_down: usize,
+    spared_files: Option<&'static [&'static str]>,
     pub(super) minority_stays_down: Option<Duration>,
     /// The positions of the nodes that get faults.
     pub(super) nodes: Vec<usize>,
@@ -74,6 +75,7 @@ impl Storm {
             kinds: DEFAULT_KINDS.into(),
             max_down: value(&faults.max_down).unwrap_or(1),
             minority_stays_down: cast.final_outage(file, faults)?,
+            spared_files: spared_files(faults)?,
             nodes: positions,
             sequence: Vec::new(),
         };
@@ -117,6 +119,7 @@ impl Storm {
     pub(super) fn weather(&self) -> Weather {
         let weather =
             self.kinds.iter().copied().fold(Weather::lasting(self.lasts, self.lasts), Weather::with);
+        let weather = self.spared_files.into_iter().fold(weather, Weather::spared_files);
         self.minority_stays_down
             .into_iter()
             .fold(weather, Weather::minority_stays_down)
@@ -137,6 +140,18 @@ impl Fault {
             .into_iter()
             .fold(strike.from(self.from.iter().filter_map(target)), Strike::command)
     }
+}
+
+/// Returns the patterns of `spared-files`. Like the whole story, they stay in memory until the process ends.
+fn spared_files(faults: &Faults) -> Result<Option<&'static [&'static str]>, Mistake> {
+    let Some(patterns) = &faults.spared_files else { return Ok(None) };
+    if faults.sequence.is_some() || patterns.get_ref().iter().any(|pattern| pattern.contains('/')) {
+        return Err(Mistake::at(
+            patterns,
+            "`spared-files` takes file names without a folder, and no `sequence`",
+        ));
+    }
+    Ok(Some(Vec::from_iter(patterns.get_ref().iter().map(|pattern| &*pattern.clone().leak())).leak()))
 }
 
 fn is_called(member: &Member, name: &str) -> bool {

@@ -90,12 +90,6 @@ pub(crate) fn first_with_image(name: &str) -> Option<&'static str> {
     setup.nodes.iter().chain(&setup.clients).find(|it| it.base.is_some()).map(|it| it.host.name.as_str())
 }
 
-/// Returns a map from each node's name to the name of its `[[node]]` table.
-pub(crate) fn tables(name: &str) -> BTreeMap<String, String> {
-    let nodes = load(name).into_iter().flat_map(|it| &it.setup.nodes);
-    nodes.map(|node| (node.host.name.clone(), node.host.group.clone())).collect()
-}
-
 /// Fails if a story cannot be part of a bundle.
 pub(crate) fn check_self_contained(name: &str) -> Result<(), String> {
     match load(name).is_ok_and(|it| it.setup.check.as_ref().is_some_and(|check| check.has_program())) {

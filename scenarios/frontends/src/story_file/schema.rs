@@ -211,6 +211,8 @@ pub(super) struct Faults {
     pub(super) sequence: Option<Spanned<Vec<Step>>>,
     /// How long a minority of nodes stays down after the other faults, while `progress` is checked.
     pub(super) minority_stays_down: Option<Spanned<Time>>,
+    /// The names of the files whose changes trigger no fault, with `*` for any text; `*.pid` and `*.lock` by default.
+    pub(super) spared_files: Option<Spanned<Vec<String>>>,
 }
 
 /// One fault of a fixed sequence.

@@ -15,6 +15,7 @@ pub(crate) const TESTS: &[Test] = &[
     ),
     ("search::faults_respect_their_kinds_and_max_down", faults_respect_their_kinds_and_max_down),
     ("search::faults_at_events_spare_a_pid_file", faults_at_events_spare_a_pid_file),
+    ("search::a_longer_timeout_is_no_fix", a_longer_timeout_is_no_fix),
     ("search::a_sequence_waits_for_a_line", a_sequence_waits_for_a_line),
     ("search::a_hold_stops_only_one_thread", a_hold_stops_only_one_thread),
     ("search::a_thread_is_held_at_a_log_line", a_thread_is_held_at_a_log_line),
@@ -57,6 +58,21 @@ fn faults_at_events_spare_a_pid_file() {
         return;
     };
     call(folder.path(), "fuzz s.toml --from 0 --seeds 30 -j1").code(0);
+    let toml = format!("{SCRIPTED}[faults]\nkinds = ['crashes']\nstorm = '2s'\nspared-files = ['*.lock']");
+    std::fs::write(folder.path().join("s.toml"), toml).unwrap();
+    call(folder.path(), "fuzz s.toml --from 0 --seeds 100 -j1 --fail-fast --strategy events").code(1);
+}
+
+fn a_longer_timeout_is_no_fix() {
+    // A rotation pauses each server for at most 27 % of the storm, so only a stretched pause exceeds 300 s.
+    let script = "while SECONDS=0; read -t 20 <> <(:); ((SECONDS < 60)); do :; done; exit 1";
+    let toml = format!("{SCRIPTED}count = 3\n[faults]\nkinds = ['pauses']\nstorm = '10m'");
+    let Some(folder) = story(&toml, script) else { return };
+    let folder = folder.path();
+    call(folder, "shrink s.toml:1 --strategy rotation -o min.json").code(1).stdout("one pause");
+    std::fs::write(folder.join("c.sh"), script.replace("60", "300")).unwrap();
+    call(folder, "fuzz s.toml --from 0 --seeds 4 --strategy rotation").code(0);
+    call(folder, "replay min.json").code(1).stdout("still fails");
 }
 
 fn faults_respect_their_kinds_and_max_down() {

@@ -62,8 +62,8 @@ impl Part {
         let (file, first_file) = (&self.file, &first.file);
         let error = if whole(own) != whole(other) {
             format!(
-                "{file} and {first_file} are shards of different campaigns: stories, --from, --seeds, --time, --cpu, --bug and \
-                 --schedule must be the same"
+                "{file} and {first_file} are shards of different campaigns: stories, --from, --seeds, --time, --cpu, --bug, \
+                 --strategy and --schedule must be the same"
             )
         } else if self.shard().of != first.shard().of {
             let of = first.shard().of;

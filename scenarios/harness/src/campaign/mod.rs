@@ -59,7 +59,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::outcome::{RunResult, Tolerance, names_story_file};
+use crate::outcome::{Rules, RunResult, Tolerance, names_story_file};
 use crate::recording::changes::hash_of_variables;
 pub(crate) use crate::run::Unit;
 use crate::run::catalog::Catalog;
@@ -85,7 +85,7 @@ pub(crate) use schedules::Schedules;
 pub(crate) use shard::{Shard, shard};
 use state::State;
 pub(crate) use tally::{FILES_PER_FAILURE, FailureReport, Rejection, StoryTally};
-pub(crate) use verify::{Answer, Baseline, OnExt4, measure, verify};
+pub(crate) use verify::{Answer, Baseline, OnExt4, Recipe, measure, verify};
 pub(crate) use worker::serve;
 #[doc(hidden)]
 pub use write::{write_atomically, write_below, write_private};
@@ -261,7 +261,9 @@ impl Campaign {
     ) -> Result<(), CommandError> {
         let plan = self.state.plan.clone();
         let starts = Vec::from_iter(find_stories(&plan, &self.stories)?.iter().map(|it| it.starts));
-        let rules = Vec::from_iter(plan.stories.iter().map(|story| known.rules(story)));
+        let rules = Vec::from_iter(
+            plan.stories.iter().map(|story| Rules { strategy: plan.strategy, ..known.rules(story) }),
+        );
         let open = self.state.open_runs().map_while(|n| {
             let (story, seed) = plan.run(n)?;
             let unit =
@@ -274,7 +276,7 @@ impl Campaign {
             })
         });
         let widest = starts.iter().flatten().copied().max_by_key(|starts| starts.block());
-        let mut blocks = blocks::Blocks::new(open, widest, plan.time_ms.is_some());
+        let mut blocks = blocks::Blocks::new(open, widest, plan.time_ms.or(plan.cpu_budget_ms).is_some());
         let clock = CpuClock::start(pool, self.state.cpu_ms);
         let (campaign, failed) = (RefCell::new(self), RefCell::new(None));
         let mut next = |worker| {

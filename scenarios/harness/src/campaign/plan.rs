@@ -5,6 +5,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Schedules, Shard, StoryTally};
+use crate::outcome::is_default;
+use crate::weather::Mix;
 
 /// The plan of a campaign. Two campaigns with the same plan have the same result, on any machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +41,9 @@ pub(crate) struct Plan {
     pub(crate) bug: Option<String>,
     /// The schedules of the seeds.
     pub(crate) schedule: Schedules,
+    /// The fault strategies of the seeds.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) strategy: Mix,
 }
 
 impl Plan {
@@ -91,6 +96,7 @@ pub(super) mod tests {
             shard: None,
             bug: None,
             schedule: Schedules::Portfolio,
+            strategy: Mix::default(),
         }
     }
 

@@ -174,6 +174,7 @@ mod tests {
             shard,
             bug: None,
             schedule: Schedules::Portfolio,
+            strategy: Default::default(),
         };
         CampaignResult::new(plan, tallies.collect(), 0)
     }

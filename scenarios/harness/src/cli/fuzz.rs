@@ -23,6 +23,7 @@ use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_line, print_note};
 use crate::support::units::span;
+use crate::weather::Mix;
 
 /// The number of seeds per story without `--seeds` and `--time`.
 const SEEDS: u64 = 1000;
@@ -61,6 +62,10 @@ pub(crate) struct Fuzz {
     /// Scheduling strategy for all seeds; `portfolio` shares them among random, pos and pctcp3
     #[arg(long, value_name = "NAME", default_value = "portfolio")]
     schedule: Schedules,
+    /// Fault strategies, separated by commas: walk, episodes, events, elections, rotation or catch-up. NAME=N changes
+    /// one weight of the default mix instead
+    #[arg(long, value_name = "NAMES", default_value = "mixed")]
+    strategy: Mix,
     /// Run shard I of N of the campaign. Needs --from, which must be the same for all shards [default: read
     /// from the environment: STORMGLASS_SHARD, or the variables of GitLab, Buildkite, CircleCI, Azure
     /// Pipelines, AWS Batch, Slurm and Kubernetes]
@@ -77,7 +82,7 @@ pub(crate) struct Fuzz {
         value_name = "STATE",
         num_args = 0..=1,
         require_equals = true,
-        conflicts_with_all = ["stories", "seeds", "time", "cpu", "from", "bug", "schedule", "shard", "corpus"]
+        conflicts_with_all = ["stories", "seeds", "time", "cpu", "from", "bug", "schedule", "strategy", "shard", "corpus"]
     )]
     resume: Option<Option<PathBuf>>,
     /// Folder of earlier findings, which run before the campaign's own seeds
@@ -171,6 +176,7 @@ impl Fuzz {
             shard,
             bug: self.bug.clone(),
             schedule: self.schedule,
+            strategy: self.strategy,
         })
     }
 

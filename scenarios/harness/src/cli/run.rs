@@ -20,6 +20,7 @@ use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
 use crate::support::terminal::{print_json, print_line, printable};
+use crate::weather::Mix;
 
 #[derive(Args)]
 pub(crate) struct Run {
@@ -34,6 +35,9 @@ pub(crate) struct Run {
     /// Scheduling strategy; `portfolio` chooses the one that `fuzz` uses for the seed
     #[arg(long, value_name = "NAME", default_value = "random")]
     schedule: Schedules,
+    /// Fault strategies from which the seed chooses, as for `fuzz`
+    #[arg(long, value_name = "NAMES", default_value = "mixed")]
+    strategy: Mix,
     /// Write every event of the run to FILE, as JSON lines; - is stdout
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Trace))]
     trace: Option<PathBuf>,
@@ -61,7 +65,8 @@ impl Run {
         let story = select::story(stories, &self.story)?;
         select::with_bug(stories, vec![story], self.bug.as_deref())?;
         let seed = self.seed.unwrap_or_else(|| Seed::fresh().0);
-        let unit = Unit::new(story.name(), seed, self.bug.as_deref()).under(self.schedule.of(seed));
+        let mut unit = Unit::new(story.name(), seed, self.bug.as_deref()).under(self.schedule.of(seed));
+        unit.rules.strategy = self.strategy;
         let comparison = Comparison::new(self.html.is_some())?;
         let (outcome, trace) = match (&self.trace, &self.html) {
             // Skip the trace: executables can print their logs directly, and tracing makes a run

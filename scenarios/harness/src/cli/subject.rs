@@ -19,6 +19,7 @@ use crate::story::Threads;
 use crate::support::error::CommandError;
 use crate::support::inputs::changes;
 use crate::support::terminal::{print_note, printable};
+use crate::weather::Mix;
 
 /// The arguments that name a run.
 #[derive(Args, Default)]
@@ -30,6 +31,9 @@ pub struct Named {
     /// [default: random]
     #[arg(long, value_name = "NAME")]
     pub(super) schedule: Option<Schedules>,
+    /// Fault strategies from which the seed chooses, as for `fuzz`. A file names its own [default: mixed]
+    #[arg(long, value_name = "NAMES")]
+    pub(super) strategy: Option<Mix>,
     /// Use the programs and files recorded with the finding, or those now on the host [default: recorded; current if you have
     /// changed the story or one of your own programs or files]
     #[arg(long, value_name = "WHICH")]
@@ -98,6 +102,14 @@ impl Named {
         select::with_bug(stories, vec![story], subject.unit.bug.as_deref())?;
         subject.unit.story = story.name().into();
         stories.advice(story.name()).into_iter().for_each(print_note);
+        if let Some(strategy) = self.strategy {
+            if subject.file.is_some() {
+                return Err(CommandError::usage(format!(
+                    "{what} names its own faults; leave out --strategy"
+                )));
+            }
+            subject.unit.rules.strategy = strategy;
+        }
         subject.under(self.schedule)
     }
 

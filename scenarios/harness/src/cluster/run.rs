@@ -52,11 +52,13 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
                 let name = client.name().to_owned();
                 driver.operate(&name, &mut client, pace).await;
                 tally.final_from.update(|from| from.or(Some(stage.world().now().as_nanos() as u64)));
-                driver.read_finally(&mut client, pace).await;
+                driver.read_finally(&name, &mut client, pace).await;
             }
         };
         test.add_client(name, Box::pin(work), first_answer);
     }
+    let checked = shared.clone();
+    test.is_history_valid = Box::new(move || checked.workload.journal.is_valid());
     test.run().await;
     shared.workload.journal.record_end();
 }
@@ -113,6 +115,7 @@ struct Test {
     first_answers: Vec<oneshot::Receiver<()>>,
     last_errors: Rc<RefCell<Vec<LastError>>>,
     monitors: Rc<[Monitor]>,
+    is_history_valid: Box<dyn Fn() -> bool>,
 }
 
 impl Test {
@@ -185,6 +188,7 @@ impl Test {
             first_answers: Vec::new(),
             last_errors,
             monitors,
+            is_history_valid: Box::new(|| false),
         })
     }
 
@@ -238,6 +242,10 @@ impl Test {
 impl FrontEnd for Test {
     fn inject_faults(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async { self.stage.storm(self.weather, &self.server_nodes(), &self.client_nodes()).await })
+    }
+
+    fn is_history_valid(&self) -> bool {
+        (self.is_history_valid)()
     }
 
     fn record_end(&self) {

@@ -173,6 +173,8 @@ pub(super) trait Journal<Op, Reply> {
     fn answer(&self, call: Call, op: &Op, reply: Reply);
     /// Records that a call has certainly had no effect.
     fn fail(&self, call: Call);
+    /// Returns whether the history so far is linearizable. No operation may be in flight.
+    fn is_valid(&self) -> bool;
     /// Adds the summary of the history to the evidence.
     fn record_end(&self);
 }
@@ -211,6 +213,10 @@ impl<M: Model, Op, Reply> Journal<Op, Reply> for Typed<M, Op, Reply> {
 
     fn fail(&self, call: Call) {
         self.history.withdraw(call);
+    }
+
+    fn is_valid(&self) -> bool {
+        self.history.check(None, |_| {}).is_empty()
     }
 
     fn record_end(&self) {

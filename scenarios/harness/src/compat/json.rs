@@ -11,7 +11,7 @@ use crate::outcome::{
     EventCounts, Failure, Gap, Identified, Identity, Profile, Rules, RunResult, Tested, Verdict, Violation,
     hex, is_default,
 };
-use crate::weather::{Entry, Injected};
+use crate::weather::{Injected, Step};
 
 #[derive(Serialize, Deserialize)]
 struct Json {
@@ -51,7 +51,7 @@ struct Json {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     faults: Vec<Injected>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    script: Vec<Entry>,
+    steps: Vec<Step>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     weather: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -136,7 +136,7 @@ impl Serialize for RunResult {
             seen: run.seen,
             tested: run.tested,
             faults: run.faults,
-            script: run.script,
+            steps: run.steps,
             weather: run.weather,
             converged_ns: run.converged_ns,
             file: run.file,
@@ -173,7 +173,7 @@ impl<'de> Deserialize<'de> for RunResult {
             seen: json.seen,
             tested: json.tested,
             faults: json.faults,
-            script: json.script,
+            steps: json.steps,
             weather: json.weather,
             converged_ns: json.converged_ns,
             file: json.file,

@@ -8,7 +8,7 @@ use super::{
     EventCounts, Failure, Gap, Identity, Profile, Rules, Tested, Tolerance, Verdict, Violation,
     ViolationKind, is_default,
 };
-use crate::weather::{Entry, Injected};
+use crate::weather::{Injected, Step};
 
 /// Everything that one run has shown. Workers send it, findings store it, and reports are rendered
 /// from it. The module `compat` defines its JSON.
@@ -46,8 +46,8 @@ pub struct RunResult {
     pub tested: Tested,
     /// The faults that struck whole nodes and links of a story file. `tested` counts all faults.
     pub faults: Vec<Injected>,
-    /// What `confirm` needs to repeat the random faults, if the unit asked for it.
-    pub script: Vec<Entry>,
+    /// The faults of the strategy as steps, if the run has failed or its decisions were recorded.
+    pub steps: Vec<Step>,
     /// The faults in words, for people.
     pub weather: Vec<String>,
     /// The virtual time from the end of the faults until the recovery, in nanoseconds.
@@ -82,7 +82,7 @@ impl RunResult {
             seen: EventCounts::new(),
             tested: Tested::default(),
             faults: Vec::new(),
-            script: Vec::new(),
+            steps: Vec::new(),
             weather: Vec::new(),
             converged_ns: None,
             file: None,
@@ -169,6 +169,9 @@ impl RunResult {
         }
         if !is_default(&self.schedule) {
             reference.push_str(&format!(" --schedule {}", self.schedule));
+        }
+        if !is_default(&self.rules.strategy) {
+            reference.push_str(&format!(" --strategy {}", self.rules.strategy));
         }
         reference
     }

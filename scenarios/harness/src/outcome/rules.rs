@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::Failure;
+use super::{Failure, is_default};
+use crate::weather::{Mix, Step};
 
 /// The format of the findings that this version writes. An older finding replays with the behaviour
 /// of its format:
@@ -14,7 +15,8 @@ use super::Failure;
 /// - Up to 3: the first fault of a long storm may come late.
 /// - Up to 4: all disks use the POSIX model, and there are no fault strategies.
 /// - Up to 5: network faults spare the links to exempt nodes, and Python buffers its output even
-///   in a story with invariants.
+///   in a story with invariants. There is no walk, short ending or final restart, faults grow with the
+///   storm only up to 40 s, and threads do not stall at lock functions.
 pub(crate) const FINDING_FORMAT: u32 = 6;
 
 /// The switches of a run. Shrinking and verification keep them.
@@ -29,11 +31,23 @@ pub struct Rules {
     /// The ids of the known failures. The run continues after one if the system can.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) known: BTreeSet<String>,
+    /// The fault strategies from which the seed chooses.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) strategy: Mix,
+    /// The steps that replace the faults of the seed's strategy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) steps: Option<Vec<Step>>,
 }
 
 impl Default for Rules {
     fn default() -> Rules {
-        Rules { format: FINDING_FORMAT, forces_ext4: false, known: BTreeSet::new() }
+        Rules {
+            format: FINDING_FORMAT,
+            forces_ext4: false,
+            known: BTreeSet::new(),
+            strategy: Mix::default(),
+            steps: None,
+        }
     }
 }
 

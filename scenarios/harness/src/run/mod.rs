@@ -37,7 +37,6 @@ use crate::story::Story;
 use crate::story::stage::{FinalCheck, Record, Stage};
 use crate::support::streams::SHIFT;
 use crate::verdict::{self, Conclusion, Extent, RunRecord};
-use crate::weather::Script;
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
 pub(crate) const MAX_EVENTS: u64 = 50_000_000;
@@ -133,6 +132,7 @@ fn prepare(
     let mut sim = new_sim(config);
     sim.set_rules(SimulatorRules {
         is_before_format_5: unit.rules.format < 5,
+        is_before_format_6: unit.rules.is_before_format_6(),
         forces_ext4: unit.rules.forces_ext4,
         gets_output_of_own_thread: !unit.runs_in_test,
     });
@@ -161,7 +161,6 @@ fn perform(
     let start = Course::shared(story, unit);
     let record = Rc::new(RefCell::new(Record::new(own, unit.rules.clone(), start.is_some())));
     record.borrow().storm.borrow_mut().injected = (story.profile() == Profile::Cluster).then(Vec::new);
-    record.borrow().storm.borrow_mut().script = unit.lists_script.then(Vec::new).map(Script::Record);
     let shift = SHIFT.to_string();
     record.borrow_mut().shifts_faults =
         unit.overrides.points.contains_key(&shift) || unit.overrides.calms(&shift);
@@ -233,7 +232,7 @@ fn perform(
 fn take_weather(record: &mut Record) -> Vec<String> {
     let mut lines = std::mem::take(&mut record.weather);
     let struck = std::mem::take(&mut record.storm.borrow_mut().struck);
-    lines.extend(struck.iter().take(MAX_LISTED_FAULTS).cloned());
+    lines.extend(struck.iter().take(MAX_LISTED_FAULTS).map(ToString::to_string));
     if struck.len() > MAX_LISTED_FAULTS {
         lines.push(format!("{} more faults", struck.len() - MAX_LISTED_FAULTS));
     }
@@ -266,6 +265,7 @@ fn result_of<T>(
     let Conclusion { verdict, failures, gaps, inconclusive, tested } = conclusion;
     let weather = take_weather(&mut record);
     let storm = record.storm.take();
+    let steps = if verdict == Verdict::Holds && unit.decisions.is_none() { Vec::new() } else { storm.steps };
     let mut seen: EventCounts = record.seen;
     for (name, counts) in &ran.properties {
         *seen.entry(name.clone()).or_default() += counts.held;
@@ -288,10 +288,7 @@ fn result_of<T>(
         seen,
         tested,
         faults: storm.injected.unwrap_or_default(),
-        script: match storm.script {
-            Some(Script::Record(entries)) => entries,
-            _ => Vec::new(),
-        },
+        steps,
         weather,
         converged_ns: record.converged.map(nanos),
         file: None,

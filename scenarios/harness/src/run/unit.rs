@@ -8,6 +8,9 @@ use stormglass_sim::chance::Overrides;
 use stormglass_sim::{Schedule, process};
 
 use crate::outcome::{Rules, RunResult, Verdict, Violation};
+use crate::support::fault_table::FaultName;
+use crate::support::streams::{SHIFT, STRETCH, of_stored_steps};
+use crate::weather::Step;
 
 /// One run that a worker is to do.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -66,9 +69,6 @@ pub struct Unit {
     /// Whether a story of executables prints their output.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_logs: bool,
-    /// Whether to record the script with which `confirm` repeats the faults on a real cluster.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub lists_script: bool,
     /// The run's maximum CPU time, set by the worker.
     #[serde(skip)]
     pub timeout: Option<Duration>,
@@ -108,6 +108,16 @@ impl Unit {
         Unit { schedule, ..self }
     }
 
+    /// Returns the unit with exactly these steps in place of the faults of its strategy.
+    pub(crate) fn with_steps(mut self, steps: Vec<Step>) -> Unit {
+        for stream in FaultName::all().map(of_stored_steps).chain([SHIFT, STRETCH].map(|it| it.to_string())) {
+            self.overrides.points.remove(&stream);
+            self.overrides.calm_streams.remove(&stream);
+        }
+        self.rules.steps = Some(steps);
+        self
+    }
+
     /// Returns whether story, seed, bug and schedule determine the run.
     pub(crate) fn is_plain(&self) -> bool {
         self.overrides.is_empty() && self.until_ns.is_none() && self.rules.is_default()
@@ -124,6 +134,9 @@ impl Unit {
         }
         if self.schedule != Schedule::default() {
             name.push_str(&format!("-{}", self.schedule));
+        }
+        if self.rules.strategy != Default::default() {
+            name.push_str(&format!("-{}", self.rules.strategy).replace([',', '='], "-"));
         }
         name
     }

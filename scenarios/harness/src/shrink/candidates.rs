@@ -132,7 +132,7 @@ pub(super) struct WorkerCandidates {
     began: Stopwatch,
     locate: Option<Locate>,
     /// The latest recorded run, which is reused if runs are costly or the time budget is spent.
-    latest: Record,
+    pub(super) latest: Record,
 }
 
 /// The number of events from which a Rust story with fault strategies is reduced like a cluster of real servers.
@@ -144,11 +144,17 @@ fn has_large_storm(outcome: &RunResult) -> bool {
         && outcome.events >= LARGE_RUN
 }
 
-/// A run with its decisions.
-struct Record {
-    unit: Unit,
+/// A candidate that has the failure.
+struct Found {
+    index: usize,
     outcome: RunResult,
-    decisions: Vec<Decision>,
+}
+
+/// A run with its decisions.
+pub(super) struct Record {
+    unit: Unit,
+    pub(super) outcome: RunResult,
+    pub(super) decisions: Vec<Decision>,
     violation: Option<Moment>,
 }
 
@@ -254,10 +260,54 @@ impl WorkerCandidates {
         Unit { overrides: overrides.clone(), may_branch: self.locate.is_some(), ..self.unit.clone() }
     }
 
+    /// Returns the run of which the candidates are variations.
+    pub(super) fn subject(&self) -> &Unit {
+        &self.unit
+    }
+
+    /// Makes the first of `count` runs that has the failure the subject, and returns its outcome.
+    pub(super) fn switch_to_first(
+        &mut self,
+        count: usize,
+        candidate: &dyn Fn(usize) -> Unit,
+    ) -> Result<Option<RunResult>, CommandError> {
+        let max_events = self.max_events;
+        let candidate = |nth| Unit { max_events, until_ns: None, ..candidate(nth) };
+        let Some(found) = self.first_failing(count, &candidate)? else { return Ok(None) };
+        self.unit = candidate(found.index);
+        Ok(Some(found.outcome))
+    }
+
+    /// Runs as many candidates at once as there are workers. Neither the result nor the count of runs depends
+    /// on their number.
+    fn first_failing(
+        &mut self,
+        count: usize,
+        candidate: &dyn Fn(usize) -> Unit,
+    ) -> Result<Option<Found>, CommandError> {
+        let count = count.min(usize::try_from(self.left()).unwrap_or(usize::MAX));
+        for from in (0..count).step_by(self.workers) {
+            if self.is_exhausted() {
+                break;
+            }
+            let mut outcomes =
+                self.pool.run_all((from..count.min(from + self.workers)).map(candidate).collect())?;
+            let found = outcomes.iter().position(|outcome| self.has_failure(outcome));
+            self.count_runs(found.map_or(outcomes.len(), |found| found + 1));
+            if let Some(found) = found {
+                return Ok(Some(Found { index: from + found, outcome: outcomes.swap_remove(found) }));
+            }
+        }
+        Ok(None)
+    }
+
     /// Runs a unit with a record of its decisions, unless that has just been done.
     fn recorded(&mut self, unit: Unit) -> Result<(RunResult, Vec<Decision>), CommandError> {
         let known = &self.latest.unit;
-        let is_same = known.overrides == unit.overrides && known.until_ns == unit.until_ns;
+        let is_same = known.seed == unit.seed
+            && known.rules == unit.rules
+            && known.overrides == unit.overrides
+            && known.until_ns == unit.until_ns;
         // Reuse the latest record only if runs are costly or time is up. Otherwise run again, which
         // also reveals nondeterminism in the code under test.
         if !is_same || self.locate.is_none() && self.began.elapsed() < self.time {
@@ -278,28 +328,14 @@ impl WorkerCandidates {
 }
 
 impl Candidates for WorkerCandidates {
-    /// Runs as many candidates at once as there are workers. Neither the result nor the count of runs depends
-    /// on their number.
     fn first(
         &mut self,
         count: usize,
         candidate: &dyn Fn(usize) -> Overrides,
     ) -> Result<Option<usize>, CommandError> {
-        let count = count.min(usize::try_from(self.left()).unwrap_or(usize::MAX));
-        for from in (0..count).step_by(self.workers) {
-            if self.is_exhausted() {
-                break;
-            }
-            let batch = from..count.min(from + self.workers);
-            let units = batch.map(|nth| self.unit(&candidate(nth))).collect();
-            let outcomes = self.pool.run_all(units)?;
-            let found = outcomes.iter().position(|outcome| self.has_failure(outcome));
-            self.count_runs(found.map_or(outcomes.len(), |found| found + 1));
-            if let Some(found) = found {
-                return Ok(Some(from + found));
-            }
-        }
-        Ok(None)
+        let unit = self.unit(&Overrides::default());
+        let found = self.first_failing(count, &|nth| Unit { overrides: candidate(nth), ..unit.clone() })?;
+        Ok(found.map(|found| found.index))
     }
 
     fn record(&mut self, overrides: &Overrides) -> Result<(RunResult, Vec<Decision>), CommandError> {

@@ -91,11 +91,7 @@ impl Search<'_> {
             self.overrides.points.remove(&reactions);
             self.overrides.calm(reactions);
         }
-        for stream in FaultName::all().map(|fault| RandomStream::Happens(fault).to_string()) {
-            if self.decisions.iter().all(|decision| decision.stream != stream) {
-                self.overrides.calm(stream);
-            }
-        }
+        forbid_other_kinds(&mut self.overrides, &self.decisions);
     }
 
     /// Ends the run soon after its violation, and removes the faults in between.
@@ -183,4 +179,13 @@ pub(super) fn keep_only(base: &Overrides, all: &[Decision], kept: &[Decision]) -
         overrides.set(decision.stream.clone(), decision.index, decision.value);
     }
     overrides
+}
+
+/// Disables the fault kinds that occur in none of these decisions.
+pub(super) fn forbid_other_kinds(overrides: &mut Overrides, decisions: &[Decision]) {
+    for stream in FaultName::all().map(|fault| RandomStream::Happens(fault).to_string()) {
+        if decisions.iter().all(|decision| decision.stream != stream) {
+            overrides.calm(stream);
+        }
+    }
 }

@@ -18,7 +18,7 @@
 //! be removed is still removed.
 //!
 //! Runs that take seconds are reduced faults first: see [`costly`]. A large run of a Rust story is first
-//! reduced that way, and the result then goes through the steps above.
+//! reduced that way, and the result then goes through the steps above. Before all that, [`steps`] shortens a walk.
 
 mod candidates;
 mod costly;
@@ -26,6 +26,7 @@ mod ddmin;
 mod part;
 mod shorter_run;
 mod stalls;
+mod steps;
 #[cfg(test)]
 mod tests;
 
@@ -123,13 +124,13 @@ pub(crate) fn shrink(
     effort: &Effort,
     progress: &mut dyn FnMut(&Size),
 ) -> Result<Shrunk, CommandError> {
-    let overrides = unit.overrides.clone();
-    let until_ns = unit.until_ns;
     // Reserve a sixth of the time for measuring the reproduction rate of the result.
     let mut candidates = WorkerCandidates::new(unit, ids, &Effort { time: effort.time / 6 * 5, ..*effort })?;
     let is_file = candidates.profile.is_loaded_from_file();
     let named = |size: &Size| if is_file { size.with_fixed_clients() } else { size.clone() };
     let mut progress = |size: &Size| progress(&named(size));
+    let original = steps::delete(&mut candidates, &mut progress)?;
+    let Unit { overrides, until_ns, .. } = candidates.subject().clone();
     let first = if candidates.is_costly() { costly::search } else { search };
     let mut shrunk = first(&mut candidates, overrides, &mut progress)?;
     // What remains of a large run of a Rust story is often cheap enough for the thorough search.
@@ -138,7 +139,8 @@ pub(crate) fn shrink(
         let second = search(&mut candidates, shrunk.finding.overrides.clone(), &mut progress)?;
         shrunk = shrunk.continued_by(second);
     }
-    (shrunk.before, shrunk.after) = (named(&shrunk.before), named(&shrunk.after));
+    (shrunk.before, shrunk.after) =
+        (named(original.as_ref().unwrap_or(&shrunk.before)), named(&shrunk.after));
     shrunk.finding.until_ns = shrunk.finding.until_ns.or(until_ns);
     shrunk.ended_by = candidates.reached_limit().filter(|_| !shrunk.finished);
     candidates.add_aftermath(&mut shrunk.finding)?;

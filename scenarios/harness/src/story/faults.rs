@@ -1,6 +1,7 @@
 //! The methods of [`Stage`] that inject faults.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use futures::FutureExt;
 use stormglass_sim::NodeId;
@@ -8,18 +9,41 @@ use stormglass_sim::activity::{Phase, include_native_nodes};
 
 use super::stage::Stage;
 use crate::outcome::Gap;
-use crate::weather::{FaultPlan, Kind, Missed, Shared, Strike, Target, Weather, strike_now};
+use crate::support::fault_table::FaultName;
+use crate::weather::{
+    Epilogue, FaultPlan, FinalRestart, Kind, Missed, Mix, Planning, Shared, Strike, Target, Weather, happens,
+    strike_now,
+};
+
+/// How long a server is down in the restart after the final reads.
+const FINAL_DOWNTIME: Duration = Duration::from_millis(10);
 
 impl Stage {
     /// Runs the storm: draws the faults from the seed, injects them, and ends them all. The clients keep
     /// running. In edition 2, and for executables, most seeds also inject faults at the servers' events.
     pub async fn storm(&self, weather: Weather, servers: &[NodeId], clients: &[NodeId]) {
-        let covers_rust_nodes = self.is_strict() && !self.rules().is_before_format_6();
+        let (world, rules) = (self.world(), self.rules());
+        let is_before_format_6 = rules.is_before_format_6();
+        let covers_rust_nodes = self.is_strict() && !is_before_format_6;
         if covers_rust_nodes {
             include_native_nodes();
         }
-        let has_strategies = covers_rust_nodes || servers.iter().any(|it| self.world().is_executable(*it));
-        let mut plan = FaultPlan::for_servers(&weather, self.world(), servers.len(), has_strategies);
+        let has_strategies = covers_rust_nodes || servers.iter().any(|it| world.is_executable(*it));
+        let mix = if is_before_format_6 { Mix::FORMAT_5 } else { rules.strategy };
+        let mut groups = Vec::new();
+        if self.shared(|storm| storm.has_workload) {
+            groups = self.shared(|storm| storm.groups.clone());
+            groups.iter_mut().for_each(|group| group.retain(|node| servers.contains(node)));
+            self.shared(|storm| storm.epilogue = Epilogue::draw(&weather, mix, world, servers));
+        }
+        let planning = has_strategies.then_some(Planning { mix, groups, is_before_format_6 });
+        let mut plan = FaultPlan::for_servers(&weather, world, servers.len(), planning.as_ref());
+        let number = self.shared(|storm| storm.storms);
+        self.shared(|storm| storm.storms += 1);
+        match rules.steps.filter(|_| has_strategies) {
+            Some(steps) => plan.follow(&steps, number, &weather),
+            None => plan.recorded_as = has_strategies.then_some(number),
+        }
         if self.record.borrow().shifts_faults {
             plan.shift(self.world());
         }
@@ -124,7 +148,26 @@ impl Stage {
     #[doc(hidden)]
     pub async fn strike_now(&self, strikes: Vec<Strike>, servers: &[NodeId]) {
         let shared = self.record.borrow().storm.clone();
-        strike_now(self.world(), &shared, strikes, servers).await;
+        strike_now(self.world(), &shared, strikes, servers, self.world().now()).await;
+    }
+
+    /// Returns how the run is to end after its latest storm.
+    pub(crate) fn take_epilogue(&self) -> Epilogue {
+        self.shared(|storm| std::mem::take(&mut storm.epilogue))
+    }
+
+    /// Returns whether a planned final restart takes place. It does unless `shrink` has removed it.
+    pub(crate) fn has_final_restart(&self) -> bool {
+        happens(self.world(), FaultName::FINAL_RESTART)
+    }
+
+    /// Restarts the running servers of one batch.
+    pub(crate) async fn restart_finally(&self, restart: &FinalRestart, batch: &[NodeId]) {
+        let (world, shared) = (self.world(), self.record.borrow().storm.clone());
+        let targets = batch.iter().copied().filter(|node| world.is_up(*node)).map(Target::Node);
+        let strike = Strike::new(restart.kind, world.now() - restart.storm_began, FINAL_DOWNTIME, targets);
+        strike_now(world, &shared, vec![strike], batch, restart.storm_began).await;
+        self.mark_calm();
     }
 
     /// Returns a future that completes the next time a fault begins or ends, or when the fault
@@ -143,7 +186,7 @@ impl Stage {
         self.shared(|storm| storm.damaged.contains(&server))
     }
 
-    fn shared<R>(&self, act: impl FnOnce(&mut Shared) -> R) -> R {
+    pub(crate) fn shared<R>(&self, act: impl FnOnce(&mut Shared) -> R) -> R {
         act(&mut self.record.borrow().storm.borrow_mut())
     }
 }

@@ -206,9 +206,18 @@ impl Kind {
 }
 
 impl FaultName {
+    /// The restart of all servers between two rounds of final reads.
+    pub(crate) const FINAL_RESTART: FaultName = FaultName { stream: "final-restart", noun: "final restart" };
+    /// The crash of the minority that stays down after the storm.
+    pub(crate) const FINAL_OUTAGE: FaultName = FaultName { stream: "final-outage", noun: "crash" };
+
     pub(crate) fn all() -> impl Iterator<Item = FaultName> {
         let points = [CrashPoint::Synced, CrashPoint::Replying].map(FaultName::from);
-        Kind::all().filter(|kind| kind.can_strike()).map(Kind::name).chain(points)
+        Kind::all()
+            .filter(|kind| kind.can_strike())
+            .map(Kind::name)
+            .chain(points)
+            .chain([FaultName::FINAL_RESTART, FaultName::FINAL_OUTAGE])
     }
 }
 

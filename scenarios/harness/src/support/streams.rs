@@ -33,6 +33,17 @@ pub(crate) const EPISODES: RandomStream<'static> = RandomStream::Weather("episod
 /// finding. It is used only if an override names it.
 pub(crate) const SHIFT: RandomStream<'static> = RandomStream::Weather("shift");
 
+/// The stream that stretches stored steps. It is used only together with [`SHIFT`].
+pub(crate) const STRETCH: RandomStream<'static> = RandomStream::Weather("stretch");
+
+/// The stream that decides whether a seed gets a walk, and seeds it.
+pub(crate) const WALK: RandomStream<'static> = RandomStream::Weather("walk");
+
+/// Returns the name of the stream that decides whether each stored step with this fault takes place.
+pub(crate) fn of_stored_steps(fault: FaultName) -> String {
+    format!("{}/stored", RandomStream::Happens(fault))
+}
+
 /// A random stream. Findings name streams by their text form, so that never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RandomStream<'a> {

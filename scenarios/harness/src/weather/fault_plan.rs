@@ -1,6 +1,5 @@
 //! The random faults of one seed.
 
-use std::fmt;
 use std::time::Duration;
 
 use stormglass_checker::Sort;
@@ -10,15 +9,15 @@ use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::{CrashPoint, World};
 
 use super::crash_points::PointCrashes;
+use super::inject::walk::Walk;
 use super::partition::Shape;
 use super::reactions::Rule;
 use super::storm::stream;
-use super::strategy::Strategy;
+use super::strategy::{Planning, Strategy};
 use super::strike::{Drawn, Roles};
-use super::{Kind, Strike, Target, Weather, episodes};
+use super::{Kind, SPARED_FILES, Step, Strike, Target, Weather, episodes};
 use crate::support::fault_table::{FaultName, Occurs};
 use crate::support::streams::{RandomStream, STYLE};
-use crate::support::units::span;
 
 /// The mean interval between two faults of one kind, and their mean duration.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -44,13 +43,28 @@ pub struct FaultPlan {
     pub(crate) strikes: Vec<Strike>,
     /// The rules that inject faults in response to events.
     pub(crate) rules: Vec<Rule>,
+    pub(super) chain: Option<Chain>,
+    /// The number of the storm, if its faults are recorded as steps.
+    pub(crate) recorded_as: Option<usize>,
+    /// The name under which `shrink` removes the strikes, if it is not that of their kind.
+    pub(super) fault_name: Option<FaultName>,
+    pub(super) spared_files: &'static [&'static str],
     /// The strategy that produced this plan, or `None` if the story has no strategies.
     pub(crate) strategy: Option<Strategy>,
     /// Whether the workload should favour reads, to detect stale answers from an outdated server.
     pub(crate) wants_reads: bool,
     /// A crash of a minority of the servers after all other faults, for `minority_stays_down`.
-    pub(crate) final_outage: Option<Strike>,
+    pub(crate) final_outage: Option<Box<FaultPlan>>,
     pub(crate) max_down: usize,
+}
+
+/// Faults of which each waits for the one before it.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Chain {
+    /// The steps are drawn one by one, while the storm runs.
+    Walk(Walk),
+    /// The steps are those of another run.
+    Stored(Vec<Step>),
 }
 
 /// The clock faults of one seed.
@@ -70,11 +84,11 @@ impl FaultPlan {
         weather: &Weather,
         world: World,
         servers: usize,
-        has_strategies: bool,
+        planning: Option<&Planning>,
     ) -> FaultPlan {
-        let mut plan = FaultPlan::draw_style(weather, world, servers, has_strategies);
-        if has_strategies {
-            plan.apply_strategy(weather, world, servers);
+        let mut plan = FaultPlan::draw_style(weather, world, servers, planning.is_some());
+        if let Some(planning) = planning {
+            plan.apply_strategy(weather, world, servers, planning);
         }
         if let Some(lasts) = weather.final_outage {
             let stream = stream(world, RandomStream::Weather("final outage"));
@@ -82,10 +96,25 @@ impl FaultPlan {
                 Roles { random: stream.next_u64(), is_aimed: stream.below(2) == 0, prefers_connected: false };
             let ranks = [Target::Leader].into_iter().chain((0..).map(Target::Follower));
             let minority = ranks.take(servers.saturating_sub(1) / 2);
-            plan.final_outage =
-                Some(Strike::new(Kind::Crashes, Duration::ZERO, lasts, minority).drawn(Drawn::plain(roles)));
+            let outage =
+                Strike::new(Kind::Crashes, Duration::ZERO, lasts, minority).drawn(Drawn::plain(roles));
+            let fault_name = planning.filter(|it| !it.is_before_format_6).map(|_| FaultName::FINAL_OUTAGE);
+            plan.final_outage = Some(Box::new(FaultPlan { fault_name, ..FaultPlan::of(vec![outage]) }));
         }
         plan
+    }
+
+    /// Replaces the drawn faults with the steps that another run had in its storm number `storm`. Leaves out
+    /// the kinds that the story no longer allows.
+    pub(crate) fn follow(&mut self, steps: &[Step], storm: usize, weather: &Weather) {
+        let is_allowed = |step: &Step| {
+            weather.allows(step.kind) && step.kind.can_strike()
+                || step.kind == Kind::Crashes && step.after.is_some() && weather.has(Kind::CrashPoints)
+        };
+        let steps = steps.iter().filter(|step| step.storm == storm && is_allowed(step));
+        self.chain = Some(Chain::Stored(steps.cloned().collect()));
+        self.strikes.clear();
+        self.rules.clear();
     }
 
     /// Draws a plan with either periodic faults or episodes (small groups of related faults).
@@ -151,6 +180,10 @@ impl FaultPlan {
             crash_points: Vec::new(),
             strikes,
             rules: Vec::new(),
+            chain: None,
+            recorded_as: None,
+            fault_name: None,
+            spared_files: SPARED_FILES,
             strategy: None,
             wants_reads: false,
             final_outage: None,
@@ -227,48 +260,10 @@ impl FaultPlan {
             } else {
                 Vec::new()
             },
-            strikes: Vec::new(),
-            rules: Vec::new(),
-            strategy: None,
-            wants_reads: false,
-            final_outage: None,
+            spared_files: weather.spared_files,
             max_down: weather.max_down,
+            ..FaultPlan::of(Vec::new())
         }
-    }
-
-    /// Describes the plan, with one line per kind of fault.
-    pub fn lines(&self) -> Vec<String> {
-        let mut lines = vec![format!("storm of {}", span(self.lasts))];
-        if let Some(link) = &self.link {
-            lines.push(format!("links: {}", Link(link)));
-        }
-        if let Some((rhythm, shapes)) = &self.partitions {
-            let shapes: Vec<String> = shapes.iter().map(Shape::to_string).collect();
-            let shapes = if shapes.is_empty() { Shape::DEFAULT.to_string() } else { shapes.join(", ") };
-            lines.push(format!("partitions: {rhythm}: {shapes}"));
-        }
-        let named = [("crashes", self.crashes), ("power losses", self.power_losses), ("pauses", self.pauses)];
-        lines.extend(
-            named.iter().filter_map(|(name, rhythm)| rhythm.map(|rhythm| format!("{name}: {rhythm}"))),
-        );
-        if let Some(Clocks { rhythm, jump, drift, freezes }) = &self.clocks {
-            let jump = span(Duration::from_nanos(jump.unsigned_abs()));
-            let freezes = if *freezes { ", freezes" } else { "" };
-            lines.push(format!("clocks: {rhythm}: jumps up to {jump}, drift up to {drift} ppm{freezes}"));
-        }
-        for PointCrashes { point, probability, lasts, power, prefers_rare_from } in &self.crash_points {
-            let outage = if *power { "power losses" } else { "crashes" };
-            let place = match point {
-                CrashPoint::Synced if prefers_rare_from.is_some() => "right after a rare fsync",
-                CrashPoint::Synced => "right after an fsync",
-                CrashPoint::Replying => "right before a reply",
-            };
-            let probability = Ratio::from_f64(*probability);
-            lines.push(format!("{outage} {place}: {probability} at first, for {}", span(*lasts)));
-        }
-        lines.extend(self.rules.iter().map(Rule::to_string));
-        lines.extend(self.disks.iter().map(|(fault, rate)| format!("disks: {rate} {}", fault.name())));
-        lines
     }
 }
 
@@ -358,47 +353,6 @@ fn draw_link(kinds: &Kinds) -> LinkConfig {
         duplicate: rate("duplicate", 0.4),
         reorder: rate("reorder", 0.5),
         ..LinkConfig::default()
-    }
-}
-
-impl fmt::Display for Rhythm {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "every {} for {}", span(self.every), span(self.lasts))
-    }
-}
-
-struct Link<'a>(&'a LinkConfig);
-
-impl fmt::Display for Link<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0.latency {
-            Latency::Constant(delay) => write!(f, "{} each", span(delay))?,
-            Latency::Uniform(low, high) => write!(f, "{} to {}", span(low), span(high))?,
-            Latency::Exponential { min, mean } => {
-                write!(f, "{} and exponentially {} more", span(min), span(mean))?
-            }
-            Latency::LogNormal { min, median, .. } => {
-                write!(f, "{} and log-normally {} more", span(min), span(median))?;
-            }
-            Latency::TwoHumped { fast, slow, slow_share } => {
-                write!(
-                    f,
-                    "{} to {}, but {slow_share} take {} to {}",
-                    span(fast.0),
-                    span(fast.1),
-                    span(slow.0),
-                    span(slow.1)
-                )?;
-            }
-        }
-        for (name, ratio) in
-            [("lost", self.0.loss), ("duplicated", self.0.duplicate), ("reordered", self.0.reorder)]
-        {
-            if ratio != Ratio::ZERO {
-                write!(f, ", {ratio} {name}")?;
-            }
-        }
-        Ok(())
     }
 }
 

@@ -12,23 +12,30 @@
 //!
 //! With episodes alone, most seeds also inject faults in response to events, such as a log line or a
 //! disk write. Some replace the episodes with a *rotation*, in which a changing minority of the
-//! servers is always unavailable, or with one long outage of one server. See `strategy.rs`.
+//! servers is always unavailable, or with one long outage of one server. In a cluster test, most
+//! seeds get a *walk*, which draws each fault from the state that the earlier ones have left. See
+//! `strategy.rs`. One injector runs all plans, and records their faults as the steps of `step.rs`.
 //!
 //! To inject a fixed sequence of faults instead, use a list of [`Strike`]s.
 
 mod aim;
 mod catch_up;
 mod crash_points;
+mod describe;
 mod elections;
+mod epilogue;
 mod episodes;
 mod fault_plan;
 mod inject;
+mod mix;
 mod partition;
+mod past;
 mod profile;
 mod rare_syncs;
 mod reactions;
 mod rotation;
 mod shift;
+mod step;
 mod storm;
 mod strategy;
 mod strike;
@@ -39,12 +46,16 @@ use std::time::Duration;
 
 pub use crate::support::fault_table::Kind;
 use crate::support::fault_table::Occurs;
+pub(crate) use epilogue::{Epilogue, FinalRestart};
 pub use fault_plan::FaultPlan;
-pub(crate) use inject::script::{Entry, Script};
 pub(crate) use inject::sequence::Injected;
 pub(crate) use inject::{Missed, Shared, strike_now};
+pub(crate) use mix::Mix;
 pub use profile::Profile;
-pub(crate) use shift::SHIFTS;
+pub(crate) use shift::{SHIFTS, STRETCHES};
+pub(crate) use step::Step;
+pub(crate) use storm::happens;
+pub(crate) use strategy::Planning;
 pub use strike::{Strike, Target};
 
 #[doc(hidden)]
@@ -62,6 +73,8 @@ pub const DEFAULT_STORM: Duration = Duration::from_secs(10);
 #[doc(hidden)]
 pub const DEFAULT_KINDS: [Kind; 4] = [Kind::Links, Kind::Partitions, Kind::Crashes, Kind::PowerLosses];
 
+const SPARED_FILES: &[&str] = &["*.pid", "*.lock"];
+
 /// The kinds of faults that a story tolerates during its storm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Weather {
@@ -74,6 +87,7 @@ pub struct Weather {
     pub(crate) may_outlast_clients: bool,
     final_outage: Option<Duration>,
     leader_line: Option<&'static str>,
+    spared_files: &'static [&'static str],
 }
 
 impl Default for Weather {
@@ -96,6 +110,7 @@ impl Weather {
             may_outlast_clients: false,
             final_outage: None,
             leader_line: None,
+            spared_files: SPARED_FILES,
         }
     }
 
@@ -109,6 +124,14 @@ impl Weather {
     #[doc(hidden)]
     pub fn leader_line(self, leader_line: Option<&'static str>) -> Weather {
         Weather { leader_line, ..self }
+    }
+
+    /// Sets the files whose changes trigger no fault. A pattern is a file name, in which `*` stands for any text.
+    ///
+    /// The default is `*.pid` and `*.lock`: many servers, such as PostgreSQL, need manual repair if a crash leaves such a
+    /// file empty, and that failure would hide all others. Faults at random times and at syncs can still hit these files.
+    pub fn spared_files(self, patterns: &'static [&'static str]) -> Weather {
+        Weather { spared_files: patterns, ..self }
     }
 
     /// Keeps a minority of the servers down for this long after all other faults have ended, so that
@@ -149,6 +172,11 @@ impl Weather {
             _ => false,
         };
         (self.has(kind) || is_included) && (self.max_down > 0 || !kind.is_outage())
+    }
+
+    /// Returns whether a thread may be held at a log line. That acts like both a disk stall and a pause.
+    fn allows_holds_at_lines(&self) -> bool {
+        self.has(Kind::Holds) || self.has(Kind::Stalls) && self.has(Kind::Pauses)
     }
 
     fn allowed(&self, kinds: &[Kind]) -> Vec<Kind> {

@@ -12,13 +12,14 @@ use stormglass_sim::NodeId;
 use stormglass_sim::activity::{Action, DiskOperation, Event, LogLevel};
 
 use super::partition::Shape;
+use super::past::Past;
 use super::strike::{Drawn, Roles};
 use super::{Kind, Strike, Target, Weather};
 use crate::support::dice::Dice;
 use crate::support::units::span;
 
 const MAX_DELAY: Duration = Duration::from_millis(64);
-const MAX_HOLD: Duration = Duration::from_millis(400);
+pub(super) const MAX_HOLD: Duration = Duration::from_millis(400);
 
 /// A message counts as large if it is at least this many times the mean message size.
 const LARGE: usize = 4;
@@ -40,42 +41,6 @@ enum Source {
     CatchUp,
 }
 
-/// Returns whether an event changes a PID file or a lock file. Rules ignore such events: many
-/// servers, such as PostgreSQL, need manual repair if a crash leaves the file empty, and that
-/// failure would hide all others. Faults at random times and at syncs can still hit these files.
-pub(super) fn is_of_lock_file(event: &Event) -> bool {
-    matches!(&event.action, Action::Changes { path, .. } if path.ends_with(".pid") || path.ends_with(".lock"))
-}
-
-/// A summary of earlier events, which rules use to decide whether a new event triggers a fault.
-#[derive(Default)]
-pub(super) struct Past {
-    /// The servers that were restarted by a fault and have sent nothing since.
-    pub(super) recovering: Vec<NodeId>,
-    /// The servers whose latest action, apart from printing, was a change to a lock file.
-    pub(super) at_lock_file: Vec<NodeId>,
-    /// The number of messages between servers that rules have seen.
-    messages: usize,
-    /// The total size of the counted messages.
-    bytes: usize,
-}
-
-impl Past {
-    pub(super) fn add(&mut self, event: &Event, servers: &[NodeId]) {
-        if !matches!(event.action, Action::Printed(_)) {
-            self.at_lock_file.retain(|node| *node != event.node);
-            self.at_lock_file.extend(is_of_lock_file(event).then_some(event.node));
-        }
-        if let Action::Sent { to, bytes } = event.action {
-            self.recovering.retain(|node| *node != event.node);
-            if servers.contains(&to) {
-                self.messages += 1;
-                self.bytes += bytes;
-            }
-        }
-    }
-}
-
 impl Source {
     /// Returns the fault kinds that these events can trigger and that `weather` allows.
     /// `Kind::CrashPoints` enables crashes for disk events only.
@@ -84,10 +49,7 @@ impl Source {
             matches!(self, Source::Disk | Source::Recovery) && weather.has(Kind::CrashPoints);
         let weather = if is_crash_point { weather.crashes() } else { *weather };
         let mut kinds = weather.allowed(self.responses());
-        // Blocking a thread at a log line acts like both a disk stall and a pause, so it is also
-        // allowed if those two kinds are.
-        let blocks_log = weather.has(Kind::Holds) || weather.has(Kind::Stalls) && weather.has(Kind::Pauses);
-        kinds.retain(|kind| self == Source::Disk || *kind != Kind::Holds || blocks_log);
+        kinds.retain(|kind| self == Source::Disk || *kind != Kind::Holds || weather.allows_holds_at_lines());
         kinds
     }
 
@@ -291,10 +253,7 @@ impl Rule {
             Action::Changes { operation: DiskOperation::Rename, .. } if self.only_new => RENAME_SHARE,
             _ => self.share,
         };
-        is_of_source
-            && !is_starting
-            && !is_of_lock_file(event)
-            && Dice(self.salt ^ event.shape).percent(share)
+        is_of_source && !is_starting && !past.spares(event) && Dice(self.salt ^ event.shape).percent(share)
     }
 
     fn draw_length(&self, kind: Kind, is_brief: bool, times: &mut Dice) -> Duration {

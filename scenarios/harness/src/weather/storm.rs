@@ -91,7 +91,7 @@ impl FaultPlan {
         end_faults(&targets);
         shared.borrow_mut().wants_reads = false;
         if let Some(outage) = &self.final_outage {
-            inject::run(&targets, shared, &FaultPlan::of(vec![outage.clone()])).await;
+            inject::run(&targets, shared, outage).await;
         }
     }
 }
@@ -124,7 +124,7 @@ pub(super) fn stream(world: World, stream: RandomStream<'_>) -> Stream {
 /// Decides whether one fault takes place. It always does, except when `shrink` tests whether the failure
 /// occurs without it. The decision has its own stream, so that it does not change the times of the other
 /// faults.
-pub(super) fn happens(world: World, fault: FaultName) -> bool {
+pub(crate) fn happens(world: World, fault: FaultName) -> bool {
     stream(world, RandomStream::Happens(fault)).happens()
 }
 

@@ -3,21 +3,34 @@
 use std::time::Duration;
 
 use stormglass_checker::Sort;
-use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
+use stormglass_sim::{NodeId, World};
 
+use super::fault_plan::Chain;
+use super::inject::walk::Walk;
 use super::reactions::Rule;
 use super::storm::stream;
-use super::{FaultPlan, Kind, Strike, Weather, catch_up, elections, rotation};
+use super::{FaultPlan, Kind, Mix, Strike, Weather, catch_up, elections, rotation};
 use crate::support::dice::Dice;
-use crate::support::streams::STRATEGY;
+use crate::support::streams::{STRATEGY, WALK};
 
-/// Fault timings grow with the length of the storm, up to this length.
+/// Fault timings grow with the length of the storm. If the clients may finish much earlier, they stop growing at this length.
 const MAX_SCALE: Duration = Duration::from_secs(40);
+
+/// What the choice of a strategy depends on, besides the weather.
+pub(crate) struct Planning {
+    pub(crate) mix: Mix,
+    /// The servers that get faults, grouped by the data that they replicate. It is empty without a generated
+    /// workload, whose progress a walk needs.
+    pub(crate) groups: Vec<Vec<NodeId>>,
+    pub(crate) is_before_format_6: bool,
+}
 
 /// The method by which a run's faults are planned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Strategy {
+    /// Each fault waits for progress or for an event, and may change the quorum at the same instant.
+    Walk,
     /// Groups of related faults at planned times, plus random message, disk and clock faults.
     Episodes,
     /// Like `Episodes`, plus faults that are triggered by log lines, disk changes or messages.
@@ -34,6 +47,7 @@ impl Strategy {
     /// Returns the name in reports and in JSON.
     pub(crate) fn name(self) -> &'static str {
         match self {
+            Strategy::Walk => "walk",
             Strategy::Episodes => "episodes",
             Strategy::Events => "events",
             Strategy::Rotation => "rotation",
@@ -43,7 +57,35 @@ impl Strategy {
     }
 }
 
+/// Returns whether no other strategy plans such a fault.
+fn is_only_of_episodes(strike: &Strike) -> bool {
+    matches!(strike.kind, Kind::Upgrades | Kind::Commands | Kind::ClientPauses) || strike.kind.destroys_data()
+}
+
 impl FaultPlan {
+    /// Replaces the episodes with a walk, if this seed gets one. Returns whether it does.
+    fn apply_walk(
+        &mut self,
+        weather: &Weather,
+        world: World,
+        Planning { mix, groups, .. }: &Planning,
+    ) -> bool {
+        if mix.walk == 0 || groups.is_empty() || weather.every_kind {
+            return false;
+        }
+        let share = Ratio::new(mix.walk, mix.walk + mix.episodes + mix.reactive());
+        let Some(mut dice) = stream(world, WALK).rarely_below(share, 1 << 52).map(Dice) else { return false };
+        let Some(walk) = Walk::draw(weather, groups, &mut dice) else { return false };
+        (self.strategy, self.chain) = (Some(Strategy::Walk), Some(Chain::Walk(walk)));
+        self.strikes.retain(is_only_of_episodes);
+        self.crash_points.clear();
+        // Background faults slow the cluster down, and with it the walk.
+        self.link.take_if(|_| dice.percent(85));
+        self.clocks.take_if(|_| dice.percent(70));
+        self.disks.retain(|_| dice.percent(30));
+        true
+    }
+
     /// Replaces the planned faults with `strikes`, unless that list is empty. Keeps upgrades,
     /// commands, client pauses and data-destroying faults, which other strategies do not plan.
     fn replace_episodes(&mut self, strategy: Strategy, strikes: Vec<Strike>) {
@@ -51,28 +93,36 @@ impl FaultPlan {
             return;
         }
         self.strategy = Some(strategy);
-        self.strikes.retain(|it| {
-            matches!(it.kind, Kind::Upgrades | Kind::Commands | Kind::ClientPauses) || it.kind.destroys_data()
-        });
+        self.strikes.retain(is_only_of_episodes);
         self.strikes.extend(strikes);
         self.strikes.order_by_key(|strike| strike.at);
     }
 
     /// Picks a random strategy, and adds to or replaces the already planned faults accordingly.
-    pub(super) fn apply_strategy(&mut self, weather: &Weather, world: World, servers: usize) {
-        if world.is_before_format_5() {
+    pub(super) fn apply_strategy(
+        &mut self,
+        weather: &Weather,
+        world: World,
+        servers: usize,
+        planning: &Planning,
+    ) {
+        if world.is_before_format_5() || self.apply_walk(weather, world, planning) {
             return;
         }
         self.strategy = Some(Strategy::Episodes);
-        let Some(random) = stream(world, STRATEGY).rarely_below(Ratio::percent(80), 1 << 52) else { return };
+        let mix = Some(planning.mix).filter(|mix| mix.episodes + mix.reactive() > 0).unwrap_or_default();
+        let share = Ratio::new(mix.reactive(), mix.episodes + mix.reactive());
+        let Some(random) = stream(world, STRATEGY).rarely_below(share, 1 << 52) else { return };
         let dice = &mut Dice(random);
-        let scale = self.lasts.min(MAX_SCALE);
+        let is_capped = weather.may_outlast_clients || planning.is_before_format_6;
+        let scale = if is_capped { self.lasts.min(MAX_SCALE) } else { self.lasts };
         let onset = self.strikes.first().map_or(scale / 10, |first| first.at);
-        let wanted = match dice.below(8) {
+        let has_elections = servers > 2 && weather.leader_line.is_some();
+        let wanted = match dice.below(mix.reactive()) {
             _ if weather.every_kind => Strategy::Events,
-            0..3 => Strategy::Rotation,
-            3..6 => Strategy::CatchUp,
-            6 if servers > 2 && weather.leader_line.is_some() => Strategy::Elections,
+            drawn if drawn < mix.rotation => Strategy::Rotation,
+            drawn if drawn < mix.rotation + mix.catch_up => Strategy::CatchUp,
+            drawn if drawn < mix.reactive() - mix.events && has_elections => Strategy::Elections,
             _ => Strategy::Events,
         };
         let weather = &match wanted != Strategy::CatchUp && dice.percent(30) {
@@ -115,7 +165,7 @@ impl FaultPlan {
                 }
                 self.replace_episodes(wanted, strikes);
             }
-            Strategy::Episodes | Strategy::Events => {}
+            Strategy::Walk | Strategy::Episodes | Strategy::Events => {}
         }
         for strike in self.strikes.iter_mut().filter(|strike| strike.at < healed) {
             strike.lasts = strike.lasts.min(healed - strike.at);

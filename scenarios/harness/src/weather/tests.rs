@@ -69,7 +69,7 @@ fn storm(seed: u64, kinds: &[Kind], max_down: usize, strikes: &[Strike]) -> Seen
         );
         let is_damaged =
             |it: &_| world.disk(*it, |disk| disk.content("data")).ok() != Some(b"content".into());
-        let struck = record.borrow().storm.borrow().struck.clone();
+        let struck = record.borrow().storm.borrow().struck.iter().map(ToString::to_string).collect();
         Seen {
             activity: world.activity(|it| it.clone()),
             struck,

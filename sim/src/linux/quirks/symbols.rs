@@ -23,3 +23,6 @@ pub(crate) const RUNTIME_PREFIXES: &str = "runtime internal/ syscall. reflect. f
 /// Runtime functions with these name prefixes are treated as code under test.
 pub(crate) const OWN_PREFIXES: [&str; 4] =
     ["runtime.map", "internal/runtime/maps", INTERPRETER_SYMBOL, "18InterpreterRuntime"];
+/// The endings of the names of functions that begin a critical section. glibc gives each several names.
+pub(crate) const LOCK_SUFFIXES: [&str; 3] =
+    ["pthread_mutex_lock", "pthread_rwlock_wrlock", "pthread_rwlock_rdlock"];

@@ -79,13 +79,13 @@ pub(crate) fn serve() -> CommandResult {
     Ok(0)
 }
 
-fn supervise(Request { run, tables, memory }: Request) -> Result<RunResult, String> {
+fn supervise(Request { run, memory }: Request) -> Result<RunResult, String> {
     let unit = Unit { memory: Some(memory), ..run.unit.clone() };
     let story = story_file::story_of(&unit)?;
     sandbox::protect_host().map_err(|error| error.to_string())?;
     let error = Arc::new(OnceLock::new());
     let slot = error.clone();
-    let outcome = run.clone().perform(story, tables, move |world| {
+    let outcome = run.clone().perform(story, move |world| {
         let slot = slot.clone();
         world.run_executables_externally();
         let driver = driver::drive(world, run.clone());

@@ -53,7 +53,9 @@ pub(super) struct Log {
     /// It is built when the first final read is answered.
     ledger: OnceCell<Option<Ledger>>,
     /// The time at which a final read first lacked an acknowledged write.
-    behind_since: OnceCell<Duration>,
+    behind_since: Cell<Option<Duration>>,
+    /// The number of operations with which the history has already passed its check.
+    valid_length: Rc<Cell<Option<usize>>>,
     /// Whether replicas may still lag. Becomes `MustAgree` when their time to catch up has run out.
     replicas: Rc<Cell<Replicas>>,
 }
@@ -81,10 +83,14 @@ impl Log {
         let history = Rc::new(RefCell::new(Recorded::new(stage.world(), check)));
         let replicas = Rc::new(Cell::new(Replicas::MayLag));
         stage.evidence(|evidence| evidence.request_check(&check.title()));
+        let valid_length = Rc::new(Cell::new(None));
         stage.add_final_check({
             let (stage, history, replicas) = (stage.clone(), history.clone(), replicas.clone());
-            let answers = answers.clone();
+            let (answers, valid_length) = (answers.clone(), valid_length.clone());
             move || {
+                if valid_length.get() == Some(history.borrow().operations.len()) {
+                    return Vec::new();
+                }
                 let is_complete = answers.borrow().is_complete();
                 guard::suspend(|| ending::check(&stage, &history.borrow(), is_complete, replicas.get()))
             }
@@ -99,7 +105,8 @@ impl Log {
             clients: RefCell::default(),
             answers,
             ledger: OnceCell::new(),
-            behind_since: OnceCell::new(),
+            behind_since: Cell::default(),
+            valid_length,
             replicas,
         }
     }
@@ -109,6 +116,17 @@ impl Log {
     pub(super) fn evidence(&self) -> verdict::Answers {
         let Coverage { acknowledged, unread } = Coverage::of(&self.history.borrow().operations);
         self.answers.borrow().evidence(acknowledged, unread)
+    }
+
+    /// Checks the history after a round of final reads. In a further round, replicas get new time to catch up.
+    pub(super) fn is_valid(&self) -> bool {
+        let history = self.history.borrow();
+        let length = Some(history.operations.len());
+        let check = || ending::check(&self.stage, &history, true, self.replicas.get());
+        let is_valid = self.valid_length.get() == length || guard::suspend(check).is_empty();
+        self.valid_length.set(length.filter(|_| is_valid));
+        self.behind_since.set(None);
+        is_valid
     }
 
     /// Returns whether an adapter should repeat its latest final read, because the answer lacks
@@ -123,7 +141,9 @@ impl Log {
             return false;
         }
         let now = self.stage.world().now();
-        let has_time = now < *self.behind_since.get_or_init(|| now) + CATCH_UP.min(deadline / 2);
+        let since = self.behind_since.get().unwrap_or(now);
+        self.behind_since.set(Some(since));
+        let has_time = now < since + CATCH_UP.min(deadline / 2);
         if !has_time {
             self.replicas.set(Replicas::MustAgree);
         }

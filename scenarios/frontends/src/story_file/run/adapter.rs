@@ -159,7 +159,7 @@ impl Adapter {
                 self.run.stage.evidence(|evidence| evidence.note(format!("no `{name}` was ever answered")));
             }
         }
-        workload.driver.read_finally(&mut self, pace).await;
+        workload.driver.read_finally(&self.member.host.name, &mut self, pace).await;
     }
 
     /// Performs and records one operation. Returns how it has ended.

@@ -44,6 +44,16 @@ impl FrontEnd for Started {
         })
     }
 
+    fn allows_early_reads(&self) -> bool {
+        self.run.setup.check.as_ref().is_some_and(|check| check.forbids_stale_reads())
+            && self.composer.is_none()
+            && self.run.clients_of(Phase::Final).is_empty()
+    }
+
+    fn is_history_valid(&self) -> bool {
+        self.run.log.as_ref().is_some_and(|log| log.is_valid())
+    }
+
     fn final_checks(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async {
             let start = |client| Client::start(&self.run, client, &self.nodes, None);

@@ -19,7 +19,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 pub(crate) use self::baseline::Baseline;
-use self::recipe::Recipe;
+pub(crate) use self::recipe::Recipe;
 use super::{Finding, Pool, Unit};
 use crate::outcome::{Failure, RunResult, Tolerance, Verdict};
 use crate::support::error::CommandError;
@@ -183,7 +183,8 @@ fn search(
     }
     let began = Stopwatch::start();
     let (_, decisions) = pool.record(finding.unit())?;
-    let recipe = Recipe::new(finding.unit(), &decisions);
+    let steps = finding.expected.as_ref().map(|it| it.steps.clone()).unwrap_or_default();
+    let recipe = Recipe::new(finding.unit(), &decisions, steps);
     let is_over = Cell::new(false);
     let mut indices = 0..usize::try_from(max_tries).unwrap_or(usize::MAX);
     let mut next = || {

@@ -1,12 +1,12 @@
-//! Generates runs that are similar to a finding: they have its faults at nearby times, under other seeds and
-//! schedules.
+//! Generates runs that are similar to a finding: they have its faults at nearby times and for longer, under
+//! other seeds and schedules.
 
 use stormglass_sim::chance::{Decision, Overrides, StreamName};
 
 use crate::campaign::{Unit, seed_of};
 use crate::outcome::Rules;
-use crate::support::streams::{REACTIONS, RandomStream, SHIFT, WORKLOAD_PHASES};
-use crate::weather::SHIFTS;
+use crate::support::streams::{REACTIONS, RandomStream, SHIFT, STRETCH, WORKLOAD_PHASES};
+use crate::weather::{SHIFTS, STRETCHES, Step};
 
 /// Which of the finding's decisions a generated run copies. All others come from a new seed,
 /// including delays, preemptions and scheduling choices, which any program edit would also change.
@@ -14,7 +14,7 @@ use crate::weather::SHIFTS;
 enum Keeps {
     /// The workload and the faults that remain after shrinking.
     Everything,
-    /// The faults that remain after shrinking, but not the workload.
+    /// The faults that remain after shrinking and what the story has drawn for itself, but not the workload.
     Faults,
     /// The original fault plan, including the faults that shrinking removed.
     Plan,
@@ -33,7 +33,10 @@ impl Keeps {
             Happens(_) | StoryFault(_) | Servers => matches!(self, Keeps::Everything | Keeps::Faults),
             Timing(_) | Clients | Step(_) => self == Keeps::Everything,
             // Node speeds are never copied: like scheduling choices, they come from the new seed.
-            Other(StreamName::Named(name)) => self == Keeps::Everything && !name.starts_with("speed/"),
+            Other(StreamName::Named(name)) if name.starts_with("speed/") => false,
+            Other(StreamName::Named(name)) => {
+                self == Keeps::Everything || self == Keeps::Faults && !name.starts_with("workload")
+            }
             Lie { .. } | Switches(_) | Other(_) => false,
         }
     }
@@ -41,37 +44,60 @@ impl Keeps {
 
 /// Generates runs similar to one finding. Faults select their targets by role, so a copied fault
 /// may hit a different node than it did in the finding.
-pub(super) struct Recipe {
+pub(crate) struct Recipe {
     /// The finding's run, with an override for each decision that a generated run may copy.
     unit: Unit,
+    /// The steps that the finding has stored. A finding without strategies, or of an earlier format, has none.
+    steps: Vec<Step>,
 }
 
 impl Recipe {
     /// Creates a recipe from a finding's run and the `decisions` recorded while replaying it.
-    pub(super) fn new(mut unit: Unit, decisions: &[Decision]) -> Recipe {
+    pub(crate) fn new(mut unit: Unit, decisions: &[Decision], steps: Vec<Step>) -> Recipe {
         for decision in decisions.iter().filter(|it| Keeps::Everything.stream(&it.stream)) {
             if !unit.overrides.calms(&decision.stream) {
                 unit.overrides.set(decision.stream.clone(), decision.index, decision.value);
             }
         }
-        Recipe { unit }
+        Recipe { unit, steps }
     }
 
     /// Generates the similar run number `index`, and sets its tag to `index`. The run does not stop
     /// at the finding's end time, since the failure may occur later.
     pub(super) fn nth(&self, index: usize) -> Unit {
-        let Unit { story, seed, bug, schedule, overrides: all, rules, .. } = &self.unit;
         let keeps = TURNS[index % TURNS.len()];
-        let draw = |purpose: &str| seed_of(&format!("{purpose} of try {index} around {seed}"));
+        let mut unit = self.keeping(keeps, index);
+        if matches!(keeps, Keeps::Everything | Keeps::Faults) && !self.steps.is_empty() {
+            unit = unit.with_steps(self.steps.clone());
+            // Half of these runs keep the durations, and the others go through the longer ones.
+            let round = index / TURNS.len();
+            let is_stretched = round.is_multiple_of(2) == (keeps == Keeps::Faults);
+            let stretch = if is_stretched { 1 + round % (STRETCHES.len() - 1) } else { 0 };
+            unit.overrides.set(STRETCH.to_string(), 0, stretch as u64);
+        }
+        if !unit.overrides.is_empty() {
+            unit.overrides.set(SHIFT.to_string(), 0, self.draw("shift", index) % SHIFTS);
+        }
+        unit
+    }
+
+    /// Generates the run number `index` of those that have the finding's settings and another seed.
+    pub(crate) fn with_other_seed(&self, index: usize) -> Unit {
+        self.keeping(Keeps::Faults, index)
+    }
+
+    fn draw(&self, purpose: &str, index: usize) -> u64 {
+        seed_of(&format!("{purpose} of try {index} around {}", self.unit.seed))
+    }
+
+    fn keeping(&self, keeps: Keeps, index: usize) -> Unit {
+        let Unit { story, bug, schedule, overrides: all, rules, .. } = &self.unit;
         let mut overrides = Overrides { redraws: Vec::new(), ..all.clone() };
         overrides.calm_streams.retain(|stream| keeps.stream(stream));
         overrides.points.retain(|stream, _| keeps.stream(stream));
-        if !overrides.is_empty() {
-            overrides.set(SHIFT.to_string(), 0, draw("shift") % SHIFTS);
-        }
         // The failure may depend on the simulator's rules, but not on which seeds share a start.
-        let rules = Rules { format: rules.format.max(4), ..rules.clone() };
-        let seed = draw("seed") % (1 << 32);
+        let rules = Rules { format: rules.format.max(4), steps: None, ..rules.clone() };
+        let seed = self.draw("seed", index) % (1 << 32);
 
         Unit { overrides, rules, tag: index, ..Unit::new(story, seed, bug.as_deref()).under(*schedule) }
     }
@@ -87,7 +113,7 @@ mod tests {
         unit.rules.known.insert("0123456789".into());
         let streams = ["weather/crashes/happens", "weather/episodes", "db/disk"];
         streams.iter().for_each(|stream| unit.overrides.set(*stream, 0, 1));
-        let recipe = Recipe::new(unit.clone(), &[]);
+        let recipe = Recipe::new(unit.clone(), &[], Vec::new());
         let tries = Vec::from_iter((0..8).map(|index| recipe.nth(index)));
         let keeping =
             |stream: &str| tries.iter().filter(|it| it.overrides.points.contains_key(stream)).count();

@@ -22,6 +22,8 @@ pub struct Effect {
 #[derive(Debug, Default)]
 pub struct Answers {
     answered: u64,
+    /// The number of writes that took effect.
+    pub(super) writes: u64,
     /// The phase of the latest answer that observes the state.
     last_read: Option<Phase>,
     /// The phase of the first answer that changes the state.
@@ -59,6 +61,7 @@ impl Answers {
             self.writes_in_vain.clear();
             if !effect.is_refusal {
                 self.first_write.get_or_insert(phase);
+                self.writes += 1;
                 self.failed_writes = 0;
             }
         }

@@ -1,6 +1,6 @@
 //! Gives generated operations to clients: at a varying pace until the storm is over, and then the final reads.
 
-use std::cell::{Cell, OnceCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use stormglass_sim::time::{sleep, timeout};
 
 use super::generator::Bias;
 use super::load::{BURST, Load, Schedule};
-use super::{Phases, Plan};
+use super::{Answers, Phases, Plan};
 use crate::Stage;
 
 /// The least time for a final read, which may return much.
@@ -91,6 +91,18 @@ pub(super) enum Damage {
     HalfOrMore,
 }
 
+/// One round of final reads.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Round {
+    pub(super) damage: Damage,
+    /// Whether each read is made by only one adapter.
+    pub(super) is_divided: bool,
+    /// The time after which an unanswered read is left to the next round.
+    pub(super) ends_at: Option<Duration>,
+    /// Whether the adapters end after it.
+    pub(super) is_last: bool,
+}
+
 /// What the adapters of a run share.
 pub struct Driver {
     stage: Stage,
@@ -101,11 +113,17 @@ pub struct Driver {
     is_paused: Cell<bool>,
     /// The number of adapters that have not paused yet.
     busy: Cell<usize>,
-    /// Closed when the final reads begin.
-    gate: Semaphore,
-    damage: Cell<Damage>,
-    /// Whether some adapter has completed its final reads.
-    pub(super) has_final_reads: Cell<bool>,
+    answers: Option<Rc<RefCell<Answers>>>,
+    /// The names of the adapters.
+    adapters: RefCell<Vec<String>>,
+    /// Closed, and then replaced, when a round of final reads begins or the adapters are dismissed.
+    gate: RefCell<Rc<Semaphore>>,
+    /// The current round of final reads.
+    round: Cell<Option<Round>>,
+    /// The adapters that wait for the next round.
+    idle: RefCell<Vec<String>>,
+    /// The number of adapters whose reads of this round were all answered.
+    readers: Cell<usize>,
     /// The number of final reads that were answered so far.
     pub(super) final_reads: Cell<u64>,
 }
@@ -119,10 +137,13 @@ impl Driver {
             schedule: OnceCell::new(),
             is_paused: Cell::default(),
             busy: Cell::default(),
-            gate: Semaphore::new(0),
-            damage: Cell::default(),
+            answers: phases.answers.clone(),
+            adapters: RefCell::default(),
+            gate: Rc::new(Semaphore::new(0)).into(),
+            round: Cell::default(),
+            idle: RefCell::default(),
             final_reads: Cell::default(),
-            has_final_reads: Cell::default(),
+            readers: Cell::default(),
         })
     }
 
@@ -130,6 +151,8 @@ impl Driver {
     pub async fn operate(&self, name: &str, adapter: &mut impl Adapter, pace: Pace) {
         let stream = self.stage.world().stream(&format!("workload/{name}"));
         let step = format!("operations/{name}");
+        let gate = self.gate.borrow().clone();
+        self.adapters.borrow_mut().push(name.to_owned());
         self.busy.update(|busy| busy + 1);
         while self.stage.shares_start() {
             sleep(Duration::from_millis(10)).await;
@@ -148,19 +171,37 @@ impl Driver {
             if self.stage.step_enabled(&step) && adapter.perform(&op, pace.timeout).await == Ending::Unknown {
                 adapter.note_unknown(&op);
             }
+            let writes = self.answers.as_ref().map_or(0, |answers| answers.borrow().writes);
+            self.stage.shared(|storm| storm.progress.update(writes));
         }
         self.busy.update(|busy| busy - 1);
-        _ = self.gate.acquire().await;
+        _ = gate.acquire().await;
         // An operation in flight could be acknowledged after the last read.
         while self.busy.get() > 0 {
             sleep(RESTART).await;
         }
     }
 
-    /// Makes an adapter perform the final reads, each until it is answered.
-    pub async fn read_finally(&self, adapter: &mut impl Adapter, pace: Pace) {
-        let world = self.stage.world();
-        for read in adapter.final_reads() {
+    /// Makes the adapter `name` perform all rounds of final reads.
+    pub async fn read_finally(&self, name: &str, adapter: &mut impl Adapter, pace: Pace) {
+        while let Some(round) = self.round.get() {
+            let gate = self.gate.borrow().clone();
+            self.read(name, adapter, pace, round).await;
+            if round.is_last {
+                return;
+            }
+            self.idle.borrow_mut().push(name.to_owned());
+            _ = gate.acquire().await;
+        }
+    }
+
+    /// Performs the reads of one round, each until it is answered.
+    async fn read(&self, name: &str, adapter: &mut impl Adapter, pace: Pace, round: Round) {
+        let (world, reads) = (self.stage.world(), adapter.final_reads());
+        // Each adapter makes at least one read, which shows that its server answers.
+        let shares = if round.is_divided { self.adapters.borrow().len().min(reads.len()).max(1) } else { 1 };
+        let own = self.adapters.borrow().iter().position(|it| it == name).unwrap_or_default() % shares;
+        for read in reads.into_iter().skip(own).step_by(shares) {
             let give_up_at = world.now() + DAMAGED_TIMEOUT.min(self.plan.deadline / 4);
             loop {
                 let is_answered =
@@ -168,15 +209,16 @@ impl Driver {
                 if is_answered && !adapter.should_read_again() {
                     break;
                 }
+                if round.ends_at.is_some_and(|end| world.now() >= end) {
+                    return;
+                }
                 sleep(RETRY).await;
-                let may_give_up = match self.damage.get() {
+                let may_give_up = match round.damage {
                     Damage::None => false,
-                    Damage::Minority => self.has_final_reads.get(),
+                    Damage::Minority => self.has_any_read(),
                     // Time out only if the read is unanswered. A damaged server may refuse to
                     // answer, but a stale answer must still be retried and checked.
-                    Damage::HalfOrMore => {
-                        self.has_final_reads.get() || !is_answered && world.now() >= give_up_at
-                    }
+                    Damage::HalfOrMore => self.has_any_read() || !is_answered && world.now() >= give_up_at,
                 };
                 if may_give_up {
                     return;
@@ -184,7 +226,7 @@ impl Driver {
             }
             self.final_reads.update(|count| count + 1);
         }
-        self.has_final_reads.set(true);
+        self.readers.update(|readers| readers + 1);
     }
 
     /// Waits before the next operation. Returns whether the wait ended early because a fault began
@@ -212,6 +254,10 @@ impl Driver {
         let lacks_writes = load.is_silent || load.bias.read_percent.is_some_and(|percent| percent > 50);
         let mut load = if lacks_writes && progress.is_some() { Load::default() } else { load };
         load.bias.read_percent = load.bias.read_percent.or(weights.read_percent);
+        if self.stage.shared(|storm| storm.progress.wants_writes) && !weights.is_steady {
+            let bias = Bias { read_percent: weights.read_percent.or(Some(0)), ..load.bias };
+            return Load { is_burst: true, is_silent: false, bias, ..load };
+        }
         load
     }
 
@@ -220,9 +266,31 @@ impl Driver {
         self.is_paused.set(true);
     }
 
-    /// Begins the final reads.
-    pub(super) fn finish(&self, damage: Damage) {
-        self.damage.set(damage);
-        self.gate.close();
+    /// Begins a round of final reads.
+    pub(super) fn begin(&self, round: Round) {
+        self.round.set(Some(round));
+        self.readers.set(0);
+        self.idle.borrow_mut().clear();
+        self.gate.replace(Rc::new(Semaphore::new(0))).close();
+    }
+
+    /// Ends the adapters that wait for another round.
+    pub(super) fn dismiss(&self) {
+        self.round.set(None);
+        self.gate.borrow().close();
+    }
+
+    pub(super) fn is_idle(&self, name: &str) -> bool {
+        self.idle.borrow().iter().any(|idle| idle == name)
+    }
+
+    /// Returns whether some adapter has completed its reads of this round.
+    pub(super) fn has_any_read(&self) -> bool {
+        self.readers.get() > 0
+    }
+
+    /// Returns whether every adapter has completed its reads of this round.
+    pub(super) fn have_all_read(&self) -> bool {
+        self.readers.get() == self.adapters.borrow().len()
     }
 }

@@ -13,6 +13,7 @@ pub mod generator;
 mod load;
 mod parts;
 mod progress;
+mod read_back;
 mod recovery;
 
 use std::cell::{Cell, RefCell};
@@ -81,6 +82,11 @@ impl Phases {
 
     /// Runs all phases from the storm on. The servers are ready, and the clients have started.
     pub async fn run(self: &Rc<Self>, cast: &Cast, front_end: &dyn FrontEnd) {
+        self.stage.shared(|storm| {
+            let nodes = |group: &[Rc<dyn Server>]| group.iter().map(|server| server.id()).collect();
+            storm.groups = Cast::groups(&cast.servers).map(nodes).collect();
+            storm.has_workload = cast.driver.is_some();
+        });
         if front_end.has_final_phase() {
             self.storm(cast, front_end).await;
             front_end.end_storm().await;
@@ -90,13 +96,8 @@ impl Phases {
             }
             let others = Vec::from_iter(cast.clients.iter().filter(|it| it.work == Work::Own).cloned());
             self.clients_finish(&others).await;
-            self.recover_for_final_phase(cast).await;
-            if self.stage.has_failed_node() {
+            let Some(has_read) = self.read_back(cast, front_end).await else {
                 return self.record_end(cast, front_end);
-            }
-            let has_read = match &cast.driver {
-                Some(driver) => self.read_finally(cast, driver).await,
-                None => true,
             };
             self.stage.evidence(|evidence| evidence.clients_finished_at = Some(self.world.now()));
             // The history has its final reads, even if a final check ends the run.
@@ -188,13 +189,13 @@ impl Phases {
 
     /// Waits for clients that work during or after the storm.
     pub async fn clients_finish(&self, clients: &[Client]) {
-        self.wait_for_clients(clients, &|| clients.iter().all(Client::has_ended)).await;
+        self.wait_for_clients(&|| clients.to_vec(), &|| clients.iter().all(Client::has_ended)).await;
     }
 
     /// Waits until `condition` holds. At the deadline, the unfinished clients fail the run.
-    async fn wait_for_clients(&self, clients: &[Client], condition: &dyn Fn() -> bool) {
-        let describe = || self.describe_unfinished(clients);
-        let stuck = || parts::unfinished(clients);
+    async fn wait_for_clients(&self, clients: &dyn Fn() -> Vec<Client>, condition: &dyn Fn() -> bool) {
+        let describe = || self.describe_unfinished(&clients());
+        let stuck = || parts::unfinished(&clients());
         self.stage
             .wait_until(self.plan.deadline, "every client finishes", condition, &describe, &stuck)
             .await;

@@ -70,6 +70,15 @@ pub trait FrontEnd {
         Box::pin(ready(()))
     }
 
+    /// Returns whether every read must be up to date, and no later step relies on the recovery time. Reading
+    /// before that time is over can then cause no false failure.
+    fn allows_early_reads(&self) -> bool {
+        true
+    }
+
+    /// Returns whether the history would pass its check if the run ended now, after complete final reads.
+    fn is_history_valid(&self) -> bool;
+
     /// Runs the checks that follow the final reads.
     fn final_checks(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(ready(()))

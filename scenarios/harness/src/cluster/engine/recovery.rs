@@ -1,12 +1,10 @@
 //! The phase after the storm, which gives the nodes time to show that they have recovered.
 
-use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_sim::time::{sleep, timeout};
 
-use super::driver::Damage;
-use super::{Cast, Client, Driver, Phases, Server};
+use super::{Cast, Phases};
 use crate::outcome::Gap;
 
 /// The time for which nodes run after the storm, in a test without clients.
@@ -30,16 +28,9 @@ const MIN_FAILED_WRITES: usize = 20;
 const MIN_LATE_WRITES: usize = 3;
 
 const POLL: Duration = Duration::from_millis(100);
-const READY_AGAIN: &str = "the nodes are ready again after the storm";
+pub(super) const READY_AGAIN: &str = "the nodes are ready again after the storm";
 
 impl Phases {
-    /// Lets the nodes recover before the final reads and the final clients.
-    pub(super) async fn recover_for_final_phase(&self, cast: &Cast) {
-        self.wait_until_ready(&cast.servers, READY_AGAIN).await;
-        sleep(self.plan.recovery).await;
-        self.settle(cast).await;
-    }
-
     /// Ends a test without clients: waits until the nodes are ready, lets them run for a while,
     /// and checks that they are still ready.
     pub(super) async fn recover_without_clients(&self, cast: &Cast) {
@@ -110,30 +101,5 @@ impl Phases {
         if has_timed_out && answers.borrow().first_write.is_some() && failed_writes() >= MIN_FAILED_WRITES {
             self.stage.evidence(|evidence| evidence.add_gap(Gap::NoWriteAfterRecovery));
         }
-    }
-
-    /// Tells the adapters to make their final reads. Returns whether at least one adapter completed
-    /// all of its reads.
-    pub(super) async fn read_finally(&self, cast: &Cast, driver: &Driver) -> bool {
-        let Cast { servers, clients, .. } = cast;
-        let damaged =
-            |servers: &[Rc<dyn Server>]| servers.iter().filter(|it| self.stage.is_damaged(it.id())).count();
-        let lost = Cast::groups(servers).find(|group| 2 * damaged(group) >= group.len());
-        driver.finish(match lost {
-            Some(_) => Damage::HalfOrMore,
-            None if damaged(servers) > 0 => Damage::Minority,
-            None => Damage::None,
-        });
-        // The deadline applies to each read separately, because there may be many keys.
-        while !clients.iter().all(Client::has_ended) {
-            let before = driver.final_reads.get();
-            let has_progress = || driver.final_reads.get() > before || clients.iter().all(Client::has_ended);
-            self.wait_for_clients(clients, &has_progress).await;
-        }
-        if let Some(group) = lost.filter(|_| !driver.has_final_reads.get()) {
-            let role = group[0].group().to_owned();
-            self.stage.evidence(|evidence| evidence.add_gap(Gap::LostToDamage { role }));
-        }
-        driver.has_final_reads.get()
     }
 }

@@ -14,7 +14,6 @@ use super::{Cause, Due, Injector, POLL};
 use crate::support::units::span;
 use crate::weather::Kind;
 use crate::weather::partition::{Cut, Shape};
-use crate::weather::reactions::is_of_lock_file;
 
 /// The time that a server has between SIGTERM and SIGKILL. That of executables is Docker's.
 const GRACE: Duration = Duration::from_secs(1);
@@ -33,7 +32,7 @@ impl Injector<'_> {
         cuts.iter().for_each(|cut| self.list_cut(due, cut));
         cuts.iter().for_each(|cut| cut.apply(self.world));
         links.iter().for_each(|link| *self.cuts.borrow_mut().entry(*link).or_default() += 1);
-        self.until(due.strike.end()).await;
+        self.end_of(due).await;
         for [from, to] in links {
             if *self.cuts.borrow_mut().entry([from, to]).and_modify(|count| *count -= 1).or_default() == 0 {
                 self.world.heal_one_way(from, to);
@@ -95,7 +94,7 @@ impl Injector<'_> {
         }
         self.report(due, &world.name(node));
         self.list_fault(due, node, None);
-        let end = self.until(due.strike.end());
+        let end = self.end_of(due);
         match kind {
             Kind::Pauses | Kind::ClientPauses => {
                 world.pause(node);
@@ -221,7 +220,7 @@ impl Injector<'_> {
             self.mark_damaged(node);
         }
         if let Some(line) = self.shared.borrow_mut().struck.last_mut() {
-            line.push_str(
+            line.text.push_str(
                 &path.map_or(", which has no data".to_owned(), |path| format!(", {}", path.display())),
             );
         }
@@ -235,7 +234,7 @@ impl Injector<'_> {
             _ => always,
         };
         let rule = self.world.disk(node, |disk| disk.fault(rule));
-        self.until(due.strike.end()).await;
+        self.end_of(due).await;
         self.world.disk(node, |disk| disk.remove_fault(rule));
     }
 
@@ -244,16 +243,21 @@ impl Injector<'_> {
         let world = self.world;
         // Two slow nodes share a link, whose configuration the second would take for the normal one.
         while !self.shared.borrow().slow.is_empty() {
-            if self.left(&due.strike).is_zero() {
+            if self.has_ended(due) {
                 return;
             }
             sleep(POLL).await;
         }
         let delay = Duration::from_millis(25 << (due.random % 7));
+        let at_most = if due.end.is_some() { "at most " } else { "" };
         self.record(
             due,
             node,
-            &format!("its messages and syncs take {} for {}", span(delay), span(self.left(&due.strike))),
+            &format!(
+                "its messages and syncs take {} for {at_most}{}",
+                span(delay),
+                span(self.left(&due.strike))
+            ),
         );
         self.shared.borrow_mut().slow.push(node);
         let exempt = self.shared.borrow().exempt.clone();
@@ -265,7 +269,7 @@ impl Injector<'_> {
             world.link(*from, *to, LinkConfig { latency, ..config.clone() });
         }
         world.disk(node, |disk| disk.configure(|config| config.sync = latency));
-        self.until(due.strike.end()).await;
+        self.end_of(due).await;
         links.into_iter().zip(normal).for_each(|([from, to], config)| world.link(from, to, config));
         world.disk(node, |disk| disk.configure(|config| config.sync = sync));
         self.shared.borrow_mut().slow.clear();
@@ -298,7 +302,7 @@ impl Injector<'_> {
             &format!("messages from {} are delayed for {}", names.join(", "), span(self.left(&due.strike))),
         );
         senders.iter().for_each(|sender| self.world.hold(*sender, node));
-        self.until(due.strike.end()).await;
+        self.end_of(due).await;
         senders.iter().for_each(|sender| self.world.release(*sender, node));
     }
 
@@ -319,9 +323,10 @@ impl Injector<'_> {
             // The next disk change is nearly always a write. To cover syncs too, half of the random
             // faults wait specifically for a sync.
             let takes_any = due.strike.drawn.is_none() || due.random.is_multiple_of(2);
+            let past = self.past.clone();
             let change = next_event(Box::new(move |event| {
                 event.node == node
-                    && !is_of_lock_file(event)
+                    && !past.borrow().spares(event)
                     && matches!(event.action, Action::Changes { operation, .. } if takes_any || operation == DiskOperation::Sync)
             }));
             let Some(occurrence) = self.before(due.strike.end(), change).await else { return };
@@ -335,7 +340,7 @@ impl Injector<'_> {
         }
         self.record(due, node, &format!("a thread waits for {} {place}", span(self.left(&due.strike))));
         self.mark_stalled(due, node);
-        self.until(due.strike.end()).await;
+        self.end_of(due).await;
     }
 
     fn mark_stalled(&self, due: &Due, node: NodeId) {

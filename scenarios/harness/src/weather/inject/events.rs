@@ -164,7 +164,7 @@ impl Injector<'_> {
             let left =
                 end.checked_sub(self.now()).filter(|left| !left.is_zero() && !self.has_ended_early())?;
             let is_target = |node: &NodeId| strike.targets.contains(&Target::Node(*node));
-            if strike.kind.restarts() && self.past.borrow().at_lock_file.iter().any(is_target) {
+            if strike.kind.restarts() && self.past.borrow().at_spared_file.iter().any(is_target) {
                 return None;
             }
             // Use a separate random stream for each group of similar events, so that `shrink` can
@@ -174,7 +174,7 @@ impl Injector<'_> {
             if decisions.chance(if is_enabled { Ratio::ONE } else { Ratio::ZERO }) {
                 let strike = Strike { at: self.now(), lasts: strike.lasts.min(left), ..strike.clone() };
                 let cause = Some(Cause::Event { event: event.clone(), at });
-                self.strike(Due { strike, ranking, random: drawn.roles.random, cause }).await;
+                self.strike(Due::new(strike, ranking, drawn.roles.random, cause)).await;
             }
             Some(())
         };

@@ -2,9 +2,12 @@
 
 mod effects;
 mod events;
+mod progress;
+mod record;
 mod roles;
-pub(super) mod script;
 pub(super) mod sequence;
+mod stored;
+pub(super) mod walk;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +15,8 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::channel::oneshot;
+use futures::FutureExt;
+use futures::channel::{mpsc, oneshot};
 use futures::future::{self, LocalBoxFuture, join_all, select};
 use futures::stream::{self, StreamExt};
 use stormglass_sim::activity::{Event, Occurrence};
@@ -21,12 +25,13 @@ use stormglass_sim::{NodeId, World};
 
 use self::roles::Leader;
 use super::aim::Traffic;
-use super::reactions::Past;
+use super::fault_plan::Chain;
+use super::past::Past;
+use super::step::{Step, Wait};
 use super::storm::{Targets, happens, stream};
 use super::strike::Roles;
-use super::{FaultPlan, Kind, Strike, Target};
+use super::{Epilogue, FaultPlan, Kind, Strike, Target};
 use crate::support::streams::RandomStream;
-use crate::support::units::span;
 
 /// The interval at which a strike tests a condition that it waits for.
 const POLL: Duration = Duration::from_millis(10);
@@ -48,14 +53,23 @@ pub(crate) struct Shared {
     /// The servers that have lost synced data.
     pub(crate) damaged: Vec<NodeId>,
     /// A line for each strike that has taken place.
-    pub(crate) struck: Vec<String>,
+    pub(crate) struck: Vec<record::Struck>,
     /// The injected faults, if the run lists them.
     pub(crate) injected: Option<Vec<sequence::Injected>>,
     /// The peers of the servers that get no faults of their own.
     pub(crate) exempt: Vec<NodeId>,
     /// The servers that were killed because they outlasted a stop signal, until that is recorded.
     pub(crate) overdue: BTreeSet<NodeId>,
-    pub(crate) script: Option<script::Script>,
+    /// The faults that strategies have drawn so far, as steps that another run can repeat.
+    pub(crate) steps: Vec<Step>,
+    /// The number of storms with random faults so far.
+    pub(crate) storms: usize,
+    /// The servers of a cluster test, grouped by the data that they replicate.
+    pub(crate) groups: Vec<Vec<NodeId>>,
+    /// Whether clients perform generated operations, and so report their `progress`.
+    pub(crate) has_workload: bool,
+    pub(crate) progress: progress::Progress,
+    pub(crate) epilogue: Epilogue,
     pub(crate) has_run_command: bool,
     /// The reasons why faults in a fixed sequence were skipped.
     pub(crate) missed: Vec<Missed>,
@@ -65,6 +79,12 @@ pub(crate) struct Shared {
     pub(crate) wants_reads: bool,
     /// Resolves when the story wants to end the storm early.
     pub(crate) early_end: Option<future::Shared<LocalBoxFuture<'static, ()>>>,
+}
+
+impl Shared {
+    fn are_replicas(&self, one: NodeId, other: NodeId) -> bool {
+        self.groups.iter().all(|group| group.contains(&one) == group.contains(&other))
+    }
 }
 
 /// The reason why a fault in a fixed sequence was skipped.
@@ -92,7 +112,15 @@ struct Due {
     /// The source of its details, such as the bit that flips.
     random: u64,
     cause: Option<Cause>,
+    /// What the fault has waited for, if it is one of a walk.
+    after: Option<Wait>,
+    /// Completes when a later step ends the fault. Without it, the fault ends at its planned time.
+    end: Option<future::Shared<oneshot::Receiver<Wait>>>,
+    records: RefCell<record::Records>,
 }
+
+/// Ends a fault when it is dropped, or when it sends what that end has waited for.
+type Active = oneshot::Sender<Wait>;
 
 /// The event that triggered a fault.
 enum Cause {
@@ -112,6 +140,10 @@ struct Injector<'a> {
     shared: &'a RefCell<Shared>,
     traffic: Traffic<'a>,
     began: Duration,
+    /// The number of the storm, if its faults are recorded as steps.
+    recorded_as: Option<usize>,
+    /// The number of writes that were acknowledged before the storm.
+    earlier_writes: u64,
     /// The ranking of each [`Roles`] so far, by its random number.
     rankings: RefCell<BTreeMap<u64, Vec<NodeId>>>,
     /// The leader that the story reported when last asked. A leader that was only guessed from
@@ -128,14 +160,15 @@ struct Injector<'a> {
     cuts: RefCell<BTreeMap<[NodeId; 2], usize>>,
 }
 
-/// Injects the strikes, and returns when all have ended.
+/// Injects the faults of a plan, and returns when all have ended.
 pub(super) async fn run(targets: &Targets, shared: &RefCell<Shared>, plan: &FaultPlan) {
     shared.borrow_mut().wants_reads = plan.wants_reads;
     let strikes = &plan.strikes;
-    if strikes.is_empty() && plan.rules.is_empty() {
+    if strikes.is_empty() && plan.rules.is_empty() && plan.chain.is_none() {
         return;
     }
-    let injector = Injector::new(targets, shared);
+    let injector = Injector { recorded_as: plan.recorded_as, ..Injector::new(targets, shared) };
+    injector.past.borrow_mut().spared_files = plan.spared_files;
     if strikes
         .iter()
         .any(|it| it.targets.contains(&Target::FormerLeader) || it.others.contains(&Target::FormerLeader))
@@ -143,29 +176,43 @@ pub(super) async fn run(targets: &Targets, shared: &RefCell<Shared>, plan: &Faul
         injector.ranking(Roles { random: u64::MAX, is_aimed: true, prefers_connected: false }).await;
     }
     // One after the other, so that the decisions about them keep their order whichever `shrink` removes.
-    let due = stream::iter(strikes.iter().filter(|strike| !injector.is_scripted(strike)))
-        .filter_map(|strike| injector.wait_for(strike, strikes));
+    let due = stream::iter(strikes).filter_map(|strike| injector.wait_for(strike, plan));
     let planned = due.for_each_concurrent(None, |due| injector.strike(due));
     let reactive = join_all(plan.rules.iter().map(|rule| injector.follow(rule, plan.lasts)));
-    select(pin!(future::join3(planned, reactive, injector.follow_script())), pin!(injector.traffic.watch()))
-        .await;
+    select(
+        pin!(future::join3(planned, reactive, injector.follow_chain(plan))),
+        pin!(injector.traffic.watch()),
+    )
+    .await;
 }
 
 /// Injects faults into explicitly named nodes immediately, and returns when all the faults have
-/// ended. The caller has already chosen them, so this makes no random decisions.
+/// ended. The caller has already chosen them, so this makes no random decisions. Their times count from `began`.
 pub(crate) async fn strike_now(
     world: World,
     shared: &RefCell<Shared>,
     strikes: Vec<Strike>,
     servers: &[NodeId],
+    began: Duration,
 ) {
     let targets = Targets::new(world, servers, &[], usize::MAX);
-    let injector = Injector::new(&targets, shared);
-    let due = |strike| Due { strike, ranking: servers.to_vec(), random: 0, cause: None };
+    let injector = Injector { began, ..Injector::new(&targets, shared) };
+    let due = |strike| Due::new(strike, servers.to_vec(), 0, None);
     join_all(strikes.into_iter().map(|strike| injector.strike(due(strike)))).await;
 }
 
 impl Due {
+    fn new(strike: Strike, ranking: Vec<NodeId>, random: u64, cause: Option<Cause>) -> Due {
+        Due { strike, ranking, random, cause, after: None, end: None, records: RefCell::default() }
+    }
+
+    /// Sends the fault to the injector, without a planned end.
+    fn begin(self, faults: &mpsc::UnboundedSender<Due>) -> Active {
+        let (active, end) = oneshot::channel();
+        _ = faults.unbounded_send(Due { end: Some(end.shared()), ..self });
+        active
+    }
+
     fn nodes(&self, targets: &[Target]) -> Vec<NodeId> {
         let find = |target: &Target| match *target {
             Target::Node(node) => Some(node),
@@ -189,6 +236,8 @@ impl<'a> Injector<'a> {
             shared,
             traffic: Traffic::new(targets),
             began: targets.world.now(),
+            recorded_as: None,
+            earlier_writes: shared.borrow().progress.writes,
             rankings: RefCell::default(),
             leader: Cell::default(),
             leaders: RefCell::default(),
@@ -216,7 +265,35 @@ impl<'a> Injector<'a> {
         self.shared.borrow().early_end.as_ref().is_some_and(|end| end.peek().is_some())
     }
 
-    async fn wait_for(&self, planned: &Strike, all: &[Strike]) -> Option<Due> {
+    /// Returns whether a storm that lasts until `end` is over.
+    fn is_over(&self, end: Duration) -> bool {
+        self.now() >= end || self.has_ended_early()
+    }
+
+    fn has_ended(&self, due: &Due) -> bool {
+        due.end.clone().map_or(self.left(&due.strike).is_zero(), |end| end.now_or_never().is_some())
+    }
+
+    /// Waits until a fault ends.
+    async fn end_of(&self, due: &Due) {
+        match due.end.clone() {
+            Some(end) => self.record_end(due, end.await.ok()),
+            None => self.until(due.strike.end()).await,
+        }
+    }
+
+    /// Injects the faults of which each waits for the one before it.
+    async fn follow_chain(&self, plan: &FaultPlan) {
+        let Some(chain) = &plan.chain else { return };
+        let (faults, due) = mpsc::unbounded();
+        let steps = match chain {
+            Chain::Walk(walk) => self.walk(walk, plan.lasts, faults).boxed_local(),
+            Chain::Stored(steps) => self.follow_steps(steps, plan.lasts, faults).boxed_local(),
+        };
+        future::join(steps, due.for_each_concurrent(None, |due| self.strike(due))).await;
+    }
+
+    async fn wait_for(&self, planned: &Strike, plan: &FaultPlan) -> Option<Due> {
         self.until(planned.at + self.postponed.get()).await;
         let mut cause = None;
         if let Some(trigger) = &planned.trigger {
@@ -255,13 +332,12 @@ impl<'a> Injector<'a> {
             *target = resolved;
         }
         let random = stream(self.world, RandomStream::Weather("details")).next_u64();
-        let mut due = Due { strike, ranking, random, cause };
-        due.cause = self.wait_for_moment(&due, all).await.or(due.cause);
-        happens(self.world, planned.kind.name()).then_some(due)
+        let mut due = Due::new(strike, ranking, random, cause);
+        due.cause = self.wait_for_moment(&due, &plan.strikes).await.or(due.cause);
+        happens(self.world, plan.fault_name.unwrap_or(planned.kind.name())).then_some(due)
     }
 
     async fn strike(&self, due: Due) {
-        self.add_to_script(&due);
         self.strike_targets(due).await;
         self.announce_change();
     }
@@ -334,28 +410,5 @@ impl<'a> Injector<'a> {
     /// Returns the time until a strike ends.
     fn left(&self, strike: &Strike) -> Duration {
         (self.began + strike.end()).saturating_sub(self.world.now())
-    }
-
-    /// Adds a line about a strike to the outcome.
-    fn report(&self, due: &Due, whom: &str) {
-        self.announce_change();
-        let strike = &due.strike;
-        let event = due.cause.as_ref().map(|cause| self.describe(cause)).unwrap_or_default();
-        let role =
-            self.leader.get().map_or_else(String::new, |Leader { node, at }| match at == self.world.now() {
-                true => format!(" ({} is the leader)", self.world.name(node)),
-                false => format!(" ({} was the leader at {})", self.world.name(node), span(at)),
-            });
-        let noun = strike.kind.name().noun;
-        let left = self.left(strike);
-        let lasts = if strike.kind.is_instant() || left.is_zero() {
-            String::new()
-        } else {
-            format!(" for {}", span(left))
-        };
-        self.shared
-            .borrow_mut()
-            .struck
-            .push(format!("at {}{lasts}: {noun}: {whom}{event}{role}", span(self.world.now())));
     }
 }

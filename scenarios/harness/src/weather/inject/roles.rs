@@ -49,7 +49,22 @@ impl Injector<'_> {
         servers
     }
 
-    pub(super) fn is_in_minority(&self, server: NodeId) -> bool {
+    pub(super) fn possible_leaders(&self) -> Vec<NodeId> {
+        let can_lead =
+            |it: &NodeId| self.world.is_up(*it) && !self.world.is_paused(*it) && !self.is_in_minority(*it);
+        self.targets.servers.iter().copied().filter(can_lead).collect()
+    }
+
+    /// Returns the leader that the story names, if it `may_be_asked`, or else the candidate that sends most.
+    pub(super) async fn find_leader(&self, may_be_asked: bool, candidates: &[NodeId]) -> Option<NodeId> {
+        let find = self.shared.borrow().find_leader.clone().filter(|_| may_be_asked);
+        let named = OptionFuture::from(find.map(|find| find())).await.flatten();
+        let named = named.filter(|node| candidates.contains(node));
+        self.leader.set(named.map(|node| Leader { node, at: self.world.now() }));
+        named.or_else(|| self.traffic.busiest(candidates))
+    }
+
+    fn is_in_minority(&self, server: NodeId) -> bool {
         let servers = &self.targets.servers;
         2 * servers.iter().filter(|other| self.world.is_cut(server, **other)).count() > servers.len()
     }

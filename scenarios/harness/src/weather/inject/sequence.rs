@@ -33,6 +33,11 @@ pub struct Injected {
 }
 
 impl Injected {
+    /// Sets the time of the storm at which the fault has ended.
+    pub(super) fn end_at(&mut self, end: Duration) {
+        self.lasts_ns = (end.as_nanos() as u64).saturating_sub(self.at_ns);
+    }
+
     /// Formats the fault as an entry of a `sequence`.
     pub(crate) fn to_toml(&self) -> String {
         let time = |ns: u64| format!("\"{}ms\"", (ns / 1000) as f64 / 1e3);
@@ -100,6 +105,7 @@ impl Injector<'_> {
 
     fn list(&self, due: &Due, with_targets: impl FnOnce(Injected) -> Injected) {
         let Some(injected) = &mut self.shared.borrow_mut().injected else { return };
+        due.records.borrow_mut().injected.push(injected.len());
         injected.push(with_targets(Injected {
             kind: due.strike.kind,
             at_ns: self.now().as_nanos() as u64,

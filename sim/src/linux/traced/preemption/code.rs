@@ -256,6 +256,16 @@ impl Code {
         }
     }
 
+    /// Returns the addresses of the functions that begin a critical section.
+    pub(super) fn locks(&self) -> impl Iterator<Item = u64> {
+        self.regions.iter().flat_map(|it| it.sites().locks.iter().filter_map(|site| it.address_of(*site)))
+    }
+
+    /// Sets a breakpoint at each of these functions.
+    pub(super) fn insert_at_locks(&mut self, tracee: &Tracee) {
+        self.insert_all(tracee, self.locks().collect(), Owner::Runtime);
+    }
+
     /// Sets a breakpoint at a site, or `distance` sites from it.
     pub(super) fn insert_near(&mut self, tracee: &Tracee, address: u64, owner: Owner, distance: isize) {
         let near = self.region(address).and_then(|region| {

@@ -1,21 +1,28 @@
 //! Stalls a server's thread between two critical sections, so that another thread runs in between.
 //!
-//! Random stalls rarely put another thread into that gap. These two rules do, without extra stops:
+//! Random stalls rarely put another thread into that gap. These rules do, with few extra stops:
 //! - A thread that was stalled and then wakes another has probably released a lock for which the
 //!   other was waiting. It lets the other run first.
 //! - A rarely active thread, such as one that takes snapshots, wakes up late. The thread that woke
 //!   it continues meanwhile, and stalls at a later unlock until the late thread has run.
+//! - An uncontended unlock makes no system call. So while a *very* rarely active thread is late, the
+//!   lock functions of libc have breakpoints, and any thread may stall there, after its previous unlock.
 
 use std::cell::Cell;
 use std::ffi::c_int;
 
-use super::stalls::{Interest, Place};
+use super::stalls::{Aim, Interest, Place};
+use crate::engine::with_world;
 use crate::linux::kernel::{Call, Result};
 use crate::linux::traced::thread::Thread;
 
 /// A thread counts as rarely active if the thread that wakes it has blocked at least this many
 /// times more often.
 const RARE_WAIT_RATIO: u64 = 3;
+/// The same for a very rarely active thread.
+const VERY_RARE_WAIT_RATIO: u64 = 8;
+/// The most stops at lock functions during one late wake-up.
+const MAX_LOCKS: u32 = 16;
 /// A rarely active thread's wake-up is delayed by this long.
 const LATE_WAKE_NS: u64 = 15_000_000;
 /// A thread that releases a lock stalls for this long so that the woken thread can run.
@@ -28,16 +35,27 @@ pub(super) struct RareWake {
     woken_tid: Cell<i32>,
     /// The time at which the woken thread will run, if its wake-up was delayed.
     runs_at: Cell<u64>,
+    /// The number of further stops at lock functions until then.
+    locks_left: Cell<u32>,
+}
+
+impl RareWake {
+    fn watches_locks(&self, now: u64) -> bool {
+        self.locks_left.get() > 0 && now < self.runs_at.get()
+    }
 }
 
 impl Thread {
-    /// Returns the wake-up delay in nanoseconds if this is the rarely active thread that was just
-    /// woken.
-    pub(super) fn late_wake(&self) -> Option<u64> {
-        let rare = &self.stalls()?.rare_wake;
+    /// Returns the wake-up delay if this is the rarely active thread that was just woken.
+    pub(super) fn late_wake(&self) -> Option<Aim> {
+        let (rare, now) = (&self.stalls()?.rare_wake, self.machine.now());
         (rare.woken_tid.get() == self.kernel.tid).then(|| {
             rare.woken_tid.set(0);
-            rare.runs_at.get().saturating_sub(self.machine.now())
+            let uses_reserve = rare.watches_locks(now);
+            if uses_reserve {
+                self.space.code.borrow_mut().insert_at_locks(&self.space.tracee);
+            }
+            Aim { nanos: rare.runs_at.get().saturating_sub(now), quarters: 3, uses_reserve }
         })
     }
 
@@ -51,33 +69,54 @@ impl Thread {
         let Some(stalls) = self.parallel_stalls().filter(|_| self.is_server()) else { return };
         let (rare, now) = (&stalls.rare_wake, self.machine.now());
         let has_woken = matches!(result, Ok(1..));
-        let aimed_ns = if now < rare.runs_at.get() && rare.waker_tid.get() == self.kernel.tid {
-            rare.runs_at.get() - now + YIELD_NS
-        } else if has_woken
-            && now >= rare.runs_at.get()
-            && let Some(tid) = self.rare_waiter(call.arguments[0])
-        {
+        let waiter = |ratio| has_woken.then(|| self.rare_waiter(call.arguments[0], ratio)).flatten();
+        let very_rare = waiter(VERY_RARE_WAIT_RATIO)
+            .filter(|_| !rare.watches_locks(now) && !with_world(|world| world.rules.is_before_format_6));
+        let is_late = now < rare.runs_at.get();
+        if let Some(tid) = very_rare.or_else(|| waiter(RARE_WAIT_RATIO).filter(|_| !is_late)) {
             rare.waker_tid.set(self.kernel.tid);
             rare.woken_tid.set(tid);
-            return rare.runs_at.set(now + LATE_WAKE_NS);
+            rare.locks_left.set(if very_rare.is_some() { MAX_LOCKS } else { 0 });
+            rare.runs_at.set(now + LATE_WAKE_NS);
+        } else if is_late && rare.waker_tid.get() == self.kernel.tid {
+            let nanos = rare.runs_at.get() - now + YIELD_NS;
+            self.hand_off(Aim { nanos, quarters: 3, uses_reserve: false }).await;
         } else if has_woken && was_stalled {
-            YIELD_NS
-        } else {
-            return;
-        };
-        let place = Place::Instruction { pid: self.process.pid, address: self.registers.rip };
-        let interest = Interest { aimed_ns: Some(aimed_ns), ..self.interest(true, false) };
-        if let Some(time) = stalls.visit(place, interest).stall {
-            self.stall(time, place).await;
-            self.preemption.was_stalled.set(false);
+            self.hand_off(Aim { nanos: YIELD_NS, quarters: 3, uses_reserve: false }).await;
         }
     }
 
-    /// Returns the id of the first thread waiting on the futex at `address`, if it is rarely
-    /// active.
-    fn rare_waiter(&self, address: u64) -> Option<i32> {
+    /// May stall a thread that has stopped at a breakpoint, if it is about to take a lock while another
+    /// thread is late. Returns whether that is the case.
+    pub(super) async fn before_lock(&mut self) -> Result<bool> {
+        let (machine, now) = (self.machine.clone(), self.machine.now());
+        let rare = machine.stalls.as_ref().map(|it| &it.rare_wake).filter(|it| it.watches_locks(now));
+        let is_at_lock = || self.space.code.borrow().locks().any(|lock| lock == self.registers.rip);
+        let Some(rare) = rare.filter(|_| is_at_lock()) else { return Ok(false) };
+        rare.locks_left.update(|left| left - 1);
+        let nanos = rare.runs_at.get() - now + YIELD_NS;
+        if !self.hand_off(Aim { nanos, quarters: 1, uses_reserve: true }).await && rare.watches_locks(now) {
+            self.step()?;
+            self.space.code.borrow_mut().insert_at_locks(&self.space.tracee);
+        }
+        Ok(true)
+    }
+
+    /// Requests a stall at the current instruction. Returns whether the thread has stalled.
+    async fn hand_off(&self, aim: Aim) -> bool {
+        let place = Place::Instruction { pid: self.process.pid, address: self.registers.rip };
+        let interest = Interest { aim: Some(aim), ..self.interest(true, false) };
+        let Some(time) = self.stalls().and_then(|it| it.visit(place, interest).stall) else { return false };
+        self.stall(time, place).await;
+        self.preemption.was_stalled.set(false);
+        true
+    }
+
+    /// Returns the id of the first thread waiting on the futex at `address`, if this thread has blocked
+    /// `ratio` times as often.
+    fn rare_waiter(&self, address: u64, ratio: u64) -> Option<i32> {
         let threads = self.process.threads.borrow();
         let waiter = threads.iter().find(|it| it.is_waiting.get() && it.last_futex.get() == address)?;
-        (waiter.waits.get() * RARE_WAIT_RATIO <= self.kernel.waits.get()).then_some(waiter.tid)
+        (waiter.waits.get() * ratio <= self.kernel.waits.get()).then_some(waiter.tid)
     }
 }

@@ -119,8 +119,8 @@ impl Thread {
         let wakes = matches!(place, Place::WakeUp { .. });
         let has_slept = self.machine.now() >= self.preemption.called_at.get() + SHORTEST_TIMER;
         let is_timer = wakes && has_slept && self.preemption.has_timed_out;
-        let aimed_ns = if wakes { self.late_wake() } else { None };
-        let visit = stalls.visit(place, Interest { is_timer, aimed_ns, ..self.interest(wakes, must_last) });
+        let aim = if wakes { self.late_wake() } else { None };
+        let visit = stalls.visit(place, Interest { is_timer, aim, ..self.interest(wakes, must_last) });
         self.trace_other_side(self.registers);
         if let Some(time) = visit.stall {
             self.stall(time, place).await;
@@ -144,6 +144,9 @@ impl Thread {
         self.registers.rip -= 1;
         let (space, address) = (self.space.clone(), self.registers.rip);
         let Some(owner) = space.code.borrow_mut().remove(&space.tracee, address) else { return Ok(()) };
+        if self.before_lock().await? {
+            return Ok(());
+        }
         let must_last =
             owner == Owner::Program && space.code.borrow().has_global_lock(address) && python::is_enabled();
         with_world(|world| world.executables.reached_breakpoints += 1);
@@ -234,7 +237,7 @@ impl Thread {
             has_rival: must_last || self.has_rival(),
             is_timer: false,
             is_sparse: false,
-            aimed_ns: None,
+            aim: None,
         }
     }
 

@@ -20,7 +20,7 @@ use object::{LittleEndian as LE, ReadCache, StringTable};
 
 use super::access::{Access, sets_frame};
 use crate::linux::quirks::python::INTERPRETER_SYMBOL;
-use crate::linux::quirks::symbols::{OWN_PREFIXES, RUNTIME_EXPORTS, RUNTIME_PREFIXES};
+use crate::linux::quirks::symbols::{LOCK_SUFFIXES, OWN_PREFIXES, RUNTIME_EXPORTS, RUNTIME_PREFIXES};
 use crate::linux::traced::processor::decoder::{instructions, is_plausible};
 
 /// Whose code a site is in. Races are rarely in the runtime, although most sites are.
@@ -41,6 +41,8 @@ pub(super) struct Offsets {
 #[derive(Default)]
 pub(super) struct Sites {
     by_owner: [Offsets; 2],
+    /// The offsets of the functions that begin a critical section.
+    pub(super) locks: Vec<u32>,
     pub(super) is_runtime: bool,
     /// Whether the file is an interpreter that hands over its global lock only after a time.
     pub(super) has_global_lock: bool,
@@ -118,7 +120,11 @@ fn search(data: Data<'_>) -> Option<Sites> {
         let is_among = |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix.as_bytes()));
         let is_own = is_among(&OWN_PREFIXES) || !(is_runtime || is_among(&runtime_prefixes));
         let owner = if is_own { Owner::Program } else { Owner::Runtime };
-        sites.by_owner[owner as usize].add_function(code, function.start - start + text.sh_offset(LE));
+        let offset = function.start - start + text.sh_offset(LE);
+        sites.by_owner[owner as usize].add_function(code, offset);
+        if LOCK_SUFFIXES.iter().any(|suffix| name.ends_with(suffix.as_bytes())) {
+            sites.locks.push(offset as u32);
+        }
     }
     Some(sites)
 }

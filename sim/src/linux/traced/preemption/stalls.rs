@@ -60,9 +60,17 @@ pub(super) struct Interest {
     pub(super) is_timer: bool,
     /// Whether there are only a few breakpoints, so that each one has to stall more often.
     pub(super) is_sparse: bool,
-    /// The stall duration requested by [`handoffs`](super::handoffs). Three in four requests are
-    /// granted.
-    pub(super) aimed_ns: Option<u64>,
+    pub(super) aim: Option<Aim>,
+}
+
+/// A stall that [`handoffs`](super::handoffs) requests.
+#[derive(Clone, Copy)]
+pub(super) struct Aim {
+    pub(super) nanos: u64,
+    /// How many of four such requests are granted.
+    pub(super) quarters: u64,
+    /// Whether it may use the half of the credit that other requests leave.
+    pub(super) uses_reserve: bool,
 }
 
 /// One arrival at a place.
@@ -229,9 +237,10 @@ impl Stalls {
         mut dice: Dice,
         now: u64,
     ) -> u64 {
-        if let Some(nanos) = interest.aimed_ns {
-            let is_affordable = nanos <= self.short.left(SHORT_CREDIT / 2, 4, now);
-            return if is_affordable && dice.below(4) != 0 { nanos } else { 0 };
+        if let Some(Aim { nanos, quarters, uses_reserve }) = interest.aim {
+            let most = if uses_reserve { SHORT_CREDIT } else { SHORT_CREDIT / 2 };
+            let is_affordable = nanos <= self.short.left(most, 4, now);
+            return if is_affordable && dice.below(4) + quarters >= 4 { nanos } else { 0 };
         }
         let rarity = (1 + index / 4).min(64) * if interest.is_high { 1 } else { 4 };
         let long_rarity = if matches!(place, Place::WakeUp { .. }) { rarity } else { 2 * rarity };

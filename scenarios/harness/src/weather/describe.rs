@@ -1,0 +1,93 @@
+//! Describes a fault plan in words.
+
+use std::fmt;
+use std::time::Duration;
+
+use stormglass_sim::CrashPoint;
+use stormglass_sim::chance::Ratio;
+use stormglass_sim::net::{Latency, LinkConfig};
+
+use super::FaultPlan;
+use super::crash_points::PointCrashes;
+use super::fault_plan::{Clocks, Rhythm};
+use super::partition::Shape;
+use super::reactions::Rule;
+use crate::support::units::span;
+
+impl FaultPlan {
+    /// Describes the plan, with one line per kind of fault.
+    pub fn lines(&self) -> Vec<String> {
+        let mut lines = vec![format!("storm of {}", span(self.lasts))];
+        if let Some(link) = &self.link {
+            lines.push(format!("links: {}", Link(link)));
+        }
+        if let Some((rhythm, shapes)) = &self.partitions {
+            let shapes: Vec<String> = shapes.iter().map(Shape::to_string).collect();
+            let shapes = if shapes.is_empty() { Shape::DEFAULT.to_string() } else { shapes.join(", ") };
+            lines.push(format!("partitions: {rhythm}: {shapes}"));
+        }
+        let named = [("crashes", self.crashes), ("power losses", self.power_losses), ("pauses", self.pauses)];
+        lines.extend(
+            named.iter().filter_map(|(name, rhythm)| rhythm.map(|rhythm| format!("{name}: {rhythm}"))),
+        );
+        if let Some(Clocks { rhythm, jump, drift, freezes }) = &self.clocks {
+            let jump = span(Duration::from_nanos(jump.unsigned_abs()));
+            let freezes = if *freezes { ", freezes" } else { "" };
+            lines.push(format!("clocks: {rhythm}: jumps up to {jump}, drift up to {drift} ppm{freezes}"));
+        }
+        for PointCrashes { point, probability, lasts, power, prefers_rare_from } in &self.crash_points {
+            let outage = if *power { "power losses" } else { "crashes" };
+            let place = match point {
+                CrashPoint::Synced if prefers_rare_from.is_some() => "right after a rare fsync",
+                CrashPoint::Synced => "right after an fsync",
+                CrashPoint::Replying => "right before a reply",
+            };
+            let probability = Ratio::from_f64(*probability);
+            lines.push(format!("{outage} {place}: {probability} at first, for {}", span(*lasts)));
+        }
+        lines.extend(self.rules.iter().map(Rule::to_string));
+        lines.extend(self.disks.iter().map(|(fault, rate)| format!("disks: {rate} {}", fault.name())));
+        lines
+    }
+}
+
+impl fmt::Display for Rhythm {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "every {} for {}", span(self.every), span(self.lasts))
+    }
+}
+
+struct Link<'a>(&'a LinkConfig);
+
+impl fmt::Display for Link<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0.latency {
+            Latency::Constant(delay) => write!(f, "{} each", span(delay))?,
+            Latency::Uniform(low, high) => write!(f, "{} to {}", span(low), span(high))?,
+            Latency::Exponential { min, mean } => {
+                write!(f, "{} and exponentially {} more", span(min), span(mean))?
+            }
+            Latency::LogNormal { min, median, .. } => {
+                write!(f, "{} and log-normally {} more", span(min), span(median))?;
+            }
+            Latency::TwoHumped { fast, slow, slow_share } => {
+                write!(
+                    f,
+                    "{} to {}, but {slow_share} take {} to {}",
+                    span(fast.0),
+                    span(fast.1),
+                    span(slow.0),
+                    span(slow.1)
+                )?;
+            }
+        }
+        for (name, ratio) in
+            [("lost", self.0.loss), ("duplicated", self.0.duplicate), ("reordered", self.0.reorder)]
+        {
+            if ratio != Ratio::ZERO {
+                write!(f, ", {ratio} {name}")?;
+            }
+        }
+        Ok(())
+    }
+}

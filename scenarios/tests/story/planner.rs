@@ -1,0 +1,123 @@
+//! Tests the walk, its stored steps, and the endings of a cluster test.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use serde_json::Value;
+use stormglass::cluster::{KvOp, Workload};
+use stormglass::{Stage, Weather, story};
+
+use super::{Ran, run};
+
+const STORY: &str = "story/planner/store";
+
+/// A time after the default storm, and before the first final read.
+const CALM: Duration = Duration::from_millis(10_800);
+
+/// Runs a store whose servers do nothing. The clients keep its data, and lose it as the planted bug says.
+async fn run_store(stage: Stage, count: usize, max_down: usize) {
+    let world = stage.world();
+    let nodes =
+        Vec::from_iter((1..=count).map(|id| world.node(&format!("n{id}"), std::future::pending::<()>)));
+    let watched = nodes.clone();
+    world.watch("max_down", move || {
+        let down = watched.iter().filter(|it| world.starts(**it) > 0 && !world.is_up(**it)).count();
+        let is_paused = watched.iter().any(|it| world.is_paused(*it));
+        if down > max_down || is_paused { Err(format!("{down} are down, or one is paused")) } else { Ok(()) }
+    });
+    let cluster = stage.cluster().servers("n", nodes.clone()).weather(Weather::default().max_down(max_down));
+    let (data, lag) = (RefCell::new(BTreeMap::new()), Cell::new(0));
+    let (starts, was_calm) = (Cell::new(0), Cell::new(false));
+    let call = async move |server, op| {
+        let has_restarted = starts.replace(nodes.iter().map(|it| world.starts(*it)).sum()) != starts.get();
+        let is_lost = match stage.bug() {
+            Some("restart-after-lag") => has_restarted && lag.get() >= 40,
+            Some("wrong-on-disk") => was_calm.replace(world.now() > CALM) && has_restarted,
+            _ => false,
+        };
+        if is_lost {
+            data.borrow_mut().clear();
+        }
+        match op {
+            KvOp::Get { .. } if stage.bug() == Some("stale-replica") && server == 2 && world.now() > CALM => {
+                Ok(None)
+            }
+            KvOp::Get { key } => Ok(data.borrow().get(&key).cloned()),
+            KvOp::Put { key, value } => {
+                lag.set(if world.is_cut(nodes[0], nodes[1]) { lag.get() + 1 } else { 0 });
+                data.borrow_mut().insert(key, value);
+                Ok(None)
+            }
+        }
+    };
+    cluster.run(Workload::kv(), call).await;
+}
+
+#[story(edition = 2, seeds = 40, native = true, catches = ["restart-after-lag", "wrong-on-disk", "stale-replica"])]
+async fn store(stage: Stage) {
+    run_store(stage, 3, 1).await;
+}
+
+#[story(edition = 2, seeds = 40, native = true)]
+async fn five_servers_stay_within_max_down(stage: Stage) {
+    run_store(stage, 5, 3).await;
+}
+
+fn command(folder: &Path, line: &str) -> Ran {
+    run(folder, &Vec::from_iter(["stormglass"].into_iter().chain(line.split(' '))))
+}
+
+fn read(path: &Path) -> Value {
+    serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
+}
+
+/// Runs 20 seeds, and returns their tally.
+fn fuzz(folder: &Path, options: &str) -> Value {
+    let line =
+        format!("fuzz {STORY} --from 0 --seeds 20 --schedule random --exit-zero --json r.json {options}");
+    command(folder, &line).has(0, &[]);
+    read(&folder.join("r.json"))["stories"][0].take()
+}
+
+fn failures(tally: &Value) -> BTreeMap<&String, &Value> {
+    tally["failures"].as_object().into_iter().flatten().map(|(key, it)| (key, &it["count"])).collect()
+}
+
+#[test]
+fn a_finding_of_the_walk_shrinks_to_the_steps_that_it_needs() {
+    let folder = tempfile::tempdir().unwrap();
+    let tally = fuzz(folder.path(), "--bug restart-after-lag --strategy walk");
+    let first = &tally["failures"].as_object().unwrap().values().next().unwrap()["first"];
+    assert!(first["steps"].as_array().unwrap().len() > 6, "{first}");
+    let reference = format!("{STORY}:{}:restart-after-lag --strategy walk", first["seed"]);
+    command(folder.path(), &format!("shrink {reference} --budget 200 -o min.json")).has(1, &[]);
+    let shrunk = read(&folder.path().join("min.json"));
+    let steps = shrunk["expected"]["steps"].as_array().unwrap();
+    assert!(steps.len() <= 3 && steps.iter().any(|step| step["kind"] == "partitions"), "{shrunk}");
+    command(folder.path(), "replay min.json").has(1, &["NOT LINEARIZABLE"]);
+    command(folder.path(), "replay min.json --strategy walk").has(64, &["leave out --strategy"]);
+}
+
+#[test]
+fn a_restart_after_the_final_reads_shows_what_is_wrong_on_disk() {
+    let folder = tempfile::tempdir().unwrap();
+    let with =
+        |percent| fuzz(folder.path(), &format!("--bug wrong-on-disk --strategy final-restart={percent}"));
+    assert_eq!([0, 100].map(|percent| with(percent)["safety_violated"].take()), [0, 20]);
+}
+
+#[test]
+fn a_short_ending_saves_reads_but_changes_no_failure() {
+    let folder = tempfile::tempdir().unwrap();
+    let both = |bug| {
+        [0, 100].map(|it| fuzz(folder.path(), &format!("--strategy final-restart=0,short-ending={it}{bug}")))
+    };
+    let [full, short] = both("").map(|tally| tally["tested"]["after_storm"]["ok"].as_u64().unwrap());
+    assert!(2 * short < full, "{short} and {full}");
+    // One reader alone would take a stale replica for a lost write.
+    let [full, short] = both(" --bug stale-replica");
+    assert!(!failures(&full).is_empty());
+    assert_eq!(failures(&short), failures(&full));
+}
