@@ -18,6 +18,7 @@ mod page;
 mod platforms;
 mod program;
 mod real_bugs;
+mod search;
 mod servers;
 mod services;
 mod system_tests;
@@ -52,6 +53,7 @@ enum Command {
     Packages(packages::Packages),
     Platforms(platforms::Platforms),
     RealBugs(real_bugs::RealBugs),
+    Search(search::Search),
     Servers(servers::Servers),
     Services(services::Services),
     Systems(systems::Systems),
@@ -82,6 +84,7 @@ fn main() -> ExitCode {
         Command::Packages(packages) => packages.run(),
         Command::Platforms(platforms) => platforms.run(),
         Command::RealBugs(bugs) => bugs.run(),
+        Command::Search(search) => search.run(),
         Command::Servers(servers) => servers.run(),
         Command::Services(services) => services.run(),
         Command::Systems(systems) => systems.run(),

@@ -44,13 +44,15 @@ impl Package {
 
     /// Returns whether it is a library that users get, and no tool.
     pub(crate) fn is_library(&self) -> bool {
-        !matches!(&*self.name, "xtask" | "stormglass-mutants")
+        !matches!(&*self.name, "xtask" | "stormglass-mutants" | "stormglass-search")
     }
 
     /// Returns whether this package belongs to the built-in systems or their stories, and not to
     /// the framework.
     pub(crate) fn is_built_in(&self) -> bool {
-        ["systems", "scenarios/builtin"].iter().any(|top| self.folder().starts_with(top))
+        ["systems", "scenarios/builtin", "scenarios/external/search"]
+            .iter()
+            .any(|top| self.folder().starts_with(top))
     }
 
     /// Returns whether `cargo test` builds any test target for this package.

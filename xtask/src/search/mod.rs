@@ -1,0 +1,152 @@
+//! `cargo xtask search`: compares two configurations by their failures per CPU second over many hard bugs.
+//!
+//! The time to a first failure is one draw from a wide distribution. So each campaign continues after its failures,
+//! and the result is a mean over bugs, with an interval.
+
+mod bug;
+mod statistics;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde::Deserialize;
+
+use self::bug::{Bug, Set};
+use self::statistics::{Estimate, Pair, Sample};
+use crate::bench::target_directory;
+use crate::ci::Step;
+
+/// Compare two mixes of fault strategies, or two builds, by their failures per CPU second
+#[derive(clap::Args)]
+pub(crate) struct Search {
+    /// Only the bugs whose names begin like this, such as `zab` or `raft-5`
+    #[arg(value_name = "BUG")]
+    prefixes: Vec<String>,
+    /// The bugs to use. Make decisions with `tuning`, and keep `held-out` for the final figure
+    #[arg(long, default_value = "tuning")]
+    set: Set,
+    /// The --strategy of the baseline [default: the mix without the walk and the varied endings, or that of
+    /// --baseline-program]
+    #[arg(long, value_name = "NAMES")]
+    baseline: Option<String>,
+    /// Another program for the baseline. The ordinary command runs only the bugs of `raft` and `zab`
+    #[arg(long, value_name = "PATH")]
+    baseline_program: Option<PathBuf>,
+    /// The --strategy of the candidate
+    #[arg(long, value_name = "NAMES")]
+    candidate: Option<String>,
+    /// The program of the candidate [default: a new build of scenarios/external/search]
+    #[arg(long, value_name = "PATH")]
+    program: Option<PathBuf>,
+    /// CPU seconds for each bug and configuration. Native nodes get a fifth of that
+    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
+    cpu: u32,
+    /// A text from which the seeds are derived
+    #[arg(long, value_name = "TEXT", default_value = "search")]
+    from: String,
+}
+
+struct Configuration<'a> {
+    name: &'static str,
+    program: PathBuf,
+    strategy: Option<&'a str>,
+}
+
+/// The parts of `fuzz --json` that the comparison needs.
+#[derive(Deserialize)]
+struct Campaign {
+    cpu_ms: u64,
+    stories: [Tally; 1],
+}
+
+#[derive(Deserialize)]
+struct Tally {
+    runs: u64,
+    safety_violated: u64,
+    liveness_violated: u64,
+    broken: u64,
+}
+
+impl Search {
+    pub(crate) fn run(&self) -> Result<(), String> {
+        let mut bugs = Bug::all()?;
+        let is_named = |bug: &Bug| self.prefixes.iter().any(|prefix| bug.name().starts_with(prefix));
+        bugs.retain(|bug| bug.set == self.set && (self.prefixes.is_empty() || is_named(bug)));
+        if bugs.is_empty() {
+            return Err(
+                "no bug of this --set has such a name: see scenarios/external/search/bugs.tsv".to_owned()
+            );
+        }
+        let [baseline, candidate] = self.configurations()?;
+        println!("| bug | baseline | candidate | ratio |\n| --- | ---: | ---: | ---: |");
+        let mut pairs = Vec::new();
+        for bug in &bugs {
+            let folder = target_directory().join("search").join(bug.name().replace([':', '/'], "-"));
+            let story = bug.prepare(&folder)?;
+            let measure = |configuration| self.measure(configuration, bug, &story, &folder);
+            let pair = Pair { baseline: measure(&baseline)?, candidate: measure(&candidate)? };
+            let ratio = pair.ratio().map(|ratio| ratio.to_string()).unwrap_or_default();
+            println!("| {} | {} | {} | {ratio} |", bug.name(), pair.baseline, pair.candidate);
+            pairs.push(pair);
+        }
+        let ratios = Vec::from_iter(pairs.iter().filter_map(Pair::ratio));
+        println!("\nbugs that either configuration found: {} of {}", ratios.len(), bugs.len());
+        println!(
+            "clearly below half of the baseline: {}",
+            ratios.iter().filter(|it| it.high() < 0.5).count()
+        );
+        if let Some(mean) = Estimate::mean(&ratios) {
+            println!("ratio of failures per CPU second, geometric mean with its 95 % interval: {mean}");
+        }
+        Ok(())
+    }
+
+    fn configurations(&self) -> Result<[Configuration<'_>; 2], String> {
+        let find =
+            |path: &PathBuf| fs::canonicalize(path).map_err(|error| format!("{}: {error}", path.display()));
+        let built = target_directory().join("command/stormglass-search");
+        if self.program.is_none() {
+            Step::new("build --package stormglass-search --profile command").run()?;
+        }
+        let program = self.program.as_ref().unwrap_or(&built);
+        let earlier = self.baseline_program.is_none().then_some("walk=0,final-restart=0,short-ending=0");
+        Ok([
+            Configuration {
+                name: "baseline",
+                program: find(self.baseline_program.as_ref().unwrap_or(program))?,
+                strategy: self.baseline.as_deref().or(earlier),
+            },
+            Configuration { name: "candidate", program: find(program)?, strategy: self.candidate.as_deref() },
+        ])
+    }
+
+    /// Runs one campaign. Its result and its findings stay in `folder`.
+    fn measure(
+        &self,
+        Configuration { name, program, strategy }: &Configuration<'_>,
+        bug: &Bug,
+        story: &[String],
+        folder: &Path,
+    ) -> Result<Sample, String> {
+        let millis = u64::from(self.cpu) * if bug.is_native() { 200 } else { 1000 };
+        let result = format!("{name}.json");
+        let mut fuzz = Command::new(program);
+        fuzz.arg("fuzz").args(story).args(["--jobs=1", "--exit-zero", "--findings", name, "--json", &result]);
+        fuzz.args([format!("--cpu={millis}ms"), format!("--from={}-{}", self.from, bug.name())]);
+        fuzz.args(strategy.map(|names| format!("--strategy={names}"))).current_dir(folder);
+        let output = fuzz.output().map_err(|error| format!("{}: {error}", program.display()))?;
+        let campaign = fs::read(folder.join(result)).ok().and_then(|text| serde_json::from_slice(&text).ok());
+        match campaign.filter(|_| output.status.success()) {
+            Some(Campaign { cpu_ms, stories: [tally @ Tally { broken: 0, .. }] }) => Ok(Sample {
+                failures: tally.safety_violated + tally.liveness_violated,
+                runs: tally.runs,
+                seconds: cpu_ms as f64 / 1e3,
+            }),
+            _ => {
+                let printed = [output.stdout, output.stderr].concat();
+                Err(format!("{}: the {name} is broken\n{}", bug.name(), String::from_utf8_lossy(&printed)))
+            }
+        }
+    }
+}
