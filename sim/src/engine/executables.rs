@@ -10,6 +10,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::containers::Containers;
+use super::net::connections::ConnectionLog;
+use crate::NodeId;
 
 /// What the executables of a world have missed and used: see [`Sim::executables`](crate::Sim::executables).
 #[derive(Clone, Debug, Default)]
@@ -136,6 +138,9 @@ impl PartialEq for EndlessLoop {
 
 pub(crate) struct Accounts {
     pub(crate) containers: Containers,
+    pub(crate) connections: ConnectionLog,
+    /// The host names that only the name server knows, and that can move between nodes.
+    pub(crate) movable_names: BTreeMap<String, NodeId>,
     pub(crate) report: Report,
     pub(crate) time_limit: Option<Duration>,
     /// The simulator thread's CPU time at the last measurement. The increase since then is charged
@@ -174,6 +179,8 @@ impl Accounts {
         };
         Accounts {
             containers: Containers::new(),
+            connections: ConnectionLog::new(),
+            movable_names: BTreeMap::new(),
             report,
             time_limit: None,
             own_time: None,

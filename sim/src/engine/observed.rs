@@ -98,6 +98,7 @@ impl WorldState {
     /// Records a fault that stops a node, before the node has reacted to it.
     pub(crate) fn record_stop(&mut self, node: NodeId, kind: &'static str) {
         self.activity.add_stop(node, kind);
+        self.log_fault(kind, node, None);
         let observed = &self.nodes[node.index()].observed;
         if observed.has_listened && !observed.was_terminated {
             self.nodes[node.index()].observed.was_stopped_without_port = !self.accepts_connections(node);

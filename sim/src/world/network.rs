@@ -61,6 +61,7 @@ impl World {
                 .streams
                 .endpoints
                 .indices(|it| it.ends.node == node && it.ends.peer != node && it.connection.is_open());
+            world.log_fault("connection reset", node, None);
             for &index in &open {
                 if let Some(endpoint) = world.net.streams.endpoints.get(index) {
                     endpoint.connection.reset();
@@ -70,6 +71,13 @@ impl World {
             }
             open.len()
         })
+    }
+
+    /// Makes the name server of executables answer `name` with the address of `node`. Existing
+    /// connections are not affected.
+    #[doc(hidden)]
+    pub fn point_name_at(self, name: &str, node: NodeId) {
+        with_world(|world| world.executables.movable_names.insert(name.to_owned(), node));
     }
 
     /// Holds a link: messages that would arrive wait until it is released.

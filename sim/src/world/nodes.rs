@@ -227,6 +227,7 @@ impl World {
             state.paused = paused;
             if paused {
                 world.activity.add_fault("pause");
+                world.log_fault("pause", node, None);
             }
             world.record_node(node, if paused { "pause" } else { "resume" }, 0);
             context.executor.borrow_mut().pause(node, paused);

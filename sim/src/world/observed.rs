@@ -2,6 +2,7 @@
 
 use super::World;
 use crate::NodeId;
+use crate::engine::net::connections::{ConnectionEnd, FaultMark};
 use crate::engine::observed::{Ending, FailedAttempt, Traffic};
 use crate::engine::with_world;
 
@@ -78,6 +79,25 @@ impl World {
                 received: incoming.saturating_sub(observed.control_messages),
             }
         })
+    }
+
+    /// Returns the ends of the executables' connections. Of those that have ended, it has only the
+    /// last for each kind of request.
+    pub fn connection_ends(self) -> Vec<ConnectionEnd> {
+        with_world(|world| world.connection_ends())
+    }
+
+    /// Returns the faults of executables so far, oldest first.
+    pub fn fault_marks(self) -> Vec<FaultMark> {
+        with_world(|world| world.executables.connections.faults.clone())
+    }
+
+    /// Counts a fault that is no event of the world, and adds it to the [`fault_marks`](World::fault_marks).
+    pub fn mark_fault(self, kind: &'static str, node: NodeId) {
+        with_world(|world| {
+            world.activity.add_fault(kind);
+            world.log_fault(kind, node, None);
+        });
     }
 
     /// Returns one of the node's failed attempts to reach another, if it has made any.

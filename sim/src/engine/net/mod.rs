@@ -1,5 +1,6 @@
 //! The network of a world at work: ports, the transmission and delivery of messages, and the hosts' part of TCP.
 
+pub(crate) mod connections;
 mod counters;
 mod neighbours;
 pub(crate) mod packets;

@@ -59,6 +59,7 @@ impl WorldState {
         };
         let key = self.net.streams.endpoints.insert(endpoint);
         self.net.streams.ends.insert(ends, key.index);
+        self.log_opening(key.index, ends, !matches!(opener, Opener::Listener(_)));
         self.settle(key.index);
         key
     }
@@ -271,6 +272,7 @@ impl WorldState {
             let time_wait = TimeWait { until: self.now + TIME_WAIT, reuse: settings.reuse };
             self.net.streams.time_wait.insert((ends.node, endpoint.local), time_wait);
         }
+        self.log_closing(index, ends);
         self.nudge(ends);
     }
 

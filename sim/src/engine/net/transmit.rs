@@ -363,6 +363,7 @@ impl WorldState {
         if cut {
             link.epoch += 1;
             self.activity.add_cut([from, to], self.now);
+            self.log_fault("partition", from, Some(to));
         }
         self.record_link(from, to, if cut { "cut" } else { "mend" }, u64::from(cut));
         if cut {

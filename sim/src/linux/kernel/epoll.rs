@@ -85,6 +85,10 @@ impl Interest {
         }
     }
 
+    pub(super) fn wants_input(&self) -> bool {
+        self.events.get() & IN != 0
+    }
+
     fn present(&self) -> u32 {
         let wanted = self.events.get();
         self.file.upgrade().filter(|_| wanted != 0).map_or(0, |file| with_aliases(file.events()) & wanted)

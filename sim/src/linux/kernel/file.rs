@@ -149,6 +149,11 @@ impl File {
         self.waiters.borrow_mut().add(waker);
     }
 
+    /// Returns whether an `epoll` instance wants its input, or a thread has waited for it since its last event.
+    pub(super) fn is_awaited(&self) -> bool {
+        !self.waiters.borrow().is_empty() || self.watchers.borrow().iter().any(|it| it.wants_input())
+    }
+
     /// Returns the present events.
     pub(crate) fn events(&self) -> u32 {
         match &self.kind {

@@ -134,6 +134,9 @@ impl Handle {
                 };
                 (attributes.uid, attributes.gid) = (self.program.user, self.program.user);
                 attributes.mode = (level == 0 && is_executable).then_some(0o755);
+                if let Some(modified) = file.modified.filter(|_| level == 0) {
+                    attributes.modified = Some(modified.into());
+                }
             }
         }
         Ok(())

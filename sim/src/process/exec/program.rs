@@ -80,6 +80,8 @@ pub struct Program {
 pub(crate) struct File {
     pub(crate) path: PathBuf,
     pub(crate) content: Rc<[u8]>,
+    /// The modification time, since 1970.
+    pub(crate) modified: Option<std::time::Duration>,
 }
 
 impl Program {
@@ -151,8 +153,19 @@ impl Program {
 
     /// Puts a file and its folders on the node's disk, synced, before the first start. A restart finds what the program has
     /// left of it. A relative path begins at the working directory. A script with `#!` or an ELF file is executable.
-    pub fn file(mut self, path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> Program {
-        self.files.push(File { path: path.as_ref().to_owned(), content: content.as_ref().into() });
+    pub fn file(self, path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> Program {
+        self.dated_file(path.as_ref(), content.as_ref(), None)
+    }
+
+    /// Like [`file`](Program::file), but can set the modification time, as the time since 1970.
+    #[doc(hidden)]
+    pub fn dated_file(
+        mut self,
+        path: &Path,
+        content: &[u8],
+        modified: Option<std::time::Duration>,
+    ) -> Program {
+        self.files.push(File { path: path.to_owned(), content: content.into(), modified });
         self
     }
 

@@ -1,4 +1,5 @@
-//! The name server of each node, for resolvers that do not read `/etc/hosts` (RFC 1035). It knows the nodes, and nothing else.
+//! The name server of each node, for resolvers that do not read `/etc/hosts` (RFC 1035). It knows the nodes
+//! and the names that move between them, and nothing else.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
@@ -24,7 +25,8 @@ const SECONDS_TO_LIVE: u16 = 30;
 /// Answers a datagram that a node has sent to [`ADDRESS`], unless it is malformed.
 pub(super) fn serve(world: &mut WorldState, node: NodeId, packet: Packet, query: &[u8]) {
     let own = [("localhost", Ipv4Addr::LOCALHOST.into()), ("localhost", Ipv6Addr::LOCALHOST.into())];
-    if let Some(answer) = answer(query, world.hosts().into_iter().chain(own)) {
+    let movable = world.executables.movable_names.iter().map(|(name, node)| (&**name, world.ip_of(*node)));
+    if let Some(answer) = answer(query, world.hosts().into_iter().chain(own).chain(movable)) {
         let back =
             Packet { route: packet.route.reversed(), source: packet.target, target: packet.source, ..packet };
         world.send_packet(node, node, back, &answer);

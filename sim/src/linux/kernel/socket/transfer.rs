@@ -79,6 +79,9 @@ impl Socket {
         message: &mut Outgoing<'_>,
     ) -> Result<usize> {
         check_flags(message.flags)?;
+        if let Protocol::Tcp(tcp) = &self.protocol {
+            tcp.note_owner(caller, file);
+        }
         if message.flags & libc::MSG_FASTOPEN != 0 && matches!(self.protocol, Protocol::Tcp(_)) {
             return absent("a send with MSG_FASTOPEN", libc::EOPNOTSUPP);
         }
@@ -132,6 +135,9 @@ impl Socket {
         mut request: Request,
     ) -> Result<Received> {
         check_flags(request.flags)?;
+        if let Protocol::Tcp(tcp) = &self.protocol {
+            tcp.note_owner(caller, file);
+        }
         if request.flags & libc::MSG_ERRQUEUE != 0 && self.family != libc::AF_UNIX {
             let Protocol::Udp(udp) = &self.protocol else { return errno(libc::EAGAIN) };
             return udp.receive_error(request).map_or(errno(libc::EAGAIN), Ok);

@@ -6,6 +6,7 @@ mod stream;
 use std::cell::Cell;
 use std::ffi::c_int;
 use std::net::SocketAddr;
+use std::rc::Rc;
 use std::task::Poll;
 
 use super::Shutdown;
@@ -14,7 +15,9 @@ use super::inet::{self, Origin, with_network};
 use super::options::Options;
 use crate::NodeId;
 use crate::engine::net::Opener;
+use crate::engine::net::connections::SocketOwner;
 use crate::engine::{WorldState, with_world};
+use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::{Result, ensure, errno};
 use crate::linux::kernel::file::{File, IN};
 use crate::model::network::tcp::{Endpoint, Ends, Key, Listening, Settings};
@@ -69,6 +72,23 @@ impl Tcp {
         with_world(|world| {
             if let Some(observed) = self.endpoint(world).and_then(|it| it.observed.as_mut()) {
                 observed.watch = Some(inet::watch(file));
+            }
+        });
+    }
+
+    /// Records the process that uses the connection, for reports.
+    pub(super) fn note_owner(&self, caller: &Caller<'_>, file: &Rc<File>) {
+        let Some(key) = self.key().filter(|_| !caller.process.is_linked()) else { return };
+        let pid = caller.process.pid;
+        with_world(|world| {
+            let log = &mut world.executables.connections;
+            if world.net.streams.endpoints.holds(key) && log.is_new_owner(key.index, pid) {
+                let name =
+                    caller.process.threads.borrow().first().map(|it| it.name.get()).unwrap_or_default();
+                let name = String::from_utf8_lossy(&name).trim_end_matches('\0').to_owned();
+                let file = Rc::downgrade(file);
+                let is_awaited = move || file.upgrade().is_some_and(|file| file.is_awaited());
+                log.set_owner(key.index, SocketOwner { name, pid }, Box::new(is_awaited));
             }
         });
     }

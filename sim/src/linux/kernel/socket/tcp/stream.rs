@@ -149,6 +149,7 @@ impl Tcp {
             sending.corked_until = is_corked.then(|| sending.corked_until.unwrap_or(now + CORK_TIME));
             sending.push(&message.bytes[..count]);
             let ends = endpoint.ends;
+            world.log_send(key.index, ends, &message.bytes[..count]);
             world.announce_send(ends.node, ends.peer, count);
             world.settle(key.index);
             Ok(Some(count))
