@@ -128,7 +128,9 @@ impl Handle {
             options::write_file(disk, &path, &file.content)
                 .map_err(|error| format!("cannot write {} to its disk: {error}", path.display()))?;
             let is_executable = file.content.starts_with(b"#!") || file.content.starts_with(b"\x7fELF");
-            for (level, part) in path.ancestors().filter_map(Path::to_str).enumerate() {
+            // The root of a container keeps the owner that its image gives it.
+            let is_own = |part: &&str| *part != "/" || self.program.container.is_none();
+            for (level, part) in path.ancestors().filter_map(Path::to_str).filter(is_own).enumerate() {
                 let Some(attributes) = disk.number(part).ok().and_then(|it| disk.attributes_mut(it)) else {
                     continue;
                 };
