@@ -8,8 +8,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use stormglass_sim::Schedule;
 
 use crate::outcome::{
-    EventCounts, Failure, Gap, Identified, Identity, Profile, Rules, RunResult, Tested, Verdict, Violation,
-    hex, is_default,
+    Clue, EventCounts, Failure, Gap, Identified, Identity, Profile, Rules, RunResult, Tested, Verdict,
+    Violation, hex, is_default,
 };
 use crate::weather::{Entry, Injected};
 
@@ -35,6 +35,8 @@ struct Json {
     failures: Vec<JsonFailure>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     gaps: Vec<Gap>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    clues: Vec<Clue>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     excuse: Option<String>,
     at_ns: u64,
@@ -130,6 +132,7 @@ impl Serialize for RunResult {
             rules: run.rules,
             verdict: run.verdict,
             gaps: run.gaps,
+            clues: run.clues,
             at_ns: run.at_ns,
             digest: run.digest,
             events: run.events,
@@ -167,6 +170,7 @@ impl<'de> Deserialize<'de> for RunResult {
             rules: json.rules,
             verdict: json.verdict,
             gaps: json.gaps,
+            clues: json.clues,
             at_ns: json.at_ns,
             digest: json.digest,
             events: json.events,

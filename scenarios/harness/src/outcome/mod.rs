@@ -1,5 +1,6 @@
 //! The result of a run, and the exit code of each verdict.
 
+mod clue;
 mod failure;
 mod gap;
 mod history_symptoms;
@@ -18,6 +19,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+pub use clue::Clue;
 pub use failure::Failure;
 pub(crate) use failure::Tolerance;
 pub use gap::Gap;

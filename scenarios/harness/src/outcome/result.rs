@@ -5,7 +5,7 @@ use std::time::Duration;
 use stormglass_sim::Schedule;
 
 use super::{
-    EventCounts, Failure, Gap, Identity, Profile, Rules, Tested, Tolerance, Verdict, Violation,
+    Clue, EventCounts, Failure, Gap, Identity, Profile, Rules, Tested, Tolerance, Verdict, Violation,
     ViolationKind, is_default,
 };
 use crate::weather::{Entry, Injected};
@@ -32,6 +32,8 @@ pub struct RunResult {
     pub failures: Vec<Failure>,
     /// The missing evidence that no failure explains.
     pub gaps: Vec<Gap>,
+    /// The dead connections and uncaught exceptions at the failure, the most telling first.
+    pub clues: Vec<Clue>,
     /// Why the run is inconclusive, if it is.
     pub inconclusive: Option<String>,
     /// The virtual time at the end, in nanoseconds; 0 if the process died.
@@ -75,6 +77,7 @@ impl RunResult {
             verdict,
             failures: vec![Failure::new(verdict, violation)],
             gaps: Vec::new(),
+            clues: Vec::new(),
             inconclusive: None,
             at_ns: 0,
             digest: None,

@@ -14,7 +14,7 @@ use super::Failure;
 /// - Up to 3: the first fault of a long storm may come late.
 /// - Up to 4: all disks use the POSIX model, and there are no fault strategies.
 /// - Up to 5: network faults spare the links to exempt nodes, and Python buffers its output even
-///   in a story with invariants.
+///   in a story with invariants. Copied Python files lose their bytecode, and programs cannot stop faults.
 pub(crate) const FINDING_FORMAT: u32 = 6;
 
 /// The switches of a run. Shrinking and verification keep them.

@@ -49,7 +49,7 @@ use self::steps::{Look, Run, Step, steps};
 use self::trace::Trace;
 use self::words::{cut, time};
 use crate::explain::{DecisiveStep, Explanation, Moment};
-use crate::outcome::{RunResult, Violation, ViolationKind};
+use crate::outcome::{Clue, RunResult, Violation, ViolationKind};
 use crate::{report, shrink};
 
 /// The number of log lines from which a trace is taken for one of real servers.
@@ -93,6 +93,7 @@ struct Data<'a> {
     witness: &'a [String],
     /// The evidence as it was reported, if `witness` is shorter.
     whole_witness: Option<String>,
+    clues: &'a [Clue],
     /// What the tasks of a stalled run wait for.
     waits: Vec<String>,
     /// The violated claim, and what the story claims.
@@ -168,6 +169,7 @@ impl Page<'_> {
             whole_witness: violation
                 .filter(|it| it.witness != witness.join("\n"))
                 .map(|it| cut(&it.witness, 20_000)),
+            clues: self.outcome.map_or(&[], |outcome| &outcome.clues),
             waits: waits(&trace, &witness),
             violated: violation.map(|violation| &*violation.claim),
             claim: self.claim,

@@ -51,6 +51,7 @@ function head() {
   else if (data.violated) fact('Violated', element('b', {}, data.violated.replaceAll('_', ' ')));
   if (data.other_failures.length) fact('Also failed', ...data.other_failures.map(title => element('div', {}, title)));
   if (data.claim && !data.failures.length) fact('Story', element('span', { class: 'quiet' }, data.claim));
+  if (data.clues.length) clues();
   faults(view);
   const losses = run.steps.filter(step => step.look === 'loss' && step.first <= run.end).slice(-3);
   if (losses.length && !data.cluster?.is_explained_by_trail) fact('Lost', ...losses.map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text.replace(' power loss:', ''))));
@@ -63,6 +64,13 @@ function head() {
   if (run.left_out && !data.cluster) fact('Large', `${count(run.events.at.length)} of ${count(run.total)} events are on this page: those that matter most, and those nearest to the ${data.failed ? 'failure' : 'end'}.`);
   if (data.replay) fact('Replay', element('code', {}, data.replay));
   legend(run);
+}
+
+// Lists the dead connections and uncaught exceptions, and folds those that are probably harmless.
+function clues() {
+  const item = ({ what, since }) => element('li', { class: 'clue' }, element('b', {}, what), element('div', {}, since));
+  const shown = data.clues.filter(clue => clue.is_relevant).length;
+  fact('Clues', longList(data.clues.map(item), shown, 'weaker clue'));
 }
 
 // Explains only what the report contains.

@@ -48,7 +48,10 @@ pub fn details(outcome: &RunResult) -> String {
     let has_headline = event(violation, outcome.profile).is_some();
     let lines = failed_tests(outcome).into_iter().chain(witness(violation)).skip(usize::from(has_headline));
     let others = other_failures(outcome).map(|title| format!("also: {title}"));
-    let lines = lines.chain(others).chain(super::file_system_line(outcome));
+    let clues = outcome.clues.iter().filter(|clue| clue.is_relevant);
+    let clues =
+        clues.flat_map(|clue| [format!("clue:    {}", clue.what), format!("         {}", clue.since)]);
+    let lines = lines.chain(clues).chain(others).chain(super::file_system_line(outcome));
     lines.map(|line| format!("\n  {}", printable(&line))).collect()
 }
 

@@ -280,6 +280,7 @@ fn result_of<T>(
         verdict,
         failures,
         gaps,
+        clues: record.reported.clues,
         inconclusive,
         // The world notices the cut-off only at its next event, which is later.
         at_ns: nanos(ran.now).min(unit.until_ns.unwrap_or(u64::MAX)),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::stage::Stage;
-use crate::outcome::{Failure, Rules, Verdict, Violation};
+use crate::outcome::{Clue, Failure, Rules, Verdict, Violation};
 
 /// The maximum number of failures to which the step that ends a run may add more.
 const MAX_FAILURES: usize = 20;
@@ -15,7 +15,11 @@ pub(crate) struct Reported {
     keys: BTreeSet<String>,
     /// The verdict of the failure that has ended the run.
     pub(crate) ended_by: Option<Verdict>,
+    diagnose: Option<Diagnose>,
+    pub(crate) clues: Vec<Clue>,
 }
+
+type Diagnose = Box<dyn FnOnce(&Failure) -> Vec<Clue>>;
 
 impl Reported {
     fn add(&mut self, failures: Vec<Failure>) {
@@ -53,6 +57,9 @@ impl Stage {
             return;
         };
         let message = format!("{}: {}", first.violation.claim, first.violation.witness);
+        let diagnose = self.record.borrow_mut().reported.diagnose.take_if(|_| first.is_of_system());
+        let clues = diagnose.map(|diagnose| diagnose(first)).unwrap_or_default();
+        self.record.borrow_mut().reported.clues.extend(clues);
         self.record.borrow_mut().reported.end_with(failures);
         self.world().fail(message);
     }
@@ -65,6 +72,11 @@ impl Stage {
         } else {
             self.end_with(failures);
         }
+    }
+
+    /// Sets what examines the programs when a failure ends the run.
+    pub fn diagnose_with(&self, diagnose: impl FnOnce(&Failure) -> Vec<Clue> + 'static) {
+        self.record.borrow_mut().reported.diagnose = Some(Box::new(diagnose));
     }
 
     /// Runs `check` when the run is over, however it ended.

@@ -1,0 +1,14 @@
+//! Facts about the state of the programs at a failure.
+
+use serde::{Deserialize, Serialize};
+
+/// A dead connection or an uncaught exception that may explain a failure. It has no effect on the verdict.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Clue {
+    /// What is wrong.
+    pub what: String,
+    /// Since when, and after which fault.
+    pub since: String,
+    /// Whether reports show it without being asked.
+    pub is_relevant: bool,
+}
