@@ -12,8 +12,8 @@ pub use crate::cli::second_run::repeats;
 pub use crate::cli::subject::{Inputs, Named, is_bundle, manifest_of};
 pub use crate::cli::{Harness, parse, parse_words, test_command};
 pub use crate::outcome::{COMMAND_SUFFIX, EXEC, Profile, Tested, UNTESTED, names_story_file};
+pub use crate::outcome::{Clue, Failure, RunResult};
 pub use crate::outcome::{FailedTest, Identified, Identity, Origin, Symptoms, TestReport};
-pub use crate::outcome::{Failure, RunResult};
 pub use crate::page::{HistoryPage, Operation, Page, circle};
 pub use crate::report::{command as command_line, failure as failure_text, headline as failure_headline};
 pub use crate::report::{
@@ -37,6 +37,8 @@ pub use crate::support::test_program::TestProgram;
 pub use crate::support::units::{bytes, date, duration, span};
 pub use crate::support::wall::Stopwatch;
 pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest};
+pub use crate::weather::application::Deployment;
+pub use crate::weather::inject::failover::Failover;
 
 /// The evidence that front ends record about a run, and the rule for judging a whole campaign.
 pub mod verdict {

@@ -1,7 +1,7 @@
 //! Lets a front end record process starts, exits and other evidence for the run's verdict.
 
 use futures::FutureExt;
-use futures::future::LocalBoxFuture;
+use futures::future::{LocalBoxFuture, select};
 use stormglass_sim::NodeId;
 
 use super::stage::Stage;
@@ -26,6 +26,21 @@ impl Stage {
     #[doc(hidden)]
     pub fn end_storm_at(&self, event: LocalBoxFuture<'static, ()>) {
         self.record.borrow().storm.borrow_mut().early_end = Some(event.shared());
+    }
+
+    /// Runs `storm`, and also ends it as soon as `event` resolves. Returns whether another storm may
+    /// follow, which is not so once the event of [`end_storm_at`](Stage::end_storm_at) has resolved.
+    #[doc(hidden)]
+    pub async fn interrupt_storm_at(&self, event: LocalBoxFuture<'static, ()>, storm: impl Future) -> bool {
+        let shared = self.record.borrow().storm.clone();
+        let final_end = shared.borrow().early_end.clone();
+        self.end_storm_at(match final_end.clone() {
+            Some(end) => select(end, event).map(drop).boxed_local(),
+            None => event,
+        });
+        storm.await;
+        shared.borrow_mut().early_end.clone_from(&final_end);
+        final_end.is_none_or(|end| end.peek().is_none())
     }
 
     /// Adds a process to the evidence.

@@ -61,6 +61,8 @@ pub enum Kind {
     /// One thread of a linked process or an executable is paused just before it changes the disk or
     /// just after it prints a line, while the other threads keep running.
     Holds,
+    /// A host name moves to another server, as in a managed database. Only story files have such names.
+    Failovers,
 }
 
 /// How a fault affects the server that it hits, from the least to the most severe.
@@ -146,6 +148,7 @@ const TABLE: &[Row] = {
         row(Commands, "commands", "command", Instant, Episode),
         row(Delays, "delays", "delayed link", Mild, Episode),
         row(Holds, "holds", "held thread", Mild, Episode),
+        row(Failovers, "failovers", "failover", Instant, Episode),
     ]
 };
 

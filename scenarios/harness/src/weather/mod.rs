@@ -17,12 +17,13 @@
 //! To inject a fixed sequence of faults instead, use a list of [`Strike`]s.
 
 mod aim;
+pub(crate) mod application;
 mod catch_up;
 mod crash_points;
 mod elections;
 mod episodes;
 mod fault_plan;
-mod inject;
+pub(crate) mod inject;
 mod partition;
 mod profile;
 mod rare_syncs;

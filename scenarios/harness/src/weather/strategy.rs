@@ -45,14 +45,15 @@ impl Strategy {
 
 impl FaultPlan {
     /// Replaces the planned faults with `strikes`, unless that list is empty. Keeps upgrades,
-    /// commands, client pauses and data-destroying faults, which other strategies do not plan.
+    /// commands, failovers, client pauses and data-destroying faults, which other strategies do not plan.
     fn replace_episodes(&mut self, strategy: Strategy, strikes: Vec<Strike>) {
         if strikes.is_empty() {
             return;
         }
         self.strategy = Some(strategy);
         self.strikes.retain(|it| {
-            matches!(it.kind, Kind::Upgrades | Kind::Commands | Kind::ClientPauses) || it.kind.destroys_data()
+            matches!(it.kind, Kind::Upgrades | Kind::Commands | Kind::Failovers | Kind::ClientPauses)
+                || it.kind.destroys_data()
         });
         self.strikes.extend(strikes);
         self.strikes.order_by_key(|strike| strike.at);

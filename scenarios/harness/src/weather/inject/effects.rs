@@ -89,6 +89,7 @@ impl Injector<'_> {
         let (world, kind) = (self.world, due.strike.kind);
         match kind {
             Kind::Commands => return self.command(due, node),
+            Kind::Failovers => return self.fail_over(due, node),
             Kind::Delays => return self.delay(due, node).await,
             Kind::Holds => return self.hold(due, node).await,
             _ => {}
@@ -142,8 +143,8 @@ impl Injector<'_> {
     }
 
     /// Counts and traces a fault that is no event of the world.
-    fn record(&self, due: &Due, node: NodeId, text: &str) {
-        self.world.activity(|activity| activity.add_fault(due.strike.kind.name().noun));
+    pub(super) fn record(&self, due: &Due, node: NodeId, text: &str) {
+        self.world.mark_fault(due.strike.kind.name().noun, node);
         self.world.note_on(node, &format!("fault: {text}"));
     }
 

@@ -2,6 +2,7 @@
 
 mod effects;
 mod events;
+pub(crate) mod failover;
 mod roles;
 pub(super) mod script;
 pub(super) mod sequence;
@@ -39,6 +40,7 @@ pub(crate) struct Shared {
     pub(crate) find_leader: Option<Rc<dyn Fn() -> LocalBoxFuture<'static, Option<NodeId>>>>,
     pub(crate) on_upgrade: Option<Hook>,
     pub(crate) on_wipe: Option<Hook>,
+    on_failover: Option<failover::MoveName>,
     pub(crate) commands: BTreeMap<String, Hook>,
     /// The outage of each server that has one.
     pub(crate) outages: BTreeMap<NodeId, Kind>,
