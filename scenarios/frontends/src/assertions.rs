@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::rc::Rc;
+use std::time::Duration;
 
 use memchr::memmem;
 use serde::Deserialize;
@@ -12,6 +13,9 @@ use stormglass_harness::internal::printable;
 use stormglass_harness::internal::{Failure, Identity};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::process::{Program, REPORTS};
+
+/// The environment variable that names the program with which a test requests a period without faults.
+pub(crate) const STOP_FAULTS: &str = "ANTITHESIS_STOP_FAULTS";
 
 const MAX_LINE: usize = 16 << 20;
 /// The most characters of a message or of details that a result shows.
@@ -22,6 +26,8 @@ const MAX_SHOWN: usize = 2000;
 struct Message {
     antithesis_assert: Option<Assertion>,
     antithesis_setup: Option<Setup>,
+    /// The number of seconds that the program of [`STOP_FAULTS`] was given.
+    stormglass_stop_faults: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -57,6 +63,8 @@ pub(crate) struct Listener {
     stage: Stage,
     name: &'static str,
     pub(crate) has_completed_setup: Cell<bool>,
+    /// The end of the period without faults that its programs have requested.
+    pub(crate) quiet_until: Cell<Duration>,
     /// The incomplete line of each open file.
     pending: RefCell<BTreeMap<u64, Vec<u8>>>,
 }
@@ -84,6 +92,7 @@ impl Listener {
             stage: stage.clone(),
             name,
             has_completed_setup: Cell::default(),
+            quiet_until: Cell::default(),
             pending: RefCell::default(),
         })
     }
@@ -126,7 +135,11 @@ impl Listener {
         let text = String::from_utf8_lossy(line);
         let text = to_strict_json(text.trim_start_matches('\u{feff}'));
         match serde_json::from_str(&text) {
-            Ok(Message { antithesis_assert, antithesis_setup }) => {
+            Ok(Message { antithesis_assert, antithesis_setup, stormglass_stop_faults }) => {
+                if let Some(seconds) = stormglass_stop_faults.and_then(|it| it.parse().ok()) {
+                    let period = Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX);
+                    self.quiet_until.update(|end| end.max(self.stage.world().now().saturating_add(period)));
+                }
                 self.has_completed_setup
                     .update(|has| has || antithesis_setup.is_some_and(|it| it.status == "complete"));
                 if let Some(Err(why)) = antithesis_assert.map(|assertion| self.check(&assertion, &text)) {

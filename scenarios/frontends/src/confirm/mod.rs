@@ -88,6 +88,9 @@ impl Confirm {
                 "{node} runs in a container image, which `confirm` does not support"
             )));
         }
+        if story_file::has_failover(&subject.unit.story) {
+            return Err(refusal("the story has a `failover`, which `confirm` does not support"));
+        }
         let tables = story_file::tables(&subject.unit.story);
         let mut confirmation = Confirmation::prepare(Path::new(&name), subject.unit, self.limits)?;
         if !confirmation.has_replayed {

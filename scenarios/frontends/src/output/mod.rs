@@ -9,6 +9,7 @@ mod runners;
 mod symptoms;
 mod text;
 
+pub(crate) use errors::uncaught::{Uncaught, is_programming_error};
 pub(crate) use symptoms::without_colors;
 
 use std::cell::{Cell, RefCell};

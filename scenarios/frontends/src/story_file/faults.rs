@@ -48,13 +48,8 @@ impl Storm {
         let mut positions = Vec::from_iter(0..nodes.len());
         for (given, are_targets) in [(&faults.nodes, true), (&faults.exempt, false)] {
             let Some(given) = given else { continue };
-            if let Some(name) =
-                given.get_ref().iter().find(|name| !nodes.iter().any(|node| is_called(node, name)))
-            {
-                return Err(Mistake::at(given, format!("no node is called `{name}`")));
-            }
-            positions
-                .retain(|at| given.get_ref().iter().any(|name| is_called(&nodes[*at], name)) == are_targets);
+            let named = positions_of(given, nodes)?;
+            positions.retain(|at| named.contains(at) == are_targets);
         }
         let cast = Cast {
             servers: positions.iter().map(|at| &nodes[*at]).collect(),
@@ -114,9 +109,10 @@ impl Storm {
         forbid(early.map(|(_, step)| &step.nodes), "`printer` needs `on`, in this fault or an earlier one")
     }
 
-    pub(super) fn weather(&self) -> Weather {
-        let weather =
-            self.kinds.iter().copied().fold(Weather::lasting(self.lasts, self.lasts), Weather::with);
+    /// Returns the weather of the storm after the time `from`.
+    pub(super) fn weather(&self, from: Duration) -> Weather {
+        let lasts = self.lasts - from;
+        let weather = self.kinds.iter().copied().fold(Weather::lasting(lasts, lasts), Weather::with);
         self.minority_stays_down
             .into_iter()
             .fold(weather, Weather::minority_stays_down)
@@ -125,17 +121,32 @@ impl Storm {
 }
 
 impl Fault {
-    pub(super) fn strike(&self, world: World) -> Strike {
+    /// Returns the fault for the part of the storm after the time `from`, unless it is due earlier.
+    pub(super) fn strike(&self, world: World, from: Duration) -> Option<Strike> {
         let target = |named: &Named| match named {
             Named::Host(name) => world.id(name).map(Target::Node),
             Named::Role(role) => Some(*role),
         };
-        let strike = Strike::new(self.kind, self.at, self.lasts, self.nodes.iter().filter_map(target));
+        let strike = Strike::new(
+            self.kind,
+            self.at.checked_sub(from)?,
+            self.lasts,
+            self.nodes.iter().filter_map(target),
+        );
         let strike = self.on.iter().fold(strike, |strike, text| strike.after_line(text, self.delay));
-        self.command
-            .as_deref()
-            .into_iter()
-            .fold(strike.from(self.from.iter().filter_map(target)), Strike::command)
+        let strike = strike.from(self.from.iter().filter_map(target));
+        Some(self.command.as_deref().into_iter().fold(strike, Strike::command))
+    }
+}
+
+/// Returns the positions of the nodes that a list names, by their own names or those of their tables.
+pub(super) fn positions_of(given: &Spanned<Vec<String>>, nodes: &[Member]) -> Result<Vec<usize>, Mistake> {
+    let names = given.get_ref();
+    match names.iter().find(|name| !nodes.iter().any(|node| is_called(node, name))) {
+        Some(name) => Err(Mistake::at(given, format!("no node is called `{name}`"))),
+        None => {
+            Ok((0..nodes.len()).filter(|at| names.iter().any(|name| is_called(&nodes[*at], name))).collect())
+        }
     }
 }
 
@@ -177,6 +188,9 @@ impl Cast<'_> {
                     "the kind `commands` needs `commands` with the same names in each [[node]] that gets faults",
                 )
             }
+            Kind::Failovers if self.servers.iter().all(|node| node.failover.is_none()) => {
+                Err("`failovers` needs `failover` in a [[node]] that gets faults")
+            }
             Kind::ClientPauses if self.clients.is_empty() => {
                 Err("`client-pauses` needs a client of the storm that has a node of its own")
             }
@@ -192,7 +206,7 @@ impl Cast<'_> {
         self.supports(kind).map_err(wrong)?;
         if step.lasts.is_some() == kind.is_instant() {
             return Err(wrong(
-                "`resets` and `commands` have no duration, and all other faults need one: for = \"2s\"",
+                "`failovers`, `resets` and `commands` have no duration, and all other faults need one: for = \"2s\"",
             ));
         }
         forbid(

@@ -90,6 +90,11 @@ pub(crate) fn first_with_image(name: &str) -> Option<&'static str> {
     setup.nodes.iter().chain(&setup.clients).find(|it| it.base.is_some()).map(|it| it.host.name.as_str())
 }
 
+/// Returns whether a story has a host name that can move between nodes.
+pub(crate) fn has_failover(name: &str) -> bool {
+    load(name).is_ok_and(|it| it.setup.nodes.iter().any(|node| node.failover.is_some()))
+}
+
 /// Returns a map from each node's name to the name of its `[[node]]` table.
 pub(crate) fn tables(name: &str) -> BTreeMap<String, String> {
     let nodes = load(name).into_iter().flat_map(|it| &it.setup.nodes);

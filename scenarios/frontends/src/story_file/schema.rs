@@ -59,6 +59,9 @@ pub(super) struct File {
     /// A table from image names to their locations, such as "docker-archive:FILE".
     #[serde(default)]
     pub(super) images: BTreeMap<String, Spanned<String>>,
+    /// The nodes that run your own code. Most seeds then strike only the other servers, and `restart`
+    /// does not cover programming errors.
+    pub(super) application: Option<Spanned<Vec<String>>>,
     /// The servers under test, into which faults are injected.
     #[serde(default)]
     pub(super) node: Vec<Group>,
@@ -127,6 +130,8 @@ pub(super) struct Group {
     /// The named commands that a `commands` fault can run on this node.
     #[serde(default)]
     pub(super) commands: BTreeMap<String, Words>,
+    /// A host name that a `failovers` fault moves from one copy of this node to the next.
+    pub(super) failover: Option<FailoverTable>,
 
     // Keys that only `[[client]]` tables accept.
     /// The phase in which a client runs: "setup", "storm" (the default) or "final".
@@ -164,6 +169,18 @@ pub(super) struct First {
     pub(super) started: Option<Words>,
     #[serde(default)]
     pub(super) env: BTreeMap<String, Spanned<String>>,
+}
+
+/// A host name that points to one copy of a node at a time.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a table, such as { name = \"primary\" }")]
+pub(super) struct FailoverTable {
+    /// The host name, which at first points to the first copy.
+    pub(super) name: Spanned<String>,
+    /// A command that runs on the copy that gets the name.
+    pub(super) promote: Option<Words>,
+    /// A command that runs on the copy that loses the name, if it is up.
+    pub(super) demote: Option<Words>,
 }
 
 /// A test of a node.

@@ -11,9 +11,9 @@ use stormglass_sim::fs::FileSystem;
 use stormglass_sim::inputs;
 use toml::Spanned;
 
-use super::faults::Storm;
+use super::faults::{Storm, positions_of};
 use super::invariants;
-use super::member::{Member, value};
+use super::member::{Announces, Member, value};
 use super::operations::Generator;
 use super::operations::weights::Weights;
 use super::placeholders::Host;
@@ -35,6 +35,10 @@ pub(super) struct Setup {
     pub(super) text: Vec<u8>,
     pub(super) nodes: Vec<Member>,
     pub(super) clients: Vec<Member>,
+    /// The positions of the nodes that `application` names.
+    pub(super) application: Vec<usize>,
+    /// Whether a program may ask for a period without faults.
+    pub(super) may_stop_faults: bool,
     pub(super) templates: Templates,
     pub(super) storm: Option<Storm>,
     pub(super) deadline: Duration,
@@ -85,6 +89,7 @@ impl Setup {
             }
         }
         file.node.iter().try_for_each(validate_node)?;
+        file.node.iter().try_for_each(|node| validate_failover(node, &mut names))?;
         file.client.iter().try_for_each(validate_client)?;
         file.client.iter().try_for_each(|client| validate_input(client, &file.client))?;
         let known: Vec<Host> = file.node.iter().flat_map(hosts).collect();
@@ -126,6 +131,11 @@ impl Setup {
             timing: file.timing.switches(),
             is_strict: file.strict,
             templates: Templates::new(file, &mut nodes, &clients)?,
+            application: file.application.as_ref().map_or(Ok(Vec::new()), |it| positions_of(it, &nodes))?,
+            may_stop_faults: nodes
+                .iter()
+                .chain(&clients)
+                .any(|it| it.announces != Announces::No || it.mentions_stop_faults()),
             nodes,
             clients,
             storm,
@@ -210,13 +220,14 @@ pub(super) fn hosts(group: &Group) -> impl Iterator<Item = Host> {
     })
 }
 
+fn is_host_name(name: &str) -> bool {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
+    name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(is_allowed) && name.len() <= 60
+}
+
 pub(super) fn validate(group: &Group) -> Result<(), Mistake> {
     let name = group.name.get_ref();
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    let is_valid = name.starts_with(|c: char| c.is_ascii_alphabetic())
-        && name.chars().all(is_allowed)
-        && name.len() <= 60;
-    if !is_valid && !group.is_service {
+    if !is_host_name(name) && !group.is_service {
         return Err(Mistake::at(
             &group.name,
             "a name is a host name: a letter, then up to 59 letters, digits, `-` and `_`",
@@ -244,7 +255,21 @@ fn validate_node(node: &Group) -> Result<(), Mistake> {
     validate_pace(node)
 }
 
+/// Checks the host name of a failover, and adds it to the `names` that are taken.
+fn validate_failover(node: &Group, names: &mut BTreeSet<String>) -> Result<(), Mistake> {
+    let Some(name) = node.failover.as_ref().map(|it| &it.name) else { return Ok(()) };
+    let text = name.get_ref().to_lowercase();
+    if hosts(node).count() < 2 {
+        return Err(Mistake::at(name, "`failover` needs a `count` of at least 2"));
+    }
+    if !text.split('.').all(is_host_name) || ["world", "localhost"].contains(&&*text) || !names.insert(text) {
+        return Err(Mistake::at(name, "the `name` of a failover must be a host name that nothing else has"));
+    }
+    Ok(())
+}
+
 pub(super) fn validate_client(client: &Group) -> Result<(), Mistake> {
+    forbid(client.failover.as_ref().map(|it| &it.name), "`failover` is a key of [[node]]")?;
     forbid(client.stop_code.as_ref(), "`stop-code` is a key of [[node]]")?;
     forbid(client.job.as_ref(), "`job` is a key of [[node]]: every client must finish")?;
     forbid(client.restart.as_ref(), "`restart` is a key of [[node]]: a client runs once")?;

@@ -35,7 +35,7 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
     for (key, value) in table.iter_mut() {
         match (key.get_ref().as_ref(), value.get_mut()) {
             ("check" | "workload", DeValue::Table(options)) => hyphenate_keys(options)?,
-            ("faults" | "first" | "timing", DeValue::Table(inner)) => normalize(inner, text)?,
+            ("failover" | "faults" | "first" | "timing", DeValue::Table(inner)) => normalize(inner, text)?,
             ("node" | "client" | "sequence" | "invariant", DeValue::Array(items)) => {
                 for item in items.iter_mut() {
                     if let DeValue::Table(inner) = item.get_mut() {
@@ -43,7 +43,9 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
                     }
                 }
             }
-            ("run" | "setup" | "started" | "upgrade" | "adapter", _) => normalize_command(value, text)?,
+            ("run" | "setup" | "started" | "upgrade" | "adapter" | "promote" | "demote", _) => {
+                normalize_command(value, text)?
+            }
             ("commands", DeValue::Table(commands)) => {
                 commands.iter_mut().try_for_each(|(_, command)| normalize_command(command, text))?;
             }
@@ -61,7 +63,7 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
             ("count" | "processors" | "rate" | "max-down" | "seeds-per-start", _) => unquote(value, text),
             ("strict" | "job" | "workload", _) => unquote(value, text),
             ("memory", _) => normalize_size(value)?,
-            ("per" | "workarounds", _) => string_to_list(value),
+            ("application" | "per" | "workarounds", _) => string_to_list(value),
             ("kind", _) => hyphenate_kind(value),
             ("kinds", DeValue::Array(kinds)) => kinds.iter_mut().for_each(hyphenate_kind),
             ("kinds", _) => {

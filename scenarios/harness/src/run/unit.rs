@@ -66,6 +66,9 @@ pub struct Unit {
     /// Whether a story of executables prints their output.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_logs: bool,
+    /// Whether a story file spends the time of its storm without faults.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub omits_faults: bool,
     /// Whether to record the script with which `confirm` repeats the faults on a real cluster.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lists_script: bool,

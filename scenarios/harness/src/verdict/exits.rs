@@ -51,10 +51,12 @@ pub(super) fn is_failure(process: &Process, start: &Start, end: &End) -> bool {
         Expectation::Resident => true,
         _ if end.exit.is_success() => false,
         _ if process.subject != Subject::Client && start.touch == Some(Touch::Damage) => false,
-        // A supervised process fails only by crashing. Even a crash is allowed after an injected
-        // disk error: a failed read of a memory-mapped file raises SIGBUS, and some programs stop
-        // on a fatal error by trapping deliberately.
-        _ if end.is_supervised => is_crash && start.touch != Some(Touch::DiskError),
+        // A supervised process fails only by a crash or a programming error. Even those are allowed
+        // after an injected disk error: a failed read of a memory-mapped file raises SIGBUS, and
+        // some programs stop on a fatal error by trapping deliberately.
+        _ if end.is_supervised => {
+            (is_crash || end.is_programming_error) && start.touch != Some(Touch::DiskError)
+        }
         // A non-zero exit code is not an immediate failure. Only the rest of the run shows whether
         // the process is a job that needs a retry or a server that died.
         Expectation::Companion => is_crash || matches!(end.exit, Exit::Signal(_)),

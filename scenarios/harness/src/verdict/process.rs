@@ -65,6 +65,8 @@ pub struct End {
     pub stop_signal: Option<i32>,
     /// Whether a supervisor restarts the process after this exit.
     pub is_supervised: bool,
+    /// Whether the process ended with an error that the story does not accept even under a supervisor.
+    pub is_programming_error: bool,
     /// The last output lines of the process, each preceded by a newline.
     pub output: String,
     /// The failed tests, error message and stack, which tell apart exits with the same status.
@@ -74,7 +76,14 @@ pub struct End {
 impl End {
     /// Creates the record of an exit that was not requested and that no supervisor handles.
     pub fn new(exit: Exit, output: String) -> End {
-        End { exit, stop_signal: None, is_supervised: false, output, symptoms: Symptoms::default() }
+        End {
+            exit,
+            stop_signal: None,
+            is_supervised: false,
+            is_programming_error: false,
+            output,
+            symptoms: Symptoms::default(),
+        }
     }
 
     /// Returns whether the simulator caused this exit: a fault killed the process, or the process

@@ -5,6 +5,7 @@ mod lines;
 mod python;
 mod rust;
 mod stack_trace;
+pub(super) mod uncaught;
 
 pub(super) use lines::mentions_retry;
 pub(super) use python::Traceback;

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use stormglass_harness::internal::recording::is_installed;
 use stormglass_sim::inputs;
 
 use super::{Member, on_node, words_in};
-use crate::assertions::mentions_setup;
+use crate::assertions::{STOP_FAULTS, mentions_setup};
 use crate::story_file::schema::Condition;
 
 /// The value of `ready` that asks for the message.
@@ -57,6 +58,16 @@ impl Member {
             self.announces =
                 direct.chain(indirect.then_some(Announces::Perhaps)).fold(Announces::No, Ord::max);
         }
+    }
+
+    /// Returns whether its program, its arguments or its files name the variable that stops faults.
+    pub(in crate::story_file) fn mentions_stop_faults(&self) -> bool {
+        let words = words_in(&self.run.arguments).chain([self.run.name.as_str()]);
+        let mut named = self.contents(words, MAX_SCRIPT);
+        named.extend(self.run.executable.iter().filter(|path| !is_installed(path)).flat_map(inputs::read));
+        let files = named.iter().chain(self.files.values().map(|file| &file.content)).map(Vec::as_slice);
+        let mut texts = files.chain(self.run.arguments.iter().map(String::as_bytes));
+        texts.any(|text| memchr::memmem::find(text, STOP_FAULTS.as_bytes()).is_some())
     }
 
     /// Returns whether a script, such as an entrypoint, names another that has the words.

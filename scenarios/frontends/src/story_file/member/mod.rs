@@ -4,12 +4,14 @@
 //! folder would run differently afterwards. They get copies of the files that the story names.
 
 mod announces;
+mod bytecode;
 mod image;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use stormglass_harness::Stage;
 use stormglass_harness::internal::bytes;
 use stormglass_harness::internal::cluster::Pace;
 use stormglass_sim::inputs;
@@ -18,7 +20,7 @@ use toml::Spanned;
 
 pub(super) use self::announces::Announces;
 use super::placeholders::{Host, fill};
-use super::schema::{Condition, File, Group, Mistake, Phase, Words};
+use super::schema::{Condition, FailoverTable, File, Group, Mistake, Phase, Words};
 use crate::base::Base;
 
 /// The working directory of the programs, on their own disks.
@@ -44,6 +46,8 @@ pub(super) struct Member {
     pub(super) environment: BTreeMap<String, String>,
     /// By their paths on the node.
     pub(super) files: BTreeMap<PathBuf, Copied>,
+    /// The modification times that some of these files keep.
+    file_times: BTreeMap<PathBuf, Duration>,
     readable: Vec<PathBuf>,
     processors: u32,
     pub(super) memory: Option<u64>,
@@ -56,6 +60,7 @@ pub(super) struct Member {
     pub(super) leader: Option<Condition<Command>>,
     pub(super) upgrade: Option<Command>,
     pub(super) commands: BTreeMap<String, Command>,
+    pub(super) failover: Option<Failover>,
     pub(super) phase: Phase,
     /// The position of the node on which a client runs.
     pub(super) on: Option<usize>,
@@ -80,11 +85,19 @@ pub(super) struct Command {
     arguments: Vec<String>,
 }
 
+/// A host name that moves between the copies of a node, and the commands that change their roles.
+pub(super) struct Failover {
+    pub(super) name: String,
+    pub(super) promote: Option<Command>,
+    pub(super) demote: Option<Command>,
+}
+
 /// A host file that is copied to a node's disk.
 pub(super) struct Copied {
     /// The path on the host, as written in the story file.
     pub(super) source: PathBuf,
     pub(super) content: Vec<u8>,
+    modified_seconds: i64,
 }
 
 /// Fills in the texts of one member, and collects the files that they name.
@@ -148,6 +161,14 @@ impl Reader<'_> {
         }))
     }
 
+    fn failover(&mut self, table: &FailoverTable) -> Result<Failover, Mistake> {
+        Ok(Failover {
+            name: table.name.get_ref().clone(),
+            promote: self.optional("promote", table.promote.as_ref())?,
+            demote: self.optional("demote", table.demote.as_ref())?,
+        })
+    }
+
     fn readable(&self, given: &Spanned<String>) -> Result<PathBuf, Mistake> {
         let path = self.fill(given.get_ref(), given)?;
         inputs::canonicalize(self.folder.join(&path))
@@ -206,6 +227,7 @@ impl Member {
                 .iter()
                 .map(|(name, words)| Ok((name.clone(), reader.command(name, words)?)))
                 .collect::<Result<_, _>>()?,
+            failover: group.failover.as_ref().map(|table| reader.failover(table)).transpose()?,
             readable: group.readable.iter().map(|path| reader.readable(path)).collect::<Result<_, _>>()?,
             on,
             base: None,
@@ -221,6 +243,7 @@ impl Member {
             processors: value(&group.processors).unwrap_or(1),
             phase: value(&group.phase).unwrap_or(Phase::Storm),
             adapter: group.adapter.as_ref().map(|_| pace(group, Pace::DEFAULT)),
+            file_times: bytecode::times_to_keep(&reader.files),
             files: reader.files,
             environment,
             host,
@@ -239,12 +262,13 @@ impl Member {
             Some(Condition::Command(command)) => Some(command),
             _ => None,
         });
-        let optional = [&self.setup, &self.started, &self.upgrade].into_iter().flatten();
+        let of_failover = self.failover.iter().flat_map(|it| [&it.promote, &it.demote]);
+        let optional = [&self.setup, &self.started, &self.upgrade].into_iter().chain(of_failover).flatten();
         [&self.run].into_iter().chain(optional).chain(tests).chain(self.commands.values())
     }
 
     /// Builds the program for `command`, with this member's environment variables and files.
-    pub(super) fn program(&self, command: &Command) -> Program {
+    pub(super) fn program(&self, command: &Command, stage: &Stage) -> Program {
         let path = command.executable.as_deref().unwrap_or(Path::new(&command.name));
         let mut program = Program::new(path)
             .args(&command.arguments)
@@ -259,7 +283,14 @@ impl Member {
         if let Some(base) = &self.base {
             return self.contain(base, command, program);
         }
-        program = self.files.iter().fold(program, |program, (path, file)| program.file(path, &file.content));
+        let keeps_times = !stage.rules().is_before_format_6();
+        for (path, file) in &self.files {
+            program = program.dated_file(
+                path,
+                &file.content,
+                self.file_times.get(path).copied().filter(|_| keeps_times),
+            );
+        }
         self.readable.iter().fold(program, Program::readable)
     }
 }
@@ -309,7 +340,10 @@ fn copy(
     let found = inputs::metadata(&path).map_err(|error| failed(&error))?;
     if found.is_file() {
         let content = inputs::read(&path).map_err(|error| failed(&error))?;
-        files.insert(target.to_owned(), Copied { source: source.to_owned(), content });
+        files.insert(
+            target.to_owned(),
+            Copied { source: source.to_owned(), content, modified_seconds: found.seconds },
+        );
         return Ok(());
     }
     if !found.is_dir() || depth == MAX_DEPTH {

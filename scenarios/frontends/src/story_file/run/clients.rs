@@ -80,10 +80,11 @@ impl Client {
             run.stage.evidence(|it| it.add_gap(Gap::EmptyInput { name: member.host.group.clone(), source }));
         }
         let (run, stopped) = (run.clone(), was_stopped.clone());
-        let program = output::on_end(program, &log.clone(), move |end| {
+        let program = output::on_end(program, &log.clone(), move |mut end| {
             if member.is_workload && end.exit == Exit::Stopped && run.phases.is_calm() {
                 return;
             }
+            run.diagnosis.identify_stop(&mut end);
             stopped.set(end.exit == Exit::Stopped);
             log.ended(End { output: end.output + run.output.advice(), ..end });
         });

@@ -1,11 +1,14 @@
 //! The steps of a story file from the storm on, which the shared phases call.
 
+use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, join_all};
+use stormglass_harness::internal::Deployment;
 use stormglass_harness::internal::cluster::FrontEnd;
 use stormglass_harness::weather::DEFAULT_STORM;
+use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
 use super::Run;
@@ -23,6 +26,9 @@ pub(super) struct Started {
     pub(super) composer: Option<Rc<Composer>>,
     /// Whether any client or test command works until it is stopped.
     pub(super) has_endless_work: bool,
+    /// The time by which a long outage has prolonged the storm. The recovery is longer by as much,
+    /// since clients that back off exponentially notice the end of an outage that much later.
+    pub(super) overtime: Cell<Duration>,
 }
 
 impl FrontEnd for Started {
@@ -41,11 +47,15 @@ impl FrontEnd for Started {
         Box::pin(async {
             self.clients.iter().filter(|it| it.member.is_workload).for_each(|it| it.stop(self.run.world));
             join_all(self.composer.iter().map(|it| it.end_storm())).await;
+            if !self.overtime.get().is_zero() {
+                sleep(self.overtime.get()).await;
+            }
         })
     }
 
     fn final_checks(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async {
+            self.run.diagnosis.begin_audit();
             let start = |client| Client::start(&self.run, client, &self.nodes, None);
             let last = Vec::from_iter(self.run.clients_of(Phase::Final).into_iter().map(start));
             self.run.phases.clients_finish(&clients::started(&last)).await;
@@ -60,12 +70,24 @@ impl FrontEnd for Started {
 
 impl Started {
     async fn storm(&self, storm: &Storm) {
+        let run = &self.run;
+        run.wait_for_announcement(self.clients.iter().map(|client| client.member)).await;
+        sleep(storm.after).await;
+        if run.omits_faults {
+            sleep(storm.lasts).await;
+        } else if run.can_stop_faults() {
+            run.storm_with_quiet_periods(storm.lasts, async |from| self.storm_from(storm, from).await).await;
+        } else {
+            self.storm_from(storm, Duration::ZERO).await;
+        }
+    }
+
+    /// Injects the faults that come after the time `from` of the storm.
+    async fn storm_from(&self, storm: &Storm, from: Duration) {
         let Started { run, nodes, clients, has_endless_work, .. } = self;
         let own_nodes = clients.iter().filter(|client| !client.started.is_guest);
         let mut hosts = Vec::from_iter(own_nodes.map(|client| client.started.host));
         hosts.extend(nodes.iter().filter(|node| node.service.acts_as_client.get()).map(|node| node.id));
-        run.wait_for_announcement(clients.iter().map(|client| client.member)).await;
-        sleep(storm.after).await;
         let running = storm.nodes.iter().map(|at| &nodes[*at]).filter(|node| !node.service.is_done.get());
         let servers = Vec::from_iter(running.map(|node| node.id).filter(|id| !hosts.contains(id)));
         if !run.stage.rules().is_before_format_6() {
@@ -74,14 +96,30 @@ impl Started {
                 .set_exempt_peers(peers.filter(|id| !servers.contains(id) && !hosts.contains(id)).collect());
         }
         if !storm.sequence.is_empty() {
-            let strikes = storm.sequence.iter().map(|fault| fault.strike(run.world)).collect();
+            let strikes = storm.sequence.iter().filter_map(|fault| fault.strike(run.world, from)).collect();
             return run.stage.inject(strikes, &servers, &hosts).await;
         }
-        let weather = storm.weather().may_outlast_clients(!has_endless_work && !clients.is_empty());
+        let weather = storm.weather(from).may_outlast_clients(!has_endless_work && !clients.is_empty());
         let leader_line = run.setup.nodes.iter().find_map(|node| match &node.leader {
             Some(Condition::Text(text)) => Some(text.as_str()),
             _ => None,
         });
-        run.stage.storm(weather.leader_line(leader_line), &servers, &hosts).await
+        let weather = weather.leader_line(leader_line);
+        if run.setup.application.is_empty() {
+            return run.stage.storm(weather, &servers, &hosts).await;
+        }
+        let planned_end = run.world.now() + storm.lasts - from;
+        let dependencies = &self.dependencies(&servers);
+        run.stage
+            .storm_of_application(weather, Deployment { servers: &servers, dependencies, clients: &hosts })
+            .await;
+        self.overtime.set(run.world.now().saturating_sub(planned_end));
+    }
+
+    /// Returns the servers that `application` does not name. A node without an open port is taken
+    /// for a worker of the application.
+    fn dependencies(&self, servers: &[NodeId]) -> Vec<NodeId> {
+        let is_named = |id| self.run.setup.application.iter().any(|at| self.nodes[*at].id == id);
+        servers.iter().copied().filter(|id| !is_named(*id) && self.run.world.has_listened(*id)).collect()
     }
 }

@@ -8,16 +8,19 @@ mod adapter;
 mod announcement;
 mod clients;
 mod composer;
+mod diagnosis;
 mod evidence;
+mod failover;
 mod front_end;
 mod hung_client;
 mod last_lines;
 mod nodes;
 mod process_logs;
+mod quiet;
 mod service;
 mod start;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
@@ -32,6 +35,7 @@ use stormglass_sim::process::Program;
 use self::adapter::Workload;
 use self::clients::Client;
 use self::composer::Composer;
+use self::diagnosis::Diagnosis;
 use self::front_end::Started;
 use self::last_lines::Output;
 use self::nodes::Node;
@@ -51,6 +55,8 @@ struct Run {
     world: World,
     setup: &'static Setup,
     shows_logs: bool,
+    omits_faults: bool,
+    diagnosis: Rc<Diagnosis>,
     /// The memory of a node whose table gives none.
     memory: Option<u64>,
     log: Option<Rc<Log>>,
@@ -67,7 +73,7 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
         Some(_) => "no node fails, every client exits with 0, and their history passes its check",
         None => "no node fails, and every client exits with 0",
     };
-    let (shows_logs, memory) = (unit.shows_logs, unit.memory);
+    let Unit { shows_logs, memory, omits_faults, .. } = *unit;
     let run = move |stage: Stage| {
         stage.world().set_file_system(setup.file_system);
         let log = setup.check.as_ref().map(|check| Rc::new(Log::new(&stage, check)));
@@ -78,6 +84,8 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
             Phases::new(&stage, plan(setup), answers, Box::new(move |names| quoted.last_lines(names)));
         Rc::new(Run {
             world: stage.world(),
+            diagnosis: Diagnosis::start(&stage, setup),
+            omits_faults,
             stage,
             setup,
             shows_logs,
@@ -120,6 +128,7 @@ impl Run {
         self.world.shorten_delays();
         self.world.set_timing(self.setup.timing);
         let nodes = Node::start_all(&self);
+        failover::prepare(&self, &nodes);
         let servers = Vec::from_iter(nodes.iter().map(|node| node.clone() as Rc<dyn Server>));
         self.phases.wait_until_ready(&servers, "the nodes become ready").await;
         self.wait_for_announcement(&self.setup.nodes).await;
@@ -142,7 +151,14 @@ impl Run {
             workload.is_some() || composer.is_some() || clients.iter().any(|it| it.member.is_workload);
         let driver = workload.map(|workload| workload.driver.clone());
         let cast = Cast { servers, clients: clients::started(&clients), driver };
-        let started = Started { run: self.clone(), nodes, clients, composer, has_endless_work };
+        let started = Started {
+            run: self.clone(),
+            nodes,
+            clients,
+            composer,
+            has_endless_work,
+            overtime: Cell::default(),
+        };
         self.phases.run(&cast, &started).await;
     }
 
@@ -152,7 +168,10 @@ impl Run {
 
     /// Returns the program of one of a member's commands.
     fn program(&self, member: &'static Member, command: &Command) -> Program {
-        let mut program = member.program(command).strict(self.setup.is_strict);
+        let mut program = member.program(command, &self.stage).strict(self.setup.is_strict);
+        if self.can_stop_faults() {
+            program = quiet::with_script(program);
+        }
         // An invariant cannot see a line that stays in a buffer. Clients are not watched.
         if !self.setup.invariants.is_empty()
             && self.setup.nodes.iter().any(|node| std::ptr::eq(node, member))

@@ -18,6 +18,9 @@ const STARTS: SharedStarts = SharedStarts { seeds: 32, interleaved: 8 };
 /// The time in which adapters load their runtime, before the storm and their operations begin.
 const WARM_UP: Duration = Duration::from_millis(100);
 
+/// The time in which the workers of an application start and connect. They rarely have a `ready` condition.
+const WORKER_WARM_UP: Duration = Duration::from_secs(5);
+
 /// Returns how seeds are grouped to share one cluster startup. By default, they share it only if
 /// the story waits for its nodes or has setup clients.
 pub(super) fn seeds(setup: &Setup) -> SharedStarts {
@@ -42,6 +45,9 @@ impl Run {
         members: impl Iterator<Item = &'static Member>,
         start: impl Fn(&'static Member) -> Client,
     ) -> Vec<Client> {
+        if !self.setup.application.is_empty() && self.setup.nodes.iter().any(|node| node.ready.is_none()) {
+            sleep(WORKER_WARM_UP).await;
+        }
         let mut members = members.peekable();
         let mut clients =
             Vec::from_iter(std::iter::from_fn(|| members.next_if(|it| it.adapter.is_some())).map(&start));

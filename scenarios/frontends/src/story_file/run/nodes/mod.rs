@@ -12,7 +12,7 @@ use futures::future::{LocalBoxFuture, join_all, select};
 use stormglass_harness::internal::cluster::{Monitor, Server};
 use stormglass_harness::internal::verdict::{COMPANION_STAYS, End, ProcessLog};
 use stormglass_harness::weather::Kind;
-use stormglass_sim::process::{Exit, Program};
+use stormglass_sim::process::{Exit, Program, Stream};
 use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{NodeId, task};
 
@@ -123,7 +123,10 @@ impl Node {
         })));
         let first = run.setup.storm.as_ref().and_then(|storm| storm.nodes.first());
         for name in first.iter().flat_map(|at| run.setup.nodes[**at].commands.keys()) {
-            run.stage.add_command(name, hook(Box::new(move |node| node.start_command(name))));
+            run.stage.add_command(
+                name,
+                hook(Box::new(move |node| node.start_command(name, &node.member.commands[name]))),
+            );
         }
         run.stage.find_leader_by(move || {
             let all = all.upgrade().unwrap_or_default();
@@ -256,19 +259,18 @@ impl Node {
         pending().await
     }
 
-    fn start_command(self: &Rc<Node>, name: &'static str) {
+    pub(super) fn start_command(self: &Rc<Node>, name: &'static str, command: &Command) {
         let me = Rc::downgrade(self);
         let observer = move |exit: Exit| {
             if let Some(node) = me.upgrade().filter(|_| exit != Exit::Stopped) {
                 *node.commands.borrow_mut().entry(name).or_default() |= exit.is_success();
             }
         };
-        self.run
-            .world
-            .run_on(self.id, self.run.program(self.member, &self.member.commands[name]).on_exit(observer));
+        self.run.world.run_on(self.id, self.run.program(self.member, command).on_exit(observer));
     }
 
-    fn printed(&self, line: &[u8]) {
+    fn printed(&self, stream: Stream, line: &[u8]) {
+        self.run.diagnosis.read(self.id, stream, line);
         self.monitors
             .iter()
             .for_each(|monitor| monitor.observe(self.id, String::from_utf8_lossy(line).trim_end()));
@@ -291,6 +293,8 @@ impl Node {
             exit: if was_asked && has_stop_code { Exit::Code(0) } else { end.exit },
             stop_signal: was_asked.then_some(signal),
             is_supervised: self.restarts_after(end.exit) && self.is_set_up.get(),
+            is_programming_error: !self.run.setup.application.is_empty()
+                && output::is_programming_error(&end.symptoms.origin),
             output: end.output + self.run.output.advice(),
             ..end
         }
@@ -312,6 +316,7 @@ impl Node {
         if self.start.take().has_printed_ready {
             self.log().became_ready();
         }
+        self.run.diagnosis.program_ended(self.id, &end);
         self.log().ended(end);
     }
 }
@@ -330,11 +335,11 @@ fn main_program(
         .clients
         .iter()
         .filter(|client| client.on == Some(position))
-        .map(|client| client.program(&client.run));
+        .map(|client| client.program(&client.run, &run.stage));
     let others = member
         .all_commands()
         .filter(|other| !std::ptr::eq(*other, command))
-        .map(|other| member.program(other));
+        .map(|other| member.program(other, &run.stage));
     let program = others
         .chain(guests)
         .fold(run.program(member, command), |program, other| program.with_files_of(&other));
@@ -345,5 +350,5 @@ fn main_program(
 
 /// Searches the lines of a program for the texts of `ready` and `leader`.
 fn heard_by(node: Weak<Node>, program: Program) -> Program {
-    program.on_line(move |_, line| _ = node.upgrade().inspect(|node| node.printed(line)))
+    program.on_line(move |stream, line| _ = node.upgrade().inspect(|node| node.printed(stream, line)))
 }
