@@ -8,6 +8,7 @@ use clap::Args;
 use stormglass_sim::Seed;
 
 use super::args;
+use super::control_run::{ControlRuns, FIRST_RUNS};
 use super::progress::Progress;
 use super::publish::Publish;
 use super::second_run::story_files_repeat;
@@ -94,7 +95,10 @@ impl Fuzz {
         let known = self.known.as_deref().map(Known::load).transpose()?.unwrap_or_default();
         let known = stories.iter().fold(known, Known::with_those_of);
         let mut campaign = self.open(stories)?;
-        if let Err(error) = run(&mut campaign, &mut self.workers.pool(), &known, self.fail_fast) {
+        let mut controls = ControlRuns::new(self.workers);
+        if let Err(error) =
+            run(&mut campaign, &mut self.workers.pool(), &known, &mut controls, self.fail_fast)
+        {
             if campaign.done() == 0 {
                 campaign.remove_state()?;
             }
@@ -109,6 +113,8 @@ impl Fuzz {
             print_line(&report::summary(&result, campaign.folder(), Some(campaign.elapsed())))?;
             findings_text(&result, campaign.folder()).map_or(Ok(()), |text| print_line(&text))
         })?;
+        result.stories.iter().for_each(|tally| _ = controls.check(tally));
+        controls.warnings().try_for_each(|warning| print_line(warning))?;
         self.publish.write_pages(&result, stories, self.workers, Some(campaign.elapsed()))?;
         if let Err(CommandError::Usage(why) | CommandError::Internal(why)) =
             campaign.measure_findings(&mut self.workers.pool())
@@ -205,6 +211,7 @@ fn run(
     campaign: &mut Campaign,
     pool: &mut Pool,
     known: &Known,
+    controls: &mut ControlRuns,
     fails_fast: bool,
 ) -> Result<(), CommandError> {
     let stop = Cell::new(false);
@@ -230,6 +237,11 @@ fn run(
         Event::Failure(outcome, replay) => progress.aside(|| print(outcome, replay)),
         Event::Counted(tallies, elapsed) => {
             progress.step_and(|| report::standing(tallies, Some(elapsed)));
+            for tally in tallies.iter().filter(|tally| tally.runs == FIRST_RUNS) {
+                if let Some(warning) = controls.check(tally) {
+                    progress.aside(|| print_note(warning));
+                }
+            }
             if awaits_estimate && let Some(left) = progress.time_left() {
                 awaits_estimate = false;
                 if left > LONG {

@@ -3,6 +3,7 @@
 pub(crate) mod args;
 mod bugs;
 mod campaign_pages;
+mod control_run;
 mod debug;
 mod debug_files;
 mod determinism;
