@@ -81,11 +81,14 @@ pub(super) fn describe(file: &Path, given_port: Option<u16>) -> Result<Applicati
                 .map(|port| format!("\n[[node]]\nname = \"{}\"\nready = {port}", service.name)),
         );
     }
+    let is_own =
+        |it: &&Outline| it.name == api.name || it.is_built && !is_mock(it) && store_port(it).is_none();
     let is_built = survey.services.iter().any(|service| service.is_built);
     Ok(Application {
         nodes: lines.join("\n") + "\n",
         names: survey.services.iter().map(|service| service.name.clone()).collect(),
         host: api.name.clone(),
+        own: survey.services.iter().filter(is_own).map(|service| service.name.clone()).collect(),
         port,
         mocks: survey.services.iter().filter(is_mock).map(|service| service.name.clone()).collect(),
         build: is_built.then(|| "docker compose build".to_owned()),

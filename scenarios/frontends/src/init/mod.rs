@@ -2,6 +2,7 @@
 //! workload and a final check.
 
 mod compose;
+mod dependency;
 mod program;
 
 use std::fs::{self, File};
@@ -13,6 +14,7 @@ use stormglass_harness::internal::{
 };
 use stormglass_sim::process::Program;
 
+use self::dependency::Dependency;
 use crate::base::toml_list;
 
 const STORY: &str = "story.toml";
@@ -34,6 +36,9 @@ pub(crate) struct Init {
     /// The language of the starter workload [default: javascript for a Node.js application, otherwise python]
     #[arg(long)]
     language: Option<Language>,
+    /// Add a node for each of these servers, which must be installed on the host
+    #[arg(long, value_name = "SERVER", value_delimiter = ',')]
+    with: Vec<Dependency>,
     /// The command that starts the server. If given, no Compose file or package manifest is read
     #[arg(last = true)]
     command: Vec<String>,
@@ -71,6 +76,8 @@ struct Application {
     nodes: String,
     /// The names of all nodes.
     names: Vec<String>,
+    /// The names of the nodes that run the user's code.
+    own: Vec<String>,
     /// The name of the node to which the generated workload script sends its requests.
     host: String,
     port: Option<u16>,
@@ -97,11 +104,14 @@ impl Init {
             true => COMPOSE_FILES.iter().map(|name| folder.join(name)).find(|path| path.is_file()),
             false => (!is_manifest).then(|| self.path.clone()),
         };
-        let application = match compose {
+        let mut application = match compose {
             _ if !self.command.is_empty() => program::of_command(&folder, &self.command, self.port)?,
             Some(file) => compose::describe(&file, self.port)?,
             None => program::of_package(&folder, self.port)?,
         };
+        for dependency in &self.with {
+            dependency.add_to(&mut application, &folder)?;
+        }
         let uses_node =
             folder.join("package.json").exists() || self.command.first().is_some_and(|it| it == "node");
         let has_node = || Program::new("node").find().is_ok();
@@ -118,6 +128,7 @@ impl Init {
 
         let mut steps =
             Vec::from_iter(application.build.map(|command| format!("Build the application: {command}")));
+        steps.extend(self.with.iter().map(|it| format!("Point the application at {}", it.url())));
         if application.port.is_none() {
             steps.push(format!("Set the application's port in both files. The starter assumes {url}."));
         }
@@ -144,20 +155,26 @@ impl Application {
             format!("[[client]]\nname = \"{name}\"\nrun = {run}")
         };
         format!(
-            r#"{}
+            r#"application = {}  # Your own servers. Most seeds strike only what they depend on.
+deadline = "5m"  # The audit waits four minutes of virtual time for missing work.
+
+{}
 # The workload sends requests during the faults, and retries each until it is acknowledged.
 {}
+workload = true  # It is stopped when the faults end.
 
-# The audit runs after the recovery, and fails if work was lost or done twice.
+# The audit runs after the recovery, and fails if work has stopped, or is late, lost or repeated.
 {}
 phase = "final"
 stdin-from = "{}"  # It reads the ids that the workload has printed.
 
 [faults]
-kinds = ["links", "partitions", "crashes", "power-losses"]
-storm = "10s"  # Virtual time with faults.
+kinds = ["links", "partitions", "crashes", "power-losses", "pauses", "resets", "slow-nodes"]
+storm = "20s"  # Virtual time with faults. Some seeds have one longer outage instead.
+recovery = "5s"  # The time before the audit. Raise it if work may be late after a fault.
 exempt = {}  # List the mocks of external services, which must not lose their state.
 "#,
+            toml_list(&self.own),
             self.nodes,
             client("workload"),
             client("audit"),

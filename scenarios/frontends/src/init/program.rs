@@ -117,11 +117,12 @@ fn application(folder: &Path, words: &[String], port: Option<u16>, build: Option
         port.unwrap_or(DEFAULT_PORT)
     ));
     lines.push(ready_line(port));
-    lines.push("restart = \"1s\"  # Restart it if it exits, as a supervisor would.\n".to_owned());
+    lines.push("restart = \"1s\"  # Restart it if it exits, as a supervisor would. A TypeError or the like still fails.\n".to_owned());
     Application {
         nodes: lines.join("\n"),
         names: vec![NAME.to_owned()],
         host: NAME.to_owned(),
+        own: vec![NAME.to_owned()],
         port,
         mocks: Vec::new(),
         build: build.map(str::to_owned),

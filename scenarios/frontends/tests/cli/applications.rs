@@ -125,13 +125,17 @@ fn init_reads_packages() {
     }
 }
 
-/// An HTTP server in Perl that stores orders, but loses the order named by its first argument.
-const SERVER: &str = r#"socket S, 2, 1, 0; bind S, pack q(Snx12), 2, 81; listen S, 9;
+/// An HTTP server in Perl that stores orders, with the bug that its first argument names.
+const SERVER: &str = r#"socket S, 2, 1, 0; bind S, pack q(Snx12), 2, 81; listen S, 9; $bug = shift;
     while (accept C, S) {
         $_ = ''; 1 while !/^GET.*\r\n\r\n|}$/s and sysread C, $_, 999, length;
         next unless $_;
-        push @all, qq("$1") if /(order-\d+)/ and $1 ne $ARGV[0];
-        syswrite C, "HTTP/1.0 200 OK\r\n\r\n[" . join(',', @all) . ']'; close C;
+        ($id) = /(order-\d+)/;
+        $due{$id} = time + {'loses order-106' => 999, 'delays order-106' => 150,
+            'stops order-99' => 999, 'lags order-99' => 50}->{"$bug $id"} if $id;
+        @all = $id && $bug ne 'swaps' ? () : grep { $due{$_} <= time and $_ ne $id } sort keys %due;
+        push @all, 'order-106' if $bug eq 'repeats' and !$id;
+        syswrite C, "HTTP/1.0 200 OK\r\n\r\n[" . join(',', map qq("$_"), @all) . ']'; close C;
     }"#;
 
 fn a_starter_passes_only_when_filled_in() {
@@ -155,7 +159,17 @@ fn a_starter_passes_only_when_filled_in() {
             String::from_iter(starter.split_inclusive('\n').filter(|line| !line.contains("Delete this")));
         fs::write(folder.join(script), filled).unwrap();
         call("run story.toml --seed 1").code(0);
-        fs::write(folder.join("story.toml"), without_faults.replace("none", "order-106")).unwrap();
-        call("run story.toml --seed 1").code(1).stdout("acknowledged but lost").stdout("order-106");
+        assert!(starter.lines().position(|line| line.contains("You do not need to read")).unwrap() < 40);
+        for [bug, message, detail] in [
+            ["loses", "acknowledged but lost", "order-106"],
+            ["repeats", "done more than once", "order-106"],
+            ["delays", "late: earlier work took 1", "raise FINISH_WITHIN"],
+            ["lags", "late: new work took 5", "raise RESUME_WITHIN"],
+            ["stops", "stopped: new work", "exit code 69"],
+            ["swaps", "the reply to another request", "order-10"],
+        ] {
+            fs::write(folder.join("story.toml"), without_faults.replace("none", bug)).unwrap();
+            call("run story.toml --seed 1").code(1).stdout(message).stdout(detail);
+        }
     }
 }
