@@ -13,6 +13,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("templates::a_killed_command_rules_out_finally", a_killed_command_rules_out_finally),
     ("templates::mounts_merge_and_a_run_uses_one_template", mounts_merge_and_a_run_uses_one_template),
     ("templates::those_that_do_not_run_are_named", those_that_do_not_run_are_named),
+    ("templates::a_command_can_suspend_the_faults", a_command_can_suspend_the_faults),
 ];
 
 const COMPOSE: &str = "services:
@@ -34,6 +35,13 @@ fn project(toml: &str, commands: &[[&str; 2]]) -> Option<Project> {
     project.build("amd64", &serde_json::Value::Null, &[archive(&entries)]);
     project.write("compose.yaml", COMPOSE);
     Some(project)
+}
+
+fn a_command_can_suspend_the_faults() {
+    let script = "sleep 2; $ANTITHESIS_STOP_FAULTS 5; sleep 1; busybox nc api 80 </dev/null; test ! -O /";
+    let Some(project) = project("[faults]", &[["singleton_driver_a", script]]) else { return };
+    project.write("compose.yaml", COMPOSE.replace("command: sh", "user: '1234', command: sh"));
+    project.call("fuzz s.toml --from 1 --seeds 6 -j1").code(0).stdout("has suspended the faults (6 times)");
 }
 
 fn each_prefix_keeps_its_rules() {
