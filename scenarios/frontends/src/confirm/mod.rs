@@ -85,6 +85,9 @@ impl Confirm {
                 "{node} runs in a container image, which `confirm` does not support"
             )));
         }
+        if story_file::has_failover(&subject.unit.story) {
+            return Err(refusal("the story has a `failover`, which `confirm` does not support"));
+        }
         let mut confirmation = Confirmation::prepare(Path::new(&name), subject.unit, self.limits)?;
         if !confirmation.has_replayed {
             print_note("the finding does not replay in the simulator, so these runs may have other faults");

@@ -90,6 +90,11 @@ pub(crate) fn first_with_image(name: &str) -> Option<&'static str> {
     setup.nodes.iter().chain(&setup.clients).find(|it| it.base.is_some()).map(|it| it.host.name.as_str())
 }
 
+/// Returns whether a story has a host name that can move between nodes.
+pub(crate) fn has_failover(name: &str) -> bool {
+    load(name).is_ok_and(|it| it.setup.nodes.iter().any(|node| node.failover.is_some()))
+}
+
 /// Fails if a story cannot be part of a bundle.
 pub(crate) fn check_self_contained(name: &str) -> Result<(), String> {
     match load(name).is_ok_and(|it| it.setup.check.as_ref().is_some_and(|check| check.has_program())) {

@@ -17,6 +17,7 @@ use crate::weather::{Mix, Step};
 /// - Up to 5: network faults spare the links to exempt nodes, and Python buffers its output even
 ///   in a story with invariants. There is no walk, short ending or final restart, faults grow with the
 ///   storm only up to 40 s, and threads do not stall at lock functions.
+///   Copied Python files lose their bytecode, and programs cannot stop faults.
 pub(crate) const FINDING_FORMAT: u32 = 6;
 
 /// The switches of a run. Shrinking and verification keep them.

@@ -69,6 +69,9 @@ pub struct Unit {
     /// Whether a story of executables prints their output.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_logs: bool,
+    /// Whether a story file spends the time of its storm without faults.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub omits_faults: bool,
     /// The run's maximum CPU time, set by the worker.
     #[serde(skip)]
     pub timeout: Option<Duration>,

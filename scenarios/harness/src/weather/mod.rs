@@ -19,6 +19,7 @@
 //! To inject a fixed sequence of faults instead, use a list of [`Strike`]s.
 
 mod aim;
+pub(crate) mod application;
 mod catch_up;
 mod crash_points;
 mod describe;
@@ -26,7 +27,7 @@ mod elections;
 mod epilogue;
 mod episodes;
 mod fault_plan;
-mod inject;
+pub(crate) mod inject;
 mod mix;
 mod partition;
 mod past;

@@ -59,7 +59,8 @@ impl Strategy {
 
 /// Returns whether no other strategy plans such a fault.
 fn is_only_of_episodes(strike: &Strike) -> bool {
-    matches!(strike.kind, Kind::Upgrades | Kind::Commands | Kind::ClientPauses) || strike.kind.destroys_data()
+    matches!(strike.kind, Kind::Upgrades | Kind::Commands | Kind::Failovers | Kind::ClientPauses)
+        || strike.kind.destroys_data()
 }
 
 impl FaultPlan {
@@ -87,7 +88,7 @@ impl FaultPlan {
     }
 
     /// Replaces the planned faults with `strikes`, unless that list is empty. Keeps upgrades,
-    /// commands, client pauses and data-destroying faults, which other strategies do not plan.
+    /// commands, failovers, client pauses and data-destroying faults, which other strategies do not plan.
     fn replace_episodes(&mut self, strategy: Strategy, strikes: Vec<Strike>) {
         if strikes.is_empty() {
             return;
