@@ -12,3 +12,11 @@ pub struct Clue {
     /// Whether reports show it without being asked.
     pub is_relevant: bool,
 }
+
+impl Clue {
+    /// The exit code with which a client says that the service has stopped: `EX_UNAVAILABLE` of sysexits.h.
+    pub const STOPPED: i32 = 69;
+
+    /// The exit code with which it says that the service has resumed, but late: `EX_TEMPFAIL`.
+    pub const LATE: i32 = 75;
+}

@@ -1,7 +1,7 @@
 //! One failure of a run, and the rule for when two failures are the same.
 
 use super::reworded::is_same_claim;
-use super::{Identified, Identity, Verdict, Violation};
+use super::{Clue, Identified, Identity, Verdict, Violation};
 
 /// One reason why a run does not pass. A violation with several identities, such as the exit of a
 /// test runner, is one failure for each of them.
@@ -26,7 +26,7 @@ pub(crate) enum Tolerance {
     OtherBuild,
     /// Also, a program that failed silently may now print why.
     EditedProgram,
-    /// The later run was on the real kernel, where the stack of a crash is not captured.
+    /// The later run was on the real kernel, where neither the stack of a crash nor the sockets are examined.
     RealKernel,
 }
 
@@ -92,18 +92,40 @@ impl Failure {
             _ if candidates.clone().any(|it| it.key() == key) => true,
             (_, Tolerance::OtherBuild) => false,
             (_, Tolerance::EditedProgram) => candidates.any(|it| it.clone().without_message().key() == key),
-            (simulated, Tolerance::RealKernel) => without_crash_stack(simulated.clone())
+            (simulated, Tolerance::RealKernel) => on_real_kernel(simulated.clone())
                 .is_some_and(|it| self.clone().identified_as(it).recurs_as(later, Tolerance::EditedProgram)),
         }
     }
 }
 
-/// Returns the identity of a crash without its stack frames, or `None` for any other identity.
-fn without_crash_stack(mut identity: Identity) -> Option<Identity> {
-    // A shell exits with 128 + N if signal N killed its child.
-    let (Identity::Signal { origin, .. } | Identity::Exit { code: 129.., origin, .. }) = &mut identity else {
-        return None;
-    };
-    origin.frames.clear();
+/// Returns an identity without what only the simulator observes, or `None` if it has no such part.
+fn on_real_kernel(mut identity: Identity) -> Option<Identity> {
+    match &mut identity {
+        // A shell exits with 128 + N if signal N killed its child.
+        Identity::Signal { origin, .. } | Identity::Exit { code: 129.., origin, .. } => origin.frames.clear(),
+        Identity::Exit { code: Clue::STOPPED | Clue::LATE, origin, .. } => origin.context = None,
+        _ => return None,
+    }
     Some(identity)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::outcome::Origin;
+
+    #[test]
+    fn only_a_real_run_repeats_a_stop_without_its_cause() {
+        let [simulated, later] = [Some("half-open".to_owned()), None].map(|context| {
+            let origin = Origin { context, ..Origin::of("stopped") };
+            Failure::new(Verdict::Safety, Violation::new("claim", "", "")).identified_as(Identity::Exit {
+                role: "audit".into(),
+                code: Clue::STOPPED,
+                origin,
+            })
+        });
+        assert!(simulated.recurs_as(&later, Tolerance::RealKernel));
+        assert!(!simulated.recurs_as(&later, Tolerance::EditedProgram));
+        assert!(!later.recurs_as(&simulated, Tolerance::EditedProgram));
+    }
 }

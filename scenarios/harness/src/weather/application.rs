@@ -68,6 +68,11 @@ impl Stage {
     #[doc(hidden)]
     pub async fn storm_of_application(&self, weather: Weather, deployment: Deployment<'_>) {
         let Deployment { servers, dependencies, clients } = deployment;
+        // On the real kernel no open ports are observed. As decisions, the roles reach `confirm` too.
+        let roles = stream(self.world(), RandomStream::Weather("dependencies"));
+        let is_dependency =
+            |node: &NodeId| roles.chance(if dependencies.contains(node) { Ratio::ONE } else { Ratio::ZERO });
+        let dependencies = &Vec::from_iter(servers.iter().copied().filter(is_dependency));
         let stream = stream(self.world(), RandomStream::Weather("application"));
         let random = stream.rarely_below(Ratio::percent(75), 1 << 52);
         let dice = &mut Dice(random.unwrap_or_default());

@@ -19,12 +19,6 @@ use stormglass_sim::{NodeId, World, task};
 use self::exceptions::Exception;
 use crate::story_file::setup::Setup;
 
-/// The exit code with which a client says that the service has stopped: `EX_UNAVAILABLE` of sysexits.h.
-const STOPPED: i32 = 69;
-
-/// The exit code with which it says that the service has resumed, but late: `EX_TEMPFAIL`.
-const LATE: i32 = 75;
-
 /// The time of the audit at which the state is kept that explains late work.
 const EARLY_LOOK: Duration = Duration::from_secs(25);
 
@@ -100,8 +94,8 @@ impl Diagnosis {
     /// Returns what explains a client's exit code, if that says that the service had stopped.
     fn observations_of_stop(&self, code: i32) -> Option<Vec<Observation>> {
         match code {
-            STOPPED => Some(self.observations()),
-            LATE => Some(self.early.borrow().clone()),
+            Clue::STOPPED => Some(self.observations()),
+            Clue::LATE => Some(self.early.borrow().clone()),
             _ => None,
         }
     }
