@@ -5,6 +5,7 @@
 //! and files, `run` has the phases, and `operations` records what the clients print.
 
 mod endpoint;
+mod failover;
 mod faults;
 mod hashes;
 mod invariants;

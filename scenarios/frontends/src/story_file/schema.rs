@@ -12,6 +12,7 @@ use stormglass_harness::weather::Kind;
 use stormglass_sim::fs::FileSystem;
 use toml::Spanned;
 
+use super::failover::FailoverTable;
 use crate::base::Base;
 
 /// The version of the format.
@@ -169,18 +170,6 @@ pub(super) struct First {
     pub(super) started: Option<Words>,
     #[serde(default)]
     pub(super) env: BTreeMap<String, Spanned<String>>,
-}
-
-/// A host name that points to one copy of a node at a time.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields, expecting = "a table, such as { name = \"primary\" }")]
-pub(super) struct FailoverTable {
-    /// The host name, which at first points to the first copy.
-    pub(super) name: Spanned<String>,
-    /// A command that runs on the copy that gets the name.
-    pub(super) promote: Option<Words>,
-    /// A command that runs on the copy that loses the name, if it is up.
-    pub(super) demote: Option<Words>,
 }
 
 /// A test of a node.

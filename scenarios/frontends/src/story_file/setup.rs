@@ -11,6 +11,7 @@ use stormglass_sim::fs::FileSystem;
 use stormglass_sim::inputs;
 use toml::Spanned;
 
+use super::failover::validate_failover;
 use super::faults::{Storm, positions_of};
 use super::invariants;
 use super::member::{Announces, Member, value};
@@ -220,7 +221,7 @@ pub(super) fn hosts(group: &Group) -> impl Iterator<Item = Host> {
     })
 }
 
-fn is_host_name(name: &str) -> bool {
+pub(super) fn is_host_name(name: &str) -> bool {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(is_allowed) && name.len() <= 60
 }
@@ -253,19 +254,6 @@ fn validate_node(node: &Group) -> Result<(), Mistake> {
     forbid(node.workload.as_ref(), "`workload` is a key of [[client]]")?;
     forbid(node.stdin_from.as_ref(), "`stdin-from` is a key of [[client]]")?;
     validate_pace(node)
-}
-
-/// Checks the host name of a failover, and adds it to the `names` that are taken.
-fn validate_failover(node: &Group, names: &mut BTreeSet<String>) -> Result<(), Mistake> {
-    let Some(name) = node.failover.as_ref().map(|it| &it.name) else { return Ok(()) };
-    let text = name.get_ref().to_lowercase();
-    if hosts(node).count() < 2 {
-        return Err(Mistake::at(name, "`failover` needs a `count` of at least 2"));
-    }
-    if !text.split('.').all(is_host_name) || ["world", "localhost"].contains(&&*text) || !names.insert(text) {
-        return Err(Mistake::at(name, "the `name` of a failover must be a host name that nothing else has"));
-    }
-    Ok(())
 }
 
 pub(super) fn validate_client(client: &Group) -> Result<(), Mistake> {

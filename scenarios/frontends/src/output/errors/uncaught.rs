@@ -3,7 +3,8 @@
 use stormglass_harness::internal::Origin;
 use stormglass_sim::process::Stream;
 
-use super::Errors;
+use super::{Errors, Format};
+use crate::output::text::starts_with_any;
 
 /// An exception's report is over after this many lines that do not belong to it.
 const MAX_UNRELATED: u32 = 4;
@@ -34,6 +35,12 @@ pub(crate) fn is_programming_error(origin: &Origin) -> bool {
     let class = message.split([':', ' ']).next().and_then(|name| name.rsplit('.').next());
     PROGRAMMING_ERRORS.split(' ').any(|name| Some(name) == class) && !FETCH_ERRORS.contains(&message)
         || PROGRAMMING_PANICS.iter().any(|text| message.contains(text))
+}
+
+/// Returns whether Python may print this line in a traceback. Other threads can log in between.
+fn fits_traceback(line: &str) -> bool {
+    let class = line.split(": ").next().unwrap_or_default();
+    !class.contains(' ') || starts_with_any(line, &[" ", "Traceback ", "During handling ", "The above "])
 }
 
 /// The report that a runtime prints when an exception ends a thread or a task.
@@ -70,6 +77,7 @@ impl Uncaught {
             return;
         }
         let belongs = match &mut self.errors.report {
+            Some(report) if matches!(report.format, Format::Python(_)) && !fits_traceback(line) => false,
             Some(report) => report.read(line, self.unrelated == 0),
             None => self.errors.begin(stream, line),
         };
@@ -90,7 +98,11 @@ mod tests {
         let traceback =
             |error| format!("Traceback (most recent call last):\n  File \"a.py\", line 1, in f\n{error}\n");
         for output in [
-            format!("Exception in thread poll:\n{}{}", traceback("OSError: gone"), traceback("KeyError: 1")),
+            format!(
+                "Exception in thread poll:\n{}{}",
+                traceback("another thread logs\nOSError: gone"),
+                traceback("KeyError: 1")
+            ),
             "Exception in thread \"poll\" java.io.IOException: gone\n\tat a.B.f(B.java:3)\nlater".to_owned(),
             "thread 'poll' (7) panicked at src/a.rs:3:5:\ngone".to_owned(),
         ] {

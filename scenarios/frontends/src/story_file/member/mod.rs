@@ -19,8 +19,9 @@ use stormglass_sim::process::Program;
 use toml::Spanned;
 
 pub(super) use self::announces::Announces;
+use super::failover::FailoverTable;
 use super::placeholders::{Host, fill};
-use super::schema::{Condition, FailoverTable, File, Group, Mistake, Phase, Words};
+use super::schema::{Condition, File, Group, Mistake, Phase, Words};
 use crate::base::Base;
 
 /// The working directory of the programs, on their own disks.
