@@ -5,13 +5,12 @@
 
 use std::time::Duration;
 
-use stormglass_sim::NodeId;
 use stormglass_sim::chance::Ratio;
+use stormglass_sim::{NodeId, World};
 
 use super::storm::stream;
 use super::strike::{Drawn, Moment, Roles};
 use super::{Kind, Strike, Target, Weather};
-use crate::Stage;
 use crate::support::dice::Dice;
 use crate::support::streams::RandomStream;
 
@@ -63,34 +62,31 @@ fn interruptions(weather: &Weather, dice: &mut Dice, node: NodeId) -> Option<Vec
     Some(strikes)
 }
 
-impl Stage {
-    /// Runs a storm on all nodes, or with one of the strategies that spare the application.
-    #[doc(hidden)]
-    pub async fn storm_of_application(&self, weather: Weather, deployment: Deployment<'_>) {
-        let Deployment { servers, dependencies, clients } = deployment;
+/// What the storm of one seed strikes.
+pub(crate) enum Focus {
+    AllNodes,
+    Dependencies(Vec<NodeId>),
+    OneDependency { strategy: &'static str, strikes: Vec<Strike> },
+}
+
+impl Focus {
+    pub(crate) fn draw(weather: &Weather, world: World, deployment: &Deployment<'_>) -> Focus {
         // On the real kernel no open ports are observed. As decisions, the roles reach `confirm` too.
-        let roles = stream(self.world(), RandomStream::Weather("dependencies"));
-        let is_dependency =
-            |node: &NodeId| roles.chance(if dependencies.contains(node) { Ratio::ONE } else { Ratio::ZERO });
-        let dependencies = &Vec::from_iter(servers.iter().copied().filter(is_dependency));
-        let stream = stream(self.world(), RandomStream::Weather("application"));
-        let random = stream.rarely_below(Ratio::percent(75), 1 << 52);
-        let dice = &mut Dice(random.unwrap_or_default());
-        let Some(node) = random.and(dice.pick(dependencies)) else {
-            return self.storm(weather, servers, clients).await;
+        let roles = stream(world, RandomStream::Weather("dependencies"));
+        let is_dependency = |node: &NodeId| {
+            roles.chance(if deployment.dependencies.contains(node) { Ratio::ONE } else { Ratio::ZERO })
         };
-        let name_strategy = |name| self.record.borrow_mut().strategies.push(name);
-        let strikes = match dice.below(15) {
-            0..5 => long_outage(&weather, dice, node).inspect(|_| name_strategy("long-outage")),
-            5..12 => interruptions(&weather, dice, node).inspect(|_| name_strategy("interruptions")),
+        let dependencies = Vec::from_iter(deployment.servers.iter().copied().filter(is_dependency));
+        let random =
+            stream(world, RandomStream::Weather("application")).rarely_below(Ratio::percent(75), 1 << 52);
+        let dice = &mut Dice(random.unwrap_or_default());
+        let Some(node) = random.and(dice.pick(&dependencies)) else { return Focus::AllNodes };
+        let named = |strategy| move |strikes| Focus::OneDependency { strategy, strikes };
+        let planned = match dice.below(15) {
+            0..5 => long_outage(weather, dice, node).map(named("long-outage")),
+            5..12 => interruptions(weather, dice, node).map(named("interruptions")),
             _ => None,
         };
-        if let Some(strikes) = strikes {
-            return self.inject(strikes, servers, clients).await;
-        }
-        name_strategy("dependencies-only");
-        let spared = servers.iter().filter(|node| !dependencies.contains(node));
-        self.record.borrow().storm.borrow_mut().exempt.extend(spared);
-        self.storm(weather, dependencies, clients).await;
+        planned.unwrap_or(Focus::Dependencies(dependencies))
     }
 }

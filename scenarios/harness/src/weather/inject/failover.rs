@@ -5,7 +5,6 @@ use std::rc::Rc;
 use stormglass_sim::NodeId;
 
 use super::{Due, Injector};
-use crate::Stage;
 
 /// A host name that has moved.
 pub struct Failover {
@@ -17,15 +16,7 @@ pub struct Failover {
     pub to: NodeId,
 }
 
-pub(super) type MoveName = Rc<dyn Fn(NodeId) -> Option<Failover>>;
-
-impl Stage {
-    /// Sets what a failover does to its target. The function returns `None` if no name can move now.
-    #[doc(hidden)]
-    pub fn on_failover(&self, move_name: impl Fn(NodeId) -> Option<Failover> + 'static) {
-        self.record.borrow().storm.borrow_mut().on_failover = Some(Rc::new(move_name));
-    }
-}
+pub(crate) type MoveName = Rc<dyn Fn(NodeId) -> Option<Failover>>;
 
 impl Injector<'_> {
     pub(super) fn fail_over(&self, due: &Due, node: NodeId) {

@@ -40,7 +40,7 @@ pub(crate) struct Shared {
     pub(crate) find_leader: Option<Rc<dyn Fn() -> LocalBoxFuture<'static, Option<NodeId>>>>,
     pub(crate) on_upgrade: Option<Hook>,
     pub(crate) on_wipe: Option<Hook>,
-    on_failover: Option<failover::MoveName>,
+    pub(crate) on_failover: Option<failover::MoveName>,
     pub(crate) commands: BTreeMap<String, Hook>,
     /// The outage of each server that has one.
     pub(crate) outages: BTreeMap<NodeId, Kind>,
