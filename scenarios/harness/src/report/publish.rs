@@ -194,6 +194,7 @@ pub(super) mod tests {
         tally.count(&RunResult::lost("kv/x", 417, None, Verdict::Safety, violation));
         let held = StoryTally::new(&Story::new("kvonce/y", "c", |_| async {}));
         let plan = Plan {
+            strategy: Default::default(),
             stormglass: "0".into(),
             programs: None,
             variables: None,

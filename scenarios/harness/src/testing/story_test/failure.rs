@@ -31,8 +31,9 @@ pub(super) struct Failure {
 impl Failure {
     /// Returns the message of the test.
     pub(super) fn report(mut self, test: &StoryTest, settings: &Settings) -> Result<String, CommandError> {
-        let by_seed =
-            format!("{VARIABLE}={} {} {}", self.unit.seed, test.program.cargo_test(), test.program.test());
+        // Shrinking may move the failure to another seed.
+        let seed = self.unit.seed;
+        let by_seed = format!("{VARIABLE}={seed} {} {}", test.program.cargo_test(), test.program.test());
         let mut lines =
             Vec::from_iter(report::other_failures(&self.outcome).map(|title| format!("also: {title}")));
         if mode::needs_fork(&self.outcome) && !settings.has_threads() {
@@ -53,10 +54,10 @@ impl Failure {
             lines.push(format!("replay:  {replay}"));
             lines.extend(kept);
             lines.extend(self.id_line(settings));
-            return Ok(self.message(&lines));
+            return Ok(self.message(seed, &lines));
         }
         lines.push(format!("replay:  {by_seed}"));
-        Ok(self.message(&lines))
+        Ok(self.message(seed, &lines))
     }
 
     /// Returns the line with the ids by which the setting `known` can accept the failures.
@@ -75,10 +76,9 @@ impl Failure {
         Some(format!("id:      {}{each}; {advice}", ids.join(", ")))
     }
 
-    fn message(&self, lines: &[String]) -> String {
+    fn message(&self, seed: u64, lines: &[String]) -> String {
         let witness = self.outcome.violation().map(report::witness).unwrap_or_default().join("\n");
-        let text =
-            format!("seed {}: {}\n{witness}\n{}", self.unit.seed, headline(&self.outcome), lines.join("\n"));
+        let text = format!("seed {seed}: {}\n{witness}\n{}", headline(&self.outcome), lines.join("\n"));
         printable(&text).replace('\n', "\n  ")
     }
 
@@ -110,7 +110,7 @@ impl Failure {
                     let rest = if shrunk.environment_finished { "" } else { ", or less: the setting `shrink` gives more time" };
                     finding = Finding { summary: Some(format!("{}{rest}", shrunk.after)), ..shrunk.finding };
                     saved = save(&finding, shrunk.baseline);
-self.outcome = finding.expected.clone()?;
+                    self.outcome = finding.expected.clone()?;
                     self.unit = finding.unit();
                 }
                 Err(_) => lines.push(format!(
