@@ -95,7 +95,7 @@ async fn an_own_model(stage: Stage) {
             Ok(Output::Done)
         }
         // Only the final reads come this late.
-        Input::Read { .. } if forgets && world.now() > 30 * SECOND => Ok(Output::Value(0)),
+        Input::Read { .. } if forgets && world.now() > 10 * SECOND => Ok(Output::Value(0)),
         Input::Read { .. } => Ok(Output::Value(*sum.borrow())),
     };
     idle_servers(&stage).weather(crashes()).recovery(30 * SECOND).run(workload, call).await;

@@ -6,6 +6,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use super::strategy::Strategy;
+use crate::support::dice::Dice;
 
 /// How the seeds of a campaign are divided. `cargo xtask search` compares two such values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +56,16 @@ impl Mix {
     /// Returns the total weight of the strategies that combine planned faults with faults at events.
     pub(super) fn reactive(&self) -> u64 {
         self.events + self.elections + self.rotation + self.catch_up
+    }
+
+    /// Draws one of these strategies.
+    pub(super) fn draw_reactive(&self, dice: &mut Dice) -> Strategy {
+        match dice.below(self.reactive()) {
+            drawn if drawn < self.rotation => Strategy::Rotation,
+            drawn if drawn < self.rotation + self.catch_up => Strategy::CatchUp,
+            drawn if drawn < self.reactive() - self.events => Strategy::Elections,
+            _ => Strategy::Events,
+        }
     }
 
     fn fields(&mut self) -> [Field<'_>; 8] {

@@ -119,12 +119,10 @@ impl FaultPlan {
         let scale = if is_capped { self.lasts.min(MAX_SCALE) } else { self.lasts };
         let onset = self.strikes.first().map_or(scale / 10, |first| first.at);
         let has_elections = servers > 2 && weather.leader_line.is_some();
-        let wanted = match dice.below(mix.reactive()) {
+        let wanted = match mix.draw_reactive(dice) {
             _ if weather.every_kind => Strategy::Events,
-            drawn if drawn < mix.rotation => Strategy::Rotation,
-            drawn if drawn < mix.rotation + mix.catch_up => Strategy::CatchUp,
-            drawn if drawn < mix.reactive() - mix.events && has_elections => Strategy::Elections,
-            _ => Strategy::Events,
+            Strategy::Elections if !has_elections => Strategy::Events,
+            drawn => drawn,
         };
         let weather = &match wanted != Strategy::CatchUp && dice.percent(30) {
             true => self.avoid_restarts(weather),

@@ -51,7 +51,10 @@ fn timeline(steps: &[Step]) -> Vec<Entry<'_>> {
     }
     entries.order_by_key(|entry| (entry.at, !matches!(entry.part, Part::Wait(_))));
     // Several steps may have waited for the same thing.
-    entries.dedup_by(|one, other| matches!([&one.part, &other.part], [Part::Wait(one), Part::Wait(other)] if one.event == other.event && one.to == other.to));
+    entries.dedup_by(|one, other| match [&one.part, &other.part] {
+        [Part::Wait(one), Part::Wait(other)] => one.event == other.event && one.to == other.to,
+        _ => false,
+    });
     entries
 }
 

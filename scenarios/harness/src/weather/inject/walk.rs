@@ -292,7 +292,9 @@ impl Walker<'_> {
             // A fault of the disk must last until the server uses it.
             let longest = if kind.restarts() { self.end / 160 } else { self.end / 20 };
             let lasts = self.dice.duration(longest, 5);
-            _ = self.due(&round, kind, victim, lasts).map(|due| self.faults.unbounded_send(due));
+            if let Some(due) = self.due(&round, kind, victim, lasts) {
+                _ = self.faults.unbounded_send(due);
+            }
         }
         if let Away::Victim | Away::Others = next {
             present.order_by_key(|server| (*server == victim) != (next == Away::Victim));
