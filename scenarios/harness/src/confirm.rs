@@ -115,7 +115,10 @@ impl Confirmation {
         // Drop the schedule and the end time: Linux schedules a real run, which may fail later.
         let mut unit = Unit { schedule: Schedule::default(), until_ns: None, ..current };
         pin_faults(&mut unit.overrides, &decisions);
-        let mut steps = outcome.steps.clone();
+        // Findings up to format 5 store no steps, but their replay has them.
+        let stored = finding.expected.as_ref().filter(|it| !it.steps.is_empty());
+        let mut steps = stored.unwrap_or(&outcome).steps.clone();
+        let has_steps = !steps.is_empty();
         steps.retain(|step| can_inject(step.kind.name()));
         let taken = Vec::from_iter(decisions.into_iter().filter(|it| it.value != it.calm));
         let has_jitter = taken.iter().any(|it| it.decision_kind() == Some(DecisionKind::Latency));
@@ -125,12 +128,8 @@ impl Confirmation {
             fault: format!("{} at a certain disk operation or message", kind.name().noun),
             instead: Some("it comes at the same time of the storm instead"),
         }));
-        Ok(Confirmation {
-            run: RealRun { unit: unit.with_steps(steps), has_jitter, libraries },
-            missing,
-            has_replayed,
-            finding,
-        })
+        let unit = if has_steps { unit.with_steps(steps) } else { unit };
+        Ok(Confirmation { run: RealRun { unit, has_jitter, libraries }, missing, has_replayed, finding })
     }
 
     /// Brings back the clients and operations that `shrink` has removed.

@@ -48,7 +48,7 @@ pub struct RunResult {
     pub tested: Tested,
     /// The faults that struck whole nodes and links of a story file. `tested` counts all faults.
     pub faults: Vec<Injected>,
-    /// The faults of the strategy as steps, if the run has failed or its decisions were recorded.
+    /// The faults of the strategy as steps, unless the run holds.
     pub steps: Vec<Step>,
     /// The faults in words, for people.
     pub weather: Vec<String>,

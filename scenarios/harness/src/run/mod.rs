@@ -265,7 +265,7 @@ fn result_of<T>(
     let Conclusion { verdict, failures, gaps, inconclusive, tested } = conclusion;
     let weather = take_weather(&mut record);
     let storm = record.storm.take();
-    let steps = if verdict == Verdict::Holds && unit.decisions.is_none() { Vec::new() } else { storm.steps };
+    let steps = if verdict == Verdict::Holds { Vec::new() } else { storm.steps };
     let mut seen: EventCounts = record.seen;
     for (name, counts) in &ran.properties {
         *seen.entry(name.clone()).or_default() += counts.held;
