@@ -304,7 +304,8 @@ impl Bench {
             "sync-errors" | "write-errors" => format!("kinds = ['{kind}']\nnodes = ['db1']"),
             _ => format!("kinds = ['{kind}']"),
         };
-        let hooks = "upgrade = ['./store', 'serve', '{address of db1}']\ncommands.ping = ['./store', 'ping', '127.0.0.1']";
+        let hooks = "upgrade = ['./store', 'serve', '{address of db1}']\ncommands.ping = ['./store', 'ping', '127.0.0.1']\n\
+                     failover.name = 'primary'";
         let (nodes, clients) = (store.tables(true), store.adapters());
         self.0.write("s.toml", format!("{nodes}{hooks}\n{clients}[check]\nmodel = 'kv'\n[faults]\nafter = '1s'\nstorm = '4s'\n{faults}"));
         self.0.call("fuzz s.toml --from 1 --seeds 4 --jobs 1")
