@@ -37,19 +37,23 @@ async fn expected_failure(stage: Stage) {
     panic!("a planted bug");
 }
 
+/// The identity of a failure ignores numbers, so only letters make each order another failure.
+#[expect(clippy::disallowed_types, reason = "its order is the subject")]
+fn letters_in_hash_order() -> String {
+    std::collections::HashSet::<char>::from_iter('g'..='z').into_iter().flat_map(|it| [it, ' ']).collect()
+}
+
 #[stormglass::story(edition = 2)]
 #[ignore = "another test runs it"]
-#[expect(clippy::disallowed_types, reason = "its order is the subject")]
 async fn hash_order(_: Stage) {
-    panic!("{:?}", std::collections::HashSet::<u32>::from_iter(0..64));
+    panic!("{}", letters_in_hash_order());
 }
 
 #[test]
 #[ignore = "another test runs it"]
-#[expect(clippy::disallowed_types, reason = "its order is the subject")]
 fn hash_order_in_plain_test() {
     stormglass::check(stormglass::Seeds::one(1), async |_| {
-        panic!("{:?}", std::collections::HashSet::<u32>::from_iter(0..64));
+        panic!("{}", letters_in_hash_order());
     });
 }
 
