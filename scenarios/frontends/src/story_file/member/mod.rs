@@ -47,7 +47,7 @@ pub(super) struct Member {
     pub(super) environment: BTreeMap<String, String>,
     /// By their paths on the node.
     pub(super) files: BTreeMap<PathBuf, Copied>,
-    /// The modification times that some of these files keep.
+    /// The modification times to set on copied files, so that Python accepts their cached bytecode.
     file_times: BTreeMap<PathBuf, Duration>,
     readable: Vec<PathBuf>,
     processors: u32,

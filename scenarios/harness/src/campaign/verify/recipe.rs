@@ -81,7 +81,7 @@ impl Recipe {
         unit
     }
 
-    /// Generates the run number `index` of those that have the finding's settings and another seed.
+    /// Returns a run with the finding's settings and a new seed, which is derived from `index`.
     pub(crate) fn with_other_seed(&self, index: usize) -> Unit {
         self.keeping(Keeps::Faults, index)
     }

@@ -234,7 +234,7 @@ impl Walker<'_> {
         Round { wait: Wait { from, event: None, to }, occurrence: None, roles }
     }
 
-    /// Waits for an event of a server that is not away. Each kind of event gets one chance.
+    /// Waits for a randomly chosen event of an available server. Only the first event of each shape can be chosen.
     fn choose_event(&mut self) -> impl Future<Output = Occurrence> + use<> {
         let (past, present, salt) = (self.injector.past.clone(), self.present(), self.dice.below(u64::MAX));
         let tried = RefCell::new(BTreeSet::new());

@@ -14,7 +14,7 @@ const MIN_HALF_OPEN: Duration = Duration::from_secs(1);
 /// A kind of request has ceased if there was none for this long, and none during the audit.
 const MIN_SILENCE: Duration = Duration::from_secs(20);
 
-/// An open connection that is silent is remarkable only after this many similar requests.
+/// An idle open connection is reported only if its node has made at least this many similar requests.
 const MIN_REPEATS: u64 = 3;
 
 /// The number of characters of a request that are shown.
