@@ -50,7 +50,7 @@ jobs:
       matrix:
         runner: [ubuntu-24.04-arm, macos-15, windows-2025]
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 45
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
       - run: rustup default 1.95.0
@@ -58,6 +58,9 @@ jobs:
         with:
           name: reference
           path: target/reference
+      # On Linux, the next step also tests linked processes and executables.
+      - run: sudo apt-get update -qq && sudo apt-get install -y -qq busybox-static etcd-server redis-server
+        if: runner.os == 'Linux'
       - run: cargo xtask platforms host --against target/reference
       # The other built-in systems must compile there too.
       - run: cargo check --package stormglass

@@ -62,7 +62,7 @@ jobs:
           python -m pip install --no-index dist/*.whl
           stormglass demo
       - name: Run the Redis example from both packages
-        if: matrix.runner == 'ubuntu-24.04'
+        if: runner.os == 'Linux'
         run: |
           sudo apt-get update -qq
           sudo apt-get install -y -qq redis-server

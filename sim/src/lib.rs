@@ -122,7 +122,7 @@
 //!
 //! The models of network and disk do not have every fault of real ones, and many seeds without a finding are no proof.
 #![cfg_attr(
-    not(has_tracer),
+    not(has_kernel),
     allow(dead_code, unused_imports, reason = "much serves only processes and executables")
 )]
 

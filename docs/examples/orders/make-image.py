@@ -3,6 +3,7 @@
 import hashlib
 import io
 import json
+import platform
 import re
 import subprocess
 import sys
@@ -22,7 +23,8 @@ with tarfile.open(fileobj=layer, mode="w", dereference=True, format=tarfile.GNU_
         archive.add(path)
 
 digest = "sha256:" + hashlib.sha256(layer.getvalue()).hexdigest()
-config = {"os": "linux", "architecture": "amd64", "rootfs": {"type": "layers", "diff_ids": [digest]}}
+architecture = "arm64" if platform.machine() == "aarch64" else "amd64"
+config = {"os": "linux", "architecture": architecture, "rootfs": {"type": "layers", "diff_ids": [digest]}}
 members = {
     "layer.tar": layer.getvalue(),
     "config.json": json.dumps(config).encode(),

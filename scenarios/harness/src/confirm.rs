@@ -10,7 +10,7 @@ use stormglass_sim::chance::{Decision, DecisionKind, Overrides};
 use stormglass_sim::{Schedule, World};
 
 use crate::campaign::{Finding, Limits, Unit};
-use crate::cli::subject::manifest_of;
+use crate::cli::subject::replayable_manifest;
 use crate::outcome::{RunResult, Tolerance};
 use crate::run::mode::ExecutionMode;
 use crate::support::error::CommandError;
@@ -103,7 +103,7 @@ impl Confirmation {
     /// the same run, using the version of the story that is now on the host.
     pub fn prepare(path: &Path, current: Unit, limits: Limits) -> Result<Confirmation, CommandError> {
         let finding = Finding::load(path).map_err(CommandError::Usage)?;
-        let manifest = manifest_of(path).ok().flatten().filter(|it| it.verify().is_ok());
+        let manifest = replayable_manifest(path);
         let files = manifest.iter().flat_map(|it| it.contents()).map(|it| PathBuf::from(&it.query.name));
         let libraries = files.filter(|path| is_library(path)).collect();
         let replay = |unit| limits.pool(1).record(unit);

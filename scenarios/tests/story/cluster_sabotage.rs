@@ -63,7 +63,6 @@ async fn linked_processes(stage: Stage) {
 }
 
 #[story(edition = 2, seeds = 3, from = 1, catches = SABOTAGES)]
-#[cfg(target_arch = "x86_64")]
 async fn executables(stage: Stage) {
     let program = Program::new(guard::suspend(std::env::current_exe).unwrap());
     let program = program.args(["--exact", "cluster_sabotage::as_executable", "--ignored", "--nocapture"]);
@@ -127,7 +126,6 @@ fn no_broken_linked_process_passes() {
 }
 
 #[test]
-#[cfg(target_arch = "x86_64")]
 fn no_broken_executable_passes() {
     no_broken_store_passes("executables");
 }

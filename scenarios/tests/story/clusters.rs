@@ -176,7 +176,6 @@ async fn logged_by_linked_processes(stage: Stage) {
 }
 
 #[story(edition = 2, seeds = 2, catches = ["split"])]
-#[cfg(target_arch = "x86_64")]
 async fn printed_by_executables(stage: Stage) {
     let script =
         |id| format!("echo leads term {}; exec sleep 1000", if stage.bug().is_some() { 1 } else { id });
@@ -186,8 +185,12 @@ async fn printed_by_executables(stage: Stage) {
 
 #[test]
 fn an_invariant_sees_the_lines_of_every_kind_of_node() {
-    let mut stories = vec!["printed_by_native_nodes", "logged_by_native_nodes", "logged_by_linked_processes"];
-    stories.extend(cfg!(target_arch = "x86_64").then_some("printed_by_executables"));
+    let stories = [
+        "printed_by_native_nodes",
+        "logged_by_native_nodes",
+        "logged_by_linked_processes",
+        "printed_by_executables",
+    ];
     for story in stories {
         run_story(story, Some("split"))
             .has(1, &["one leader per term: node was \"n", "(start 1): leads term"]);

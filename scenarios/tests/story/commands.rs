@@ -63,7 +63,6 @@ fn gdb_stops_at_breakpoints_and_at_the_failure() {
 }
 
 #[test]
-#[cfg(target_arch = "x86_64")]
 fn an_executable_leaves_a_core_file() {
     if !has_gdb() {
         return;

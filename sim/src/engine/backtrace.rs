@@ -1,13 +1,26 @@
 //! Parses a printed backtrace, because stable Rust offers no other access to its frames.
 
 /// The folder of this crate's sources.
-pub(crate) const SIMULATOR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/");
+const SIMULATOR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/");
 
 /// A call in a backtrace.
 pub(crate) struct Frame<'a> {
     pub(crate) function: &'a str,
     /// The source location as `PATH:LINE:COLUMN`, or empty if there is no debug information.
     pub(crate) source: &'a str,
+}
+
+impl Frame<'_> {
+    /// Returns whether its source is a file of the standard library or of this crate.
+    pub(crate) fn is_in_runtime_source(&self) -> bool {
+        // The short form has paths from the working directory.
+        let path = std::path::absolute(self.source).unwrap_or_default();
+        // With the component `rust-src`, generic functions of std have their paths in the toolchain.
+        path.starts_with(SIMULATOR)
+            || self.source.starts_with("/rustc/")
+            || self.source.starts_with("./rustc/")
+            || self.source.contains("/rustlib/src/")
+    }
 }
 
 /// Returns the frames, innermost first. The short form of a frame is `3: function`, and the full

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::backtrace::{Frame, SIMULATOR, frames};
+use super::backtrace::{Frame, frames};
 use super::executor::{TaskInfo, TaskKey, Wait};
 use super::{ThreadContext, WorldState, lifecycle};
 use crate::model::network::Protocol;
@@ -247,9 +247,7 @@ impl Frame<'_> {
             None if self.source.contains(".rs:") => "",
             None => return false,
         };
-        let is_library = self.source.contains("/registry/src/")
-            || self.source.starts_with("/rustc/")
-            || self.source.starts_with(SIMULATOR);
+        let is_library = self.source.contains("/registry/src/") || self.is_in_runtime_source();
         let is_runtime = RUNTIME.split(' ').any(|name| name == owner)
             || FAMILIES.iter().any(|name| owner.starts_with(name));
         !is_library && !is_runtime && !owner.contains(' ')
@@ -293,11 +291,11 @@ mod tests {
         let backtrace = "   0: stormglass_sim::linux::linked::thread::pause\n   1: syscall
            2: std::sys::sync::mutex::futex::Mutex::lock_contended\n at /rustc/abc/library/std/src/a.rs:1:2
            3: pool::Pool::get\n at /cargo/registry/src/index/pool-1.0.0/src/lib.rs:5:1
-           4: bank::transfer::{{closure}}\n at ./src/bank.rs:7:9\n   5: std::sync::mpmc::Receiver<T>::recv";
+           4: bank::transfer::{{closure}}\n at ./tests/bank.rs:7:9\n   5: std::sync::mpmc::Receiver<T>::recv";
         assert_eq!(primitive(backtrace), Some("for a mutex"));
-        assert_eq!(place(backtrace).unwrap(), "bank::transfer (src/bank.rs:7:9)");
-        let inlined = format!("0: wait<a::B>\n at {SIMULATOR}a.rs:1:1\n1: pay\n at ./src/bank.rs:2:1");
-        assert_eq!(place(&inlined).unwrap(), "pay (src/bank.rs:2:1)");
+        assert_eq!(place(backtrace).unwrap(), "bank::transfer (tests/bank.rs:7:9)");
+        let inlined = "0: wait<a::B>\n at ./src/a.rs:1:1\n1: lock<u8>\n at /rust/lib/rustlib/src/mutex.rs:1:1\n2: pay\n at ./tests/bank.rs:2:1";
+        assert_eq!(place(inlined).unwrap(), "pay (tests/bank.rs:2:1)");
         assert_eq!((primitive("disabled backtrace"), place("disabled backtrace")), (None, None));
     }
 }

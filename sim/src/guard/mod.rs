@@ -32,9 +32,9 @@
 //!
 //! # The host
 //! After [`refuse_files`], which the harness `stormglass` calls, and in a world with processes, nodes cannot change the
-//! host. On x86-64 that includes system calls within libc and in inline assembly: one that would change a file, start a
-//! program, signal another process or open a socket is trapped and refused by name. Without the trap (before Linux 5.11,
-//! under a debugger or valgrind) the program says so once.
+//! host. That includes system calls within libc and in inline assembly: one that would change a file, start a
+//! program, signal another process or open a socket is trapped and refused by name. Without the trap (on x86-64 before
+//! Linux 5.11, under a debugger or valgrind) the program says so once.
 //!
 //! Destructors that run after their node has crashed or the world has ended, also those of thread-local variables, get
 //! `EACCES` without a finding.
@@ -68,7 +68,6 @@ mod fork_error;
 pub(crate) mod fresh_thread;
 mod needs;
 pub(crate) mod output;
-mod platform;
 mod remains;
 pub(crate) mod role;
 mod watcher;
@@ -86,8 +85,6 @@ pub use fresh_thread::on_fresh_thread;
 #[doc(hidden)]
 pub use needs::Needs;
 pub use output::without_capture;
-#[doc(hidden)]
-pub use platform::warn_of_platform;
 pub use remains::refuse_files;
 pub(crate) use remains::{Owner, as_owner, dropped, end_world, is_guarded};
 use role::{Restored, ThreadRole};
@@ -140,3 +137,7 @@ pub fn install(hooks: Hooks) {
     HOOKS.get_or_init(|| hooks);
     SKIPPED.set(0);
 }
+
+#[doc(hidden)]
+#[deprecated(note = "it does nothing, because raw system calls are trapped on every architecture")]
+pub fn warn_of_platform() {}

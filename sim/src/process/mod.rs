@@ -141,8 +141,8 @@ pub const NO_PROCESSES: &str = "linked processes need Linux on x86-64 or arm64, 
 
 /// The same for executables.
 #[doc(hidden)]
-pub const NO_EXECUTABLES: &str = "executables as nodes need Linux on x86-64, and a libc that is linked \
-    dynamically. Run them there, for example in WSL 2 or in a virtual machine that emulates x86-64";
+pub const NO_EXECUTABLES: &str = "executables as nodes need Linux on x86-64 or arm64, and a libc that is linked \
+    dynamically. Run them there, for example in a container or in WSL 2";
 
 /// A preemption point, as `stormglass cargo` inserts them.
 #[doc(hidden)]

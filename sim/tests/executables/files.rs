@@ -124,42 +124,43 @@ fn a_power_loss_undoes_an_unsynced_removal_and_empties_shared_memory() {
 
 #[test]
 fn the_sync_of_a_range_saves_only_that_range() {
-    const PAGE: usize = 4096;
+    // SAFETY: only returns a number.
+    let page = unsafe { libc::sysconf(libc::_SC_PAGESIZE) } as usize;
     needs_tracing!();
     let program = node(|| {
         let open = |flags| File::options().read(true).write(true).custom_flags(flags).open("file").unwrap();
         let file = open(0);
-        file.write_at(&[1; 8 * PAGE], 0).unwrap();
-        open(libc::O_DSYNC).write_at(&[2], PAGE as u64).unwrap();
-        open(libc::O_SYNC).write_at(&[3], 2 * PAGE as u64).unwrap();
+        file.write_at(&vec![1; 8 * page], 0).unwrap();
+        open(libc::O_DSYNC).write_at(&[2], page as u64).unwrap();
+        open(libc::O_SYNC).write_at(&[3], 2 * page as u64).unwrap();
         let (fd, mut byte) = (file.as_raw_fd(), 4_u8);
         // SAFETY: the buffer is a live byte, and the mapping has the three pages that are used.
         unsafe {
             let buffer = libc::iovec { iov_base: (&raw mut byte).cast(), iov_len: 1 };
-            assert_eq!(libc::pwritev2(fd, &raw const buffer, 1, 3 * PAGE as i64, libc::RWF_DSYNC), 1);
+            assert_eq!(libc::pwritev2(fd, &raw const buffer, 1, 3 * page as i64, libc::RWF_DSYNC), 1);
             let pages = libc::mmap(
                 std::ptr::null_mut(),
-                3 * PAGE,
+                3 * page,
                 libc::PROT_WRITE,
                 libc::MAP_SHARED,
                 fd,
-                4 * PAGE as i64,
+                4 * page as i64,
             );
             let before = file.metadata().unwrap().modified().unwrap();
-            pages.write_bytes(5, 3 * PAGE);
-            assert_eq!(libc::msync(pages.add(PAGE), PAGE, libc::MS_SYNC), 0);
+            pages.write_bytes(5, 3 * page);
+            assert_eq!(libc::msync(pages.add(page), page, libc::MS_SYNC), 0);
             assert!(file.metadata().unwrap().modified().unwrap() > before);
             assert_eq!(libc::sync_file_range(fd, 0, 0, 7), 0);
-            assert_eq!(libc::write(open(libc::O_DIRECT).as_raw_fd(), pages.add(1), PAGE), -1);
+            assert_eq!(libc::write(open(libc::O_DIRECT).as_raw_fd(), pages.add(1), page), -1);
         }
         let other = File::open("/proc").unwrap();
         // SAFETY: it takes only a number.
         assert_eq!(unsafe { libc::syncfs(other.as_raw_fd()) }, 0);
     });
     run(|world| async move {
-        let node = world.exec("job", program.file("file", vec![0; 8 * PAGE]));
+        let node = world.exec("job", program.file("file", vec![0; 8 * page]));
         assert!(world.wait(node).await.is_success(), "{:?}", world.errors());
         let durable = world.disk(node, |disk| disk.platter_content("file")).unwrap();
-        assert_eq!(Vec::from_iter(durable.into_iter().step_by(PAGE)), [0, 2, 3, 4, 0, 5, 0, 0]);
+        assert_eq!(Vec::from_iter(durable.into_iter().step_by(page)), [0, 2, 3, 4, 0, 5, 0, 0]);
     });
 }

@@ -1,5 +1,5 @@
 //! Executables as nodes. They need only `sh`, coreutils, util-linux and this program.
-#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#![cfg(target_os = "linux")]
 #![expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -16,12 +16,18 @@ macro_rules! needs_tracing {
     };
 }
 
+#[cfg(target_arch = "aarch64")]
+mod aarch64;
+#[path = "../cpu/mod.rs"]
+mod cpu;
 mod faults;
 mod files;
 mod machine;
 mod programs;
 mod shell;
 mod timing;
+#[cfg(target_arch = "x86_64")]
+mod x86_64;
 
 use std::cell::RefCell;
 use std::io::Write;

@@ -14,6 +14,7 @@ use stormglass_sim::process::{Exit, Program};
 use stormglass_sim::{net, time};
 use tokio::io::AsyncWriteExt;
 
+use crate::cpu::count;
 use crate::{alone, output, run};
 
 /// Returns the program that runs the calling test on a node. There, runs `main` instead and exits.
@@ -93,8 +94,6 @@ fn a_spinning_thread_is_parked_at_the_same_point() {
 fn clocks_advance_for_a_thread_that_only_reads_them() {
     needs_tracing!();
     output(node(|| {
-        // SAFETY: only reads the counter.
-        let count = || unsafe { std::arch::x86_64::_rdtsc() };
         let (start, counted) = (SystemTime::now(), count());
         assert!(SystemTime::now() > start);
         while start.elapsed().unwrap() < Duration::from_secs(1) {}

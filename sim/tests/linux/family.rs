@@ -63,16 +63,19 @@ executable_probe!(a_pidfd_signals_and_awaits_its_process, |t| {
     t.say("gone", (send(), wait(), call!(syscall(SYS_pidfd_open, pid, 0))));
 });
 
-#[cfg(target_arch = "x86_64")]
 executable_probe!(a_tracer_reads_the_registers_of_a_stopped_child, |t| {
-    let (pid, mut registers) = (sleeper(), [0_u64; 27]);
-    let request = |request, data: *mut u64| call!(ptrace(request, pid, 0_usize, data));
-    t.say("too early", request(PTRACE_GETREGS, registers.as_mut_ptr()));
+    let (pid, mut registers) = (sleeper(), [0_u64; size_of::<user_regs_struct>() / 8]);
+    let mut room = [registers.as_mut_ptr() as u64, size_of_val(&registers) as u64];
+    let stack_pointer = if cfg!(target_arch = "x86_64") { 19 } else { 31 };
+    let request = |request, data: *mut u64| call!(ptrace(request, pid, NT_PRSTATUS as usize, data));
+    t.say("too early", request(PTRACE_GETREGSET, room.as_mut_ptr()));
     t.say("attached", request(PTRACE_ATTACH, null_mut()).and_then(|_| status(pid)));
+    t.say("as a set", (request(PTRACE_GETREGSET, room.as_mut_ptr()), room[1]));
+    #[cfg(target_arch = "x86_64")]
     t.say("read", request(PTRACE_GETREGS, registers.as_mut_ptr()));
     t.say(
         "its stack is a copy of this one",
-        registers[RSP as usize].abs_diff(registers.as_ptr() as u64) < 1 << 16,
+        registers[stack_pointer].abs_diff(registers.as_ptr() as u64) < 1 << 16,
     );
     t.say("released", (request(PTRACE_DETACH, null_mut()), end(pid)));
 });

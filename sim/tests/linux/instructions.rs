@@ -1,25 +1,23 @@
 //! Instructions that pass by libc.
 
-use std::arch::asm;
-use std::arch::x86_64::_rdtsc;
 use std::time::{Duration, SystemTime};
 
 use libc::*;
 
 use crate::calls::{Fd, Plain, c, of};
+use crate::cpu;
 
 fn instruction(number: c_long, [a, b, c]: [usize; 3]) -> c_long {
-    let result;
-    // SAFETY: the callers pass valid arguments.
-    unsafe {
-        asm!("syscall", inlateout("rax") number => result, in("rdi") a, in("rsi") b, in("rdx") c, lateout("rcx") _, lateout("r11") _);
-    }
-    result
+    // SAFETY: the callers pass valid arguments. The fourth is the mode of a new file.
+    unsafe { cpu::system_call(number, [a, b, c, 0o600]) }
 }
 
 probe!(instructions_and_libc_reach_the_same_kernel, |t| {
     let path = c("file");
-    let file = Fd::own(instruction(SYS_creat, [path.as_ptr() as usize, 0o600, 0]) as usize);
+    let file = Fd::own(instruction(
+        SYS_openat,
+        [AT_FDCWD as usize, path.as_ptr() as usize, (O_CREAT | O_WRONLY) as usize],
+    ) as usize);
     t.say(
         "write",
         (
@@ -27,7 +25,10 @@ probe!(instructions_and_libc_reach_the_same_kernel, |t| {
             of(std::fs::read("file")),
         ),
     );
-    t.say("remove", [(); 2].map(|()| instruction(SYS_unlink, [path.as_ptr() as usize, 0, 0])));
+    t.say(
+        "remove",
+        [(); 2].map(|()| instruction(SYS_unlinkat, [AT_FDCWD as usize, path.as_ptr() as usize, 0])),
+    );
     t.say("process", instruction(SYS_getpid, [0; 3]) == i64::from(std::process::id()));
     let mut time = timespec::zeroed();
     instruction(SYS_clock_gettime, [CLOCK_REALTIME as usize, &raw mut time as usize, 0]);
@@ -42,9 +43,14 @@ probe!(an_instruction_waits_for_another_thread, |t| {
 });
 
 probe!(the_counter_of_cycles_advances_in_a_sleep, |t| {
-    // SAFETY: every x86-64 CPU has `rdtsc`.
-    let cycles = || unsafe { _rdtsc() };
-    let before = cycles();
+    let before = cpu::count();
     std::thread::sleep(Duration::from_millis(10));
-    t.say("a hundred megahertz at least", cycles() - before > 1_000_000);
+    t.say("at its frequency", cpu::count() - before > cpu::frequency() / 101);
+});
+
+probe!(an_argument_that_looks_like_a_restart_code_is_only_an_argument, |t| {
+    t.say(
+        "closed",
+        [-512, -513, -514, -515, -516_isize].map(|fd| instruction(SYS_close, [fd as usize, 0, 0])),
+    );
 });

@@ -16,11 +16,12 @@ mod calls;
 #[macro_use]
 mod probe;
 
+#[path = "../cpu/mod.rs"]
+mod cpu;
 mod entrance;
 mod epoll;
 mod family;
 mod files;
-#[cfg(target_arch = "x86_64")]
 mod instructions;
 mod pipes;
 mod process;

@@ -117,9 +117,6 @@ fn c_code_uses_the_disk_and_the_clock_of_the_node() {
 
 #[test]
 fn streams_of_c_are_on_the_disk_of_the_node() {
-    if !cfg!(target_arch = "x86_64") {
-        return;
-    }
     let result = run(1, |world| async move {
         // SAFETY: valid texts, and a stream that is open.
         let node = world.process("node", || unsafe {

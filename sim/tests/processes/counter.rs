@@ -1,21 +1,16 @@
 //! The two ways to read a clock without a system call: the time-stamp counter and the vDSO.
 
 use std::arch::asm;
-use std::arch::x86_64::{__rdtscp, _rdtsc};
 use std::ffi::c_int;
 use std::hint::black_box;
 use std::time::Duration;
 
 use stormglass_sim::{guard, time};
 
+use crate::cpu::count;
 use crate::run;
 
 const SECOND: Duration = Duration::from_secs(1);
-
-fn count() -> u64 {
-    // SAFETY: every x86-64 CPU has the instruction.
-    unsafe { _rdtsc() }
-}
 
 /// Runs a process for up to a minute. Returns its errors or the finding as an error.
 fn process(main: impl Fn() + Send + Sync + 'static) -> Result<u64, String> {
@@ -32,10 +27,14 @@ fn the_counter_counts_the_nanoseconds_of_the_node() {
         let measure = || {
             let start = count();
             std::thread::sleep(10 * SECOND);
-            let mut processor = 7;
-            // SAFETY: writes a number.
-            let passed = unsafe { __rdtscp(&raw mut processor) } - start;
-            assert_eq!((passed / 10_000_000, processor), (1000, 0));
+            assert_eq!((count() - start) / 10_000_000, 1000);
+            #[cfg(target_arch = "x86_64")]
+            {
+                let mut processor = 7;
+                // SAFETY: writes a number.
+                let passed = unsafe { std::arch::x86_64::__rdtscp(&raw mut processor) } - start;
+                assert_eq!((passed / 10_000_000, processor), (1000, 0));
+            }
         };
         let other = std::thread::spawn(measure);
         measure();
@@ -58,6 +57,26 @@ fn threads_that_spin_on_the_counter_get_to_their_end() {
     assert!(result.is_ok(), "{result:?}");
 }
 
+#[cfg(target_arch = "aarch64")]
+#[test]
+fn a_call_and_a_reading_change_nothing_else() {
+    let result = process(|| {
+        let (mut kept, mut vector) = ([1_u64, 2, 3, 4], 0.5_f64);
+        let (carry, frequency): (u64, u64);
+        // SAFETY: a valid time, and the registers that change are named.
+        unsafe {
+            asm!(
+                "cmp xzr, xzr; svc 0; mrs xzr, cntvct_el0; mrs x17, cntfrq_el0; cset x0, cs",
+                in("x8") libc::SYS_nanosleep, inout("x0") &[1_u64, 0] => carry, in("x1") 0_u64, out("x17") frequency,
+                inout("x2") kept[0], inout("x9") kept[1], inout("x16") kept[2], inout("x30") kept[3], inout("v0") vector,
+            );
+        }
+        assert_eq!((kept, vector, carry, frequency), ([1, 2, 3, 4], 0.5, 1, 1_000_000_000));
+    });
+    assert!(result.is_ok(), "{result:?}");
+}
+
+#[cfg(target_arch = "x86_64")]
 #[test]
 fn reading_the_counter_changes_nothing_else() {
     let result = process(|| {
@@ -92,7 +111,7 @@ fn other_faults_still_end_the_run() {
     // The second address is not canonical, which has the same cause as `rdtsc`.
     for address in [8_usize, 1 << 60] {
         // SAFETY: the read faults, and the process ends.
-        let result = process(move || unsafe { asm!("mov {0}, [{0}]", inout(reg) address => _) });
+        let result = process(move || _ = unsafe { (address as *const u8).read_volatile() });
         assert!(result.as_ref().is_err_and(|it| it.contains("got SIGSEGV")), "{result:?}");
     }
     fn descend(depth: u64) -> u64 {
@@ -105,10 +124,14 @@ fn other_faults_still_end_the_run() {
 #[test]
 fn a_function_of_the_vdso_that_was_found_earlier_reads_the_clock_of_the_node() {
     type Read = unsafe extern "C" fn(c_int, *mut libc::timespec) -> c_int;
+    let [name, version] = match cfg!(target_arch = "x86_64") {
+        true => [c"__vdso_clock_gettime", c"LINUX_2.6"],
+        false => [c"__kernel_clock_gettime", c"LINUX_2.6.39"],
+    };
     // SAFETY: names that end in a zero byte, and the type of that function.
     let read = unsafe {
         let library = libc::dlopen(c"linux-vdso.so.1".as_ptr(), libc::RTLD_LAZY | libc::RTLD_NOLOAD);
-        let function = libc::dlvsym(library, c"__vdso_clock_gettime".as_ptr(), c"LINUX_2.6".as_ptr());
+        let function = libc::dlvsym(library, name.as_ptr(), version.as_ptr());
         std::mem::transmute::<*mut libc::c_void, Option<Read>>(function).unwrap()
     };
     let seconds = move || {

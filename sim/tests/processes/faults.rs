@@ -34,7 +34,10 @@ fn expect_with_place(message: &str, what: &str) {
 fn an_abort_is_a_finding() {
     expect_with_place(&finding(|| std::process::abort()), "has aborted its process");
     // SAFETY: only a number.
-    expect_with_place(&finding(|| _ = unsafe { libc::raise(libc::SIGABRT) }), "has aborted its process");
+    expect_with_place(
+        &finding(|| _ = black_box(unsafe { libc::raise(libc::SIGABRT) })),
+        "has aborted its process",
+    );
 }
 
 #[test]
@@ -65,10 +68,22 @@ fn a_wrong_address_is_a_finding() {
 }
 
 #[test]
+fn the_place_of_a_trapped_call_is_known() {
+    // SAFETY: has no pointers.
+    let message = finding(|| unsafe {
+        let target = [libc::getpid(), libc::gettid(), libc::SIGABRT, 0].map(|it| it as usize);
+        crate::cpu::system_call(libc::SYS_tgkill, target);
+    });
+    assert!(message.contains("cpu/mod.rs:") || message.contains("(processes::cpu::"), "{message}");
+}
+
+#[test]
 fn a_call_of_a_wrong_address_is_a_finding() {
     // SAFETY: the call faults, and its process is never resumed.
-    let message = finding(|| unsafe { std::mem::transmute::<usize, fn()>(black_box(1))() });
-    expect_with_place(&message, "got SIGSEGV");
+    let message =
+        finding(|| _ = black_box(unsafe { std::mem::transmute::<usize, fn() -> u8>(black_box(1))() }));
+    // On arm64, an instruction must be aligned.
+    expect_with_place(&message, if cfg!(target_arch = "aarch64") { "got SIGBUS" } else { "got SIGSEGV" });
 }
 
 /// Calls itself until the stack is full.

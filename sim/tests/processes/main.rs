@@ -7,8 +7,9 @@
 )]
 
 mod calls;
-#[cfg(target_arch = "x86_64")]
 mod counter;
+#[path = "../cpu/mod.rs"]
+mod cpu;
 mod debug_lines;
 mod failed_syncs;
 mod faults;
@@ -26,7 +27,6 @@ mod statics;
 mod statics_between_turns;
 mod tcp_limits;
 mod threads;
-#[cfg(target_arch = "x86_64")]
 mod trap;
 
 use std::sync::{Mutex, Once, PoisonError};

@@ -18,7 +18,7 @@ fn anonymous_memory() -> usize {
 }
 
 #[test]
-#[cfg_attr(not(all(target_env = "gnu", target_arch = "x86_64")), ignore = "needs glibc and the trap")]
+#[cfg_attr(not(target_env = "gnu"), ignore = "needs glibc")]
 fn large_blocks_leave_ram_at_a_restart_and_stay_valid() {
     let result = run(1, |world| async move {
         let (sender, receiver) = std::sync::mpsc::channel();

@@ -1,6 +1,6 @@
 //! System calls that bypass the simulator: those within libc, and instructions.
 
-use std::ffi::{CString, c_long};
+use std::ffi::CString;
 use std::fs;
 use std::future::pending;
 use std::os::unix::fs::PermissionsExt;
@@ -10,24 +10,13 @@ use std::time::Duration;
 
 use stormglass_sim::{World, process, time};
 
+use crate::cpu::system_call;
 use crate::machine::leaves_folder;
 
 const SECOND: Duration = Duration::from_secs(1);
 
 fn text(path: PathBuf) -> CString {
     CString::new(path.into_os_string().into_encoded_bytes()).unwrap()
-}
-
-/// Makes a system call with one argument by an instruction.
-fn instruction(number: c_long, argument: usize) -> c_long {
-    let result;
-    // SAFETY: the callers pass a valid argument.
-    unsafe {
-        std::arch::asm!(
-            "syscall", inlateout("rax") number => result, in("rdi") argument, lateout("rcx") _, lateout("r11") _,
-        );
-    }
-    result
 }
 
 /// Tries to change a folder in each way. Returns how many have failed.
@@ -42,11 +31,26 @@ fn change(folder: &Path) -> usize {
             libc::creat(kept.as_ptr(), 0o600) < 0,
             libc::mkdtemp(template).is_null(),
             libc::symlinkat(kept.as_ptr(), libc::AT_FDCWD, new.as_ptr()) < 0,
-            libc::syscall(libc::SYS_utimes, kept.as_ptr(), null::<libc::timeval>()) < 0,
+            #[cfg(target_arch = "aarch64")]
+            libc::syscall(libc::SYS_utimensat, libc::AT_FDCWD, kept.as_ptr(), 0_usize, 0).is_negative(),
+            #[cfg(target_arch = "x86_64")]
+            libc::syscall(libc::SYS_utimes, kept.as_ptr(), null::<libc::timeval>()).is_negative(),
             opened.set_permissions(fs::Permissions::from_mode(0o400)).is_err(),
-            libc::syscall(libc::SYS_rename, kept.as_ptr(), new.as_ptr()) < 0,
+            #[cfg(target_arch = "aarch64")]
+            libc::syscall(
+                libc::SYS_renameat2,
+                libc::AT_FDCWD,
+                kept.as_ptr(),
+                libc::AT_FDCWD,
+                new.as_ptr(),
+                0,
+            )
+            .is_negative(),
+            #[cfg(target_arch = "x86_64")]
+            libc::syscall(libc::SYS_rename, kept.as_ptr(), new.as_ptr()).is_negative(),
             libc::system(command.as_ptr()) != 0,
-            instruction(libc::SYS_unlink, kept.as_ptr() as usize) < 0,
+            system_call(libc::SYS_unlinkat, [libc::AT_FDCWD as usize, kept.as_ptr() as usize, 0, 0])
+                .is_negative(),
         ]
     };
     failed.into_iter().filter(|failed| *failed).count()
@@ -111,7 +115,8 @@ fn destructors_fail_at_the_end_of_a_world_and_of_its_thread() {
 #[test]
 fn an_exit_by_an_instruction_ends_only_the_process() {
     let findings = leaves_folder(|world, _| async move {
-        world.process("node", || _ = instruction(libc::SYS_exit_group, 3));
+        // SAFETY: has no pointers.
+        world.process("node", || _ = unsafe { system_call(libc::SYS_exit_group, [3, 0, 0, 0]) });
         time::sleep(SECOND).await;
         assert!(world.errors().concat().contains("exit code 3"));
     });
@@ -132,6 +137,21 @@ fn other_calls_work_also_while_signals_are_blocked() {
         }
         assert_eq!(fs::read_to_string(folder.join("kept")).unwrap(), "real");
         assert_eq!(fs::read(folder.join("missing")).unwrap_err().kind(), std::io::ErrorKind::NotFound);
+    });
+    assert_eq!(findings, "");
+}
+
+#[test]
+fn a_temporary_file_is_persisted_on_the_disk_of_the_node() {
+    let findings = leaves_folder(|world: World, folder: PathBuf| async move {
+        let options = process::Options::new().file(folder.join("kept"), "simulated");
+        let kept = folder.join("kept");
+        // The crate renames it by an instruction.
+        let node = world.process_with("node", options, move || {
+            tempfile::NamedTempFile::new_in(&folder).unwrap().persist(folder.join("kept")).unwrap();
+        });
+        time::sleep(SECOND).await;
+        assert_eq!(world.disk(node, |disk| disk.content(&kept).unwrap().to_vec()), b"");
     });
     assert_eq!(findings, "");
 }

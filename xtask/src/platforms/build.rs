@@ -15,6 +15,10 @@ const MINGW: &str = "x86_64-pc-windows-gnu";
 
 /// The command with the systems of `cargo demo`.
 const COMMAND: &str = "--package stormglass --no-default-features --features mapreduce,raft,shardkv";
+/// What the tests of the simulated kernel add to it. Their profile optimises the simulator, which emulation needs.
+const WITH_KERNEL: &str =
+    "--features containers --package stormglass-sim --package stormglass-tools --profile test \
+    --config profile.dev.debug=0 --config build.rustc-wrapper=\"xtask/rustc\"";
 
 /// The means to build for a platform, and to run the result.
 pub(super) struct Build {
@@ -26,6 +30,8 @@ pub(super) struct Build {
     /// The emulator that takes a program and its arguments.
     runner: Option<PathBuf>,
     variables: Vec<(&'static str, String)>,
+    /// Whether linked processes and executables are tested too. On x86-64, `cargo xtask ci` does that.
+    pub(super) has_kernel_tests: bool,
 }
 
 impl Build {
@@ -37,9 +43,13 @@ impl Build {
             target: None,
             runner: None,
             variables: Vec::new(),
+            has_kernel_tests: false,
         };
         match platform {
-            Platform::Host => Ok(host),
+            Platform::Host => Ok(Build {
+                has_kernel_tests: cfg!(all(target_os = "linux", target_arch = "aarch64")),
+                ..host
+            }),
             Platform::NoKernel => Ok(Build {
                 folder: folder().join("no-kernel"),
                 variables: vec![("STORMGLASS_FORCE_FALLBACK", "1".to_owned())],
@@ -51,15 +61,25 @@ impl Build {
     }
 
     fn arm64() -> Result<Build, String> {
-        install("qemu-aarch64", &["qemu-user"])?;
+        install("cpio", &["cpio"])?;
+        install("xz", &["xz-utils"])?;
         install("aarch64-linux-gnu-gcc", &["gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross"])?;
-        let runner = root().join("xtask/qemu-arm64");
+        let (runner, machine) = (root().join("xtask/arm64/run"), folder().join("arm64-machine"));
+        run(Command::new(runner.with_file_name("install")).arg(&machine))?;
         let variables = vec![
+            ("ARM64_MACHINE", machine.display().to_string()),
             ("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", "aarch64-linux-gnu-gcc".to_owned()),
             ("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER", runner.display().to_string()),
         ];
         let (toolchain, folder) = (Toolchain::conda()?, folder().join("emulated"));
-        Ok(Build { toolchain, folder, target: Some(ARM64), runner: Some(runner), variables })
+        Ok(Build {
+            toolchain,
+            folder,
+            target: Some(ARM64),
+            runner: Some(runner),
+            variables,
+            has_kernel_tests: true,
+        })
     }
 
     fn windows() -> Result<Build, String> {
@@ -82,30 +102,43 @@ impl Build {
             ("WINEDLLOVERRIDES", "mscoree,mshtml,winemenubuilder.exe=".to_owned()),
         ];
         let folder = folder().join("emulated");
-        Ok(Build { toolchain, folder, target: Some(MINGW), runner: Some("wine".into()), variables })
+        Ok(Build {
+            toolchain,
+            folder,
+            target: Some(MINGW),
+            runner: Some("wine".into()),
+            variables,
+            has_kernel_tests: false,
+        })
     }
 
     /// Builds the command, and runs the tests in `scenarios/harness/tests/portable`. Selecting both at once
     /// builds their dependencies once.
     pub(super) fn build_and_test(&self) -> Result<(), String> {
-        let selection = format!("{COMMAND} --package stormglass-harness --test portable");
-        self.cargo("build", &format!("{selection} --bin stormglass")).run()?;
-        self.cargo("test", &selection).run()
+        self.cargo("build", "--test portable --bin stormglass").run()?;
+        self.cargo("test", "--test portable").run()
     }
 
     /// Returns a call of the command that [`Build::build_and_test`] has built.
     pub(super) fn command(&self) -> Command {
         let suffix = if self.target == Some(MINGW) { ".exe" } else { EXE_SUFFIX };
-        let profile = self.folder.join(self.target.unwrap_or_default()).join("demo");
+        let profile = self.folder.join(self.target.unwrap_or_default()).join(if self.has_kernel_tests {
+            "debug"
+        } else {
+            "demo"
+        });
         let program = profile.join(format!("stormglass{suffix}"));
         let mut command = Command::new(self.runner.as_ref().unwrap_or(&program));
         command.args(self.runner.is_some().then_some(&program)).envs(self.variables.clone());
         command
     }
 
-    fn cargo(&self, subcommand: &str, selection: &str) -> Step {
+    pub(super) fn cargo(&self, subcommand: &str, selection: &str) -> Step {
+        let more = if self.has_kernel_tests { WITH_KERNEL } else { "--profile demo" };
         let target = self.target.map(|target| format!(" --target {target}")).unwrap_or_default();
-        let step = self.toolchain.cargo(format!("{subcommand} --profile demo {selection}{target}"));
+        let step = self
+            .toolchain
+            .cargo(format!("{subcommand} {COMMAND} --package stormglass-harness {more}{target} {selection}"));
         let step = step.with("CARGO_TARGET_DIR", self.folder.display().to_string());
         self.variables.iter().fold(step, |step, (name, value)| step.with(name, value))
     }

@@ -1,6 +1,7 @@
 //! `cargo xtask platforms`: tests the portable core on other platforms, and compares their runs.
 
 mod build;
+mod kernel;
 mod toolchain;
 
 use std::fs;
@@ -42,7 +43,7 @@ enum Platform {
     Host,
     /// The host without the simulated kernel, as macOS builds it
     NoKernel,
-    /// Linux on arm64, under qemu-user
+    /// Linux on arm64, on a machine that QEMU emulates. ARM64_PAGES=16k selects larger pages and a newer CPU
     Arm64,
     /// Windows on x86-64, under Wine
     Windows,
@@ -95,6 +96,9 @@ impl Subject {
         }
         print!("{digests}");
         program::write(&subject.results.join(DIGESTS), &digests)?;
+        if subject.build.has_kernel_tests {
+            subject.test_kernel()?;
+        }
         Ok(subject)
     }
 
@@ -145,8 +149,9 @@ pub(crate) fn lint() -> Result<(), String> {
         let step = toolchain.cargo(format!("clippy --profile demo {selection} -- -D warnings"));
         step.with("CARGO_TARGET_DIR", folder().join("lint").display().to_string()).run()
     };
-    clippy(format!("--package stormglass-tools --features containers --target {MACOS} --target {WINDOWS}"))?;
-    clippy(format!("--package stormglass-sim --target {ARM64}"))
+    clippy(format!(
+        "--package stormglass-tools --features containers --target {MACOS} --target {WINDOWS} --target {ARM64}"
+    ))
 }
 
 /// Returns the folder for toolchains, builds and results.

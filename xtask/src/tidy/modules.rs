@@ -20,7 +20,8 @@ const CRATES: [&str; 7] = [
 const ACCEPTED: [(&str, &[&str]); 0] = [];
 
 /// Folders that only group modules. Each module in them is checked like a top module.
-const GROUPS: [(&str, &[&str]); 1] = [("sim/src/", &["linux", "model", "schedule", "unsupported"])];
+const GROUPS: [(&str, &[&str]); 1] =
+    [("sim/src/", &["linux", "model", "schedule", "unsupported", "arch", "aarch64", "x86_64"])];
 
 /// The platform's half of a public module, which counts as that module.
 const HALVES: [(&str, &str, &str); 4] = [

@@ -3,7 +3,10 @@
 //! The story, its faults and its checks still run in a simulated world, but at the pace of the real
 //! clock. The [`linux`] module runs the world's executables as real processes in namespaces.
 
-#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported.rs")]
+#[cfg_attr(
+    not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))),
+    path = "unsupported.rs"
+)]
 mod linux;
 mod report;
 

@@ -3,7 +3,7 @@
 use stormglass_harness::internal::RunResult;
 use stormglass_harness::internal::{CommandError, CommandResult};
 
-const WHY: &str = "`confirm` needs Linux on x86-64";
+const WHY: &str = "`confirm` needs Linux on x86-64 or arm64";
 
 pub(super) fn run(_: &super::Request) -> Result<RunResult, CommandError> {
     Err(CommandError::usage(WHY))

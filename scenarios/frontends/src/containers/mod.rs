@@ -131,3 +131,10 @@ fn aliases(project: &Project, name: &str, index: u32) -> Vec<String> {
 pub(crate) fn describe(path: &Path, selection: &Selection) -> Result<serde_json::Value, String> {
     serde_json::to_value(Project::read(path, selection)?).map_err(|error| error.to_string())
 }
+
+/// The names of the platform whose images nodes run. The first is the standard one.
+const PLATFORMS: &[&str] = if cfg!(target_arch = "aarch64") {
+    &["linux/arm64", "linux/arm64/v8", "linux/aarch64", "linux"]
+} else {
+    &["linux/amd64", "linux/x86_64", "linux"]
+};

@@ -7,13 +7,20 @@ use std::rc::Rc;
 
 use addr2line::Context;
 use gimli::{
-    BaseAddresses, CfaRule, CieOrFde, DebugFrame, Dwarf, EhFrame, EndianRcSlice, FrameDescriptionEntry,
-    LittleEndian, RegisterRule, UnwindContext, UnwindSection, X86_64,
+    AArch64, BaseAddresses, CfaRule, CieOrFde, DebugFrame, Dwarf, EhFrame, EndianRcSlice,
+    FrameDescriptionEntry, LittleEndian, Register, RegisterRule, UnwindContext, UnwindSection, Vendor,
+    X86_64,
 };
 use object::read::elf::ElfFile64;
 use object::{CompressionFormat, Object, ObjectSection, ObjectSegment, ObjectSymbol, ReadCache, SymbolKind};
 
 use super::Frame;
+
+const IS_ARM: bool = cfg!(target_arch = "aarch64");
+const STACK_POINTER: Register = if IS_ARM { AArch64::SP } else { X86_64::RSP };
+const FRAME_POINTER: Register = if IS_ARM { AArch64::X29 } else { X86_64::RBP };
+/// The unwind tables of arm64 have an instruction of their own, for pointer authentication.
+const VENDOR: Vendor = if IS_ARM { Vendor::AArch64 } else { Vendor::Default };
 
 type Bytes = EndianRcSlice<LittleEndian>;
 type Elf<'a> = ElfFile64<'a, object::LittleEndian, &'a ReadCache<&'a File>>;
@@ -47,12 +54,13 @@ struct Table<S> {
 
 /// How the frame of a function is left.
 pub(super) struct Rule {
-    /// The caller's stack pointer is this far from `rbp`, or else from `rsp`.
-    pub(super) is_from_rbp: bool,
+    /// The caller's stack pointer is this far from the frame pointer, or else from the stack pointer.
+    pub(super) is_from_frame: bool,
     pub(super) distance: i64,
-    /// Where the caller's `rbp` is, from its stack pointer.
-    pub(super) saved_rbp: Option<i64>,
-    pub(super) has_caller: bool,
+    /// Where the caller's frame pointer is, from its stack pointer.
+    pub(super) saved_frame: Option<i64>,
+    /// The same for the return address. `None` if that is still in a register, or if there is no caller.
+    pub(super) saved_return: Option<i64>,
 }
 
 /// Returns the content of a section; nothing if it is missing or cannot be read.
@@ -84,7 +92,8 @@ impl<S: UnwindSection<Bytes>> Table<S> {
         let (_, entry) = self.entries.range(..=address).next_back()?;
         let mut context = UnwindContext::new();
         let row = entry.unwind_info_for_address(&self.section, &self.bases, &mut context, address).ok()?;
-        let CfaRule::RegisterAndOffset { register: base @ (X86_64::RSP | X86_64::RBP), offset } = *row.cfa()
+        let CfaRule::RegisterAndOffset { register: base @ (STACK_POINTER | FRAME_POINTER), offset } =
+            *row.cfa()
         else {
             return None;
         };
@@ -92,10 +101,10 @@ impl<S: UnwindSection<Bytes>> Table<S> {
             if let Some(RegisterRule::Offset(at)) = row.register(register) { Some(at) } else { None }
         };
         Some(Rule {
-            is_from_rbp: base == X86_64::RBP,
+            is_from_frame: base == FRAME_POINTER,
             distance: offset,
-            saved_rbp: saved(X86_64::RBP),
-            has_caller: saved(X86_64::RA).is_some(),
+            saved_frame: saved(FRAME_POINTER),
+            saved_return: saved(entry.cie().return_address_register()),
         })
     }
 }
@@ -118,12 +127,16 @@ impl Module {
         let Ok(dwarf) = Dwarf::load(|id| Ok::<_, std::convert::Infallible>(section(&elf, id.name())));
         let bases = BaseAddresses::default()
             .set_eh_frame(elf.section_by_name(".eh_frame").map_or(0, |it| it.address()));
+        let mut eh_frame = EhFrame::from(section(&elf, ".eh_frame"));
+        let mut debug_frame = DebugFrame::from(section(&elf, ".debug_frame"));
+        eh_frame.set_vendor(VENDOR);
+        debug_frame.set_vendor(VENDOR);
         Some(Module {
             segments: segments.collect(),
             functions: functions.collect(),
             lines: Context::from_dwarf(dwarf).ok(),
-            eh_frame: Table::new(section(&elf, ".eh_frame").into(), bases.clone()),
-            debug_frame: Table::new(section(&elf, ".debug_frame").into(), bases),
+            eh_frame: Table::new(eh_frame, bases.clone()),
+            debug_frame: Table::new(debug_frame, bases),
         })
     }
 

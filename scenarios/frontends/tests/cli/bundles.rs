@@ -1,6 +1,7 @@
 //! Bundles, and the samples of each stored format of findings.
 
 use std::collections::BTreeMap;
+use std::env::consts::ARCH;
 use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -19,6 +20,7 @@ use crate::shell::{call, command, finish};
 pub(crate) const TESTS: &[Test] = &[
     ("bundles::a_bundle_replays_alone", a_bundle_replays_alone),
     ("bundles::stored_formats_open", stored_formats_open),
+    ("bundles::another_architecture_is_named", another_architecture_is_named),
     ("bundles::damage_is_refused", damage_is_refused),
     ("bundles::nothing_leads_outside", nothing_leads_outside),
 ];
@@ -105,11 +107,21 @@ fn stored_formats_open() {
     let folder = folder.path();
     for name in ["format-1.bundle", "format-2.json", "format-3.json", "format-6.json"] {
         fs::copy(sample(name), folder.join(name)).unwrap();
+        if name.ends_with(".bundle") && ARCH != "x86_64" {
+            call(folder, &format!("replay {name}")).code(64).stderr("its programs are for x86_64");
+            continue;
+        }
         // The time of the failure, and with it the exit code, depends on the build.
         call(folder, &format!("replay {name}")).stdout("c ended with exit code 3");
         call(folder, &format!("bundle {name} -o new.bundle")).code(0);
         call(folder, "replay new.bundle").code(1).stdout("inputs:  as recorded");
     }
+}
+
+fn another_architecture_is_named() {
+    let members = edited(members(), r#""machine":"#, r#""architecture":"s390x","machine":"#);
+    let why = format!("its programs are for s390x, and this host is {ARCH}");
+    refused(tempfile::tempdir().unwrap().path(), &packed(&members, EntryType::Regular), &why);
 }
 
 fn damage_is_refused() {

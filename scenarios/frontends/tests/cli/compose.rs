@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::Test;
-use crate::image_files::Project;
+use crate::image_files::{ARCHITECTURE, Project};
 use crate::recorded::{FINDING, FUZZ};
 use crate::shell::{call, command, finish};
 
@@ -217,7 +217,7 @@ fn a_finding_replays_without_its_image_and_files() {
     project.write("data/unread", "new");
     replay().stderr("the file data");
     project.write("data/unread", "");
-    project.build("amd64", &serde_json::Value::Null, &[]);
+    project.build(ARCHITECTURE, &serde_json::Value::Null, &[]);
     replay().stderr("the image oci:box");
 
     ["box", "cache", "data"].iter().for_each(|name| fs::remove_dir_all(project.path().join(name)).unwrap());

@@ -13,6 +13,9 @@ use tempfile::TempDir;
 use crate::executables::story;
 use crate::shell::{Finished, command, finish};
 
+/// The architecture of the host, as images name it.
+pub(crate) const ARCHITECTURE: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
+
 pub(crate) fn digits(bytes: &[u8]) -> String {
     Sha256::digest(bytes).iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}"))
 }
@@ -83,7 +86,7 @@ impl Project {
             ("seed/first", b"of the image"),
         ]);
         let project = Project { folder: story(toml, script)?, base };
-        project.build("amd64", &json!({ "Cmd": ["sh", "-c", "sleep 999"] }), &[]);
+        project.build(ARCHITECTURE, &json!({ "Cmd": ["sh", "-c", "sleep 999"] }), &[]);
         Some(project)
     }
 

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tar::EntryType;
 
 use crate::Test;
-use crate::image_files::{Project, archive, digits, header};
+use crate::image_files::{ARCHITECTURE, Project, archive, digits, header};
 
 pub(crate) const TESTS: &[Test] = &[
     ("images::settings_mean_what_they_mean_to_docker", settings_mean_what_they_mean_to_docker),
@@ -29,7 +29,7 @@ fn it_runs_as_its_configuration_says() {
     let Some(project) = Project::new(CLIENT, "") else { return };
     let script = "echo $$ $PPID $(id -u) $(id -G) $PWD $HOME $HOSTNAME $A; touch own; ! touch /etc/new";
     let config = json!({ "Entrypoint": ["sh", "-ec"], "Cmd": [script], "Env": ["A=b=c"], "User": "app", "WorkingDir": "/srv/app" });
-    project.build("amd64", &config, &[]);
+    project.build(ARCHITECTURE, &config, &[]);
     project.run().code(0).stderr("c: 1 0 70 71 72 /srv/app /srv/app c b=c\n");
     project.write(
         "s.toml",
@@ -60,7 +60,7 @@ fn layers_are_stacked() {
         ("b/.wh..wh..opq", b""),
         ("out/file", b"2"),
     ]);
-    project.build("amd64", &Value::Null, &[lower, upper]);
+    project.build(ARCHITECTURE, &Value::Null, &[lower, upper]);
     project
         .run()
         .code(0)
@@ -85,11 +85,11 @@ fn a_wrong_one_is_refused() {
         fs::write(&blob, whole).unwrap();
     }
     for (architecture, layer, expected) in [
-        ("arm64", archive(&[]), "its architecture is linux/arm64"),
-        ("amd64", archive(&[("a/../../x", b"")]), "`a/../../x` leads outside of the image"),
-        ("amd64", archive(&[("x => /etc/hostname", b"")]), "a hard link to no file of the image"),
-        ("amd64", archive(&[("x -> x", b""), ("x/y", b"")]), "a cycle of links"),
-        ("amd64", header("x", EntryType::Regular, 9 << 30).as_bytes().to_vec(), "limit of 8 GiB"),
+        ("s390x", archive(&[]), "its architecture is linux/s390x"),
+        (ARCHITECTURE, archive(&[("a/../../x", b"")]), "`a/../../x` leads outside of the image"),
+        (ARCHITECTURE, archive(&[("x => /etc/hostname", b"")]), "a hard link to no file of the image"),
+        (ARCHITECTURE, archive(&[("x -> x", b""), ("x/y", b"")]), "a cycle of links"),
+        (ARCHITECTURE, header("x", EntryType::Regular, 9 << 30).as_bytes().to_vec(), "limit of 8 GiB"),
     ] {
         project.build(architecture, &Value::Null, &[layer]);
         project.run().code(64).stderr(expected);
@@ -118,7 +118,7 @@ fn a_name_is_taken_from_an_engine() {
 fn a_damaged_cache_is_no_failure_of_the_program() {
     let Some(project) = Project::new(&format!("{CLIENT}{RUN}"), "grep x /f") else { return };
     let layer = archive(&[("f", b"x")]);
-    project.build("amd64", &Value::Null, std::slice::from_ref(&layer));
+    project.build(ARCHITECTURE, &Value::Null, std::slice::from_ref(&layer));
     project.run().code(0);
     project.write(&format!("cache/layers-1/{}/0", digits(&layer)), "");
     project.run().code(70).stdout("/f is damaged or missing in the cache");
@@ -132,7 +132,7 @@ fn settings_mean_what_they_mean_to_docker() {
         "Healthcheck": { "Test": ["CMD-SHELL", "probe"] },
         "StopSignal": "SIGRTMIN+3",
     });
-    project.build("amd64", &config, &[]);
+    project.build(ARCHITECTURE, &config, &[]);
     project.write("cache/layers-1/.tmpkilled/new/0", "");
     project.run().code(0);
     assert!(!project.path().join("cache/layers-1/.tmpkilled").exists());

@@ -107,18 +107,15 @@ fn builds() {
     cargo("cargo build --target-dir elsewhere").code(64).stderr("CARGO_TARGET_DIR");
     assert!(!folder.path().join("target/debug").exists());
 
-    #[cfg(target_arch = "x86_64")]
-    {
-        use stormglass_sim::{Config, Schedule, Seed, Sim};
-        let run = |seed, schedule| {
-            let program = process::Program::new(folder.path().join("target/preempt/debug/racy")).arg("check");
-            let config = Config { schedule, ..Config::default() };
-            Sim::with(Seed(seed), config).run(|world| world.wait(world.exec("racy", program)))
-        };
-        let seed =
-            (0..40).find(|seed| !run(*seed, Schedule::Random).unwrap().is_success()).expect("a lost update");
-        assert_eq!(run(seed, Schedule::Random).digest, run(seed, Schedule::Random).digest);
-    }
+    use stormglass_sim::{Config, Schedule, Seed, Sim};
+    let run = |seed, schedule| {
+        let program = process::Program::new(folder.path().join("target/preempt/debug/racy")).arg("check");
+        let config = Config { schedule, ..Config::default() };
+        Sim::with(Seed(seed), config).run(|world| world.wait(world.exec("racy", program)))
+    };
+    let seed =
+        (0..40).find(|seed| !run(*seed, Schedule::Random).unwrap().is_success()).expect("a lost update");
+    assert_eq!(run(seed, Schedule::Random).digest, run(seed, Schedule::Random).digest);
 }
 
 fn no_points() {

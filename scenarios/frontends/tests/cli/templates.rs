@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use crate::Test;
-use crate::image_files::{Project, archive};
+use crate::image_files::{ARCHITECTURE, Project, archive};
 
 pub(crate) const TESTS: &[Test] = &[
     ("templates::each_prefix_keeps_its_rules", each_prefix_keeps_its_rules),
@@ -32,7 +32,7 @@ fn project(toml: &str, commands: &[[&str; 2]]) -> Option<Project> {
         [format!("opt/antithesis/test/v1/main/{name}"), format!("#!/bin/sh -e\n{script}")]
     }));
     let entries = Vec::from_iter(files.iter().map(|[path, text]| (path.as_str(), text.as_bytes())));
-    project.build("amd64", &serde_json::Value::Null, &[archive(&entries)]);
+    project.build(ARCHITECTURE, &serde_json::Value::Null, &[archive(&entries)]);
     project.write("compose.yaml", COMPOSE);
     Some(project)
 }

@@ -8,7 +8,7 @@ use clap::Args;
 use serde::Serialize;
 
 use super::progress::Progress;
-use super::subject::{Source, manifest_of};
+use super::subject::{Source, replayable_manifest};
 use crate::campaign::{Answer, Attachments, Baseline, Finding, Workers, measure, verify, write_atomically};
 use crate::outcome::{RunResult, Verdict};
 use crate::run::catalog::Catalog;
@@ -90,9 +90,9 @@ impl FixSearch {
 }
 
 /// Measures a finding's reproduction rate using the programs recorded with it. Returns `None` if
-/// the recording is missing or damaged.
+/// the recording is missing, damaged or for another architecture.
 fn measure_recorded(path: &Path, workers: Workers, time: Duration) -> Result<Option<Baseline>, CommandError> {
-    let Some(manifest) = manifest_of(path).ok().flatten().filter(|it| it.verify().is_ok()) else {
+    let Some(manifest) = replayable_manifest(path) else {
         return Ok(None);
     };
     let original = Finding::load(path).map_err(CommandError::Usage)?;

@@ -77,6 +77,11 @@ pub fn is_bundle(path: &Path) -> bool {
             || File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == GZIP)
 }
 
+/// Returns the manifest of a finding, if this host can replay its recording.
+pub(crate) fn replayable_manifest(finding: &Path) -> Option<Manifest> {
+    manifest_of(finding).ok()?.filter(|it| it.check_architecture().is_ok() && it.verify().is_ok())
+}
+
 /// Reads the manifest of a finding; `None` if it names none, or the store lacks it.
 pub fn manifest_of(finding: &Path) -> io::Result<Option<Manifest>> {
     Attachments::read(finding).inputs.map_or(Ok(None), |hash| Store::next_to(finding)?.manifest(&hash))
@@ -131,6 +136,9 @@ impl Named {
             Err(_) if wanted == Some(Inputs::Current) => None,
             manifest => manifest.map_err(damaged)?,
         };
+        if wanted != Some(Inputs::Current) {
+            manifest.iter().try_for_each(Manifest::check_architecture).map_err(damaged)?;
+        }
         let mut source = Source {
             changes: manifest.as_ref().map(Changes::since).unwrap_or_default(),
             ..Source::default()

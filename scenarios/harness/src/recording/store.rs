@@ -1,6 +1,7 @@
 //! The folder of recorded inputs: contents and manifests, each in a file that is named by its hash.
 
 use std::collections::BTreeMap;
+use std::env::consts::ARCH;
 use std::fs::{self, File};
 use std::io::{self, Cursor, Read, Seek};
 use std::path::{Path, PathBuf};
@@ -33,6 +34,8 @@ pub struct Manifest {
     pub hash: String,
     /// The CPU model and kernel version of the host that made the recording.
     pub machine: String,
+    /// The CPU architecture of its programs, as Rust names it.
+    architecture: String,
     pub answers: BTreeMap<Query, Answer>,
 }
 
@@ -52,6 +55,8 @@ struct Header {
 struct Stored {
     format: u32,
     machine: String,
+    /// Missing in the files of versions that ran executables only on x86-64.
+    architecture: Option<String>,
     inputs: Vec<Input>,
 }
 
@@ -82,7 +87,10 @@ pub(super) fn machine() -> String {
         ["/proc/cpuinfo", "/proc/sys/kernel/osrelease"].map(|it| fs::read_to_string(it).unwrap_or_default());
     let model =
         processors.lines().find_map(|line| Some(line.strip_prefix("model name")?.split_once(": ")?.1));
-    format!("{}, Linux {}", model.unwrap_or("an unknown processor"), kernel.trim())
+    // Arm CPUs have only a number.
+    let part = || processors.lines().find(|line| line.starts_with("CPU part"));
+    let model = model.or_else(part).unwrap_or("an unknown processor").replace("\t:", "");
+    format!("{model}, Linux {}", kernel.trim())
 }
 
 impl Store {
@@ -141,7 +149,12 @@ impl Store {
 
     pub(super) fn add_manifest(&self, answers: BTreeMap<Query, Answer>) -> io::Result<String> {
         let inputs = answers.into_iter().map(|(Query { name, kind }, answer)| Input { name, kind, answer });
-        let stored = Stored { format: FORMAT, machine: machine(), inputs: inputs.collect() };
+        let stored = Stored {
+            format: FORMAT,
+            machine: machine(),
+            architecture: Some(ARCH.to_owned()),
+            inputs: inputs.collect(),
+        };
         self.add(Cursor::new(serde_json::to_vec(&stored)?))
     }
 
@@ -156,6 +169,17 @@ impl Store {
 }
 
 impl Manifest {
+    /// Fails if this host cannot run the recorded programs.
+    pub(crate) fn check_architecture(&self) -> io::Result<()> {
+        if self.architecture == ARCH {
+            return Ok(());
+        }
+        Err(io::Error::other(format!(
+            "its programs are for {0}, and this host is {ARCH}. Replay it on {0}, or try its faults on programs for {ARCH}",
+            self.architecture
+        )))
+    }
+
     pub(super) fn read(path: &Path) -> io::Result<Manifest> {
         if fs::metadata(path)?.len() > MAX_MANIFEST {
             return Err(io::Error::other(format!(
@@ -170,11 +194,12 @@ impl Manifest {
                 "its inputs have format {format}, this version reads format {FORMAT}"
             )));
         }
-        let Stored { machine, inputs, .. } = serde_json::from_slice(&bytes)?;
+        let Stored { machine, architecture, inputs, .. } = serde_json::from_slice(&bytes)?;
         let manifest = Manifest {
             store: Store(path.parent().unwrap_or(path).to_owned()),
             hash: path.file_name().unwrap_or_default().display().to_string(),
             machine,
+            architecture: architecture.unwrap_or_else(|| "x86_64".to_owned()),
             answers: inputs
                 .into_iter()
                 .map(|Input { name, kind, answer }| (Query { name, kind }, answer))

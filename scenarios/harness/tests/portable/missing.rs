@@ -73,12 +73,11 @@ fn linked_processes_need_linux() {
 }
 
 #[test]
-fn executables_need_linux_on_x86_64() {
-    let is_supported = COVERED && cfg!(target_arch = "x86_64");
-    if is_supported && let Err(why) = check_tracing() {
+fn executables_need_linux() {
+    if COVERED && let Err(why) = check_tracing() {
         return writeln!(std::io::stderr(), "SKIPPED: {why}").unwrap();
     }
-    check("missing::executable", is_supported, "executables as nodes need Linux on x86-64");
+    check("missing::executable", COVERED, "executables as nodes need Linux");
 }
 
 #[test]

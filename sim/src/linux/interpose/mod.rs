@@ -9,6 +9,9 @@
 //! signal handlers and libraries that start before `main` may call these functions.
 #![expect(unsafe_code, reason = "defining functions of libc is foreign code")]
 
+#[cfg_attr(target_arch = "aarch64", path = "../arch/aarch64/interpose/mod.rs")]
+#[cfg_attr(target_arch = "x86_64", path = "../arch/x86_64/interpose.rs")]
+pub(crate) mod arch;
 mod blocked;
 mod effects;
 pub(crate) mod entrance;
@@ -23,10 +26,6 @@ mod sequence;
 pub(crate) mod signal_stack;
 pub(crate) mod spawn;
 pub(crate) mod time;
-#[cfg(target_arch = "x86_64")]
-pub(crate) mod trap;
-#[cfg(not(target_arch = "x86_64"))]
-#[path = "no_trap.rs"]
 pub(crate) mod trap;
 
 use std::ffi::{CStr, c_int, c_void};

@@ -22,11 +22,11 @@ use super::memory::{Buffer, total};
 use super::process::Process;
 use crate::NodeId;
 use crate::engine::executor::{detach, spawn_boxed};
+use crate::linux::syscall::page_size;
 use crate::model::network::Waiters;
 
 /// The sum of the capacities that contexts can have: `aio-max-nr`.
 const MAX_EVENTS: usize = 1 << 20;
-const PAGE: u64 = 4096;
 
 const READ: u16 = 0;
 const WRITE: u16 = 1;
@@ -166,7 +166,7 @@ impl Caller<'_> {
         ensure(contexts.reserved() + capacity <= MAX_EVENTS, libc::EAGAIN)?;
         let address = self
             .memory
-            .change(libc::SYS_mmap, [0, PAGE, libc::PROT_READ as u64, FLAGS, u64::MAX, 0])?
+            .change(libc::SYS_mmap, [0, page_size(), libc::PROT_READ as u64, FLAGS, u64::MAX, 0])?
             .cast_unsigned();
         contexts
             .0
@@ -184,7 +184,7 @@ impl Caller<'_> {
             if context.in_flight.get() == 0 { Poll::Ready(()) } else { Poll::Pending }
         });
         is_idle.await;
-        self.memory.change(libc::SYS_munmap, [id, PAGE, 0, 0, 0, 0])
+        self.memory.change(libc::SYS_munmap, [id, page_size(), 0, 0, 0, 0])
     }
 
     pub(super) async fn io_submit(&self, id: u64, count: i64, requests: Ptr<Ptr<Iocb>>) -> Result {

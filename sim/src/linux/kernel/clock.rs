@@ -156,6 +156,7 @@ impl Caller<'_> {
         self.memory.put_optional(zone, &[0; 2])
     }
 
+    #[cfg(target_arch = "x86_64")]
     pub(super) async fn time(&self, out: Ptr<i64>) -> Result {
         let seconds = self.read_clock(Clock::Wall).await.as_secs() as i64;
         self.memory.put_optional(out, &seconds).map(|()| seconds)

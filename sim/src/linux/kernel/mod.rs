@@ -47,28 +47,22 @@ mod usage;
 use std::cell::Cell;
 
 pub(crate) use caller::Caller;
-pub(crate) use clock::{is_spinning, monotonic_unless_spinning};
+pub(crate) use clock::{is_spinning, monotonic_unless_spinning, pass};
 pub(crate) use descriptors::{FIRST, raise_file_limit};
-pub(crate) use failure::{Failure, Result, errno};
-pub(crate) use fs::is_system;
+pub(crate) use failure::{Failure, Result, absent, ensure, errno, known_flags, refuse};
+pub(crate) use fs::{Executable, Mapping, is_system, memory_file_number};
 pub(crate) use futex::Key;
+pub(crate) use identity::random_bytes;
 pub(crate) use memory::Memory;
 pub(crate) use notifier::is_notifier;
 pub(crate) use preemption::Switch;
 pub(crate) use process::{Process, Thread};
+pub(crate) use programs::{Boot, OuterEnd, Started};
 pub(crate) use shared::Shared;
 pub(crate) use signal::{Action, Delivery, Signal};
 pub(crate) use socket::address::encode as encode_address;
+pub(crate) use table::argument_count;
 pub(crate) use usage::MemoryUse;
-#[cfg(target_arch = "x86_64")]
-pub(crate) use {
-    clock::pass,
-    failure::{absent, ensure, known_flags, refuse},
-    fs::{Executable, Mapping, memory_file_number},
-    identity::random_bytes,
-    programs::{Boot, OuterEnd, Started},
-    table::argument_count,
-};
 
 use crate::NodeId;
 use crate::engine::CONTEXT;

@@ -13,7 +13,7 @@ use super::caller::{Caller, note_wait_for_events};
 use super::clock::Clock;
 use super::failure::{Failure, Result, ensure, errno, refuse};
 use super::file::{ERROR, File, HANG_UP, IN, OUT};
-use super::memory::{duration_of, timespec_of, timeval_of};
+use super::memory::timespec_of;
 use crate::engine::with_world;
 use crate::linux::timing::{FREE_POLLS, MAX_POLL_DOUBLINGS, MAX_POLL_GAP, POLL_TIME};
 use crate::time::Instant;
@@ -183,7 +183,9 @@ impl Caller<'_> {
         Ok(ready as i64)
     }
 
+    #[cfg(target_arch = "x86_64")]
     pub(super) async fn select(&self, count: c_int, sets: [Ptr<u8>; 3], time: Ptr<libc::timeval>) -> Result {
+        use super::memory::{duration_of, timeval_of};
         let normalized = |time: libc::timeval| libc::timespec {
             tv_sec: time.tv_sec.saturating_add(time.tv_usec / 1_000_000),
             tv_nsec: time.tv_usec % 1_000_000 * 1000,

@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 
 use libc::{siginfo_t, ucontext_t};
 
+use super::arch::{leave_wild_call, stack_pointer};
 use super::place;
 use super::thread::{self, Thread};
 use crate::engine::lifecycle::{self, StopKind};
@@ -59,12 +60,11 @@ extern "C" fn handle(signal: c_int, info: *mut siginfo_t, context: *mut c_void) 
     let (address, code, state) = unsafe {
         ((*info).si_addr() as usize, (*info).si_code, &(*context.cast::<ucontext_t>()).uc_mcontext)
     };
-    #[cfg(target_arch = "x86_64")]
-    let stack = state.gregs[libc::REG_RSP as usize] as usize;
-    #[cfg(target_arch = "aarch64")]
-    let stack = state.sp as usize;
-    // SAFETY: Linux has saved this state for the handler, and the thread is never resumed.
-    unsafe { leave_wild_call(&mut (*context.cast::<ucontext_t>()).uc_mcontext, signal, address) };
+    let stack = stack_pointer(state);
+    if matches!(signal, libc::SIGSEGV | libc::SIGBUS) {
+        // SAFETY: Linux has saved this state for the handler, and the thread is never resumed.
+        unsafe { leave_wild_call(&mut (*context.cast::<ucontext_t>()).uc_mcontext, address) };
+    }
     suspend(|| match signal {
         // Its backtrace would have many thousand calls.
         libc::SIGSEGV if address.abs_diff(stack) < NEAR => {
@@ -75,24 +75,6 @@ extern "C" fn handle(signal: c_int, info: *mut siginfo_t, context: *mut c_void) 
         }
         signal => end_by_signal(signal),
     })
-}
-
-/// Goes back to the caller if a thread has called an address without code. The unwinder would read there, and fault too.
-///
-/// # Safety
-/// The state must be that of a thread with a valid stack pointer, which is never resumed.
-unsafe fn leave_wild_call(state: &mut libc::mcontext_t, signal: c_int, address: usize) {
-    #[cfg(target_arch = "x86_64")]
-    if signal == libc::SIGSEGV && state.gregs[libc::REG_RIP as usize] as usize == address {
-        let stack = state.gregs[libc::REG_RSP as usize];
-        // SAFETY: the call has just written its return address there.
-        state.gregs[libc::REG_RIP as usize] = unsafe { (stack as *const i64).read() } - 1;
-        state.gregs[libc::REG_RSP as usize] = stack + 8;
-    }
-    #[cfg(target_arch = "aarch64")]
-    if signal == libc::SIGSEGV && state.pc as usize == address {
-        state.pc = state.regs[30] - 4;
-    }
 }
 
 /// Does what a fault would do with an earlier action.

@@ -5,6 +5,9 @@
 //! [`faults`] reports those that abort. `calls/` has the functions of libc that do more than one of those.
 #![expect(unsafe_code, reason = "threads share the state of a world, and calls of libc pass pointers")]
 
+#[cfg_attr(target_arch = "aarch64", path = "../arch/aarch64/linked/mod.rs")]
+#[cfg_attr(target_arch = "x86_64", path = "../arch/x86_64/linked/mod.rs")]
+mod arch;
 mod blocks;
 mod calls;
 mod entrance;

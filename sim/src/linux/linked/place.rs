@@ -2,7 +2,7 @@
 
 use std::backtrace::Backtrace;
 
-use crate::engine::backtrace::{Frame, SIMULATOR, frames};
+use crate::engine::backtrace::{Frame, frames};
 
 impl Frame<'_> {
     /// Returns whether this is code of the program or of a crate that it uses, and not of std, libc or the simulator.
@@ -14,9 +14,7 @@ impl Frame<'_> {
             if self.source.is_empty() { function.contains("::") } else { self.source.contains(".rs:") };
         is_rust
             && !["std", "core", "alloc", "__rustc", "stormglass_sim"].into_iter().any(is_of)
-            && !self.source.starts_with(SIMULATOR)
-            && !self.source.starts_with("/rustc/")
-            && !self.source.contains("/rustlib/src/")
+            && !self.is_in_runtime_source()
     }
 
     fn is_of_dependency(&self) -> bool {

@@ -14,6 +14,7 @@ use super::environment;
 use super::space::inheritance::Inheritance;
 use super::space::{allocator, arguments};
 use super::swap::Swapper;
+use crate::linux::syscall::page_size;
 use crate::process::AnyMain;
 
 /// Memory ranges: start and length.
@@ -166,7 +167,7 @@ struct Search {
 
 /// Adds the writable parts of an object, of which the first is the program. Returns 1 to end the iteration.
 unsafe extern "C" fn add_parts(info: *mut dl_phdr_info, _: size_t, search: *mut c_void) -> c_int {
-    const PAGE: usize = 4096;
+    let page = page_size() as usize;
     // SAFETY: libc passes a valid description, and the pointer from `writable_parts`.
     let (info, Search { objects, parts }) = unsafe { (&*info, &mut *search.cast::<Search>()) };
     // SAFETY: libc passes this array with its length.
@@ -175,7 +176,7 @@ unsafe extern "C" fn add_parts(info: *mut dl_phdr_info, _: size_t, search: *mut 
     let end = |header: &libc::Elf64_Phdr| start(header) + header.p_memsz as usize;
     // The RELRO pages are read-only after relocation.
     let protected = headers.iter().find(|header| header.p_type == libc::PT_GNU_RELRO);
-    let protected = protected.map_or(0..0, |header| start(header) / PAGE * PAGE..end(header) / PAGE * PAGE);
+    let protected = protected.map_or(0..0, |header| start(header) / page * page..end(header) / page * page);
     for header in headers.iter().filter(|it| it.p_type == libc::PT_LOAD && it.p_flags & libc::PF_W != 0) {
         let (mut from, to) = (start(header), end(header));
         if protected.contains(&from) {

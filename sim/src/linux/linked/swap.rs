@@ -7,29 +7,20 @@ use std::mem::MaybeUninit;
 /// Swaps the contents of two memory regions. It caches the detected CPU features, because feature
 /// detection itself uses a static variable.
 #[derive(Clone, Copy)]
-pub(super) struct Swapper {
-    #[cfg(target_arch = "x86_64")]
-    has_avx2: bool,
-}
+pub(super) struct Swapper(Option<SwapBlocks>);
+
+/// Swaps the beginnings of two slices of one length with vector instructions, and returns how many bytes that were.
+pub(super) type SwapBlocks = fn(&mut [u8], &mut [u8]) -> usize;
 
 impl Swapper {
     pub(super) fn new() -> Swapper {
-        Swapper {
-            #[cfg(target_arch = "x86_64")]
-            has_avx2: is_x86_feature_detected!("avx2"),
-        }
+        Swapper(super::arch::block_swapper())
     }
 
     /// Swaps slices of one length, without allocating.
     pub(super) fn swap(self, one: &mut [u8], other: &mut [u8]) {
-        #[cfg(target_arch = "x86_64")]
-        if self.has_avx2 && one.len() >= BLOCK {
-            let length = one.len() / BLOCK * BLOCK;
-            // SAFETY: the CPU has AVX2, and both slices have the same, positive number of whole blocks.
-            unsafe { swap_blocks(&mut one[..length], &mut other[..length]) };
-            return swap_chunks(&mut one[length..], &mut other[length..]);
-        }
-        swap_chunks(one, other);
+        let done = if let Some(swap_blocks) = self.0 { swap_blocks(one, other) } else { 0 };
+        swap_chunks(&mut one[done..], &mut other[done..]);
     }
 }
 
@@ -48,38 +39,6 @@ fn swap_chunks(one: &mut [u8], other: &mut [u8]) {
             }
         }
         done += length;
-    }
-}
-
-/// The bytes of eight registers.
-#[cfg(target_arch = "x86_64")]
-const BLOCK: usize = 256;
-
-/// # Safety
-/// The CPU must support AVX2. Both slices must have the same length, a positive multiple of
-/// [`BLOCK`].
-#[cfg(target_arch = "x86_64")]
-unsafe fn swap_blocks(one: &mut [u8], other: &mut [u8]) {
-    // SAFETY: the offset goes from the last block to the first, and only registers that a callee may change are used.
-    unsafe {
-        std::arch::asm!(
-            "2: vpxor ymm8, ymm8, ymm8",
-            ".irp n, 0, 1, 2, 3, 4, 5, 6, 7",
-            r"vmovdqu ymm\n, [rdi + rcx + 32 * \n]; vpxor ymm9, ymm\n, [rsi + rcx + 32 * \n]; vpor ymm8, ymm8, ymm9",
-            ".endr",
-            "vptest ymm8, ymm8; jz 3f",
-            ".irp n, 0, 1, 2, 3, 4, 5, 6, 7",
-            r"vmovdqu ymm9, [rsi + rcx + 32 * \n]; vmovdqu [rsi + rcx + 32 * \n], ymm\n; vmovdqu [rdi + rcx + 32 * \n], ymm9",
-            ".endr",
-            "3: sub rcx, {BLOCK}; jae 2b",
-            "vzeroupper",
-            BLOCK = const BLOCK,
-            in("rdi") one.as_mut_ptr(),
-            in("rsi") other.as_mut_ptr(),
-            inout("rcx") one.len() - BLOCK => _,
-            clobber_abi("C"),
-            options(nostack),
-        );
     }
 }
 

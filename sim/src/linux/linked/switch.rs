@@ -6,16 +6,16 @@
 //! The thread's own kernel thread sleeps meanwhile. It only runs the thread's start and its exit, in which
 //! libc frees it, so that libc, the kernel and debuggers see a normal thread.
 
-use std::arch::naked_asm;
 use std::cell::Cell;
 use std::ffi::c_void;
 use std::mem::MaybeUninit;
 use std::ptr::null_mut;
 
+use super::arch::switch::{is_allowed, stop_and_sleep, swap};
 use super::turn::Turn;
 
 /// A stack pointer. The saved registers are above it.
-type Stopped = *mut c_void;
+pub(super) type Stopped = *mut c_void;
 
 /// The two sides of a thread, of which one runs.
 pub(super) struct Switch {
@@ -71,152 +71,4 @@ impl Switch {
         // SAFETY: the stopped side has saved its registers in the same way.
         unsafe { swap(self.stopped.as_ptr()) };
     }
-}
-
-#[cfg(target_arch = "x86_64")]
-fn is_allowed() -> bool {
-    /// Whether the kernel allows the instructions `rdfsbase` and `wrfsbase`.
-    const FSGSBASE: libc::c_ulong = 1 << 1;
-    // SAFETY: only returns a number.
-    unsafe { libc::getauxval(libc::AT_HWCAP2) & FSGSBASE != 0 }
-}
-
-#[cfg(target_arch = "aarch64")]
-fn is_allowed() -> bool {
-    true
-}
-
-/// Saves the callee-saved registers and the thread-local base register.
-#[cfg(target_arch = "x86_64")]
-macro_rules! save {
-    () => {
-        "push rbp
-         push rbx
-         push r12
-         push r13
-         push r14
-         push r15
-         rdfsbase rax
-         push rax
-         sub rsp, 8
-         stmxcsr [rsp]
-         fnstcw [rsp + 4]"
-    };
-}
-
-#[cfg(target_arch = "x86_64")]
-macro_rules! load_and_return {
-    () => {
-        "ldmxcsr [rsp]
-         fldcw [rsp + 4]
-         add rsp, 8
-         pop rax
-         wrfsbase rax
-         pop r15
-         pop r14
-         pop r13
-         pop r12
-         pop rbx
-         pop rbp
-         ret"
-    };
-}
-
-/// Saves the registers of this side, and loads those of the side at `stopped`.
-#[cfg(target_arch = "x86_64")]
-#[unsafe(naked)]
-unsafe extern "C" fn swap(stopped: *mut Stopped) {
-    naked_asm!(save!(), "mov rax, [rdi]", "mov [rdi], rsp", "mov rsp, rax", load_and_return!());
-}
-
-/// Saves the registers of this side, and calls `sleep` on another stack. Then loads those of the side at `stopped`.
-#[cfg(target_arch = "x86_64")]
-#[unsafe(naked)]
-unsafe extern "C" fn stop_and_sleep(
-    stopped: *mut Stopped,
-    stack_end: *mut u8,
-    sleep: extern "C" fn(&Turn),
-    turn: &Turn,
-) {
-    naked_asm!(
-        save!(),
-        "mov [rdi], rsp",
-        "mov rsp, rsi",
-        "mov rbx, rdi",
-        "mov rdi, rcx",
-        "call rdx",
-        "mov rsp, [rbx]",
-        load_and_return!(),
-    );
-}
-
-#[cfg(target_arch = "aarch64")]
-macro_rules! save {
-    () => {
-        "sub sp, sp, #176
-         stp x19, x20, [sp]
-         stp x21, x22, [sp, #16]
-         stp x23, x24, [sp, #32]
-         stp x25, x26, [sp, #48]
-         stp x27, x28, [sp, #64]
-         stp x29, x30, [sp, #80]
-         stp d8, d9, [sp, #96]
-         stp d10, d11, [sp, #112]
-         stp d12, d13, [sp, #128]
-         stp d14, d15, [sp, #144]
-         mrs x9, tpidr_el0
-         mrs x10, fpcr
-         stp x9, x10, [sp, #160]
-         mov x9, sp"
-    };
-}
-
-#[cfg(target_arch = "aarch64")]
-macro_rules! load_and_return {
-    () => {
-        "ldp x9, x10, [sp, #160]
-         msr tpidr_el0, x9
-         msr fpcr, x10
-         ldp d14, d15, [sp, #144]
-         ldp d12, d13, [sp, #128]
-         ldp d10, d11, [sp, #112]
-         ldp d8, d9, [sp, #96]
-         ldp x29, x30, [sp, #80]
-         ldp x27, x28, [sp, #64]
-         ldp x25, x26, [sp, #48]
-         ldp x23, x24, [sp, #32]
-         ldp x21, x22, [sp, #16]
-         ldp x19, x20, [sp]
-         add sp, sp, #176
-         ret"
-    };
-}
-
-/// Saves the registers of this side, and loads those of the side at `stopped`.
-#[cfg(target_arch = "aarch64")]
-#[unsafe(naked)]
-unsafe extern "C" fn swap(stopped: *mut Stopped) {
-    naked_asm!(save!(), "ldr x10, [x0]", "str x9, [x0]", "mov sp, x10", load_and_return!());
-}
-
-/// Saves the registers of this side, and calls `sleep` on another stack. Then loads those of the side at `stopped`.
-#[cfg(target_arch = "aarch64")]
-#[unsafe(naked)]
-unsafe extern "C" fn stop_and_sleep(
-    stopped: *mut Stopped,
-    stack_end: *mut u8,
-    sleep: extern "C" fn(&Turn),
-    turn: &Turn,
-) {
-    naked_asm!(
-        save!(),
-        "str x9, [x0]",
-        "mov sp, x1",
-        "mov x19, x0",
-        "mov x0, x3",
-        "blr x2",
-        "ldr x9, [x19]",
-        "mov sp, x9",
-        load_and_return!(),
-    );
 }

@@ -138,6 +138,7 @@ impl Shared<Thread> {
         if self.turn.switches() {
             // SAFETY: the thread of the world, whose state this takes over, waits in `Thread::run`.
             unsafe { self.carrier.enter() };
+            trap::dispatch_on_carrier();
         } else {
             trap::dispatch();
         }

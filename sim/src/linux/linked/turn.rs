@@ -1,10 +1,10 @@
 //! The turn that a thread of a process and the thread of its world pass to each other.
 
-use std::arch::asm;
 use std::cell::Cell;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::switch::Switch;
+use crate::linux::syscall::{Call, on_host};
 
 /// Whose turn it is. With context switches, the thread's own kernel thread sleeps during `World`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,33 +119,7 @@ extern "C" fn sleep(turn: &Turn) {
 /// Calls the kernel directly: the functions of libc are this crate's and use static variables.
 fn futex(word: &AtomicU32, operation: i32, value: u32) {
     let operation = operation | libc::FUTEX_PRIVATE_FLAG;
-    // SAFETY: waits at a valid address without a timeout, or wakes a thread there. The kernel changes no memory, and
-    // of the registers only those that are named.
-    #[cfg(target_arch = "x86_64")]
-    unsafe {
-        asm!(
-            "syscall",
-            inlateout("rax") libc::SYS_futex => _,
-            in("rdi") word.as_ptr(),
-            in("rsi") operation,
-            in("rdx") value,
-            in("r10") 0,
-            lateout("rcx") _,
-            lateout("r11") _,
-            options(nostack),
-        );
-    }
-    // SAFETY: the address is valid, there is no timeout, and the kernel changes only `x0`.
-    #[cfg(target_arch = "aarch64")]
-    unsafe {
-        asm!(
-            "svc 0",
-            in("x8") libc::SYS_futex,
-            inlateout("x0") word.as_ptr() => _,
-            in("x1") operation,
-            in("x2") value,
-            in("x3") 0,
-            options(nostack),
-        );
-    }
+    let arguments = [word.as_ptr() as u64, operation as u64, value.into(), 0, 0, 0];
+    // SAFETY: waits at a valid address without a timeout, or wakes a thread there.
+    unsafe { on_host(Call { number: libc::SYS_futex, arguments }) };
 }

@@ -10,7 +10,7 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use crate::engine::with_world;
-use crate::linux::syscall::Call;
+use crate::linux::syscall::{Call, SYS_EPOLL_WAIT};
 
 /// The longest sleep that counts as a nap: that of the monitor while its process has work.
 const MAX_NAP: Duration = Duration::from_micros(20);
@@ -39,7 +39,7 @@ impl Naps {
     pub(crate) fn begin(&self, call: Call) -> Option<Working<'_>> {
         use libc::*;
         let waits =
-            [SYS_futex, SYS_epoll_wait, SYS_epoll_pwait, SYS_nanosleep, SYS_clock_nanosleep, SYS_wait4];
+            [SYS_futex, SYS_EPOLL_WAIT, SYS_epoll_pwait, SYS_nanosleep, SYS_clock_nanosleep, SYS_wait4];
         (!waits.contains(&call.number)).then(|| {
             self.working.update(|count| count + 1);
             Working(self)

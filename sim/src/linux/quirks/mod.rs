@@ -3,7 +3,6 @@
 //! The workarounds in [`go`], [`jvm`] and [`python`] change what a program experiences, so each
 //! has a switch in `process::Timing`. [`symbols`] only guides the placement of breakpoints.
 
-#[cfg(has_tracer)]
 pub(super) mod go;
 pub(super) mod jvm;
 pub(super) mod python;

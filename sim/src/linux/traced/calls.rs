@@ -5,27 +5,24 @@ use std::ffi::c_int;
 use super::clock::pass;
 use super::record::Recorder;
 use super::thread::{End, Next, Thread};
-use super::tracee::Registers;
-use super::{describe, image};
+use super::{arch, describe, image};
 use crate::engine::events::holds_of_output;
 use crate::linux::kernel::abi::{Argument, DirFd, Flags, Ptr};
-use crate::linux::kernel::{Call, Failure, Memory, Result, absent, errno, refuse};
+use crate::linux::kernel::{Call, Failure, Memory, Result, absent, refuse};
+use crate::linux::syscall::{SYS_ALARM, SYS_EPOLL_WAIT, SYS_FORK, SYS_POLL, SYS_SELECT, SYS_TIME, SYS_VFORK};
 use crate::process::Exit;
 
 impl Thread {
     /// Answers the call at which the thread has stopped. Returns the failure if a signal has interrupted it.
     pub(super) async fn system_call(&mut self) -> Next<Option<Failure>> {
-        let Registers { orig_rax, rdi, rsi, rdx, r10, r8, r9, rcx, rip, .. } = self.registers;
-        let call = Call { number: orig_rax as c_int as i64, arguments: [rdi, rsi, rdx, r10, r8, r9] };
-        // Only the instruction `syscall` leaves its address in this register.
-        if rcx != rip {
+        let Some(call @ Call { arguments: [first, ..], .. }) = self.registers.call() else {
             return Err(End::Refused("a system call of 32-bit code: it is not simulated".to_owned()));
-        }
+        };
         if call.number == image::MORE_READINGS {
             self.pace.refills += 1;
             return Ok(None);
         }
-        self.kernel.signals.stack_pointer.set(self.registers.rsp);
+        self.kernel.signals.stack_pointer.set(self.registers.sp);
         self.space.apply_limits(&self.process)?;
         self.before_call(call.number).await;
         self.catch_up(call).await;
@@ -36,7 +33,7 @@ impl Thread {
             return Err(End::Exceeds(limit));
         }
         if call.number == libc::SYS_futex {
-            self.kernel.last_futex.set(rdi);
+            self.kernel.last_futex.set(first);
         }
         let space = self.space.clone();
         let memory = Recorder::new(&space, call);
@@ -56,12 +53,12 @@ impl Thread {
         self.after_call(call, &result).await;
         self.yield_to_compilers(call, &result).await;
         self.set_breakpoints();
-        self.registers.rax = match result {
-            _ if call.number == libc::SYS_exit => return Err(End::Thread(rdi as c_int & 0xff)),
+        *self.registers.result() = match result {
+            _ if call.number == libc::SYS_exit => return Err(End::Thread(first as c_int & 0xff)),
             _ if call.number == libc::SYS_exit_group => {
                 // Its parent may ask for its largest size.
                 self.process.memory_use();
-                return Err(End::Process(Exit::Code(rdi as c_int & 0xff)));
+                return Err(End::Process(Exit::Code(first as c_int & 0xff)));
             }
             Ok(value) => value as u64,
             Err(Failure::Absent { ref feature, errno }) if self.machine.tolerates(&self.process, feature) => {
@@ -82,21 +79,19 @@ impl Thread {
 
     /// Waits until the node's clock shows what the program has read, if a call depends on time.
     async fn catch_up(&self, Call { number, arguments: [_, operation, _, timeout, ..] }: Call) {
-        let reads = matches!(number, libc::SYS_clock_gettime | libc::SYS_gettimeofday | libc::SYS_time);
+        let reads = matches!(number, libc::SYS_clock_gettime | libc::SYS_gettimeofday | SYS_TIME);
         let depends = match number {
             libc::SYS_futex => {
                 timeout != 0
                     && matches!(operation as c_int & 0x7f, libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET)
             }
-            libc::SYS_epoll_wait | libc::SYS_epoll_pwait => timeout as c_int > 0,
+            SYS_EPOLL_WAIT | libc::SYS_epoll_pwait => timeout as c_int > 0,
             libc::SYS_nanosleep
             | libc::SYS_clock_nanosleep
             | libc::SYS_epoll_pwait2
             | libc::SYS_rt_sigtimedwait => true,
-            libc::SYS_poll | libc::SYS_ppoll | libc::SYS_select | libc::SYS_pselect6 => true,
-            libc::SYS_timerfd_settime | libc::SYS_timer_settime | libc::SYS_setitimer | libc::SYS_alarm => {
-                true
-            }
+            SYS_POLL | libc::SYS_ppoll | SYS_SELECT | libc::SYS_pselect6 => true,
+            libc::SYS_timerfd_settime | libc::SYS_timer_settime | libc::SYS_setitimer | SYS_ALARM => true,
             _ => reads,
         };
         while depends && !self.machine.clock.lead().is_zero() {
@@ -115,11 +110,14 @@ impl Thread {
             libc::SYS_rt_sigreturn => {
                 self.leave_handler().or_else(|_| refuse("a return from a damaged signal frame"))
             }
+            #[cfg(target_arch = "x86_64")]
             libc::SYS_arch_prctl => self.arch_prctl(a, b, memory),
-            libc::SYS_clone => self.clone_task(Flags::from_register(a), b, c.into(), d.into(), e).await,
-            libc::SYS_fork | libc::SYS_vfork => {
-                let lends =
-                    if call.number == libc::SYS_vfork { libc::CLONE_VM | libc::CLONE_VFORK } else { 0 };
+            libc::SYS_clone => {
+                let [child_tid, tls] = if arch::CLONE_TAKES_TLS_FIRST { [e, d] } else { [d, e] };
+                self.clone_task(Flags::from_register(a), b, c.into(), child_tid.into(), tls).await
+            }
+            SYS_FORK | SYS_VFORK => {
+                let lends = if call.number == SYS_VFORK { libc::CLONE_VM | libc::CLONE_VFORK } else { 0 };
                 self.clone_task(Flags(lends | libc::SIGCHLD), 0, Ptr::NULL, Ptr::NULL, 0).await
             }
             libc::SYS_execve => {
@@ -161,22 +159,5 @@ impl Thread {
                 Ok(value)
             }
         }
-    }
-
-    fn arch_prctl(&mut self, option: u64, address: u64, memory: &dyn Memory) -> Result {
-        const SET_GS: c_int = 0x1001;
-        const SET_FS: c_int = 0x1002;
-        const GET_FS: c_int = 0x1003;
-        const GET_GS: c_int = 0x1004;
-        match option as c_int {
-            SET_GS | SET_FS if address >= super::layout::TOP => return errno(libc::EPERM),
-            SET_GS => self.registers.gs_base = address,
-            SET_FS => self.registers.fs_base = address,
-            GET_FS => memory.put(address, &self.registers.fs_base)?,
-            GET_GS => memory.put(address, &self.registers.gs_base)?,
-            // Reject all other options, as Linux does on a CPU without shadow stacks and AMX.
-            _ => return errno(libc::EINVAL),
-        }
-        Ok(0)
     }
 }

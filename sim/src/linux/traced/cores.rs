@@ -13,18 +13,18 @@ use std::rc::Rc;
 
 use libc::pid_t;
 
+use super::layout;
 use super::loader::{HEADER as ELF_HEADER, SEGMENT_HEADER};
 use super::space::Space;
 use super::stack::bytes_of;
-use super::tracee::{self, Registers};
-use super::{PAGE, layout};
 use crate::engine::with_world;
 use crate::linux::kernel::Process;
+use crate::linux::syscall::{Registers, page_size};
 use crate::model::collect::CollectByInsert;
 use crate::process::exec::CORES;
 
 /// The most bytes that are copied at once.
-const CHUNK: u64 = 16 * PAGE;
+const CHUNK: u64 = 64 << 10;
 
 /// The threads of a node as they have last stopped, if the world writes core files.
 pub(super) struct Cores {
@@ -101,10 +101,9 @@ impl Cores {
 
 /// Returns an `elf_prstatus`.
 fn status(tid: pid_t, signal: i32, registers: Registers) -> Vec<u8> {
-    let mut words = [0; 42];
+    let mut words = [0; 14];
     (words[0], words[1], words[4]) = (signal as u64, (signal as u64) << 32, tid as u64);
-    words[14..41].copy_from_slice(&tracee::words(registers));
-    bytes_of(&words)
+    bytes_of(&[&words[..], &registers.words(), &[0]].concat())
 }
 
 fn note(kind: i32, content: &[u8]) -> Vec<u8> {
@@ -120,7 +119,7 @@ fn segments(space: &Space) -> io::Result<Vec<Segment>> {
         let rights = [libc::PF_R, libc::PF_W, libc::PF_X].into_iter().zip(rest.bytes());
         let flags = rights.filter(|(_, letter)| *letter != b'-').map(|(flag, _)| flag).sum();
         (flags & libc::PF_R != 0
-            && addresses.end <= layout::TOP
+            && addresses.end <= layout::top()
             && addresses.end - addresses.start <= super::LARGEST_READ)
             .then_some(Segment { addresses, flags })
     };
@@ -133,15 +132,15 @@ fn write_file(path: &Path, space: &Space, notes: &[u8]) -> io::Result<()> {
     let (file, segments) = (File::create(path)?, segments(space)?);
     let count = segments.len() + 1;
     let notes_at = (ELF_HEADER + count * SEGMENT_HEADER) as u64;
-    let kind = u64::from(libc::ET_CORE) | u64::from(libc::EM_X86_64) << 16 | 1 << 32;
+    let kind = u64::from(libc::ET_CORE) | u64::from(super::arch::MACHINE) << 16 | 1 << 32;
     let sizes = (ELF_HEADER as u64) << 32 | (SEGMENT_HEADER as u64) << 48;
     let mut headers = vec![super::image::IDENT, 0, kind, 0, ELF_HEADER as u64, 0, sizes, count as u64];
     headers.extend([libc::PT_NOTE.into(), notes_at, 0, 0, notes.len() as u64, 0, 4]);
-    let mut offset = (notes_at + notes.len() as u64).next_multiple_of(PAGE);
+    let mut offset = (notes_at + notes.len() as u64).next_multiple_of(page_size());
     for Segment { addresses, flags } in segments {
         let (kind, length) =
             (u64::from(libc::PT_LOAD) | u64::from(flags) << 32, addresses.end - addresses.start);
-        headers.extend([kind, offset, addresses.start, 0, length, length, PAGE]);
+        headers.extend([kind, offset, addresses.start, 0, length, length, page_size()]);
         copy(space, addresses, &file, offset)?;
         offset += length;
     }
@@ -159,7 +158,7 @@ fn copy(space: &Space, addresses: Range<u64>, file: &File, offset: u64) -> io::R
             Ok(()) if zeros.starts_with(&bytes) => {}
             Ok(()) => file.write_all_at(&bytes, offset + address - addresses.start)?,
             // A mapping may be longer than its file.
-            Err(_) if step > PAGE => step = PAGE,
+            Err(_) if step > page_size() => step = page_size(),
             Err(_) => break,
         }
         address += bytes.len() as u64;

@@ -3,7 +3,6 @@
 //! The first page is all that Linux itself ever executes. It has the code with which the tracer makes real calls. The second
 //! page is a vDSO, which reads the node's clocks from the shared page without a stop.
 #![expect(unsafe_code, reason = "machine code is copied into other processes")]
-#![expect(clippy::too_many_lines, reason = "the labels of the vDSO must be in one block of assembly")]
 
 use std::arch::naked_asm;
 use std::mem::offset_of;
@@ -12,7 +11,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64};
 
 use object::elf;
 
-use super::PAGE;
+use super::arch::{self, IMAGE as START, LARGEST_PAGE as PAGE};
 use super::loader::{HEADER, SEGMENT_HEADER};
 use crate::linux::timing;
 
@@ -20,8 +19,6 @@ use crate::linux::timing;
 pub(super) const IDENT: u64 =
     u64::from_le_bytes([0x7f, b'E', b'L', b'F', elf::ELFCLASS64, elf::ELFDATA2LSB, elf::EV_CURRENT, 0]);
 
-/// Below position-independent programs, where sanitizers accept a mapping.
-const START: u64 = 0x5500_0000_0000;
 pub(super) const VDSO: u64 = START + PAGE;
 pub(super) const SHARED: u64 = VDSO + PAGE;
 pub(super) const ADDRESSES: Range<u64> = START..SHARED + PAGE;
@@ -29,7 +26,7 @@ pub(super) const ADDRESSES: Range<u64> = START..SHARED + PAGE;
 /// Makes the call that the registers describe, and stops.
 pub(super) const CALL: u64 = START + 0x100;
 /// Receives a descriptor, maps it as the registers describe, closes it, and stops.
-pub(super) const MAP_FILE: u64 = CALL + 3;
+pub(super) const MAP_FILE: u64 = CALL + arch::CALL_LENGTH;
 
 /// The descriptors of a real process: the socket through which it receives files, the shared page, and a received file.
 pub(super) const SOCKET: u64 = 0;
@@ -79,20 +76,13 @@ extern "C" fn launcher() {
         ".quad 3f - 2f",
         // The header of an executable, and its two segments: all of the file, and a stack that is not executable.
         "2: .quad {IDENT}, 0",
-        ".short {ET_EXEC}, {EM_X86_64}; .long 1; .quad {call}, {HEADER}, 0; .long 0; .short {HEADER}, {SEGMENT}, 2, 0, 0, 0",
+        ".short {ET_EXEC}, {MACHINE}; .long 1; .quad {call}, {HEADER}, 0; .long 0; .short {HEADER}, {SEGMENT}, 2, 0, 0, 0",
         ".long {PT_LOAD}, {RX}; .quad 0, {start}, {start}, 2 * {PAGE}, 2 * {PAGE}, {PAGE}",
         ".long {PT_GNU_STACK}, {RW}; .quad 0, 0, 0, 0, 0, 16",
         ".zero {call} - {start} - {HEADER} - 2 * {SEGMENT}",
-        // CALL
-        "syscall; int3",
-        // MAP_FILE
-        "mov r12, rdi; mov r13, rsi; mov r14, rdx",
-        "mov edi, {socket}; movabs rsi, {message}; mov edx, {dont_wait}; mov eax, {recvmsg}; syscall",
-        "mov rdi, r12; mov rsi, r13; mov rdx, r14; mov r8d, {received}; mov eax, {mmap}; syscall",
-        "mov r12, rax; mov edi, {received}; mov eax, {close}; syscall",
-        "mov rax, r12; int3",
+        arch::launcher_code!(),
         "3:",
-        EM_X86_64 = const elf::EM_X86_64,
+        MACHINE = const arch::MACHINE,
         PT_LOAD = const elf::PT_LOAD,
         ET_EXEC = const elf::ET_EXEC,
         PT_GNU_STACK = const elf::PT_GNU_STACK,
@@ -121,7 +111,7 @@ extern "C" fn vdso() {
         ".quad 99f - 20f",
         // The header of a shared library, and its two segments: all of the file, and the dynamic section.
         "20: .quad {IDENT}, 0",
-        ".short {ET_DYN}, {EM_X86_64}; .long 1; .quad 0, {HEADER}, 0; .long 0; .short {HEADER}, {SEGMENT}, 2, 64, 0, 0",
+        ".short {ET_DYN}, {MACHINE}; .long 1; .quad 0, {HEADER}, 0; .long 0; .short {HEADER}, {SEGMENT}, 2, 64, 0, 0",
         ".long {PT_LOAD}, {RX}; .quad 0, 0, 0, {PAGE}, {PAGE}, {PAGE}",
         ".long {PT_DYNAMIC}, {PF_R}; .quad 21f - 20b, 21f - 20b, 21f - 20b, 22f - 21f, 22f - 21f, 8",
         // The dynamic section: name, hash table, strings and their size, symbols and their size, versions, definitions.
@@ -138,43 +128,15 @@ extern "C" fn vdso() {
         "23: .long 1, 5, 1, 0, 2, 3, 4, 0",
         // The definitions of versions, each with the hash of its name: the file's own, and that of all symbols.
         "24: .short 1, 1, 1, 1; .long 0x0deebfa1, 20, 28, 30f - 26f, 0",
-        ".short 1, 0, 2, 1; .long 0x03ae75f6, 20, 0, 31f - 26f, 0",
+        ".short 1, 0, 2, 1; .long {VERSION_HASH}, 20, 0, 31f - 26f, 0",
         "25: .short 0, 2, 2, 2, 2",
         "26: .byte 0",
         "30: .asciz \"linux-vdso.so.1\"",
-        "31: .asciz \"LINUX_2.6\"",
-        "32: .asciz \"__vdso_clock_gettime\"",
-        "33: .asciz \"__vdso_gettimeofday\"",
-        "34: .asciz \"__vdso_time\"",
-        "35: .asciz \"__vdso_getcpu\"",
-        "36:",
-        // clock_gettime. Bit n of the masks is the clock n: those that are read here, and the wall clocks.
-        "40: cmp edi, 7; ja 42f; mov eax, 0xf3; bt eax, edi; jnc 42f",
-        "mov r8d, 0x21; mov ecx, edi; shr r8d, cl; call 80f",
-        "mov [rsi], rax; mov [rsi + 8], rdx; xor eax, eax; ret",
-        "42: mov eax, {clock_gettime}; syscall; ret",
-        // gettimeofday
-        "50: test rsi, rsi; jz 52f; mov qword ptr [rsi], 0",
-        "52: test rdi, rdi; jz 53f; mov r8d, 1; call 80f; mov [rdi], rax",
-        "mov eax, edx; xor edx, edx; mov ecx, 1000; div ecx; mov [rdi + 8], rax",
-        "53: xor eax, eax; ret",
-        // time
-        "60: mov r8d, 1; call 80f; test rdi, rdi; jz 62f; mov [rdi], rax",
-        "62: ret",
-        // getcpu
-        "70: test rdi, rdi; jz 72f; movabs r9, {shared}; mov eax, [r9 + {processor}]; mov [rdi], eax",
-        "72: xor eax, eax; test rsi, rsi; jz 73f; mov [rsi], eax",
-        "73: ret",
-        // Reads the wall clock if r8 is odd, or else the monotonic one: seconds in rax, nanoseconds in rdx.
-        "79: mov eax, {more}; syscall",
-        "80: movabs r9, {shared}; sub qword ptr [r9 + {readings}], 1; js 79b",
-        "mov rax, [r9 + {now}]; add rax, [r9 + {tick}]; mov [r9 + {now}], rax",
-        "mov rcx, [r9 + {tick}]; cmp rcx, {grown}; jae 81f; shr rcx, 3; add [r9 + {tick}], rcx",
-        "81: test r8d, 1; jz 82f; add rax, [r9 + {wall_offset}]",
-        "82: xor edx, edx; mov ecx, 1000000000; div rcx; ret",
+        arch::vdso_code!(),
         "99:",
-        EM_X86_64 = const elf::EM_X86_64,
+        MACHINE = const arch::MACHINE,
         PT_LOAD = const elf::PT_LOAD,
+        VERSION_HASH = const arch::VERSION_HASH,
         ET_DYN = const elf::ET_DYN,
         PT_DYNAMIC = const elf::PT_DYNAMIC,
         PF_R = const elf::PF_R,

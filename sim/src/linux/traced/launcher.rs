@@ -18,12 +18,13 @@ use super::image::{self, SharedPage};
 use super::pinning::Pinned;
 use super::raw::call;
 use super::tracee::Tracee;
-use super::{PAGE, describe, layout, spin};
+use super::{describe, layout, spin};
 use crate::linux::kernel::{Failure, Result, refuse};
+use crate::linux::syscall::page_size;
 
 /// An emulator gives the new child a copy of the memory, so the child cannot say that ptrace has failed.
 const NO_FIRST_STOP: &str = "this host cannot run executables as nodes: a new process ended before it could be traced. \
-    ptrace does not work under user-mode emulation, as in an amd64 container on an Arm host; use an x86-64 host or a virtual machine";
+    ptrace does not work under user-mode emulation, as in an amd64 container on an Arm host; use a container of the host's architecture, or a virtual machine";
 
 /// What the real processes of a node have in common.
 pub(super) struct Launcher {
@@ -50,7 +51,7 @@ const OUTER_PROC: &str =
     "its /proc belongs to an outer PID namespace, and pidfd_open fails: mount /proc again";
 const RESOURCES: &str = "it has refused a process, a file or memory";
 
-fn unavailable<T>(why: &str, failure: Failure) -> Result<T> {
+pub(super) fn unavailable<T>(why: &str, failure: Failure) -> Result<T> {
     refuse(format!("this host cannot run executables as nodes: {why} ({})", describe(failure)))
 }
 
@@ -70,7 +71,7 @@ impl Launcher {
     fn create() -> Result<Launcher> {
         let (mut image, page_file) = (memory_file(c"stormglass")?, memory_file(c"clock")?);
         image.write_all(&image::file())?;
-        page_file.set_len(PAGE)?;
+        page_file.set_len(page_size())?;
         let (sender, receiver) = UnixDatagram::pair()?;
         // SAFETY: maps a file at a free address.
         let page = unsafe { call(libc::SYS_mmap, shared_page(0, 0, page_file.as_raw_fd() as u64)) }?;
@@ -98,12 +99,12 @@ impl Launcher {
             // space, so before `execve` it would also apply to the simulator.
             _ = tracee.call(libc::SYS_prctl, [libc::PR_SET_THP_DISABLE as u64, 1, 0, 0, 0, 0]);
             let end = image::ADDRESSES.end;
-            tracee.call(libc::SYS_munmap, [end, layout::TOP - end, 0, 0, 0, 0])?;
+            tracee.call(libc::SYS_munmap, [end, layout::top() - end, 0, 0, 0, 0])?;
             tracee.call(libc::SYS_mmap, shared_page(image::SHARED, libc::MAP_FIXED, image::PAGE_FILE))?;
             self.start_ticks(&tracee)
         });
         prepared.or_else(|failure| unavailable("it does not let a process replace its memory", failure))?;
-        Ok(tracee)
+        tracee.confine().map(|()| tracee)
     }
 
     /// Starts a timer that interrupts the traced process each time it has used [`spin::TICK`] of
@@ -159,13 +160,20 @@ impl Launcher {
 impl Drop for Launcher {
     fn drop(&mut self) {
         // SAFETY: nothing borrows the page any more.
-        _ = unsafe { call(libc::SYS_munmap, [self.page as u64, PAGE]) };
+        _ = unsafe { call(libc::SYS_munmap, [self.page as u64, page_size()]) };
     }
 }
 
 /// Returns the arguments of `mmap` for the shared page.
 fn shared_page(address: u64, flags: c_int, file: u64) -> [u64; 6] {
-    [address, PAGE, (libc::PROT_READ | libc::PROT_WRITE) as u64, (libc::MAP_SHARED | flags) as u64, file, 0]
+    [
+        address,
+        page_size(),
+        (libc::PROT_READ | libc::PROT_WRITE) as u64,
+        (libc::MAP_SHARED | flags) as u64,
+        file,
+        0,
+    ]
 }
 
 /// Lifts a limit on the addresses of this process, such as that of a campaign's worker. Runtimes reserve far more than they
@@ -174,9 +182,9 @@ fn lift_address_limit() -> Result {
     let mut limit = [0_u64; 2];
     // SAFETY: each pointer is to a soft and a hard limit.
     unsafe {
-        call(libc::SYS_getrlimit, [libc::RLIMIT_AS as u64, limit.as_mut_ptr() as u64])?;
+        call(libc::SYS_prlimit64, [0, libc::RLIMIT_AS as u64, 0, limit.as_mut_ptr() as u64])?;
         limit[0] = limit[1];
-        call(libc::SYS_setrlimit, [libc::RLIMIT_AS as u64, limit.as_ptr() as u64])
+        call(libc::SYS_prlimit64, [0, libc::RLIMIT_AS as u64, limit.as_ptr() as u64])
     }
 }
 
@@ -203,13 +211,11 @@ impl Child<'_> {
             }
             // Signals of the terminal are for the test.
             call(libc::SYS_setpgid, [])?;
-            call(libc::SYS_dup2, [receiver.as_raw_fd() as u64, image::SOCKET])?;
-            call(libc::SYS_dup2, [page_file.as_raw_fd() as u64, image::PAGE_FILE])?;
+            call(libc::SYS_dup3, [receiver.as_raw_fd() as u64, image::SOCKET])?;
+            call(libc::SYS_dup3, [page_file.as_raw_fd() as u64, image::PAGE_FILE])?;
             _ = call(libc::SYS_close, [image::RECEIVED]);
             _ = call(libc::SYS_close_range, [3, u32::MAX.into(), libc::CLOSE_RANGE_CLOEXEC.into()]);
             lift_address_limit()?;
-            self.step = "it does not let rdtsc fault";
-            call(libc::SYS_prctl, [libc::PR_SET_TSC as u64, libc::PR_TSC_SIGSEGV as u64])?;
             self.step = TRACING;
             call(libc::SYS_ptrace, [libc::PTRACE_TRACEME as u64])?;
             call(libc::SYS_rt_sigprocmask, [libc::SIG_SETMASK as u64, &raw const mask as u64, 0, 8])?;

@@ -3,14 +3,22 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+pub(super) use super::arch::top;
 use super::image;
 use crate::linux::kernel::Key;
 
-/// The lowest address that hosts allow, and the end of the addresses of a process, where its stack is.
+/// The lowest address that hosts allow.
 const BOTTOM: u64 = 0x1_0000;
-pub(super) const TOP: u64 = 0x7fff_ffff_f000;
-/// Mappings are below the room for the stack.
-pub(super) const MAPPINGS: u64 = TOP - (128 << 20);
+
+/// Returns the end of the mappings, above which is the room for the stack.
+pub(super) fn mappings() -> u64 {
+    top() - (128 << 20)
+}
+
+/// Returns where Linux puts a position-independent program if addresses are not random, before it is aligned.
+pub(super) fn program() -> u64 {
+    top() / 3 * 2
+}
 
 #[derive(Clone)]
 pub(super) struct Layout {
@@ -31,13 +39,13 @@ struct Shared {
 
 impl Layout {
     pub(super) fn new() -> Layout {
-        let free = [(BOTTOM, image::ADDRESSES.start), (image::ADDRESSES.end, TOP)].into();
+        let free = [(BOTTOM, image::ADDRESSES.start), (image::ADDRESSES.end, top())].into();
         Layout { free, shared: Vec::new(), heap: 0..0 }
     }
 
     /// Returns the bytes of all mappings.
     pub(super) fn reserved(&self) -> u64 {
-        TOP - BOTTOM - self.free.iter().map(|(start, end)| end - start).sum::<u64>()
+        top() - BOTTOM - self.free.iter().map(|(start, end)| end - start).sum::<u64>()
     }
 
     pub(super) fn is_free(&self, range: &Range<u64>) -> bool {
@@ -75,7 +83,7 @@ impl Layout {
     }
 
     pub(super) fn release(&mut self, range: Range<u64>) {
-        let mut range = range.start.max(BOTTOM)..range.end.min(TOP);
+        let mut range = range.start.max(BOTTOM)..range.end.min(top());
         if range.is_empty() {
             return;
         }
@@ -104,17 +112,18 @@ mod tests {
     #[test]
     fn released_ranges_merge_and_are_used_again() {
         let mut layout = Layout::new();
-        layout.occupy(MAPPINGS - 0x4000..MAPPINGS, Some(Key { space: 9, address: 0 }));
-        assert_eq!(layout.find(0x1000, MAPPINGS), Some(MAPPINGS - 0x5000));
-        layout.release(MAPPINGS - 0x3000..MAPPINGS - 0x2000);
-        assert_eq!(layout.find(0x1000, MAPPINGS), Some(MAPPINGS - 0x3000));
-        assert_eq!(layout.find(0x2000, MAPPINGS), Some(MAPPINGS - 0x6000));
-        assert!(layout.shared(MAPPINGS - 0x2ffc).is_none());
-        assert_eq!(layout.shared(MAPPINGS - 4).map(|key| key.address), Some(0x3ffc));
+        layout.occupy(mappings() - 0x4000..mappings(), Some(Key { space: 9, address: 0 }));
+        assert_eq!(layout.find(0x1000, mappings()), Some(mappings() - 0x5000));
+        layout.release(mappings() - 0x3000..mappings() - 0x2000);
+        assert_eq!(layout.find(0x1000, mappings()), Some(mappings() - 0x3000));
+        assert_eq!(layout.find(0x2000, mappings()), Some(mappings() - 0x6000));
+        assert!(layout.shared(mappings() - 0x2ffc).is_none());
+        assert_eq!(layout.shared(mappings() - 4).map(|key| key.address), Some(0x3ffc));
         assert!(
-            layout.is_used(&(MAPPINGS - 0x2000..MAPPINGS)) && !layout.is_used(&(MAPPINGS - 0x4000..MAPPINGS))
+            layout.is_used(&(mappings() - 0x2000..mappings()))
+                && !layout.is_used(&(mappings() - 0x4000..mappings()))
         );
-        layout.release(MAPPINGS - 0x8000..MAPPINGS);
+        layout.release(mappings() - 0x8000..mappings());
         assert_eq!(layout.free, Layout::new().free);
     }
 }

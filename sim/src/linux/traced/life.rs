@@ -13,12 +13,12 @@ use super::preemption::Preemption;
 use super::space::Space;
 use super::stack::{self, MAX_ARGUMENT, MAX_COMMAND};
 use super::thread::{Leftovers, Thread};
-use super::tracee::{Registers, words};
 use super::{clock, describe};
 use crate::linux::kernel::abi::{CStrPtr, DirFd, Flags, Ptr};
 use crate::linux::kernel::{
     self, Failure, Memory, Process, Result, absent, ensure, errno, known_flags, refuse,
 };
+use crate::linux::syscall::Registers;
 use crate::rand;
 
 /// What the threads of a process share.
@@ -75,7 +75,7 @@ impl Thread {
             libc::CLONE_VM | libc::CLONE_VFORK | libc::CLONE_PIDFD | libc::CLONE_FILES | libc::CLONE_FS
         };
         known_flags("clone", flags.0, own | OPTIONAL | libc::CSIGNAL)?;
-        ensure(!has(libc::CLONE_SETTLS) || tls < super::layout::TOP, libc::EPERM)?;
+        ensure(!has(libc::CLONE_SETTLS) || tls < super::layout::top(), libc::EPERM)?;
         ensure(!has(libc::CLONE_PIDFD | libc::CLONE_PARENT_SETTID), libc::EINVAL)?;
         if has(libc::CLONE_PIDFD) {
             self.process.free_fd(0)?;
@@ -111,20 +111,20 @@ impl Thread {
         }
         let (lender, returned) = oneshot::channel();
         let tid_address = if has(libc::CLONE_CHILD_CLEARTID) { child_tid.address() } else { 0 };
-        let rsp = if stack == 0 { self.registers.rsp } else { stack };
-        let fs_base = if has(libc::CLONE_SETTLS) { tls } else { self.registers.fs_base };
-        let child = Thread {
+        let sp = if stack == 0 { self.registers.sp } else { stack };
+        let mut child = Thread {
             machine: self.machine.clone(),
             process: process.clone(),
             kernel: thread,
             space,
-            registers: Registers { rax: 0, rsp, fs_base, ..self.registers },
+            registers: Registers { sp, ..self.registers },
             vectors: Rc::new(RefCell::new(self.vectors.borrow().clone())),
             leftovers: Leftovers { tid_address, robust_list: 0, _lender: Some(lender) },
             pace: Pace::default(),
             preemption: Preemption::default(),
         };
-        child.kernel.inspection.registers.set(words(child.registers));
+        child.return_from_clone(has(libc::CLONE_SETTLS).then_some(tls));
+        child.kernel.inspection.registers.set(child.registers);
         self.machine.spawn(process, Box::pin(child.run()));
         if has(libc::CLONE_VFORK) {
             _ = returned.await;
@@ -177,8 +177,8 @@ impl Thread {
         self.space = space;
         let (caller, space) = (self.caller(&*self.space), &self.space);
         let loaded = plan.load(&caller, space).and_then(|loaded| {
-            let rsp = stack::create(&caller, space, &plan.command, &loaded)?;
-            Ok(Registers { rip: loaded.start, rsp, rax: 0, ..space.tracee.initial })
+            let sp = stack::create(&caller, space, &plan.command, &loaded)?;
+            Ok(Registers { pc: loaded.start, sp, ..space.tracee.initial })
         });
         let path = String::from_utf8_lossy(path);
         self.registers =

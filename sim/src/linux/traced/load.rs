@@ -5,6 +5,7 @@ use std::cell::Cell;
 
 use crate::engine::with_world;
 use crate::linux::kernel::{Call, Result, errno};
+use crate::linux::syscall::{SYS_EPOLL_WAIT, SYS_POLL, SYS_RENAMEAT, SYS_SELECT, SYS_SENDFILE};
 use crate::linux::timing::{self, nanos};
 
 const CALL_INTERVAL_NS: u64 = nanos(timing::SUSTAINED_CALL_INTERVAL);
@@ -116,11 +117,11 @@ pub(super) fn is_work(call: Call, result: &Result) -> bool {
     match call.modern().number {
         SYS_read | SYS_readv | SYS_pread64 | SYS_preadv | SYS_preadv2 | SYS_recvfrom | SYS_recvmsg
         | SYS_recvmmsg | SYS_sendto | SYS_sendmsg | SYS_sendmmsg | SYS_splice | SYS_copy_file_range
-        | SYS_getrandom | SYS_getdents64 | SYS_poll | SYS_ppoll | SYS_select | SYS_pselect6
-        | SYS_epoll_wait | SYS_epoll_pwait | SYS_epoll_pwait2 => value > 0,
+        | SYS_getrandom | SYS_getdents64 | SYS_POLL | SYS_ppoll | SYS_SELECT | SYS_pselect6
+        | SYS_EPOLL_WAIT | SYS_epoll_pwait | SYS_epoll_pwait2 => value > 0,
         SYS_futex | SYS_semop | SYS_semtimedop | SYS_mmap | SYS_munmap | SYS_mremap | SYS_mprotect
         | SYS_madvise | SYS_brk | SYS_lseek | SYS_fstat | SYS_fcntl | SYS_flock | SYS_ftruncate
-        | SYS_faccessat | SYS_faccessat2 | SYS_readlinkat | SYS_mkdirat | SYS_renameat | SYS_renameat2
+        | SYS_faccessat | SYS_faccessat2 | SYS_readlinkat | SYS_mkdirat | SYS_RENAMEAT | SYS_renameat2
         | SYS_epoll_ctl => true,
         _ => is_write(call) || is_io(call, result),
     }
@@ -137,23 +138,21 @@ pub(super) fn is_io(call: Call, result: &Result) -> bool {
             matches!(result, Ok(timing::MIN_IO_BYTES..))
         }
         SYS_openat | SYS_newfstatat | SYS_statx | SYS_unlinkat | SYS_pread64 | SYS_pwrite64 | SYS_fsync
-        | SYS_fdatasync | SYS_sendfile | SYS_close | SYS_clone => result.is_ok(),
+        | SYS_fdatasync | SYS_SENDFILE | SYS_close | SYS_clone => result.is_ok(),
         _ => false,
     }
 }
 
 pub(super) fn is_fruitless(call: Call, result: &Result) -> bool {
     match call.number {
-        libc::SYS_epoll_wait | libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 | libc::SYS_wait4 => {
-            *result == Ok(0)
-        }
+        SYS_EPOLL_WAIT | libc::SYS_epoll_pwait | libc::SYS_epoll_pwait2 | libc::SYS_wait4 => *result == Ok(0),
         _ => *result == errno(libc::EAGAIN),
     }
 }
 
 pub(super) fn has_timed_out(call: Call, result: &Result) -> bool {
     use libc::*;
-    let sleeps = [SYS_nanosleep, SYS_clock_nanosleep, SYS_poll, SYS_ppoll, SYS_select, SYS_pselect6];
+    let sleeps = [SYS_nanosleep, SYS_clock_nanosleep, SYS_POLL, SYS_ppoll, SYS_SELECT, SYS_pselect6];
     *result == errno(ETIMEDOUT)
         || is_fruitless(call, result)
         || sleeps.contains(&call.number) && *result == Ok(0)

@@ -5,13 +5,13 @@ use std::ffi::c_int;
 use object::elf::{FileHeader64, ProgramHeader64};
 use object::{LittleEndian as LE, pod};
 
+use super::arch;
+use super::layout;
 use super::space::Space;
-use super::{PAGE, layout};
 use crate::linux::kernel::abi::{DirFd, Flags};
 use crate::linux::kernel::{Caller, Executable, Failure, Mapping, Memory, Result, ensure, errno, refuse};
+use crate::linux::syscall::page_size;
 
-/// Where Linux puts a position-independent program if addresses are not random.
-const PROGRAM: u64 = 0x5555_5555_4000;
 pub(super) const HEADER: usize = size_of::<FileHeader64<LE>>();
 pub(super) const SEGMENT_HEADER: usize = size_of::<ProgramHeader64<LE>>();
 /// The longest first line of a script, and the most scripts that may run each other.
@@ -90,7 +90,11 @@ impl Plan {
     /// Maps the program into the empty space of the caller.
     pub(super) fn load(&self, caller: &Caller<'_>, space: &Space) -> Result<Loaded> {
         let Plan { program, interpreter, .. } = self;
-        let base = if program.is_movable { PROGRAM / program.alignment() * program.alignment() } else { 0 };
+        let base = if program.is_movable {
+            layout::program() / program.alignment() * program.alignment()
+        } else {
+            0
+        };
         program.map(caller, space, base)?;
         space.layout.borrow_mut().heap = base + program.end()..base + program.end();
         let has_table = |it: &&Segment| (it.offset..it.offset + it.length_in_file).contains(&program.table);
@@ -108,7 +112,7 @@ impl Plan {
             has_executable_stack: program.segments.iter().any(is_executable),
         };
         if let Some(interpreter) = interpreter {
-            let room = space.layout.borrow().find(interpreter.end(), layout::MAPPINGS);
+            let room = space.layout.borrow().find(interpreter.end(), layout::mappings());
             loaded.interpreter = room.filter(|_| interpreter.is_movable).unwrap_or(0);
             interpreter.map(caller, space, loaded.interpreter)?;
             loaded.start = loaded.interpreter.wrapping_add(interpreter.entry);
@@ -132,6 +136,14 @@ fn script_words(rest: &[u8]) -> Vec<Vec<u8>> {
     trim(line).splitn(2, is_blank).map(trim).filter(|word| !word.is_empty()).collect()
 }
 
+fn architecture(machine: u16) -> &'static str {
+    match machine {
+        libc::EM_X86_64 => "x86-64",
+        libc::EM_AARCH64 => "arm64",
+        _ => "another architecture",
+    }
+}
+
 impl Elf {
     async fn read(caller: &Caller<'_>, file: Executable) -> Result<Elf> {
         let header = caller.read_executable(&file, 0, HEADER).await?;
@@ -139,15 +151,22 @@ impl Elf {
             return errno(libc::ENOEXEC);
         };
         ensure(header.e_ident.magic == object::elf::ELFMAG, libc::ENOEXEC)?;
-        if header.e_ident.class != libc::ELFCLASS64 || header.e_machine.get(LE) != libc::EM_X86_64 {
+        let machine = header.e_machine.get(LE);
+        if header.e_ident.class != libc::ELFCLASS64 || machine != arch::MACHINE {
+            let other = if header.e_ident.class == libc::ELFCLASS64 {
+                architecture(machine)
+            } else {
+                "a 32-bit architecture"
+            };
             return refuse(format!(
-                "running {}: it is not a program for x86-64",
-                String::from_utf8_lossy(&file.path)
+                "running {}: it is not a program for {}, but for {other}",
+                String::from_utf8_lossy(&file.path),
+                architecture(arch::MACHINE)
             ));
         }
         let (kind, table, count) =
             (header.e_type.get(LE), header.e_phoff.get(LE), usize::from(header.e_phnum.get(LE)));
-        ensure([libc::ET_EXEC, libc::ET_DYN].contains(&kind) && table < layout::TOP, libc::ENOEXEC)?;
+        ensure([libc::ET_EXEC, libc::ET_DYN].contains(&kind) && table < layout::top(), libc::ENOEXEC)?;
         let headers = caller.read_executable(&file, table, count * SEGMENT_HEADER).await?;
         let (headers, _) = pod::slice_from_bytes(&headers, count).or(errno(libc::ENOEXEC))?;
         let segment = |it: &ProgramHeader64<LE>| Segment {
@@ -163,17 +182,18 @@ impl Elf {
         let elf =
             Elf { file, is_movable: kind == libc::ET_DYN, entry: header.e_entry.get(LE), table, segments };
         let is_sound = |it: &Segment| {
-            [it.offset, it.address, it.length].iter().all(|number| *number < layout::TOP)
+            [it.offset, it.address, it.length].iter().all(|number| *number < layout::top())
                 && it.length_in_file <= it.length
-                && it.offset % PAGE == it.address % PAGE
+                && it.offset % page_size() == it.address % page_size()
         };
         ensure(elf.loads().next().is_some() && elf.loads().all(is_sound), libc::ENOEXEC).map(|()| elf)
     }
 
     async fn interpreter(&self, caller: &Caller<'_>) -> Result<Option<Elf>> {
         let Some(name) = self.segments.iter().find(|it| it.kind == libc::PT_INTERP) else { return Ok(None) };
-        let path =
-            caller.read_executable(&self.file, name.offset, name.length_in_file.min(PAGE) as usize).await?;
+        let path = caller
+            .read_executable(&self.file, name.offset, name.length_in_file.min(libc::PATH_MAX as u64) as usize)
+            .await?;
         let file = open(caller, path.split(|byte| *byte == 0).next().unwrap_or_default()).await?;
         Elf::read(caller, file).await.map(Some)
     }
@@ -186,12 +206,16 @@ impl Elf {
         self.loads()
             .map(|it| it.alignment)
             .filter(|it| it.is_power_of_two())
-            .fold(PAGE, u64::max)
+            .fold(page_size(), u64::max)
             .min(1 << 30)
     }
 
     fn end(&self) -> u64 {
-        self.loads().map(|segment| segment.address + segment.length).max().unwrap_or(0).next_multiple_of(PAGE)
+        self.loads()
+            .map(|segment| segment.address + segment.length)
+            .max()
+            .unwrap_or(0)
+            .next_multiple_of(page_size())
     }
 
     fn map(&self, caller: &Caller<'_>, space: &Space, base: u64) -> Result<()> {
@@ -204,7 +228,7 @@ impl Elf {
             ];
             let access: c_int =
                 rights.iter().filter(|(flag, _)| segment.flags & flag != 0).map(|(_, it)| it).sum();
-            let (address, within) = (base + segment.address, segment.address % PAGE);
+            let (address, within) = (base + segment.address, segment.address % page_size());
             let (content_end, end) = (address + segment.length_in_file, address + segment.length);
             let mut zeros = address - within;
             if segment.length_in_file > 0 {
@@ -216,7 +240,7 @@ impl Elf {
                     offset: segment.offset - within,
                 };
                 caller.map_executable(&self.file, mapping)?;
-                zeros = content_end.next_multiple_of(PAGE);
+                zeros = content_end.next_multiple_of(page_size());
                 if end > content_end && access & libc::PROT_WRITE != 0 {
                     space.write(content_end, &vec![0; (zeros - content_end) as usize])?;
                 }

@@ -145,7 +145,7 @@ impl Machine {
             last_pid: handle.last_pid.get().max(node.index() as i32 * 1000 - 1),
             user: program.user,
             processors: program.processors,
-            processor: super::processor::cpuid::describe_processor(),
+            processor: super::arch::describe_processor(),
             memory: program.memory,
             folder: program.folder(),
             programs: &[std::slice::from_ref(&handle.path), &program.other_programs].concat(),

@@ -74,7 +74,7 @@ pub(super) fn read(tracee: &Tracee, file: &str) -> io::Result<Vec<Area>> {
             None => areas.extend(Area::parse(line)),
         }
     }
-    areas.retain(|area| area.addresses.end <= layout::TOP);
+    areas.retain(|area| area.addresses.end <= layout::top());
     Ok(areas)
 }
 
@@ -87,7 +87,7 @@ pub(super) fn text(tracee: &Tracee) -> String {
         let Area { addresses: Range { start, .. }, rights, offset, name, .. } = &joined[0];
         let end = joined[joined.len() - 1].addresses.end;
         let name = match end {
-            layout::TOP => "[stack]",
+            _ if end == layout::top() => "[stack]",
             _ if name.starts_with('/') && !name.ends_with("(deleted)") => name,
             _ => "",
         };

@@ -5,16 +5,19 @@
 //! | --- | --- |
 //! | [`launcher`], [`tracee`], [`image`], [`pinning`], [`meter`], [`raw`] | real processes under `ptrace` |
 //! | [`space`], [`layout`], [`loader`], [`stack`] | their memory, and the programs in it |
-//! | [`thread`], [`calls`], [`pace`], [`load`], [`workarounds`], [`life`], [`frame`], [`spin`], [`clock`], [`record`] | simulated threads, which run one at a time in the real processes |
+//! | [`thread`], [`calls`], [`pace`], [`load`], [`workarounds`], [`life`], [`spin`], [`clock`], [`record`] | simulated threads, which run one at a time in the real processes |
 //! | [`preemption`] | stalls of threads, between instructions and at calls |
-//! | [`processor`] | the instructions whose results depend on the host |
+//! | [`patches`] | the instructions whose results depend on the host |
+//! | [`arch`] | registers, signal frames, instructions and the simulated CPU of one architecture |
 //! | [`machine`], [`streams`], [`cores`] | one start of a node |
 //! | [`snapshot`], [`maps`] | copies of a running world |
 
+#[cfg_attr(target_arch = "aarch64", path = "../arch/aarch64/traced/mod.rs")]
+#[cfg_attr(target_arch = "x86_64", path = "../arch/x86_64/traced/mod.rs")]
+mod arch;
 mod calls;
 mod clock;
 mod cores;
-mod frame;
 mod image;
 mod jobs;
 mod launcher;
@@ -26,9 +29,9 @@ mod machine;
 mod maps;
 mod meter;
 mod pace;
+mod patches;
 mod pinning;
 mod preemption;
-mod processor;
 mod raw;
 mod record;
 mod snapshot;
@@ -47,7 +50,6 @@ use std::rc::Rc;
 
 use crate::linux::kernel::Failure;
 
-const PAGE: u64 = 4096;
 /// A larger mapping, such as the shadow memory of a sanitizer, would take too long to read through.
 const LARGEST_READ: u64 = 64 << 30;
 

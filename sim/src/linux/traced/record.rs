@@ -11,6 +11,7 @@ use super::space::Space;
 use crate::engine::trace::code;
 use crate::engine::with_world;
 use crate::linux::kernel::{Arguments, Call, Failure, Key, Memory, Process, Result, argument_count};
+use crate::linux::syscall::{SYS_EPOLL_WAIT, SYS_GETPGRP, SYS_INOTIFY_INIT};
 
 /// The most bytes of a call's input in the trace.
 const SHOWN: usize = 64;
@@ -76,11 +77,11 @@ impl<'a> Recorder<'a> {
 /// Returns how many arguments of a call are recorded: those that it always has.
 fn used_arguments(call: Call) -> usize {
     match call.number {
-        libc::SYS_getpgrp | libc::SYS_inotify_init => 0,
+        SYS_GETPGRP | SYS_INOTIFY_INIT => 0,
         libc::SYS_prctl => 1,
         libc::SYS_fcntl | libc::SYS_ioctl => 2,
         libc::SYS_futex | libc::SYS_openat | libc::SYS_semctl => 3,
-        libc::SYS_epoll_wait => 4,
+        SYS_EPOLL_WAIT => 4,
         _ => argument_count(call).unwrap_or(1).min(4),
     }
 }

@@ -9,10 +9,12 @@ use super::layout::{self, Layout};
 use super::meter::Meter;
 use super::preemption::Code;
 use super::tracee::Tracee;
-use super::{PAGE, image, maps, processor, snapshot};
+use super::{arch, image, maps, patches, snapshot};
+use crate::linux::kernel::abi::Flags;
 use crate::linux::kernel::{
     Arguments, Key, Memory, MemoryUse, Process, Result, ensure, errno, known_flags, refuse,
 };
+use crate::linux::syscall::page_size;
 
 /// The floating-point and vector registers of a thread. They are out of date while its space has them.
 pub(super) type Vectors = Rc<RefCell<Vec<u8>>>;
@@ -39,9 +41,9 @@ pub(super) struct Space {
 
 /// Returns the pages of a range that begins at a page. They must not be those of the simulator.
 fn pages(address: u64, length: u64) -> Result<Range<u64>> {
-    ensure(address.is_multiple_of(PAGE), libc::EINVAL)?;
-    let end = length.checked_next_multiple_of(PAGE).and_then(|length| address.checked_add(length));
-    let Some(end) = end.filter(|end| *end <= layout::TOP) else { return errno(libc::ENOMEM) };
+    ensure(address.is_multiple_of(page_size()), libc::EINVAL)?;
+    let end = length.checked_next_multiple_of(page_size()).and_then(|length| address.checked_add(length));
+    let Some(end) = end.filter(|end| *end <= layout::top()) else { return errno(libc::ENOMEM) };
     if address < image::ADDRESSES.end && image::ADDRESSES.start < end {
         return refuse(format!(
             "a change of the memory at {:#x}, where the simulator has its code",
@@ -113,7 +115,7 @@ impl Space {
 
     fn mmap(&self, [hint, length, access, flags, file, offset]: Arguments) -> Result {
         const KEPT: c_int = libc::MAP_SHARED | libc::MAP_PRIVATE | libc::MAP_ANONYMOUS;
-        const PLACING: c_int = libc::MAP_FIXED | libc::MAP_FIXED_NOREPLACE | libc::MAP_32BIT;
+        const PLACING: c_int = libc::MAP_FIXED | libc::MAP_FIXED_NOREPLACE | arch::MAP_32BIT;
         /// A program cannot tell whether these have an effect.
         const HINTS: c_int = libc::MAP_NORESERVE
             | libc::MAP_POPULATE
@@ -133,7 +135,7 @@ impl Space {
         let real = (flags & KEPT | libc::MAP_FIXED | libc::MAP_NORESERVE) as u64;
         let arguments = [range.start, length, access, real, file, offset];
         if has(libc::MAP_ANONYMOUS) {
-            processor::note_generated(&self.tracee, access);
+            arch::note_generated(&self.tracee, access);
         }
         let first = if has(libc::MAP_ANONYMOUS) {
             self.tracee.call(libc::SYS_mmap, arguments)?;
@@ -142,7 +144,7 @@ impl Space {
         } else {
             self.tracee.map_file(arguments)?;
             if access as c_int & libc::PROT_EXEC != 0 && !has(libc::MAP_SHARED) {
-                processor::patch(&self.tracee, file as c_int, offset, &range)?;
+                patches::apply(&self.tracee, file as c_int, offset, &range)?;
             }
             has(libc::MAP_SHARED)
                 .then(|| Key { space: 1 << 63 | snapshot::file_number(file as c_int), address: offset })
@@ -165,10 +167,13 @@ impl Space {
             ensure(flags & libc::MAP_FIXED_NOREPLACE == 0 || layout.is_free(&range), libc::EEXIST)?;
             return Ok(range);
         }
-        let wanted = pages(hint / PAGE * PAGE, length).ok().filter(|range| layout.is_free(range));
-        let limit = if flags & libc::MAP_32BIT != 0 { 1 << 31 } else { layout::MAPPINGS };
+        let wanted =
+            pages(hint / page_size() * page_size(), length).ok().filter(|range| layout.is_free(range));
+        let limit = if Flags(flags).has(arch::MAP_32BIT) { 1 << 31 } else { layout::mappings() };
         let found = || {
-            length.checked_next_multiple_of(PAGE).and_then(|it| layout.find(it, limit).map(|at| at..at + it))
+            length
+                .checked_next_multiple_of(page_size())
+                .and_then(|it| layout.find(it, limit).map(|at| at..at + it))
         };
         wanted.or_else(found).map_or(errno(libc::ENOMEM), Ok)
     }
@@ -205,8 +210,8 @@ impl Space {
 
     fn brk(&self, wanted: u64) -> Result {
         let heap = self.layout.borrow().heap.clone();
-        if (heap.start..layout::TOP).contains(&wanted) {
-            let (old, new) = (heap.end.next_multiple_of(PAGE), wanted.next_multiple_of(PAGE));
+        if (heap.start..layout::top()).contains(&wanted) {
+            let (old, new) = (heap.end.next_multiple_of(page_size()), wanted.next_multiple_of(page_size()));
             let flags = (libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_FIXED_NOREPLACE) as u64;
             let changed = match new.cmp(&old) {
                 std::cmp::Ordering::Greater => {
@@ -261,7 +266,7 @@ impl Memory for Space {
         while text.len() < limit {
             let (start, at) = (text.len(), address.wrapping_add(text.len() as u64));
             // The next page may be missing.
-            let length = ((PAGE - at % PAGE) as usize).min(limit - start).min(start.max(256));
+            let length = ((page_size() - at % page_size()) as usize).min(limit - start).min(start.max(256));
             self.tracee.read(at, length, &mut text)?;
             if let Some(zero) = text[start..].iter().position(|byte| *byte == 0) {
                 text.truncate(start + zero);
@@ -289,7 +294,7 @@ impl Memory for Space {
             libc::SYS_brk => self.brk(a),
             libc::SYS_madvise => self.madvise(arguments),
             libc::SYS_mprotect => {
-                processor::note_generated(&self.tracee, c);
+                arch::note_generated(&self.tracee, c);
                 let range = pages(a, b)?;
                 if c as c_int & libc::PROT_WRITE != 0 {
                     self.forget_code(&range);
@@ -299,11 +304,11 @@ impl Memory for Space {
             libc::SYS_msync => self.check_mapped(a, b),
             // No page is ever swapped out.
             libc::SYS_mlock | libc::SYS_mlock2 | libc::SYS_munlock => {
-                self.check_mapped(a - a % PAGE, b.saturating_add(a % PAGE))
+                self.check_mapped(a - a % page_size(), b.saturating_add(a % page_size()))
             }
             libc::SYS_mincore => self
                 .check_mapped(a, b)
-                .and_then(|_| self.write(c, &vec![1; b.div_ceil(PAGE) as usize]))
+                .and_then(|_| self.write(c, &vec![1; b.div_ceil(page_size()) as usize]))
                 .map(|()| 0),
             // One thread runs at a time, so each barrier holds. The first command asks for all commands.
             libc::SYS_membarrier => match a as u32 {

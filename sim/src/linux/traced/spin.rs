@@ -13,9 +13,10 @@ use std::time::Duration;
 
 use rustc_hash::FxHasher;
 
-use super::tracee::{Registers, Stop, Tracee, words};
-use super::{LARGEST_READ, PAGE};
+use super::LARGEST_READ;
+use super::tracee::{Stop, Tracee};
 use crate::linux::kernel::Result;
+use crate::linux::syscall::{Registers, page_size};
 use crate::model::collect::CollectByInsert;
 
 /// A traced process is interrupted each time it has used this much CPU time, to detect spin loops.
@@ -69,7 +70,7 @@ pub(super) fn run(
             return Ok(Halt::Exceeds(excess));
         }
         // A thread whose stack pointer moves probably computes. The last search is complete in any case.
-        let has_moved = std::mem::replace(&mut stack, tracee.registers()?.rsp) != stack;
+        let has_moved = std::mem::replace(&mut stack, tracee.registers()?.sp) != stack;
         let most = ticks * STEPS_PER_TICK;
         let count = if has_moved && most <= MAX_STEPS { most / 8 } else { most };
         // The first tick may come at once.
@@ -92,7 +93,7 @@ pub(super) fn walk(tracee: &Tracee, count: usize) -> Result<Halt> {
 /// in this way, so the moment of the search hardly matters.
 fn locate_loop(tracee: &Tracee) -> Result<Halt> {
     let mut addresses = Vec::new();
-    if let Some(stop) = observe(tracee, MAX_STEPS, |registers| addresses.push(registers.rip))? {
+    if let Some(stop) = observe(tracee, MAX_STEPS, |registers| addresses.push(registers.pc))? {
         return Ok(Halt::Stopped(stop));
     }
     let stretches = addresses
@@ -114,7 +115,7 @@ fn state(tracee: &Tracee) -> Result<u64> {
 }
 
 fn state_of(registers: &Registers) -> u64 {
-    hash(words(Registers { orig_rax: 0, ..*registers }))
+    hash(registers.state())
 }
 
 fn steps(tracee: &Tracee, count: usize) -> Result<Option<Stop>> {
@@ -183,9 +184,10 @@ fn whole_state(tracee: &Tracee) -> Option<u64> {
     let table = File::open(tracee.proc_file("pagemap").ok()?).ok()?;
     for line in String::from_utf8_lossy(&maps).lines() {
         let mut fields = line.split(['-', ' ']);
-        let mut next_page = || u64::from_str_radix(fields.next()?, 16).ok().map(|address| address / PAGE);
+        let mut next_page =
+            || u64::from_str_radix(fields.next()?, 16).ok().map(|address| address / page_size());
         let (first, end) = (next_page()?, next_page()?);
-        if !fields.next()?.starts_with("rw") || end - first > LARGEST_READ / PAGE {
+        if !fields.next()?.starts_with("rw") || end - first > LARGEST_READ / page_size() {
             continue;
         }
         for start in (first..end).step_by(PIECE as usize) {
@@ -193,7 +195,7 @@ fn whole_state(tracee: &Tracee) -> Option<u64> {
             table.read_exact_at(&mut entries, 8 * start).ok()?;
             for (page, _) in (start..).zip(entries.chunks(8)).filter(|(_, entry)| entry[7] & TOUCHED != 0) {
                 bytes.clear();
-                tracee.read(page * PAGE, PAGE as usize, &mut bytes).ok()?;
+                tracee.read(page * page_size(), page_size() as usize, &mut bytes).ok()?;
                 all = hash((all, page, &bytes));
             }
         }

@@ -2,8 +2,9 @@
 
 use super::loader::{Command, Loaded, SEGMENT_HEADER};
 use super::space::Space;
-use super::{PAGE, frame, image, layout};
+use super::{arch, image, layout};
 use crate::linux::kernel::{Caller, Memory, Result, random_bytes};
+use crate::linux::syscall::page_size;
 
 /// The maximum total size of all arguments and environment variables, in bytes.
 pub(super) const MAX_COMMAND: usize = 2 << 20;
@@ -17,7 +18,7 @@ struct Top(Vec<u8>);
 
 impl Top {
     fn address(&self) -> u64 {
-        layout::TOP - self.0.len() as u64
+        layout::top() - self.0.len() as u64
     }
 
     fn push(&mut self, bytes: &[u8]) -> u64 {
@@ -46,14 +47,13 @@ pub(super) fn create(caller: &Caller<'_>, space: &Space, command: &Command, load
     let mut top = Top(vec![0; 8]);
     let path = top.push_text(&command.path);
     let (environment, arguments) = (top.push_texts(&command.environment), top.push_texts(&command.arguments));
-    let (platform, random) = (top.push_text(b"x86_64"), top.push(&random_bytes(16)));
+    let (platform, random) = (top.push_text(std::env::consts::ARCH.as_bytes()), top.push(&random_bytes(16)));
     let identity = caller.process.identity.get();
     let auxiliary = [
         [libc::AT_SYSINFO_EHDR, image::VDSO],
-        [AT_MINSIGSTKSZ, frame::MAX_LENGTH],
-        // The features that every CPU with x86-64 has.
-        [libc::AT_HWCAP, 0x078b_fbff],
-        [libc::AT_PAGESZ, PAGE],
+        [AT_MINSIGSTKSZ, arch::MAX_SIGNAL_FRAME],
+        [libc::AT_HWCAP, arch::hardware_capabilities()],
+        [libc::AT_PAGESZ, page_size()],
         [libc::AT_CLKTCK, 100],
         [libc::AT_PHDR, loaded.table],
         [libc::AT_PHENT, SEGMENT_HEADER as u64],
@@ -79,13 +79,16 @@ pub(super) fn create(caller: &Caller<'_>, space: &Space, command: &Command, load
     space.auxiliary.replace(bytes_of(auxiliary));
 
     // Unmapped memory stays below it.
-    let most = layout::TOP - layout::MAPPINGS - (1 << 20);
-    let length =
-        caller.process.stack_limit().clamp(top.0.len() as u64 + (128 << 10), most).next_multiple_of(PAGE);
+    let most = layout::top() - layout::mappings() - (1 << 20);
+    let length = caller
+        .process
+        .stack_limit()
+        .clamp(top.0.len() as u64 + (128 << 10), most)
+        .next_multiple_of(page_size());
     let access =
         libc::PROT_READ | libc::PROT_WRITE | if loaded.has_executable_stack { libc::PROT_EXEC } else { 0 };
     let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_FIXED;
-    space.change(libc::SYS_mmap, [layout::TOP - length, length, access as u64, flags as u64, 0, 0])?;
+    space.change(libc::SYS_mmap, [layout::top() - length, length, access as u64, flags as u64, 0, 0])?;
     top.0.reverse();
     space.write(pointer, &top.0).map(|()| pointer)
 }

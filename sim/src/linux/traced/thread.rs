@@ -14,10 +14,11 @@ use super::pace::Pace;
 use super::preemption::Preemption;
 use super::space::{Space, Vectors};
 use super::spin::{self, Halt};
-use super::tracee::{BREAKPOINTS, Registers, Stop, words};
+use super::tracee::{BREAKPOINTS, Stop};
 use crate::engine::executables::EndlessLoop;
 use crate::engine::with_world;
 use crate::linux::kernel::{self, Caller, Delivery, Failure, Memory, Process, Result};
+use crate::linux::syscall::Registers;
 use crate::process::Exit;
 
 /// The stops of a node between two samples of what it costs.
@@ -82,8 +83,7 @@ impl Thread {
                 End::Process(Exit::Signal(signal)) => {
                     cores.write(tid, signal);
                     for observer in &self.machine.handle.program.on_fatal_signal {
-                        let registers = words(self.registers);
-                        observer(signal, &self.space.state_of(&self.process, &self.kernel, registers));
+                        observer(signal, &self.space.state_of(&self.process, &self.kernel, self.registers));
                     }
                 }
                 // Commands of a script may fail as a matter of course.
@@ -119,7 +119,7 @@ impl Thread {
         space.load(&self.vectors)?;
         let mut addresses = loops.iter().copied().chain(self.preemption.target);
         space.tracee.set_breakpoints(std::array::from_fn(|_| addresses.next().unwrap_or(0)))?;
-        super::processor::note_stop(&space.tracee);
+        super::arch::note_stop(&space.tracee);
         space.tracee.set_registers(&self.registers)?;
         let page = machine.launcher.page();
         page.processor.store(self.kernel.processor().into(), Relaxed);
@@ -130,7 +130,7 @@ impl Thread {
         let run = || self.past_tracepoints(is_parked || steps > 0 || !loops.is_empty(), run);
         let halt = machine.clock.during(page, self.pace.tick(&machine.load), run)?;
         self.registers = space.tracee.registers()?;
-        self.kernel.inspection.registers.set(words(self.registers));
+        self.kernel.inspection.registers.set(self.registers);
         machine.cores.record_stop(self.kernel.tid, || Stopped {
             process: self.process.clone(),
             space: space.clone(),
@@ -151,7 +151,7 @@ impl Thread {
                 return self.deliver(None).await;
             }
             Halt::Stopped(Stop::Fault(signal)) => self.fault(signal)?,
-            Halt::Stopped(Stop::Breakpoint) if loops.contains(&self.registers.rip) => {
+            Halt::Stopped(Stop::Breakpoint) if loops.contains(&self.registers.pc) => {
                 if !self.pace.count_round() {
                     return Ok(());
                 }
@@ -206,7 +206,7 @@ impl Thread {
     /// Answers an instruction that the simulator has made fault. Any other fault is a signal for the program.
     fn fault(&mut self, signal: c_int) -> Next {
         let info = self.space.tracee.signal_info()?;
-        if signal == libc::SIGSEGV && info[1] as c_int == libc::SI_KERNEL && self.emulate() {
+        if self.emulate(signal, info[1] as c_int) {
             return Ok(());
         }
         let delivery = self.caller(&*self.space).fault(signal);
@@ -222,7 +222,7 @@ impl Thread {
                 _ => true,
             };
             if interrupted.take() == Some(Failure::Restart) && restarts {
-                (self.registers.rax, self.registers.rip) = (self.registers.orig_rax, self.registers.rip - 2);
+                self.registers.restart_call();
             }
             match delivery {
                 Some(delivery) => self.react(delivery, None)?,

@@ -93,7 +93,7 @@ impl World {
     #[track_caller]
     fn add_executable(self, name: &str, program: Program, starts: bool) -> NodeId {
         // This comes first, because another platform would fail to find the program, which is not the reason.
-        if !cfg!(has_tracer) {
+        if !cfg!(has_kernel) {
             return self.refuse_node(name, super::NO_EXECUTABLES);
         }
         let handle = match Handle::new(program) {

@@ -8,7 +8,8 @@ const NUMBER: u32 = 0;
 const ARCHITECTURE: u32 = 4;
 const FIRST_ARGUMENT: u32 = 16;
 
-const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
+/// `AUDIT_ARCH_X86_64` or `AUDIT_ARCH_AARCH64`.
+const NATIVE: u32 = if cfg!(target_arch = "x86_64") { 0xc000_003e } else { 0xc000_00b7 };
 const FIRST_X32_CALL: u32 = 0x4000_0000;
 
 /// The system calls that fail as if the kernel did not implement them.
@@ -73,5 +74,5 @@ pub(super) fn program() -> Vec<sock_filter> {
     native.extend(when(BPF_JEQ, libc::SYS_clone as u32, &clone));
     native.push(allow);
 
-    [vec![load(ARCHITECTURE)], when(BPF_JEQ, AUDIT_ARCH_X86_64, &native), vec![unavailable]].concat()
+    [vec![load(ARCHITECTURE)], when(BPF_JEQ, NATIVE, &native), vec![unavailable]].concat()
 }

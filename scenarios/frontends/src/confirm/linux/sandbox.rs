@@ -110,7 +110,7 @@ pub(super) fn spawn_supervisor(mut command: Command) -> io::Result<Child> {
         unshare(UnshareFlags::NEWNS | UnshareFlags::NEWNET | UnshareFlags::NEWPID)?;
         // SAFETY: this process has one thread, and after the fork both parent and child only make
         // system calls.
-        let child = unsafe { libc::syscall(libc::SYS_fork) };
+        let child = unsafe { libc::syscall(libc::SYS_clone, libc::SIGCHLD as usize, 0_usize) };
         check(child)?;
         process::set_parent_process_death_signal(Some(Signal::KILL))?;
         if child == 0 {

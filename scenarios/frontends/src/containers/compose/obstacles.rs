@@ -46,7 +46,7 @@ impl Remedy {
             "devices" | "gpus" | "runtime" => "the service runs without the host's devices",
             "pid" | "ipc" | "uts" | "cgroup" | "userns_mode" => "the service has its own namespaces",
             "sysctls" => "the kernel keeps its default settings",
-            "platform" => "the image must be built for linux/amd64",
+            "platform" => "the image must be built for Linux on the host's architecture",
             "driver" | "driver_opts" => "a volume starts empty, and a network is a bridge",
             "enable_ipv6" | "ipv6_address" => "services reach each other over IPv4",
             "volumes_from" => "the service has only the volumes that it lists",

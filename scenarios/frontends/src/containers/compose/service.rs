@@ -206,7 +206,7 @@ impl Service {
             "deploy" => self.deploy(node)?,
             "ulimits" => node.settings()?.into_iter().try_for_each(|it| self.limit(it))?,
             "network_mode" if matches!(node.text()?, "bridge" | "default") => {}
-            "platform" => _ = node.one_of(&["linux/amd64", "linux/x86_64", "linux"])?,
+            "platform" => _ = node.one_of(crate::containers::PLATFORMS)?,
             "privileged" if !node.flag()? => {}
             key if NO_EFFECT.contains(&key) => {}
             _ => return node.unsupported(),

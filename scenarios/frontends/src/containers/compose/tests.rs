@@ -56,7 +56,7 @@ fn what_is_not_supported_is_named() {
         ("deploy: {endpoint_mode: vip}", "the key `endpoint_mode` is not supported"),
         ("volumes: ['./engine.sock:/s']", "/p/engine.sock is not supported"),
         ("volumes: ['v:/v']", "`v` is not among the `volumes`"),
-        ("platform: linux/arm64", "`linux/arm64` is not supported"),
+        ("platform: linux/s390x", "`linux/s390x` is not supported"),
         ("user: ${EMPTY:?set it}", "5: `user`: the environment variable EMPTY needs a value: set it"),
         ("depends_on: [s]", "a cycle among s"),
         ("depends_on: [t]", "`t`, which is no active service"),

@@ -12,7 +12,7 @@ use super::layer::Layer;
 use super::store::Store;
 
 const TAG: &str = "org.opencontainers.image.ref.name";
-const PLATFORM: &str = "linux/amd64";
+const PLATFORM: &str = crate::containers::PLATFORMS[0];
 
 pub(super) struct Manifest {
     /// The digest of the configuration, which Docker calls the image's id. It covers the layers.

@@ -106,9 +106,6 @@ impl Worker {
         events: &Sender<Event>,
         cpu_seconds: Rc<Cell<f64>>,
     ) -> io::Result<Worker> {
-        // Print any platform warning from the parent process, because a worker's stderr is not
-        // shown.
-        guard::warn_of_platform();
         let mut command = protocol::command(program, limits);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = if limits.any_addresses {

@@ -41,9 +41,7 @@ pub(super) use inode_file::SECTOR;
 pub(crate) use inotify::Inotify;
 pub(super) use locks::LockOwner;
 pub(crate) use lower::is_system;
-#[cfg(target_arch = "x86_64")]
-pub(crate) use mapping::memory_file_number;
-pub(crate) use mapping::{Mapping, memory_file};
+pub(crate) use mapping::{Mapping, memory_file, memory_file_number};
 use place::Place;
 pub(crate) use programs::Executable;
 pub(crate) use pseudo::PseudoFile;

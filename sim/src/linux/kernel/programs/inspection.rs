@@ -10,6 +10,7 @@ use crate::linux::kernel::failure::{Result, absent, ensure};
 use crate::linux::kernel::memory::Buffer;
 use crate::linux::kernel::process::Task;
 use crate::linux::kernel::{Caller, Kernel, Process, Signal, Thread};
+use crate::linux::syscall::Registers;
 
 const GETREGS: u64 = 12;
 const ATTACH: u64 = 16;
@@ -23,7 +24,7 @@ pub(crate) struct Inspection {
     /// Whether the tracer has still to wait for the stop.
     is_unreported: Cell<bool>,
     /// The general-purpose registers at its last stop.
-    pub(crate) registers: Cell<[u64; 27]>,
+    pub(crate) registers: Cell<Registers>,
 }
 
 impl Kernel {
@@ -75,6 +76,7 @@ impl Caller<'_> {
         }
         let Task { process, thread } = self.task(tid)?;
         let Inspection { tracer, is_unreported, registers } = &thread.inspection;
+        let registers = registers.get().words();
         ensure(request == ATTACH || tracer.get() == self.process.pid, libc::ESRCH)?;
         match request {
             ATTACH => {
@@ -91,14 +93,15 @@ impl Caller<'_> {
                 tracer.set(0);
                 process.family.wake();
             }
-            GETREGS => self.memory.put(data, &registers.get())?,
+            GETREGS => self.memory.put(data, &registers)?,
             _ => {
                 // Reject other register sets with the error that Linux returns when the CPU lacks
                 // them.
                 ensure(address == libc::NT_PRSTATUS as u64, libc::EINVAL)?;
                 let room: Buffer = self.memory.get(data)?;
-                self.memory.scatter(&[room], bytes_of(&registers.get()))?;
-                self.memory.put(data, &Buffer { length: room.length.min(size_of_val(registers)), ..room })?;
+                self.memory.scatter(&[room], bytes_of(&registers))?;
+                self.memory
+                    .put(data, &Buffer { length: room.length.min(size_of_val(&registers)), ..room })?;
             }
         }
         Ok(())

@@ -9,6 +9,7 @@ use crate::linux::kernel::Caller;
 use crate::linux::kernel::abi::{Flags, Ptr, c_struct, zeroed};
 use crate::linux::kernel::failure::{Result, absent, ensure, errno, known_flags};
 use crate::linux::kernel::fs::memory_file;
+use crate::linux::syscall::page_size;
 
 pub(super) type Segments = Objects<Segment>;
 
@@ -65,7 +66,6 @@ impl Segments {
     }
 }
 
-#[cfg(has_tracer)]
 impl crate::linux::kernel::Kernel {
     /// Returns the real descriptors of all memory that programs can map and change.
     pub(crate) fn memory_files(&self) -> Vec<c_int> {
@@ -98,7 +98,7 @@ impl Caller<'_> {
 
     pub(in crate::linux::kernel) fn shmat(&self, id: c_int, address: u64, flags: Flags) -> Result {
         known_flags("shmat", flags.0, libc::SHM_RDONLY | libc::SHM_RND)?;
-        let address = if flags.has(libc::SHM_RND) { address & !0xfff } else { address };
+        let address = if flags.has(libc::SHM_RND) { address - address % page_size() } else { address };
         let (mut segment, writes) = (self.kernel.programs.segments.at(id)?, !flags.has(libc::SHM_RDONLY));
         segment.permissions().check(self.process, if writes { READ | WRITE } else { READ })?;
         let access = libc::PROT_READ | if writes { libc::PROT_WRITE } else { 0 };

@@ -20,12 +20,15 @@ pub(super) type Semaphores = Objects<Set>;
 
 plain!(sembuf { sem_num, sem_op, sem_flg });
 
+/// On x86-64, an unused word follows each time.
+const TIME_WORDS: usize = if cfg!(target_arch = "x86_64") { 2 } else { 1 };
+
 c_struct! {
-    /// The `semid64_ds` of x86-64, where an unused word follows each time.
+    /// A `semid64_ds`.
     struct Status {
         permissions: Permissions,
-        operated_at: [u64; 2],
-        changed_at: [u64; 2],
+        operated_at: [u64; TIME_WORDS],
+        changed_at: [u64; TIME_WORDS],
         size: u64,
         unused: [u64; 2],
     }
@@ -116,7 +119,8 @@ impl Caller<'_> {
     pub(in crate::linux::kernel) fn semget(&self, key: c_int, count: u32, flags: Flags) -> Result {
         ensure(count <= MAX_SEMAPHORES, libc::EINVAL)?;
         self.kernel.programs.semaphores.get(self.process, key, count.into(), flags, |permissions| {
-            let status = Status { permissions, size: count.into(), changed_at: [now(), 0], ..zeroed() };
+            let mut status = Status { permissions, size: count.into(), ..zeroed() };
+            status.changed_at[0] = now();
             Ok(Set {
                 status,
                 semaphores: vec![Semaphore::default(); count as usize],

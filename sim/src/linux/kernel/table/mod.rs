@@ -4,7 +4,7 @@
 mod absent;
 mod files;
 mod processes;
-#[cfg(all(test, has_tracer))]
+#[cfg(test)]
 mod reference;
 mod row;
 mod sockets;

@@ -15,7 +15,7 @@ calls! { |sys|
     Exec clone(_flags: u64) => ENTRANCE;
     #[cfg(target_arch = "x86_64")]
     Exec fork | vfork() => ENTRANCE;
-    /// Programs for x86-64, and scripts. The bits setuid and setgid have no effect, as with `nosuid`.
+    /// Programs for the host's architecture, and scripts. The bits setuid and setgid have no effect, as with `nosuid`.
     Exec execve | execveat(_path: u64) => ENTRANCE;
     Exec exit | exit_group | set_tid_address | set_robust_list | get_robust_list(_first: u64) => ENTRANCE;
     Exec rt_sigreturn() => ENTRANCE;

@@ -63,6 +63,7 @@ fn every_call_is_simulated_or_absent_for_a_reason() {
 }
 
 #[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "the page also lists the older calls that only x86-64 has")]
 fn the_page_shows_the_table() {
     let page = std::fs::read_to_string(PAGE).unwrap();
     let (head, shown) = page.split_once(BEGIN).expect("the marker");

@@ -1,18 +1,16 @@
 //! The address space that processes share with each other and with the test.
 //!
 //! [`inheritance`] and [`allocator`] decide which static variables a process gets, and with which values. [`arguments`] gives it
-//! its own command line. `vdso` and `counter` close the two ways to read the machine's clock without a system call.
+//! its own command line. `vdso` and [`trap_counter`] close the two ways to read the machine's clock without a system call.
 
 pub(super) mod allocator;
 pub(super) mod arguments;
-#[cfg(target_arch = "x86_64")]
-mod counter;
 pub(super) mod inheritance;
-#[cfg(target_arch = "x86_64")]
 mod vdso;
 
 use std::ops::Range;
 
+use super::arch::{load, trap_counter};
 use crate::guard;
 use crate::process::Options;
 use crate::process::options::Change;
@@ -22,10 +20,9 @@ const WORD: usize = size_of::<usize>();
 /// Prepares this fork, before the static variables for its first process are copied.
 pub(super) fn install() {
     // Without the trap, which has said so, a system call tells the machine's time too.
-    #[cfg(target_arch = "x86_64")]
     if crate::linux::interpose::trap::is_available() {
         // The functions of the vDSO read the counter themselves.
-        if let Err(why) = guard::suspend(|| vdso::redirect().and_then(|()| counter::trap())) {
+        if let Err(why) = guard::suspend(|| vdso::redirect().and_then(|()| trap_counter())) {
             crate::linux::fork::notes::note_once(&format!(
                 "this host does not let a program {why}, so processes that bypass libc can read the machine's clock"
             ));
@@ -53,23 +50,6 @@ pub(crate) fn begin(name: &str, options: &Options) {
 /// Returns the addresses of the aligned words in a range.
 fn words(memory: &Range<usize>) -> impl Iterator<Item = usize> + use<> {
     (memory.start.next_multiple_of(WORD)..memory.end.saturating_sub(WORD - 1)).step_by(WORD)
-}
-
-/// Returns a word of memory, whatever its type is.
-///
-/// # Safety
-/// The address must be aligned and readable.
-#[inline(always)]
-unsafe fn load(address: usize) -> usize {
-    let word;
-    // SAFETY: by this function's contract. Unlike Rust, an instruction may read padding.
-    unsafe {
-        #[cfg(target_arch = "x86_64")]
-        std::arch::asm!("mov {}, [{}]", out(reg) word, in(reg) address, options(nostack, readonly, preserves_flags));
-        #[cfg(target_arch = "aarch64")]
-        std::arch::asm!("ldr {}, [{}]", out(reg) word, in(reg) address, options(nostack, readonly, preserves_flags));
-    }
-    word
 }
 
 /// Returns the bytes of static variables.

@@ -10,31 +10,9 @@ use std::slice::from_raw_parts;
 
 use libc::{Elf64_Ehdr, Elf64_Shdr, Elf64_Sym};
 
+use crate::linux::linked::arch::vdso_replacement;
+
 const DYNAMIC_SYMBOLS: u32 = 11;
-
-/// Returns the code that replaces a function.
-fn replacement(name: &CStr) -> Option<Vec<u8>> {
-    let number = match name.to_bytes() {
-        b"__vdso_clock_gettime" => libc::SYS_clock_gettime,
-        b"__vdso_clock_getres" => libc::SYS_clock_getres,
-        b"__vdso_gettimeofday" => libc::SYS_gettimeofday,
-        b"__vdso_time" => libc::SYS_time,
-        b"__vdso_getcpu" => libc::SYS_getcpu,
-        // A caller that asks for the size of its state passes -1 as the fifth argument, gets an error, and does without.
-        b"__vdso_getrandom" => {
-            // `inc r8; jnz +4; push -ENOSYS; pop rax; ret`, then as below.
-            let query = [0x49, 0xff, 0xc0, 0x75, 0x04, 0x6a, -libc::ENOSYS as u8, 0x58, 0xc3];
-            return Some([&query[..], &system_call(libc::SYS_getrandom)].concat());
-        }
-        _ => return None,
-    };
-    Some(system_call(number))
-}
-
-/// `mov eax, number; syscall; ret`. Functions and system calls have their first three arguments in the same registers.
-fn system_call(number: libc::c_long) -> Vec<u8> {
-    [&[0xb8][..], &(number as u32).to_le_bytes(), &[0x0f, 0x05, 0xc3]].concat()
-}
 
 /// Replaces the functions in this fork. The error says what the host forbids.
 pub(super) fn redirect() -> Result<(), &'static str> {
@@ -59,12 +37,10 @@ pub(super) fn redirect() -> Result<(), &'static str> {
     for symbol in symbols {
         // SAFETY: a name in the table of names.
         let name = unsafe { CStr::from_ptr((names + symbol.st_name as usize) as *const _) };
-        let Some(code) = replacement(name) else { continue };
-        // A function may be a single jump, with padding up to the next one.
-        if (symbol.st_value + symbol.st_size).next_multiple_of(16) < symbol.st_value + code.len() as u64 {
-            continue;
+        let start = base + symbol.st_value as usize;
+        if let Some(code) = vdso_replacement(name, start..start + symbol.st_size as usize)? {
+            memory.write_all_at(&code, start as u64).map_err(|_| FORBIDDEN)?;
         }
-        memory.write_all_at(&code, base as u64 + symbol.st_value).map_err(|_| FORBIDDEN)?;
     }
     Ok(())
 }

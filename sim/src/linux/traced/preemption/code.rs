@@ -1,6 +1,6 @@
 //! The code of an address space, and the breakpoints in it.
 //!
-//! A breakpoint is an `int3` that is removed when a thread reaches it. So a site that runs once has the same chance as one in
+//! A breakpoint is a trapping instruction that is removed when a thread reaches it. So a site that runs once has the same chance as one in
 //! a hot loop, and no loop becomes slow.
 #![expect(unsafe_code, reason = "borrows a descriptor")]
 
@@ -16,11 +16,11 @@ use std::sync::Arc;
 
 use super::sites::{Owner, Sites};
 use crate::linux::kernel::{Arguments, Result};
+use crate::linux::traced::arch::{BREAKPOINT, Patch};
 use crate::linux::traced::tracee::Tracee;
 use crate::process::MappedCode;
 use crate::schedule::strategy::Dice;
 
-const INT3: u8 = 0xcc;
 /// The most sites between one that was reached and a neighbour that gets a breakpoint.
 const NEIGHBOURS: u64 = 24;
 
@@ -41,7 +41,7 @@ struct Region {
 
 #[derive(Clone, Copy)]
 struct Breakpoint {
-    replaced: u8,
+    replaced: Patch,
     owner: Owner,
 }
 
@@ -55,7 +55,7 @@ pub(crate) struct Code {
     generated: BTreeMap<u64, u64>,
     breakpoints: BTreeMap<u64, Breakpoint>,
     /// The bytes that [tracepoints](super::tracepoints) have replaced. None is at a breakpoint.
-    tracepoints: BTreeMap<u64, u8>,
+    tracepoints: BTreeMap<u64, Patch>,
     /// The addresses at which threads have stopped, for each owner.
     reached: [Vec<u64>; 2],
     pub(super) shares_memory: bool,
@@ -172,7 +172,7 @@ impl Code {
     fn insert(&mut self, tracee: &Tracee, address: Option<u64>, owner: Owner) {
         // The file may have been truncated.
         if let Some(address) = address.filter(|address| !self.has_breakpoint(*address))
-            && let Ok(replaced) = tracee.patch(address, INT3)
+            && let Ok(replaced) = tracee.patch(address, BREAKPOINT)
         {
             self.record(address, replaced, owner);
         }
@@ -182,14 +182,14 @@ impl Code {
         addresses.sort_unstable();
         addresses.dedup();
         addresses.retain(|address| !self.has_breakpoint(*address));
-        for (address, replaced) in addresses.iter().zip(tracee.patch_all(&addresses, INT3)) {
+        for (address, replaced) in addresses.iter().zip(tracee.patch_all(&addresses, BREAKPOINT)) {
             if let Some(replaced) = replaced {
                 self.record(*address, replaced, owner);
             }
         }
     }
 
-    fn record(&mut self, address: u64, replaced: u8, owner: Owner) {
+    fn record(&mut self, address: u64, replaced: Patch, owner: Owner) {
         let replaced = self.tracepoints.remove(&address).unwrap_or(replaced);
         self.breakpoints.insert(address, Breakpoint { replaced, owner });
     }
@@ -215,7 +215,7 @@ impl Code {
         sites.sort_unstable();
         sites.dedup();
         sites.retain(|site| !self.has_breakpoint(*site) && !self.tracepoints.contains_key(site));
-        let replaced = tracee.patch_all(&sites, INT3);
+        let replaced = tracee.patch_all(&sites, BREAKPOINT);
         self.tracepoints
             .extend(sites.into_iter().zip(replaced).filter_map(|(site, byte)| Some((site, byte?))));
     }

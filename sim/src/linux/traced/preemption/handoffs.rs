@@ -91,7 +91,7 @@ impl Thread {
     pub(super) async fn before_lock(&mut self) -> Result<bool> {
         let (machine, now) = (self.machine.clone(), self.machine.now());
         let rare = machine.stalls.as_ref().map(|it| &it.rare_wake).filter(|it| it.watches_locks(now));
-        let is_at_lock = || self.space.code.borrow().locks().any(|lock| lock == self.registers.rip);
+        let is_at_lock = || self.space.code.borrow().locks().any(|lock| lock == self.registers.pc);
         let Some(rare) = rare.filter(|_| is_at_lock()) else { return Ok(false) };
         rare.locks_left.update(|left| left - 1);
         let nanos = rare.runs_at.get() - now + YIELD_NS;
@@ -104,7 +104,7 @@ impl Thread {
 
     /// Requests a stall at the current instruction. Returns whether the thread has stalled.
     async fn hand_off(&self, aim: Aim) -> bool {
-        let place = Place::Instruction { pid: self.process.pid, address: self.registers.rip };
+        let place = Place::Instruction { pid: self.process.pid, address: self.registers.pc };
         let interest = Interest { aim: Some(aim), ..self.interest(true, false) };
         let Some(time) = self.stalls().and_then(|it| it.visit(place, interest).stall) else { return false };
         self.stall(time, place).await;

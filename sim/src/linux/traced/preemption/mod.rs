@@ -1,6 +1,6 @@
 //! Preempts the threads of unmodified executables to expose races.
 //!
-//! [`sites`] finds the instructions in a binary that may [`access`] shared memory, and [`code`]
+//! [`sites`] finds the instructions in a binary that may access shared memory, and [`code`]
 //! sets breakpoints on some of them. [`stalls`] decides whether to stall (briefly suspend) a thread
 //! at a breakpoint or system call, and [`handoffs`] adds stalls when threads wake each other.
 //! [`stacks`] and [`tracepoints`] tell the test where threads are.
@@ -8,7 +8,6 @@
 //! JIT-compiled code cannot be analysed in advance. A thread is stopped there by a hardware
 //! breakpoint on a return address, and then *walks*: it is single-stepped a random number of times.
 
-mod access;
 mod code;
 mod handoffs;
 mod sites;
@@ -17,19 +16,17 @@ mod stalls;
 mod tracepoints;
 
 pub(super) use code::Code;
+pub(super) use sites::Offsets;
 pub(super) use stalls::Stalls;
 pub(super) use tracepoints::Sightings;
 
 use std::cell::Cell;
 use std::time::Duration;
 
-use iced_x86::Instruction;
-
-use self::access::Access;
 use self::sites::Owner;
 use self::stalls::{Interest, Place, Visit};
+use super::arch::{self, Instruction};
 use super::image;
-use super::processor::decoder;
 use super::thread::Thread;
 use super::workarounds::is_compiler;
 use crate::engine::{CONTEXT, with_world};
@@ -137,12 +134,12 @@ impl Thread {
 
     /// Returns whether the `SIGTRAP` at which the thread has stopped comes from a breakpoint of the simulator.
     pub(super) fn is_at_breakpoint(&self) -> bool {
-        self.space.code.borrow().has_breakpoint(self.registers.rip.wrapping_sub(1))
+        self.space.code.borrow().has_breakpoint(self.registers.pc.wrapping_sub(arch::PAST_BREAKPOINT))
     }
 
     pub(super) async fn reach_breakpoint(&mut self) -> Result<()> {
-        self.registers.rip -= 1;
-        let (space, address) = (self.space.clone(), self.registers.rip);
+        self.registers.pc -= arch::PAST_BREAKPOINT;
+        let (space, address) = (self.space.clone(), self.registers.pc);
         let Some(owner) = space.code.borrow_mut().remove(&space.tracee, address) else { return Ok(()) };
         if self.before_lock().await? {
             return Ok(());
@@ -163,7 +160,7 @@ impl Thread {
         }
         // Some breakpoints stay, for later rounds of a loop and for other threads.
         if owner == Owner::Program && dice.below(4) < if (1..16).contains(&index) { 3 } else { 1 } {
-            if self.registers.rip == address {
+            if self.registers.pc == address {
                 self.step()?;
             }
             space.code.borrow_mut().insert_near(&space.tracee, address, owner, 0);
@@ -195,7 +192,7 @@ impl Thread {
             return;
         }
         let (stack, code) =
-            (self.space.readable(self.registers.rsp, SEARCHED_STACK), self.space.code.borrow());
+            (self.space.readable(self.registers.sp, SEARCHED_STACK), self.space.code.borrow());
         let mut words = stack.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word));
         self.preemption.target = words.find(|word| code.is_generated(*word));
     }
@@ -203,7 +200,7 @@ impl Thread {
     /// Ends a walk, or the way to a [target](Preemption::target), and perhaps walks on.
     pub(super) async fn arrive(&mut self) -> Result<()> {
         self.preemption.target = None;
-        let (address, interest) = (self.registers.rip, self.interest(true, false));
+        let (address, interest) = (self.registers.pc, self.interest(true, false));
         // A reading of the clock is not interrupted.
         if image::ADDRESSES.contains(&address) {
             return Ok(());
@@ -242,31 +239,28 @@ impl Thread {
     }
 
     fn instruction_at(&self, address: u64) -> Option<Instruction> {
-        let code = self.space.readable(address, decoder::LONGEST);
-        decoder::instructions(&code, address).next()
+        Instruction::decode(&self.space.readable(address, arch::LONGEST_INSTRUCTION), address)
     }
 
-    /// Perhaps stalls before the next instruction. An [`Access::Update`] is split: it loads before the stall and stores after it.
+    /// Perhaps stalls before the next instruction. An unlocked update is split: it loads before the stall and stores after it.
     async fn visit_instruction(&mut self, interest: Interest) -> Result<Option<Visit>> {
-        let place = Place::Instruction { pid: self.process.pid, address: self.registers.rip };
+        let place = Place::Instruction { pid: self.process.pid, address: self.registers.pc };
         let Some(visit) = self.parallel_stalls().map(|it| it.visit(place, interest)) else { return Ok(None) };
         self.trace_other_side(self.registers);
         let Some(time) = visit.stall else { return Ok(Some(visit)) };
         // Do not split a read-modify-write instruction if the thread is pinned to one CPU, where
         // instructions are atomic.
         let is_pinned = self.caller(&*self.space).affinity(&self.kernel).is_power_of_two();
-        let update = self
-            .instruction_at(self.registers.rip)
-            .filter(|it| !is_pinned && Access::of(it, false) == Some(Access::Update));
-        let target = update.and_then(|it| access::operand(&it, self.registers)).unwrap_or_default();
+        let update = self.instruction_at(self.registers.pc).filter(|_| !is_pinned);
+        let target = update.and_then(|it| it.unlocked_update(self.registers)).unwrap_or_default();
         let loaded = self.space.readable(target.start, (target.end - target.start) as usize);
         let barriers = self.space.code.borrow().barriers;
         self.stall(time, place).await;
-        self.space.code.borrow_mut().remove(&self.space.tracee, self.registers.rip);
+        self.space.code.borrow_mut().remove(&self.space.tracee, self.registers.pc);
         // The instruction runs on the value that it would have loaded. A `membarrier` would have waited for its end.
         if !loaded.is_empty()
             && self.space.code.borrow().barriers == barriers
-            && self.instruction_at(self.registers.rip) == update
+            && self.instruction_at(self.registers.pc) == update
             && self.space.tracee.write(target.start, &loaded).is_ok()
         {
             self.step()?;
@@ -277,7 +271,7 @@ impl Thread {
     /// Runs the next instruction, which is no system call. If it faults, it does so again when the thread continues.
     fn step(&mut self) -> Result<()> {
         let tracee = &self.space.tracee;
-        self.space.code.borrow_mut().remove(tracee, self.registers.rip);
+        self.space.code.borrow_mut().remove(tracee, self.registers.pc);
         self.space.load(&self.vectors)?;
         tracee.set_registers(&self.registers)?;
         tracee.step(&mut self.registers).map(drop)

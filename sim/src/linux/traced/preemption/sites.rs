@@ -1,7 +1,7 @@
 //! The instructions of a file before which a thread may be preempted.
 //!
 //! A breakpoint in data would change a program's results. So only functions of the unwind table are searched, if they decode
-//! to their exact end. That also leaves out the built-ins of V8, which it copies. Go has no such table, and no data in its code.
+//! to their exact end. That also leaves out the built-ins of V8, which it copies. Go has no such table.
 #![expect(
     clippy::disallowed_types,
     reason = "the worlds of a process share the results, and none waits for the lock"
@@ -13,15 +13,13 @@ use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::sync::{Arc, Mutex};
 
-use iced_x86::Mnemonic;
 use object::elf::{FileHeader64, SHT_DYNSYM, SHT_SYMTAB, STT_FUNC};
 use object::read::elf::{FileHeader, SectionHeader, SectionTable, Sym};
 use object::{LittleEndian as LE, ReadCache, StringTable};
 
-use super::access::{Access, sets_frame};
 use crate::linux::quirks::python::INTERPRETER_SYMBOL;
 use crate::linux::quirks::symbols::{LOCK_SUFFIXES, OWN_PREFIXES, RUNTIME_EXPORTS, RUNTIME_PREFIXES};
-use crate::linux::traced::processor::decoder::{instructions, is_plausible};
+use crate::linux::traced::arch;
 
 /// Whose code a site is in. Races are rarely in the runtime, although most sites are.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,10 +30,10 @@ pub(super) enum Owner {
 
 /// Offsets in a file, in ascending order.
 #[derive(Default)]
-pub(super) struct Offsets {
-    pub(super) all: Vec<u32>,
+pub(crate) struct Offsets {
+    pub(crate) all: Vec<u32>,
     /// Those of instructions that load and store, with or without a lock.
-    pub(super) updates: Vec<u32>,
+    pub(crate) updates: Vec<u32>,
 }
 
 #[derive(Default)]
@@ -75,20 +73,18 @@ impl Sites {
 
 impl Offsets {
     /// Adds the sites of a function at `offset`, unless part of it is not code.
-    fn add_function(&mut self, code: &[u8], offset: u64) {
+    pub(crate) fn add_function(&mut self, code: &[u8], offset: u64) {
         let (all, updates) = (self.all.len(), self.updates.len());
-        let mut has_frame = false;
-        for instruction in instructions(code, offset) {
-            if !is_plausible(&instruction, &code[(instruction.ip() - offset) as usize..]) {
-                self.all.truncate(all);
-                return self.updates.truncate(updates);
-            }
-            has_frame |= sets_frame(&instruction);
-            let Some(access) = Access::of(&instruction, has_frame) else { continue };
-            self.all.push(instruction.ip() as u32);
-            if matches!(access, Access::Atomic | Access::Update) {
-                self.updates.push(instruction.ip() as u32);
-            }
+        if !arch::find_accesses(code, offset, self) {
+            self.all.truncate(all);
+            self.updates.truncate(updates);
+        }
+    }
+
+    pub(crate) fn push(&mut self, offset: u64, is_update: bool) {
+        self.all.push(offset as u32);
+        if is_update {
+            self.updates.push(offset as u32);
         }
     }
 }
@@ -100,7 +96,7 @@ fn search(data: Data<'_>) -> Option<Sites> {
     let (code, start) = (text.data(LE, data).ok()?, text.sh_addr(LE));
     u32::try_from(text.sh_offset(LE) + code.len() as u64).ok()?;
     let mut functions = match section(".go.buildinfo") {
-        Some(_) => between_padding(code, start),
+        Some(_) => arch::go_functions(code, start),
         None => section(".eh_frame").and_then(|it| Some(unwound(it.data(LE, data).ok()?, it.sh_addr(LE))))?,
     };
     functions.sort_by_key(|function| function.start);
@@ -148,7 +144,7 @@ fn function_names<'a>(sections: &Sections<'a>, data: Data<'a>, kind: u32) -> Opt
     functions.map(|it| Some((it.st_value(LE), it.name(LE, strings).ok()?))).collect()
 }
 
-/// Returns the functions of an `.eh_frame` at `address`. On x86-64 an entry has four words of 32 bits: its length, its
+/// Returns the functions of an `.eh_frame` at `address`. An entry has four words of 32 bits: its length, its
 /// parent (0 if it is one), and the relative start and the length of its function.
 fn unwound(table: &[u8], address: u64) -> Vec<Range<u64>> {
     let (mut functions, mut at) = (Vec::new(), 0);
@@ -161,30 +157,4 @@ fn unwound(table: &[u8], address: u64) -> Vec<Range<u64>> {
         at += 4 + length as usize;
     }
     functions
-}
-
-/// Returns the functions of Go, which are aligned with `int3`.
-fn between_padding(code: &[u8], address: u64) -> Vec<Range<u64>> {
-    let (mut functions, mut start) = (Vec::new(), address);
-    for padding in instructions(code, address).filter(|it| it.mnemonic() == Mnemonic::Int3) {
-        functions.extend(Some(start..padding.ip()).filter(|it| !it.is_empty() && start.is_multiple_of(16)));
-        start = padding.next_ip();
-    }
-    functions.push(start..address.saturating_add(code.len() as u64));
-    functions
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Offsets;
-
-    #[test]
-    fn a_function_with_data_has_no_sites() {
-        let mut offsets = Offsets::default();
-        // mov eax, [rdi]; inc [rdi]; ret
-        offsets.add_function(b"\x8b\x07\xff\x07\xc3", 16);
-        offsets.add_function(b"\x8b\x07\xff\x07\xc3\0\0\0\0", 32);
-        offsets.add_function(b"\x8b\x07\xff", 48);
-        assert_eq!((offsets.all, offsets.updates), (vec![16, 18], vec![18]));
-    }
 }

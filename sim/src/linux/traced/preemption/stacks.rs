@@ -1,10 +1,9 @@
 //! Where threads are: for the stalls in a trace, and for the report of a program that does not end.
 
 use crate::linux::kernel::{self, Call, Process};
-use crate::linux::traced::PAGE;
+use crate::linux::syscall::{Registers, page_size};
 use crate::linux::traced::machine::Machine;
 use crate::linux::traced::space::Space;
-use crate::linux::traced::tracee::Registers;
 use crate::process::ThreadState;
 use crate::process::exec::Inspect;
 
@@ -17,7 +16,7 @@ impl Space {
         let mut bytes = Vec::new();
         while bytes.len() < length {
             let at = address.wrapping_add(bytes.len() as u64);
-            let piece = (length - bytes.len()).min((PAGE - at % PAGE) as usize);
+            let piece = (length - bytes.len()).min((page_size() - at % page_size()) as usize);
             if self.tracee.read(at, piece, &mut bytes).is_err() {
                 break;
             }
@@ -29,26 +28,19 @@ impl Space {
         &self,
         process: &Process,
         thread: &kernel::Thread,
-        registers: [u64; 27],
+        registers: Registers,
     ) -> ThreadState {
-        use std::mem::offset_of;
-        let [rip, rsp, rbp, call] = [
-            offset_of!(Registers, rip),
-            offset_of!(Registers, rsp),
-            offset_of!(Registers, rbp),
-            offset_of!(Registers, orig_rax),
-        ]
-        .map(|offset| registers[offset / 8]);
         ThreadState {
             pid: process.pid,
             tid: thread.tid,
             session: process.family.session.get(),
             name: String::from_utf8_lossy(&thread.name.get()).trim_end_matches('\0').to_owned(),
-            call: Call::name(call as i64),
-            rip,
-            rsp,
-            rbp,
-            stack: self.readable(rsp, STACK),
+            call: registers.call_number().and_then(Call::name),
+            pc: registers.pc,
+            sp: registers.sp,
+            frame_pointer: registers.frame_pointer(),
+            link: registers.link(),
+            stack: self.readable(registers.sp, STACK),
             code: self.code.borrow().mappings(),
         }
     }

@@ -6,13 +6,14 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use super::access;
 use super::stalls::Place;
 use crate::engine::with_world;
 use crate::linux::kernel::{Call, Result};
+use crate::linux::syscall::Registers;
+use crate::linux::traced::arch;
 use crate::linux::traced::spin::Halt;
 use crate::linux::traced::thread::Thread;
-use crate::linux::traced::tracee::{Registers, Stop, words};
+use crate::linux::traced::tracee::Stop;
 
 /// The most places of a node that are looked up, and the most stalls that get tracepoints. A reduced run needs few.
 const LOOKUPS: u32 = 4000;
@@ -44,14 +45,14 @@ impl Thread {
         let lookups = &self.machine.sightings.lookups;
         let locate = self.machine.handle.program.locate.filter(|_| lookups.get() < LOOKUPS)?;
         lookups.update(|count| count + 1);
-        locate(&self.space.state_of(&self.process, &self.kernel, words(registers)), is_own)
+        locate(&self.space.state_of(&self.process, &self.kernel, registers), is_own)
     }
 
     /// Returns the address that the next instruction uses, unless the thread is in a system call.
     fn next_address(&self, registers: Registers) -> Option<u64> {
-        let instruction = self.instruction_at(registers.rip).filter(|_| registers.orig_rax == u64::MAX)?;
-        access::Access::of(&instruction, false).filter(|it| *it != access::Access::Call)?;
-        access::operand(&instruction, registers).map(|range| range.start)
+        self.instruction_at(registers.pc)
+            .filter(|_| registers.call_number().is_none())?
+            .shared_address(registers)
     }
 
     fn annotate(&self, what: &str, text: &str) {
@@ -86,7 +87,7 @@ impl Thread {
             stalls.update(|count| count + 1);
             self.space.code.borrow_mut().insert_tracepoints(
                 &self.space.tracee,
-                self.registers.rip,
+                self.registers.pc,
                 TRACEPOINTS,
             );
         }
@@ -132,8 +133,8 @@ impl Thread {
                 return Ok(halt);
             }
             let mut registers = tracee.registers()?;
-            registers.rip = registers.rip.wrapping_sub(1);
-            if !code.borrow_mut().remove_tracepoints(tracee, registers.rip..=registers.rip) {
+            registers.pc = registers.pc.wrapping_sub(arch::PAST_BREAKPOINT);
+            if !code.borrow_mut().remove_tracepoints(tracee, registers.pc..=registers.pc) {
                 return Ok(halt);
             }
             tracee.set_registers(&registers)?;

@@ -10,15 +10,18 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::rc::Rc;
 
 use crate::linux::kernel::{Failure, Result, ensure, memory_file_number};
+use crate::linux::syscall::page_size;
+use crate::linux::traced::image;
 use crate::linux::traced::launcher::memory_file;
 use crate::linux::traced::maps::{self, Area};
 use crate::linux::traced::raw::call;
 use crate::linux::traced::space::Space;
 use crate::linux::traced::tracee::Tracee;
-use crate::linux::traced::{PAGE, image};
 
 /// The largest anonymous shared mapping. Its holes are only found by reading it, which fills them.
 const MAX_ANONYMOUS: u64 = 1 << 30;
+/// A piece of memory that is left as a hole. Every page size is a multiple of its length.
+const ZEROS: [u8; 4096] = [0; 4096];
 
 /// Advice that changes what a fork inherits.
 struct Advice {
@@ -96,10 +99,10 @@ impl Memories {
         source.read.push([area.offset, area.length()]);
         source.content.set_len(source.content.metadata()?.len().max(area.offset + area.length()))?;
         let memory = open_memory(tracee)?;
-        let mut page = [0; PAGE as usize];
+        let mut page = ZEROS;
         for at in (0..area.length()).step_by(page.len()) {
             memory.read_exact_at(&mut page, area.addresses.start + at)?;
-            if page != [0; PAGE as usize] {
+            if page != ZEROS {
                 source.content.write_all_at(&page, area.offset + at)?;
             }
         }
@@ -181,7 +184,7 @@ fn remap(tracee: &Tracee, area: &Area, file: &File) -> Result<()> {
     }
     let memory = open_memory(tracee)?;
     let addresses = written_pages(tracee, area)?;
-    let mut pages = vec![[0; PAGE as usize]; addresses.len()];
+    let mut pages = vec![vec![0; page_size() as usize]; addresses.len()];
     pages.iter_mut().zip(&addresses).try_for_each(|(page, at)| memory.read_exact_at(page, *at))?;
     map(libc::MAP_PRIVATE)?;
     Ok(pages.iter().zip(addresses).try_for_each(|(page, at)| memory.write_all_at(page, at))?)
@@ -192,10 +195,10 @@ fn written_pages(tracee: &Tracee, area: &Area) -> Result<Vec<u64>> {
     /// Bits in the last byte of an entry of `pagemap`.
     const PRESENT_OR_SWAPPED: u8 = 0xc0;
     const OF_FILE: u8 = 0x20;
-    let mut entries = vec![[0; 8]; (area.length() / PAGE) as usize];
+    let mut entries = vec![[0; 8]; (area.length() / page_size()) as usize];
     File::open(tracee.proc_file("pagemap")?)?
-        .read_exact_at(entries.as_flattened_mut(), area.addresses.start / PAGE * 8)?;
-    let pages = area.addresses.clone().step_by(PAGE as usize).zip(entries);
+        .read_exact_at(entries.as_flattened_mut(), area.addresses.start / page_size() * 8)?;
+    let pages = area.addresses.clone().step_by(page_size() as usize).zip(entries);
     let written = pages.filter(|(_, [.., bits])| bits & PRESENT_OR_SWAPPED != 0 && bits & OF_FILE == 0);
     Ok(written.map(|(address, _)| address).collect())
 }

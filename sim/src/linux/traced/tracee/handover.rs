@@ -2,7 +2,7 @@
 
 use libc::pid_t;
 
-use super::{OPTIONS, Registers, Tracee, image};
+use super::{Call, OPTIONS, Tracee, image};
 use crate::linux::kernel::Result;
 
 impl Tracee {
@@ -12,8 +12,8 @@ impl Tracee {
         copy.call(libc::SYS_prctl, [libc::PR_SET_PDEATHSIG as u64, libc::SIGKILL as u64, 0, 0, 0, 0])?;
         // Yama only lets ancestors trace a process unless it names another. Without Yama the call fails.
         _ = copy.call(libc::SYS_prctl, [libc::PR_SET_PTRACER as u64, tracer as u64, 0, 0, 0, 0]);
-        // While it is not traced it is in `pause`, before an `int3`: no code of the program can reach Linux.
-        copy.set_registers(&Registers { rip: image::CALL, rax: libc::SYS_pause as u64, ..self.initial })?;
+        // While it is not traced it waits in `ppoll`, before a breakpoint: no code of the program can reach Linux.
+        copy.set_registers(&self.initial.calling(image::CALL, Call::new(libc::SYS_ppoll, [])))?;
         // SAFETY: only has numbers.
         unsafe { copy.request(libc::PTRACE_DETACH as u64, 0, 0) }?;
         copy.disown();
@@ -23,6 +23,7 @@ impl Tracee {
     /// Continues with a copy from [`copy_for`](Self::copy_for), and restores what a fork does not inherit.
     pub(in super::super) fn take_over(&self, copy: pid_t) -> Result<()> {
         self.pid.set(copy);
+        self.cpu.inherit(&self.cpu);
         let (had_breakpoints, breakpoints) = (self.has_breakpoints(), self.breakpoints.take());
         // SAFETY: these requests only have numbers.
         unsafe {

@@ -1,6 +1,6 @@
 //! A real process under `ptrace`. It has one real thread, and is stopped except within the functions here.
 //!
-//! Code of a program runs only under `PTRACE_SYSEMU`, which stops each system call before Linux sees it.
+//! Each system call of a program stops it before Linux carries the call out. How, and the access to registers, is in [`arch`].
 #![expect(unsafe_code, reason = "system calls")]
 
 mod handover;
@@ -8,32 +8,21 @@ mod patches;
 
 use std::cell::Cell;
 use std::ffi::{c_int, c_long};
-use std::mem::offset_of;
-use std::ops::RangeInclusive;
 use std::rc::Rc;
 
 use libc::pid_t;
-pub(super) use libc::user_regs_struct as Registers;
 
-use super::image;
 use super::launcher::Launcher;
 use super::raw::{call, decode};
+use super::{arch, image};
 use crate::linux::kernel::{Arguments, Failure, Result, ensure, refuse};
+use crate::linux::syscall::{Call, Registers};
 
 const OPTIONS: u64 = (libc::PTRACE_O_EXITKILL | libc::PTRACE_O_TRACESYSGOOD) as u64;
-const SYSEMU: u64 = 31;
-const SYSEMU_SINGLESTEP: u64 = 32;
-/// The set of the floating-point and vector registers, in the format of `xsave`.
-const XSTATE: u64 = 0x202;
-/// The flags that single steps and faults leave behind.
-const TRAP_FLAG: u64 = 0x100;
-const RESUME_FLAG: u64 = 0x1_0000;
-/// The return values that make Linux restart a system call: `ERESTARTSYS` and related codes.
-const RESTART_ERRORS: RangeInclusive<c_int> = -516..=-512;
-/// The number of hardware breakpoints that the CPU provides.
+/// The number of hardware breakpoints that are used.
 pub(super) const BREAKPOINTS: usize = 4;
-/// The debug register that enables them, with two bits for each.
-const CONTROL: usize = 7;
+pub(super) const NO_BREAKPOINTS: &str =
+    "several CPUs: the host has no hardware breakpoints; set the node's `processors` to 1";
 
 pub(super) struct Tracee {
     /// A branch of the world replaces the process by a copy.
@@ -43,13 +32,9 @@ pub(super) struct Tracee {
     pub(super) initial: Registers,
     /// Whether its status was collected, after which the pid may be that of another process.
     has_ended: Cell<bool>,
-    /// The number of its stops for which `cpuid` still faults; `None` before it has generated code.
-    pub(super) cpuid_faults_for: Cell<Option<u32>>,
     /// The addresses of its breakpoints; 0 for one that is not set.
     breakpoints: Cell<[u64; BREAKPOINTS]>,
-    /// A cached copy of the tracee's registers, or `None` if they may have changed since the last
-    /// read.
-    known_registers: Cell<Option<Registers>>,
+    pub(super) cpu: arch::Cpu,
 }
 
 /// Why a real process has stopped.
@@ -86,24 +71,16 @@ pub(super) fn end(pid: pid_t) {
     while wait(pid).is_some_and(|status| libc::WIFSTOPPED(status)) {}
 }
 
-pub(super) fn words(registers: Registers) -> [u64; 27] {
-    // SAFETY: the struct has only words.
-    unsafe { std::mem::transmute(registers) }
-}
-
 impl Tracee {
     /// Waits for the first stop of a traced child.
     pub(super) fn adopt(launcher: Rc<Launcher>, pid: pid_t) -> Result<Tracee> {
-        // SAFETY: the struct has only words.
-        let initial = unsafe { std::mem::zeroed() };
         let mut tracee = Tracee {
             pid: pid.into(),
             launcher,
-            initial,
+            initial: Registers::default(),
             has_ended: false.into(),
-            cpuid_faults_for: Cell::default(),
             breakpoints: Cell::default(),
-            known_registers: Cell::default(),
+            cpu: arch::Cpu::default(),
         };
         tracee.next_stop()?;
         tracee.initial = tracee.registers()?;
@@ -121,7 +98,7 @@ impl Tracee {
 
     /// # Safety
     /// `data` must be valid for the request.
-    unsafe fn request(&self, request: u64, address: u64, data: u64) -> Result<()> {
+    pub(super) unsafe fn request(&self, request: u64, address: u64, data: u64) -> Result<()> {
         // SAFETY: of the arguments only `data` can point into this process, and the caller vouches for it.
         match unsafe { call(libc::SYS_ptrace, [request, self.pid() as u64, address, data]) } {
             Err(Failure::Errno(libc::ESRCH)) => lost(),
@@ -135,78 +112,6 @@ impl Tracee {
         unsafe { self.request(libc::PTRACE_SETOPTIONS as u64, 0, OPTIONS) }
     }
 
-    /// Returns the registers, without what tracing has left in them.
-    pub(super) fn registers(&self) -> Result<Registers> {
-        let mut registers = self.initial;
-        // SAFETY: room for the registers.
-        unsafe { self.request(libc::PTRACE_GETREGS as u64, 0, &raw mut registers as u64) }?;
-        self.known_registers.set(Some(registers));
-        registers.eflags &= !(TRAP_FLAG | RESUME_FLAG);
-        if registers.orig_rax != u64::MAX {
-            // The instruction `syscall` has copied the flags.
-            registers.r11 &= !(TRAP_FLAG | RESUME_FLAG);
-        }
-        Ok(registers)
-    }
-
-    pub(super) fn set_registers(&self, registers: &Registers) -> Result<()> {
-        // Linux must not take this for a call that it could start again.
-        let mut registers = Registers { orig_rax: u64::MAX, ..*registers };
-        // A thread does not stop at the instruction with which it continues.
-        if self.has_breakpoints() && self.breakpoints().contains(&registers.rip) {
-            registers.eflags |= RESUME_FLAG;
-        }
-        // Most stops change a single register, and writing one is much cheaper than writing all.
-        if let Some(known) = self.known_registers.take()
-            && !RESTART_ERRORS.contains(&(registers.rax as c_int))
-        {
-            let equals = |other| words(Registers { orig_rax: u64::MAX, ..other }) == words(registers);
-            if equals(Registers { rax: registers.rax, ..known }) {
-                return self.set_register(offset_of!(Registers, rax), registers.rax);
-            }
-            if equals(Registers { rip: registers.rip, ..known }) {
-                return self.set_register(offset_of!(Registers, rip), registers.rip);
-            }
-        }
-        // SAFETY: valid registers.
-        unsafe { self.request(libc::PTRACE_SETREGS as u64, 0, &raw const registers as u64) }
-    }
-
-    /// Writes the register at an offset in `struct user`.
-    fn set_register(&self, offset: usize, value: u64) -> Result<()> {
-        // SAFETY: the request takes only integers, and no pointers.
-        unsafe { self.request(libc::PTRACE_POKEUSER as u64, offset as u64, value) }
-    }
-
-    /// Replaces the content of `vectors` by the floating-point and vector registers.
-    pub(super) fn get_vectors(&self, vectors: &mut Vec<u8>) -> Result<()> {
-        if vectors.is_empty() {
-            vectors.resize(1 << 15, 0);
-        }
-        let mut room = [vectors.as_mut_ptr() as usize, vectors.len()];
-        // SAFETY: an `iovec` of valid memory.
-        unsafe { self.request(libc::PTRACE_GETREGSET as u64, XSTATE, room.as_mut_ptr() as u64) }?;
-        vectors.truncate(room[1]);
-        Ok(())
-    }
-
-    pub(super) fn set_vectors(&self, vectors: &[u8]) -> Result<()> {
-        let mut content = [vectors.as_ptr() as usize, vectors.len()];
-        // SAFETY: an `iovec` of valid memory, which is only read.
-        unsafe { self.request(libc::PTRACE_SETREGSET as u64, XSTATE, content.as_mut_ptr() as u64) }
-    }
-
-    /// Sets the vector registers of a process that has `present`. Linux takes those of x87 and SSE alone far more quickly.
-    pub(super) fn replace_vectors(&self, present: &[u8], vectors: &[u8]) -> Result<()> {
-        /// The bytes of these registers. The two lowest bits after them say whether they are in use.
-        const LEGACY: usize = 512;
-        if present[LEGACY] | 3 != vectors[LEGACY] | 3 || present[LEGACY + 1..] != vectors[LEGACY + 1..] {
-            return self.set_vectors(vectors);
-        }
-        // SAFETY: the request reads `LEGACY` bytes, and the comparison has shown that there are more.
-        unsafe { self.request(libc::PTRACE_SETFPREGS as u64, 0, vectors.as_ptr() as u64) }
-    }
-
     pub(super) fn breakpoints(&self) -> [u64; BREAKPOINTS] {
         self.breakpoints.get()
     }
@@ -218,23 +123,7 @@ impl Tracee {
     /// Makes the process stop before the instructions at these addresses. Zeros at the end stand for none.
     pub(super) fn set_breakpoints(&self, addresses: [u64; BREAKPOINTS]) -> Result<()> {
         let before = self.breakpoints.replace(addresses);
-        let mut control = 0;
-        for index in (0..BREAKPOINTS).filter(|index| addresses[*index] != 0) {
-            control |= 1 << (2 * index);
-            if before[index] != addresses[index] {
-                self.set_debug_register(index, addresses[index])?;
-            }
-        }
-        if before == addresses { Ok(()) } else { self.set_debug_register(CONTROL, control) }
-    }
-
-    fn set_debug_register(&self, index: usize, value: u64) -> Result<()> {
-        match self.set_register(offset_of!(libc::user, u_debugreg) + 8 * index, value) {
-            Err(Failure::Errno(_)) => {
-                refuse("several CPUs: the host has no hardware breakpoints; set the node's `processors` to 1")
-            }
-            result => result,
-        }
+        if before == addresses { Ok(()) } else { self.change_breakpoints(before) }
     }
 
     /// Returns the `siginfo_t` of the signal at which the process has stopped.
@@ -245,13 +134,13 @@ impl Tracee {
     }
 
     fn next_stop(&self) -> Result<Stop> {
-        self.known_registers.set(None);
+        self.cpu.forget_registers();
         let Some(status) = wait(self.pid()).filter(|status| libc::WIFSTOPPED(*status)) else {
             self.has_ended.set(true);
             return lost();
         };
         Ok(match libc::WSTOPSIG(status) {
-            signal if signal == libc::SIGTRAP | 0x80 => Stop::Call,
+            arch::CALL_SIGNAL => Stop::Call,
             libc::SIGTRAP
                 if self.has_breakpoints() && self.signal_info()?[1] as c_int == libc::TRAP_HWBKPT =>
             {
@@ -265,55 +154,19 @@ impl Tracee {
     }
 
     /// Continues the process, without the signal at which it has stopped.
-    fn resume(&self, request: u64) -> Result<Stop> {
+    pub(super) fn resume(&self, request: u64) -> Result<Stop> {
         // SAFETY: these requests only have numbers.
         unsafe { self.request(request, 0, 0) }?;
         self.next_stop()
     }
 
-    fn resume_past_ticks(&self, request: u64) -> Result<Stop> {
+    pub(super) fn resume_past_ticks(&self, request: u64) -> Result<Stop> {
         loop {
             match self.resume(request)? {
                 Stop::Tick => {}
                 stop => return Ok(stop),
             }
         }
-    }
-
-    /// Runs the program until its next stop.
-    pub(super) fn run(&self) -> Result<Stop> {
-        self.resume(SYSEMU)
-    }
-
-    /// Runs one instruction of the program, and updates its `registers`. Returns the stop that it would have caused anyway.
-    pub(super) fn step(&self, registers: &mut Registers) -> Result<Option<Stop>> {
-        let stop = self.resume_past_ticks(SYSEMU_SINGLESTEP)?;
-        if stop != Stop::Fault(libc::SIGTRAP) && stop != Stop::Breakpoint {
-            return Ok(Some(stop));
-        }
-        let before = std::mem::replace(registers, self.registers()?);
-        self.hide_trap_flag(&before, registers)?;
-        if self.signal_info()?[1] as c_int != libc::TRAP_TRACE {
-            return Ok(Some(stop));
-        }
-        // Check the address ourselves: when a single step lands on a hardware breakpoint, only some
-        // CPUs report that breakpoint.
-        Ok((self.has_breakpoints() && self.breakpoints().contains(&registers.rip))
-            .then_some(Stop::Breakpoint))
-    }
-
-    /// Clears the trap flag in what a step over `pushf` has stored. A later `popf` would end the program with `SIGTRAP`.
-    fn hide_trap_flag(&self, before: &Registers, after: &Registers) -> Result<()> {
-        let (length, mut code) = (after.rip.wrapping_sub(before.rip), Vec::new());
-        if after.rsp < before.rsp
-            && length <= 3
-            && self.read(before.rip, length as usize, &mut code).is_ok()
-            && let [prefixes @ .., 0x9c] = &code[..]
-            && prefixes.iter().all(|byte| matches!(byte, 0x66 | 0x40..=0x4f))
-        {
-            self.write(after.rsp, &(after.eflags as u16).to_le_bytes())?;
-        }
-        Ok(())
     }
 
     /// Sets a soft limit, as far as the hard one allows.
@@ -338,22 +191,12 @@ impl Tracee {
         self.run_image(image::MAP_FILE, 0, arguments)
     }
 
-    fn run_image(&self, rip: u64, number: c_long, [rdi, rsi, rdx, r10, r8, r9]: Arguments) -> Result {
-        self.set_registers(&Registers {
-            rip,
-            rax: number as u64,
-            rdi,
-            rsi,
-            rdx,
-            r10,
-            r8,
-            r9,
-            ..self.initial
-        })?;
+    fn run_image(&self, pc: u64, number: c_long, arguments: Arguments) -> Result {
+        self.set_registers(&self.initial.calling(pc, Call { number, arguments }))?;
         if self.resume_past_ticks(libc::PTRACE_CONT as u64)? != Stop::Fault(libc::SIGTRAP) {
             return refuse("a program has damaged the code that the simulator keeps in its memory");
         }
-        decode(self.registers()?.rax as i64)
+        decode(*self.registers()?.result() as i64)
     }
 
     /// Copies the process. The copy is a child of the test, and is traced from its start.
@@ -370,7 +213,7 @@ impl Tracee {
         };
         let mut copy = Tracee::adopt(self.launcher.clone(), pid? as pid_t)?;
         copy.initial = self.initial;
-        copy.cpuid_faults_for.set(self.cpuid_faults_for.get());
+        copy.cpu.inherit(&self.cpu);
         Ok(copy)
     }
 

@@ -6,7 +6,7 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 use std::rc::Rc;
 
-use super::{PAGE, Region, memory_file};
+use super::{Region, memory_file};
 use crate::linux::kernel::abi::{Fd, Flags};
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::failure::{Failure, Result, ensure, errno};
@@ -15,6 +15,7 @@ use crate::linux::kernel::fs::Device;
 use crate::linux::kernel::fs::Synced;
 use crate::linux::kernel::fs::inode_file::Backing;
 use crate::linux::kernel::fs::lower::Content;
+use crate::linux::syscall::page_size;
 
 /// The arguments of `mmap` besides the file.
 #[derive(Clone, Copy)]
@@ -27,7 +28,7 @@ pub(crate) struct Mapping {
 }
 
 fn pages(address: u64, length: u64) -> Range<u64> {
-    address..address.saturating_add(length.saturating_add(PAGE - 1) / PAGE * PAGE)
+    address..address.saturating_add(length.saturating_add(page_size() - 1) / page_size() * page_size())
 }
 
 impl Caller<'_> {
@@ -120,7 +121,7 @@ impl Caller<'_> {
     }
 
     pub(in crate::linux::kernel) fn munmap(&self, address: u64, length: u64) -> Result {
-        if address.is_multiple_of(PAGE) {
+        if address.is_multiple_of(page_size()) {
             self.kernel.files.mappings.remove(self.process, &pages(address, length));
         }
         Err(Failure::Native)
@@ -146,7 +147,10 @@ impl Caller<'_> {
     /// Syncs the pages of the range, as far as they are shared and their file was opened for writing.
     pub(in crate::linux::kernel) async fn msync(&self, address: u64, length: u64, flags: Flags) -> Result {
         flags.allow(libc::MS_ASYNC | libc::MS_SYNC | libc::MS_INVALIDATE)?;
-        ensure(address.is_multiple_of(PAGE) && !flags.has_all(libc::MS_ASYNC | libc::MS_SYNC), libc::EINVAL)?;
+        ensure(
+            address.is_multiple_of(page_size()) && !flags.has_all(libc::MS_ASYNC | libc::MS_SYNC),
+            libc::EINVAL,
+        )?;
         let range = pages(address, length);
         let regions = self.regions(&range);
         if regions.is_empty() || range.is_empty() {

@@ -29,6 +29,7 @@ mod write_back;
 
 pub(crate) use calls::Mapping;
 
+/// The unit in which changes are compared. The pages of every host are multiples of it.
 const PAGE: u64 = 4096;
 const ZEROS: [u8; PAGE as usize] = [0; PAGE as usize];
 
@@ -91,7 +92,6 @@ pub(crate) fn memory_file() -> Result<std::fs::File> {
 }
 
 /// Returns a number that is equal for all real descriptors of a file. It differs from run to run.
-#[cfg(target_arch = "x86_64")]
 pub(crate) fn memory_file_number(file: c_int) -> u64 {
     // SAFETY: the caller has the fd open, and it is not closed here.
     let file = std::mem::ManuallyDrop::new(unsafe { std::fs::File::from_raw_fd(file) });
@@ -188,7 +188,6 @@ impl Mirror {
     }
 }
 
-#[cfg(has_tracer)]
 impl super::Files {
     /// Returns the memfds of all mapped files.
     pub(in crate::linux::kernel) fn memory_files(&self) -> Vec<c_int> {

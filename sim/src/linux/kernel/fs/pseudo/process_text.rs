@@ -8,8 +8,7 @@ use super::sysfs::cpu_mask;
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::clock::Clock;
 use crate::linux::kernel::io::IoCounts;
-
-const PAGE: u64 = 4096;
+use crate::linux::syscall::page_size;
 
 type Content = fn(&Caller<'_>, &Task) -> String;
 
@@ -38,7 +37,7 @@ pub(super) const FILES: &[(&str, Content)] = &[
     ("stat", stat),
     ("statm", |_, task| {
         let memory = task.process.memory_use();
-        format!("{0} {1} 0 0 0 {0} 0\n", memory.reserved / PAGE, memory.resident / PAGE)
+        format!("{0} {1} 0 0 0 {0} 0\n", memory.reserved / page_size(), memory.resident / page_size())
     }),
     ("status", status),
     ("uid_map", id_map),
@@ -123,7 +122,7 @@ fn stat(caller: &Caller<'_>, task: &Task) -> String {
         (20, task.threads().len() as i128),
         (22, if process.is_stand_in() { 0 } else { ticks(process.started).into() }),
         (23, memory.reserved.into()),
-        (24, (memory.resident / PAGE).into()),
+        (24, (memory.resident / page_size()).into()),
         (25, u64::MAX.into()),
         (38, libc::SIGCHLD.into()),
     ];
@@ -208,7 +207,7 @@ pub(super) fn smaps(task: &Task, maps: &[u8]) -> String {
         let resident = if fields.next()?.starts_with("rw") { size.min(left) } else { 0 };
         left -= resident;
         let sizes = [
-            kilobytes(&[("Size", size), ("KernelPageSize", PAGE), ("MMUPageSize", PAGE)]),
+            kilobytes(&[("Size", size), ("KernelPageSize", page_size()), ("MMUPageSize", page_size())]),
             kilobytes(&["Rss", "Pss"].map(|name| (name, resident))),
             kilobytes(&["Shared_Clean", "Shared_Dirty", "Private_Clean"].map(|name| (name, 0))),
             kilobytes(&["Private_Dirty", "Referenced", "Anonymous"].map(|name| (name, resident))),

@@ -3,15 +3,15 @@
 use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic};
 
 /// The most bytes of an instruction.
-pub(crate) const LONGEST: usize = 15;
+pub(crate) const LONGEST_INSTRUCTION: usize = 15;
 
 /// Decodes code that begins at `address`.
-pub(crate) fn instructions(code: &[u8], address: u64) -> impl Iterator<Item = Instruction> {
+pub(super) fn instructions(code: &[u8], address: u64) -> impl Iterator<Item = Instruction> {
     Decoder::with_ip(64, code, address, DecoderOptions::NONE).into_iter()
 }
 
 /// Returns whether an instruction, with which `code` begins, is valid and one that programs have. That tells data from code.
-pub(crate) fn is_plausible(instruction: &Instruction, code: &[u8]) -> bool {
+pub(super) fn is_plausible(instruction: &Instruction, code: &[u8]) -> bool {
     use Mnemonic::{
         Cli, Enter, In, Insb, Insd, Int1, Iretd, Loope, Loopne, Out, Outsb, Outsd, Retf, Sti, Xlatb,
     };

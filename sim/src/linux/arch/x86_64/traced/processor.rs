@@ -3,21 +3,16 @@
 //! Linux makes the last two fault. In the others, the first byte of the opcode is replaced by `hlt` when their file is mapped.
 //! The rest stays, so the fault can be answered without a table.
 
-pub(super) mod cpuid;
-pub(super) mod decoder;
-mod sites;
-
 use std::ffi::c_int;
-use std::ops::Range;
 
-use super::PAGE;
-use super::thread::Thread;
-use super::tracee::{Registers, Tracee};
-use crate::linux::kernel::Result;
+use super::cpuid;
+use crate::linux::syscall::{Registers, page_size};
+use crate::linux::traced::thread::Thread;
+use crate::linux::traced::tracee::Tracee;
 use crate::rand;
 
-const ESCAPE: u8 = 0x0f;
-const HLT: u8 = 0xf4;
+pub(super) const ESCAPE: u8 = 0x0f;
+pub(super) const HLT: u8 = 0xf4;
 /// The most bytes of one of these instructions.
 const LONGEST: u64 = 5;
 /// `cpuid` faulting is turned off after this many ptrace stops, because it slows each stop by about
@@ -27,7 +22,7 @@ const CARRY_FLAG: u64 = 1;
 const STATUS_FLAGS: u64 = 0x8d5;
 
 #[derive(Clone, Copy)]
-enum Instruction {
+pub(super) enum Instruction {
     Cpuid,
     Rdtsc,
     Rdtscp,
@@ -36,7 +31,7 @@ enum Instruction {
 }
 
 /// Returns the instruction at the start of some code, patched or not, and its length.
-fn decode(code: &[u8]) -> Option<(Instruction, usize)> {
+pub(super) fn decode(code: &[u8]) -> Option<(Instruction, usize)> {
     let (prefix, rest) = match code {
         [prefix @ (0x66 | 0xf3), rest @ ..] => (*prefix, rest),
         _ => (0, code),
@@ -64,31 +59,22 @@ fn decode(code: &[u8]) -> Option<(Instruction, usize)> {
 
 /// Returns a register by its number in an instruction.
 pub(super) fn general(registers: &mut Registers, number: u8) -> &mut u64 {
-    let Registers { rax, rcx, rdx, rbx, rsp, rbp, rsi, rdi, r8, r9, r10, r11, r12, r13, r14, r15, .. } =
+    let Registers { rax, rcx, rdx, rbx, sp, rbp, rsi, rdi, r8, r9, r10, r11, r12, r13, r14, r15, .. } =
         registers;
-    [rax, rcx, rdx, rbx, rsp, rbp, rsi, rdi, r8, r9, r10, r11, r12, r13, r14, r15][usize::from(number)]
-}
-
-/// Patches a private mapping of code, which begins at `offset` in a real file.
-pub(super) fn patch(tracee: &Tracee, fd: c_int, offset: u64, mapping: &Range<u64>) -> Result<()> {
-    let addresses =
-        sites::of(fd).into_iter().filter_map(|site| Some(mapping.start + site.checked_sub(offset)?));
-    addresses
-        .filter(|address| mapping.contains(address))
-        .try_for_each(|address| tracee.patch(address, HLT).map(drop))
+    [rax, rcx, rdx, rbx, sp, rbp, rsi, rdi, r8, r9, r10, r11, r12, r13, r14, r15][usize::from(number)]
 }
 
 /// Notes that memory gets this access. Code that a program generates cannot be patched, so `cpuid` faults for a while, if the
 /// host can do that.
-pub(super) fn note_generated(tracee: &Tracee, access: u64) {
-    if access as c_int & libc::PROT_EXEC != 0 && tracee.cpuid_faults_for.get().is_none() {
-        tracee.cpuid_faults_for.set(Some(FAULTING_STOPS));
+pub(in crate::linux::traced) fn note_generated(tracee: &Tracee, access: u64) {
+    if access as c_int & libc::PROT_EXEC != 0 && tracee.cpu.cpuid_faults_for.get().is_none() {
+        tracee.cpu.cpuid_faults_for.set(Some(FAULTING_STOPS));
         allow_cpuid(tracee, false);
     }
 }
 
-pub(super) fn note_stop(tracee: &Tracee) {
-    let left = &tracee.cpuid_faults_for;
+pub(in crate::linux::traced) fn note_stop(tracee: &Tracee) {
+    let left = &tracee.cpu.cpuid_faults_for;
     if left.replace(left.get().map(|stops| stops.saturating_sub(1))) == Some(1) {
         allow_cpuid(tracee, true);
     }
@@ -101,12 +87,15 @@ fn allow_cpuid(tracee: &Tracee, is_allowed: bool) {
 
 impl Thread {
     /// Carries out the instruction that has faulted. Returns whether it is one of those here.
-    pub(super) fn emulate(&mut self) -> bool {
+    pub(crate) fn emulate(&mut self, signal: c_int, cause: c_int) -> bool {
+        if signal != libc::SIGSEGV || cause != libc::SI_KERNEL {
+            return false;
+        }
         let (mut r, mut code) = (self.registers, Vec::new());
         // The next page may be missing.
-        _ = [LONGEST, LONGEST.min(PAGE - r.rip % PAGE)]
+        _ = [LONGEST, LONGEST.min(page_size() - r.pc % page_size())]
             .iter()
-            .any(|length| self.space.tracee.read(r.rip, *length as usize, &mut code).is_ok());
+            .any(|length| self.space.tracee.read(r.pc, *length as usize, &mut code).is_ok());
         let Some((instruction, length)) = decode(&code) else { return false };
         let processor = self.kernel.processor();
         match instruction {
@@ -130,7 +119,7 @@ impl Thread {
                 r.eflags = r.eflags & !STATUS_FLAGS | CARRY_FLAG;
             }
         }
-        self.registers = Registers { rip: r.rip + length as u64, ..r };
+        self.registers = Registers { pc: r.pc + length as u64, ..r };
         true
     }
 }

@@ -1,12 +1,63 @@
 //! What an instruction does to memory that other threads may see.
 
-use iced_x86::{Instruction, MemorySize, Mnemonic, OpKind, Register};
+use std::ops::Range;
 
-use crate::linux::traced::processor::general;
-use crate::linux::traced::tracee::Registers;
+use iced_x86::{Instruction as Decoded, MemorySize, Mnemonic, OpKind, Register};
+
+use super::decoder::{instructions, is_plausible};
+use super::processor::general;
+use crate::linux::syscall::Registers;
+use crate::linux::traced::preemption::Offsets;
+
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) struct Instruction(Decoded);
+
+impl Instruction {
+    pub(crate) fn decode(code: &[u8], address: u64) -> Option<Instruction> {
+        instructions(code, address).next().map(Instruction)
+    }
+
+    /// Returns the address that it uses, if other threads may use that too.
+    pub(crate) fn shared_address(self, registers: Registers) -> Option<u64> {
+        Access::of(&self.0, false).filter(|it| *it != Access::Call)?;
+        operand(&self.0, registers).map(|range| range.start)
+    }
+
+    /// Returns the memory that it loads and then stores without a lock.
+    pub(crate) fn unlocked_update(self, registers: Registers) -> Option<Range<u64>> {
+        Access::of(&self.0, false).filter(|it| *it == Access::Update)?;
+        operand(&self.0, registers)
+    }
+}
+
+/// Adds the accesses of a function at `offset` to `sites`. Returns whether all of it is code.
+pub(crate) fn find_accesses(code: &[u8], offset: u64, sites: &mut Offsets) -> bool {
+    let mut has_frame = false;
+    for instruction in instructions(code, offset) {
+        if !is_plausible(&instruction, &code[(instruction.ip() - offset) as usize..]) {
+            return false;
+        }
+        has_frame |= sets_frame(&instruction);
+        if let Some(access) = Access::of(&instruction, has_frame) {
+            sites.push(instruction.ip(), matches!(access, Access::Atomic | Access::Update));
+        }
+    }
+    true
+}
+
+/// Returns the functions of Go, which are aligned with `int3`.
+pub(crate) fn go_functions(code: &[u8], address: u64) -> Vec<Range<u64>> {
+    let (mut functions, mut start) = (Vec::new(), address);
+    for padding in instructions(code, address).filter(|it| it.mnemonic() == Mnemonic::Int3) {
+        functions.extend(Some(start..padding.ip()).filter(|it| !it.is_empty() && start.is_multiple_of(16)));
+        start = padding.next_ip();
+    }
+    functions.push(start..address.saturating_add(code.len() as u64));
+    functions
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Access {
+enum Access {
     Atomic,
     /// A load and a store without a lock, such as `add [count], 1`.
     Update,
@@ -18,7 +69,7 @@ pub(super) enum Access {
 
 impl Access {
     /// Leaves out the stack and thread-local variables. With `has_frame`, `rbp` points into the stack.
-    pub(super) fn of(instruction: &Instruction, has_frame: bool) -> Option<Access> {
+    fn of(instruction: &Decoded, has_frame: bool) -> Option<Access> {
         use Mnemonic::{
             Adc, Add, And, Call, Dec, Inc, Jmp, Lea, Neg, Nop, Not, Or, Sbb, Sub, Xadd, Xchg, Xor,
         };
@@ -39,14 +90,14 @@ impl Access {
     }
 }
 
-pub(super) fn sets_frame(instruction: &Instruction) -> bool {
+fn sets_frame(instruction: &Decoded) -> bool {
     instruction.mnemonic() == Mnemonic::Mov
         && instruction.op0_register() == Register::RBP
         && instruction.op1_register() == Register::RSP
 }
 
 /// Returns the addresses of an operand in memory. Their number is exact for an [`Access::Update`].
-pub(super) fn operand(instruction: &Instruction, mut registers: Registers) -> Option<std::ops::Range<u64>> {
+fn operand(instruction: &Decoded, mut registers: Registers) -> Option<Range<u64>> {
     let mut value = |register: Register| match register {
         // The displacement includes `rip`.
         Register::None | Register::RIP => Some(0),
@@ -71,7 +122,6 @@ pub(super) fn operand(instruction: &Instruction, mut registers: Registers) -> Op
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::linux::traced::processor::decoder::instructions;
 
     #[test]
     fn only_memory_that_may_be_shared_counts() {
@@ -83,5 +133,15 @@ mod tests {
         assert_eq!(of(b"\xff\x45\xfc"), None, "inc [rbp - 4]");
         assert_eq!(of(b"\x64\xff\x07"), None, "inc fs:[rdi]");
         assert_eq!(of(b"\x8d\x07"), None, "lea eax, [rdi]");
+    }
+
+    #[test]
+    fn a_function_with_data_has_no_sites() {
+        let mut offsets = Offsets::default();
+        // mov eax, [rdi]; inc [rdi]; ret
+        offsets.add_function(b"\x8b\x07\xff\x07\xc3", 16);
+        offsets.add_function(b"\x8b\x07\xff\x07\xc3\0\0\0\0", 32);
+        offsets.add_function(b"\x8b\x07\xff", 48);
+        assert_eq!((offsets.all, offsets.updates), (vec![16, 18], vec![18]));
     }
 }

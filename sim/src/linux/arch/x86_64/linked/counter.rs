@@ -24,7 +24,7 @@ const RED_ZONE: usize = 128;
 static PREVIOUS: OnceLock<libc::sigaction> = OnceLock::new();
 
 /// Makes the instructions fault on this thread and on those that it starts. The error says what the host forbids.
-pub(super) fn trap() -> Result<(), &'static str> {
+pub(crate) fn trap_counter() -> Result<(), &'static str> {
     // SAFETY: zero is valid for all parts, and the handler has the type that the flags announce.
     unsafe {
         let mut action: libc::sigaction = zeroed();
