@@ -1,5 +1,4 @@
 //! The instructions with which tests bypass libc.
-#![allow(dead_code, reason = "each test program uses a part")]
 
 use std::arch::asm;
 use std::ffi::c_long;

@@ -18,6 +18,7 @@ macro_rules! needs_tracing {
 
 #[cfg(target_arch = "aarch64")]
 mod aarch64;
+#[expect(dead_code, reason = "these tests use only a part")]
 #[path = "../cpu/mod.rs"]
 mod cpu;
 mod faults;

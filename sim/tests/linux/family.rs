@@ -167,3 +167,20 @@ probe!(settings_are_read_back, |t| {
         ),
     );
 });
+
+executable_probe!(a_fork_shares_a_written_page, |t| {
+    let size = call!(sysconf(_SC_PAGESIZE)).unwrap();
+    // SAFETY: writes to the middle one of three new pages, which thus becomes a mapping of its own.
+    let page = unsafe {
+        let page = mmap(null_mut(), 3 * size, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0).add(size);
+        assert_eq!(mprotect(page, size, PROT_READ | PROT_WRITE), 0);
+        page.cast::<u8>().write_volatile(1);
+        page as usize
+    };
+    let shared_kilobytes = || {
+        let all = std::fs::read_to_string("/proc/self/smaps").unwrap();
+        let own = all.split_once(&format!("{page:x}-")).unwrap().1;
+        own.split_whitespace().skip_while(|word| *word != "Shared_Dirty:").nth(1).unwrap().parse().unwrap()
+    };
+    t.say("shared", status(child(shared_kilobytes)));
+});

@@ -34,10 +34,8 @@ fn expect_with_place(message: &str, what: &str) {
 fn an_abort_is_a_finding() {
     expect_with_place(&finding(|| std::process::abort()), "has aborted its process");
     // SAFETY: only a number.
-    expect_with_place(
-        &finding(|| _ = black_box(unsafe { libc::raise(libc::SIGABRT) })),
-        "has aborted its process",
-    );
+    let raise = || _ = black_box(unsafe { libc::raise(libc::SIGABRT) });
+    expect_with_place(&finding(raise), "has aborted its process");
 }
 
 #[test]
@@ -80,8 +78,8 @@ fn the_place_of_a_trapped_call_is_known() {
 #[test]
 fn a_call_of_a_wrong_address_is_a_finding() {
     // SAFETY: the call faults, and its process is never resumed.
-    let message =
-        finding(|| _ = black_box(unsafe { std::mem::transmute::<usize, fn() -> u8>(black_box(1))() }));
+    let call = || _ = black_box(unsafe { std::mem::transmute::<usize, fn() -> u8>(black_box(1))() });
+    let message = finding(call);
     // On arm64, an instruction must be aligned.
     expect_with_place(&message, if cfg!(target_arch = "aarch64") { "got SIGBUS" } else { "got SIGSEGV" });
 }

@@ -8,6 +8,7 @@
 
 mod calls;
 mod counter;
+#[expect(dead_code, reason = "these tests use only a part")]
 #[path = "../cpu/mod.rs"]
 mod cpu;
 mod debug_lines;

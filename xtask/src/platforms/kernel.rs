@@ -5,14 +5,15 @@ use crate::{program, root};
 
 /// The test programs of the simulator that depend on the architecture.
 const SIMULATOR_TESTS: &str = "--test linux --test executables --test processes --test guard";
-/// The tests of the command for snapshots, stack traces and images.
-const COMMAND_TESTS: [&str; 3] = ["branches::", "identities::", "images::"];
+/// A sample of the tests of the command, for snapshots, stack traces and images.
+const COMMAND_TESTS: [&str; 3] = ["branches::no_branch_sees", "identities::signals_differ", "images::"];
 /// An emulated run takes far longer than the default limit allows.
 const LIMIT: &str = "--cpu-limit 30m";
 
 impl Subject {
     pub(super) fn test_kernel(&self) -> Result<(), String> {
         self.build.cargo("test", SIMULATOR_TESTS).run()?;
+        self.build.cargo("test", "--lib -- arch::").run()?;
         for filter in COMMAND_TESTS {
             self.build.cargo("test", &format!("--test cli -- {filter}")).run()?;
         }

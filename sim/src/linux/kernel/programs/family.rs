@@ -35,7 +35,7 @@ pub(crate) struct Family {
     /// The process's initial environment variables, each followed by a zero byte.
     pub(crate) environment: RefCell<Vec<u8>>,
     pub(in crate::linux::kernel) groups: RefCell<Vec<u32>>,
-    pub(super) has_executed: Cell<bool>,
+    pub(in crate::linux::kernel) has_executed: Cell<bool>,
     /// The signal that its parent gets when it ends, and the one that it gets when its parent does.
     pub(super) exit_signal: c_int,
     pub(in crate::linux::kernel) death_signal: Cell<c_int>,

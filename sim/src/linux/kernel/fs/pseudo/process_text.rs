@@ -5,6 +5,7 @@ use std::fmt::Write;
 use super::process::Task;
 use super::procfs::{cpu_list, kilobytes, ticks};
 use super::sysfs::cpu_mask;
+use crate::engine::with_world;
 use crate::linux::kernel::caller::Caller;
 use crate::linux::kernel::clock::Clock;
 use crate::linux::kernel::io::IoCounts;
@@ -198,19 +199,25 @@ fn status(caller: &Caller<'_>, task: &Task) -> String {
 
 /// Generates `/proc/PID/smaps` by adding sizes to the lines of `maps`. The first writable pages are
 /// reported as resident, because real residency depends on the host.
+///
+/// A fork shares one written page of each private mapping with its parent. Redis on arm64 does not start without that.
 pub(super) fn smaps(task: &Task, maps: &[u8]) -> String {
     let mut left = task.process.memory_use().resident;
+    let is_fork =
+        !task.process.family.has_executed.get() && !with_world(|world| world.rules.is_before_format_6);
     let with_sizes = |line: &str| {
         let mut fields = line.split(['-', ' ']);
         let mut address = || u64::from_str_radix(fields.next()?, 16).ok();
         let size = address()?.abs_diff(address()?);
-        let resident = if fields.next()?.starts_with("rw") { size.min(left) } else { 0 };
-        left -= resident;
+        let shared = if is_fork && line.split(' ').nth(1) == Some("rw-p") { page_size() } else { 0 };
+        let resident = if fields.next()?.starts_with("rw") { size.min(left).max(shared) } else { 0 };
+        left = left.saturating_sub(resident);
         let sizes = [
             kilobytes(&[("Size", size), ("KernelPageSize", page_size()), ("MMUPageSize", page_size())]),
             kilobytes(&["Rss", "Pss"].map(|name| (name, resident))),
-            kilobytes(&["Shared_Clean", "Shared_Dirty", "Private_Clean"].map(|name| (name, 0))),
-            kilobytes(&["Private_Dirty", "Referenced", "Anonymous"].map(|name| (name, resident))),
+            kilobytes(&[("Shared_Clean", 0), ("Shared_Dirty", shared), ("Private_Clean", 0)]),
+            kilobytes(&[("Private_Dirty", resident - shared)]),
+            kilobytes(&["Referenced", "Anonymous"].map(|name| (name, resident))),
             kilobytes(&["AnonHugePages", "Swap", "Locked"].map(|name| (name, 0))),
         ];
         Some(format!("{line}\n{}", sizes.concat()))
