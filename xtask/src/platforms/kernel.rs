@@ -26,8 +26,13 @@ impl Subject {
             }
         }
         for story in ["redis.toml", "etcd.toml"] {
-            self.run(&format!("run {story} --seed 1 {LIMIT}"), 0)?;
-            print!("{}", self.run(&format!("determinism {story}:1 {LIMIT}"), 0)?);
+            // The report has the digest.
+            let run = || self.run(&format!("run {story} --seed 1 {LIMIT}"), 0);
+            let (first, second) = (run()?, run()?);
+            print!("{first}");
+            if first != second {
+                return Err(format!("the second run differs:\n{second}"));
+            }
         }
         let found = self.run(&format!("fuzz sentinel.toml --from 1 --seeds 40 --fail-fast {LIMIT}"), 1)?;
         let finding = found.split_whitespace().find(|word| word.starts_with("findings/sentinel"));

@@ -136,9 +136,8 @@ impl Named {
             Err(_) if wanted == Some(Inputs::Current) => None,
             manifest => manifest.map_err(damaged)?,
         };
-        if wanted != Some(Inputs::Current) {
-            manifest.iter().try_for_each(Manifest::check_architecture).map_err(damaged)?;
-        }
+        let usable = manifest.as_ref().filter(|_| wanted != Some(Inputs::Current));
+        usable.map_or(Ok(()), Manifest::check_architecture).map_err(damaged)?;
         let mut source = Source {
             changes: manifest.as_ref().map(Changes::since).unwrap_or_default(),
             ..Source::default()
