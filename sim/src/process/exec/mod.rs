@@ -42,7 +42,7 @@ pub fn write_cores_to(folder: &Path) {
 /// Checks that the host can run executables as nodes, by starting and ending a traced process.
 ///
 /// # Errors
-/// The reason why it cannot: the platform is not Linux on x86-64, or the host forbids tracing.
+/// The reason why it cannot: the platform is not Linux on x86-64 or arm64, or the host forbids tracing.
 pub fn check_tracing() -> Result<(), String> {
     guard::suspend(traced::check)
 }
