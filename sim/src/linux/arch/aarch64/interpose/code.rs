@@ -13,9 +13,9 @@ use libc::{PROT_EXEC, PROT_READ, PROT_WRITE};
 use crate::linux::elf::code_ranges;
 use crate::linux::syscall::{Call, on_host, page_size};
 
-/// The greatest distance of new code. It leaves 18 MiB of a branch's range for the extent of both sides.
+/// How far [`add_near`] searches. A branch reaches 128 MiB, which leaves 18 MiB for a group of sites and their stubs.
 const REACH: usize = 110 << 20;
-/// The distance between the addresses that are tried for it, which is a multiple of all page sizes.
+/// The stride with which [`add_near`] searches for free memory. It is a multiple of every page size.
 const STEP: usize = 256 << 10;
 
 unsafe extern "C" {
@@ -158,7 +158,7 @@ pub(super) unsafe fn redirect(sites: &[usize], target: impl Fn(usize) -> usize) 
 }
 
 /// # Safety
-/// The program must not need other access to these pages.
+/// `access` must allow every use that any thread makes of these pages.
 unsafe fn protect(pages: Range<usize>, access: c_int) -> Result<(), &'static str> {
     let call = Call::new(libc::SYS_mprotect, [pages.start as u64, pages.len() as u64, access as u64]);
     // SAFETY: by this function's contract.

@@ -27,7 +27,7 @@ impl Stub {
     /// Returns the stub at `address` for the instruction at `site`.
     ///
     /// # Safety
-    /// The instruction must be readable.
+    /// `site` must be the aligned address of a readable instruction.
     pub(super) unsafe fn new(address: usize, site: usize) -> Stub {
         let thread: usize;
         // SAFETY: only reads a register.
@@ -82,8 +82,8 @@ macro_rules! for_registers {
 
 /// Saves all other registers around a call of [`handle`], for the stub in `x16`.
 ///
-/// Its unwind table leads directly to the site. The return address has a column of its own, because a leaf function still
-/// needs `x30`.
+/// Its unwind information skips the stub, so a backtrace continues at the replaced instruction. It declares `x16` as the
+/// return address register, because `x30` may still hold the return address of the interrupted function.
 #[unsafe(naked)]
 extern "C" fn enter() {
     naked_asm!(

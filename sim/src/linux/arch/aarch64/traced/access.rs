@@ -9,7 +9,7 @@ use crate::linux::traced::preemption::Offsets;
 const FRAME_POINTER: usize = 29;
 /// `ldr x16, [x28, 16]`, with which most functions of Go begin: it reads the limit of their stack.
 const GO_PROLOGUE: Instruction = Instruction(0xf940_0b90);
-/// The most instructions from a load to the store that makes it an update.
+/// A store counts as a read-modify-write if it follows a load of the same address within this many instructions.
 const UPDATE_DISTANCE: usize = 6;
 
 /// An instruction at its place in some code.

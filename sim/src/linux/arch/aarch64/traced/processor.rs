@@ -20,7 +20,7 @@ const READ_ZEROING: u32 = 0xd53b_00e0;
 const MOVE_NO_ZEROING: u32 = 0xd280_0000 | 0x14 << 5;
 /// The `udf` for the first of [`READS`].
 const FIRST_PATCH: u32 = 0x5300;
-/// The plausible instructions on one side of a match that prove code.
+/// A matching word counts as code, not data, if this many words before or after it look like instructions.
 const PROOF: usize = 16;
 
 #[derive(Clone, Copy)]
