@@ -87,10 +87,10 @@ pub(crate) fn frames(thread: &ThreadState) -> Vec<Frame> {
 
 fn calls(thread: &ThreadState) -> Vec<Call> {
     let word = |address: u64| {
-        let bytes = thread.stack.get(address.checked_sub(thread.sp)? as usize..)?;
+        let bytes = thread.stack.get(address.checked_sub(thread.rsp)? as usize..)?;
         bytes.first_chunk().copied().map(u64::from_le_bytes)
     };
-    let ThreadState { mut pc, mut sp, mut frame_pointer, mut link, .. } = *thread;
+    let ThreadState { rip: mut pc, rsp: mut sp, rbp: mut frame_pointer, mut link, .. } = *thread;
     let mut calls = Vec::new();
     for _ in 0..MAX_FRAMES {
         let rule = thread.code.iter().find(|code| code.addresses.contains(&pc)).and_then(|code| {

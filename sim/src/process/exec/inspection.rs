@@ -18,12 +18,13 @@ pub struct ThreadState {
     pub name: String,
     /// The system call that it is in.
     pub call: Option<&'static str>,
-    pub pc: u64,
-    pub sp: u64,
-    pub frame_pointer: u64,
+    /// The program counter, the stack pointer and the frame pointer have their x86-64 names on every architecture.
+    pub rip: u64,
+    pub rsp: u64,
+    pub rbp: u64,
     /// The register with the return address, if the architecture has one.
     pub link: Option<u64>,
-    /// The memory from `sp` on.
+    /// The memory from `rsp` on.
     pub stack: Vec<u8>,
     pub code: Vec<MappedCode>,
 }
