@@ -152,8 +152,9 @@ const PANIC: u8 = b'!';
 const RETRY: u8 = b'?';
 
 /// After this many failed checks of the [`locks`], the next child skips the check: its code may never need them.
-const ATTEMPTS: u32 = 20;
-/// The timeout of the check is this times the number of the attempt. A false alarm on a busy machine only costs a retry.
+/// On a slow host most checks can fail, because a thread that allocates during `fork` waits with its locks held.
+const ATTEMPTS: u32 = 100;
+/// The first timeout of the check, which grows slowly. A false alarm on a busy machine only costs a retry.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(20);
 
 /// Waits for a fork to exit and returns its status. If its output is incomplete, it is killed after a second,
@@ -194,7 +195,7 @@ fn run(writer: io::PipeWriter, attempt: u32, f: impl FnOnce() -> Vec<u8>) -> ! {
     // SAFETY: the fork ends with its parent.
     unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
     // SAFETY: a new fork has one thread.
-    if attempt <= ATTEMPTS && unsafe { locks::are_held(LOCK_TIMEOUT * attempt) } {
+    if attempt <= ATTEMPTS && unsafe { locks::are_held(LOCK_TIMEOUT * (1 + attempt / 25)) } {
         send_and_exit(writer, &[RETRY]);
     }
     let (mut bytes, last) = match catch_unwind(AssertUnwindSafe(f)) {
