@@ -87,10 +87,18 @@ pub(super) fn machine() -> String {
         ["/proc/cpuinfo", "/proc/sys/kernel/osrelease"].map(|it| fs::read_to_string(it).unwrap_or_default());
     let model =
         processors.lines().find_map(|line| Some(line.strip_prefix("model name")?.split_once(": ")?.1));
-    // Arm CPUs have only a number.
-    let part = || processors.lines().find(|line| line.starts_with("CPU part"));
-    let model = model.or_else(part).unwrap_or("an unknown processor").replace("\t:", "");
-    format!("{model}, Linux {}", kernel.trim())
+    let model = model.map(str::to_owned).or_else(|| arm_machine(&processors));
+    format!("{}, Linux {}", model.as_deref().unwrap_or("an unknown processor"), kernel.trim())
+}
+
+/// Describes an Arm CPU, which has only a number, and the settings of its kernel on which addresses depend.
+fn arm_machine(processors: &str) -> Option<String> {
+    let part = processors.lines().find_map(|line| line.strip_prefix("CPU part\t: "))?;
+    let mappings = fs::read_to_string("/proc/self/smaps").ok()?;
+    let page_size = mappings.lines().find_map(|line| line.strip_prefix("KernelPageSize:"))?.trim();
+    // Stacks are in the upper half of the address space.
+    let bits = (&raw const part).addr().ilog2() + 1;
+    Some(format!("CPU part {part} with pages of {page_size} and {bits}-bit addresses"))
 }
 
 impl Store {
