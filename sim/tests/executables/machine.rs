@@ -78,7 +78,8 @@ fn memory_counts_when_it_is_used() {
 fn a_slow_run_names_the_program_that_used_the_time() {
     needs_tracing!();
     let mut sim = Sim::new(Seed(1));
-    sim.limit_cpu_time(Duration::from_millis(700));
+    // Under emulation, the programs before the last one take over half a second.
+    sim.limit_cpu_time(Duration::from_secs(3));
     let outcome =
         run_in(&mut sim, sh("sleep 5; ln -s $(command -v sha256sum) /tmp; /tmp/sha256sum /dev/zero"));
     assert!(

@@ -4,7 +4,7 @@ use super::{Subject, read};
 use crate::{program, root};
 
 /// The test programs of the simulator that depend on the architecture.
-const SIMULATOR_TESTS: &str = "--test linux --test executables --test processes --test guard";
+const SIMULATOR_TESTS: &str = "--no-fail-fast --test linux --test executables --test processes --test guard";
 /// A sample of the tests of the command, for snapshots, stack traces and images.
 const COMMAND_TESTS: [&str; 3] = ["branches::no_branch_sees", "identities::signals_differ", "images::"];
 /// An emulated run takes far longer than the default limit allows.
