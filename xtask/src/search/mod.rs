@@ -17,6 +17,10 @@ use self::statistics::{Estimate, Pair, Sample};
 use crate::bench::target_directory;
 use crate::ci::Step;
 
+/// The strategies and endings of version 0.2.1.
+const EARLIER_MIX: &str =
+    "walk=0,episodes=20,events=10,elections=10,rotation=30,catch-up=30,final-restart=0,short-ending=0";
+
 /// Compare two mixes of fault strategies, or two builds, by their failures per CPU second
 #[derive(clap::Args)]
 pub(crate) struct Search {
@@ -26,8 +30,7 @@ pub(crate) struct Search {
     /// The bugs to use. Make decisions with `tuning`, and keep `held-out` for the final figure
     #[arg(long, default_value = "tuning")]
     set: Set,
-    /// The --strategy of the baseline [default: the mix without the walk and the varied endings, or that of
-    /// --baseline-program]
+    /// The --strategy of the baseline [default: the mix of version 0.2.1, or that of --baseline-program]
     #[arg(long, value_name = "NAMES")]
     baseline: Option<String>,
     /// Another program for the baseline. The ordinary command runs only the bugs of `raft` and `zab`
@@ -110,7 +113,7 @@ impl Search {
             Step::new("build --package stormglass-search --profile command").run()?;
         }
         let program = self.program.as_ref().unwrap_or(&built);
-        let earlier = self.baseline_program.is_none().then_some("walk=0,final-restart=0,short-ending=0");
+        let earlier = self.baseline_program.is_none().then_some(EARLIER_MIX);
         Ok([
             Configuration {
                 name: "baseline",

@@ -12,7 +12,7 @@ use crate::support::dice::Dice;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub(crate) struct Mix {
-    /// The weights of the strategies. If a story allows no walk, the others get its share.
+    /// The weights of the strategies.
     pub(super) walk: u64,
     pub(super) episodes: u64,
     pub(super) events: u64,
@@ -36,7 +36,16 @@ struct Field<'a> {
 
 impl Default for Mix {
     fn default() -> Mix {
-        Mix { walk: 150, final_restart: 50, short_ending: 75, ..Mix::FORMAT_5 }
+        Mix {
+            walk: 120,
+            episodes: 15,
+            events: 0,
+            elections: 5,
+            rotation: 50,
+            catch_up: 10,
+            final_restart: 50,
+            short_ending: 75,
+        }
     }
 }
 
@@ -52,6 +61,14 @@ impl Mix {
         final_restart: 0,
         short_ending: 0,
     };
+
+    /// Returns the weights for the seeds without a walk. The default ones leave events and lag to the walk, so a
+    /// story that allows none gets those of [`Mix::FORMAT_5`] instead.
+    pub(super) fn for_other_seeds(self, allows_walk: bool) -> Mix {
+        let Mix { final_restart, short_ending, .. } = self;
+        let is_default = self == Mix { final_restart, short_ending, ..Mix::default() };
+        if is_default && !allows_walk || self.episodes + self.reactive() == 0 { Mix::FORMAT_5 } else { self }
+    }
 
     /// Returns the total weight of the strategies that combine planned faults with faults at events.
     pub(super) fn reactive(&self) -> u64 {
@@ -146,11 +163,22 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_story_without_a_walk_gets_other_default_weights_but_keeps_chosen_ones() {
+        let mix = |text: &str| text.parse::<Mix>().unwrap();
+        assert_eq!(mix("mixed").for_other_seeds(true), Mix::default());
+        for text in ["mixed", "final-restart=0", "walk"] {
+            assert_eq!(mix(text).for_other_seeds(false), Mix::FORMAT_5, "{text}");
+        }
+        assert_eq!(mix("events=3").for_other_seeds(false), mix("events=3"));
+    }
+
+    #[test]
     fn a_mix_is_printed_as_it_is_written() {
         for text in ["mixed", "walk", "walk,catch-up,final-restart=100", "walk=0,short-ending=0"] {
             assert_eq!(text.parse::<Mix>().unwrap().to_string(), text);
         }
-        assert_eq!("walk=0,final_restart=0, short-ending=0".parse(), Ok(Mix::FORMAT_5));
+        let loose = "walk=0, final_restart=0".parse();
+        assert_eq!(loose, Ok(Mix { walk: 0, final_restart: 0, ..Mix::default() }));
         for (text, error) in [
             ("wakl", "none of mixed, walk"),
             ("final-restart", "final-restart=N"),

@@ -71,7 +71,7 @@ impl FaultPlan {
         world: World,
         Planning { mix, groups, .. }: &Planning,
     ) -> bool {
-        if mix.walk == 0 || groups.is_empty() || weather.every_kind {
+        if mix.walk == 0 || !Walk::is_possible(weather, groups) {
             return false;
         }
         let share = Ratio::new(mix.walk, mix.walk + mix.episodes + mix.reactive());
@@ -111,7 +111,7 @@ impl FaultPlan {
             return;
         }
         self.strategy = Some(Strategy::Episodes);
-        let mix = Some(planning.mix).filter(|mix| mix.episodes + mix.reactive() > 0).unwrap_or_default();
+        let mix = planning.mix.for_other_seeds(Walk::is_possible(weather, &planning.groups));
         let share = Ratio::new(mix.reactive(), mix.episodes + mix.reactive());
         let Some(random) = stream(world, STRATEGY).rarely_below(share, 1 << 52) else { return };
         let dice = &mut Dice(random);

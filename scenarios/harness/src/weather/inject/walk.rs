@@ -34,14 +34,20 @@ struct Odds {
     event_after_lag: u64,
     /// That a round without an event waits for a time, in which timeouts can expire, and not for writes.
     time: u64,
+    /// That a wait for writes is one of the longest, if a server is away.
+    long_lag: u64,
     /// That it chooses a kind of event that is new in this run. The `n`th such event has an `n`th of this.
     new_event: u64,
     /// That it chooses a kind of event, however common it is.
     common_event: u64,
+    /// That it watches only the servers that were the last to return.
+    returned_server: u64,
     hold: u64,
     /// That it strikes the server of its event, or without an event any server.
     strike_at_event: u64,
     strike: u64,
+    /// That the next quorum needs the struck server.
+    exchange: u64,
     /// That a partition cuts only one direction or some of the links.
     partial_cut: u64,
 }
@@ -49,20 +55,28 @@ struct Odds {
 const ODDS: Odds = Odds {
     event_after_lag: 90,
     time: 10,
+    long_lag: 30,
     new_event: 18,
-    common_event: 2,
+    common_event: 4,
+    returned_server: 50,
     hold: 45,
     strike_at_event: 85,
     strike: 55,
+    exchange: 75,
     partial_cut: 20,
 };
 
 /// The faults that keep a server away, and those that strike briefly. Repeating a kind makes it more likely.
+///
+/// A paused server returns with outdated beliefs and with old messages in its sockets, which shows the most bugs.
 const ABSENCES: &[Kind] = {
     use Kind::*;
     &[
-        Partitions,
-        Partitions,
+        Pauses,
+        Pauses,
+        Pauses,
+        Pauses,
+        Pauses,
         Partitions,
         Partitions,
         Partitions,
@@ -70,7 +84,6 @@ const ABSENCES: &[Kind] = {
         Crashes,
         PowerLosses,
         Restarts,
-        Pauses,
         SlowNodes,
     ]
 };
@@ -97,7 +110,7 @@ const BRIEF_FAULTS: &[Kind] = {
 };
 
 /// A round stops waiting for an event after this many writes.
-const WRITES_PER_EVENT: u64 = 6;
+const WRITES_PER_EVENT: u64 = 3;
 
 /// A walk keeps to this many rounds in a storm, but may be [`ROUNDS_AHEAD`] ahead. Restarts are costly, and a
 /// cluster that is struck all the time acknowledges nothing.
@@ -116,13 +129,17 @@ pub(crate) struct Walk {
     brief_faults: Vec<Kind>,
     /// The percentage of rounds that wait for an event.
     at_events: u64,
-    /// A round waits for fewer writes than two to this power.
+    /// Most rounds wait for fewer writes than two to this power.
     write_bits: u64,
     dice: Dice,
 }
 
 impl Walk {
-    /// Returns `None` unless a group has at least three servers, and a fault can keep one away.
+    /// Returns whether a group has at least three servers, and a fault can keep one away.
+    pub(crate) fn is_possible(weather: &Weather, groups: &[Vec<NodeId>]) -> bool {
+        !weather.every_kind && Walk::draw(weather, groups, &mut Dice(0)).is_some()
+    }
+
     pub(crate) fn draw(weather: &Weather, groups: &[Vec<NodeId>], dice: &mut Dice) -> Option<Walk> {
         let servers = dice.pick(&Vec::from_iter(groups.iter().filter(|group| group.len() >= 3)))?.clone();
         let minority = if dice.percent(80) { (servers.len() - 1) / 2 } else { 1 };
@@ -151,6 +168,8 @@ struct Walker<'a> {
     faults: UnboundedSender<Due>,
     dice: Dice,
     away: Vec<NodeId>,
+    /// The servers that were away before these.
+    returned: Vec<NodeId>,
     absences: Vec<Active>,
     /// Whether the latest round has waited for many writes.
     has_lagged: bool,
@@ -184,9 +203,18 @@ impl Injector<'_> {
             }
             false
         }));
-        let (away, absences) = Default::default();
-        let mut walker =
-            Walker { injector: self, walk, end, faults, dice: walk.dice, away, absences, has_lagged: false };
+        let (away, returned, absences) = Default::default();
+        let mut walker = Walker {
+            injector: self,
+            walk,
+            end,
+            faults,
+            dice: walk.dice,
+            away,
+            returned,
+            absences,
+            has_lagged: false,
+        };
         for number in 0_u32.. {
             self.until(end.min(end / ROUNDS_PER_STORM * number.saturating_sub(ROUNDS_AHEAD))).await;
             let round = walker.wait(number == 0).await;
@@ -225,7 +253,10 @@ impl Walker<'_> {
             injector.until(end.min(injector.now() + self.dice.duration(end / 2, 2))).await;
             false
         } else {
-            let least = 1 << self.dice.below(self.walk.write_bits);
+            let least = match !self.away.is_empty() && self.dice.percent(ODDS.long_lag) {
+                true => (2 * MANY_WRITES) << self.dice.below(2),
+                false => 1 << self.dice.below(self.walk.write_bits),
+            };
             self.has_lagged = least >= MANY_WRITES;
             injector.make_progress(least + self.dice.below(least), end).await
         };
@@ -236,12 +267,14 @@ impl Walker<'_> {
 
     /// Waits for a randomly chosen event of an available server. Only the first event of each shape can be chosen.
     fn choose_event(&mut self) -> impl Future<Output = Occurrence> + use<> {
-        let (past, present, salt) = (self.injector.past.clone(), self.present(), self.dice.below(u64::MAX));
+        let is_focused = !self.returned.is_empty() && self.dice.percent(ODDS.returned_server);
+        let watched = if is_focused { self.returned.clone() } else { self.present() };
+        let (past, salt) = (self.injector.past.clone(), self.dice.below(u64::MAX));
         let tried = RefCell::new(BTreeSet::new());
         next_event(Box::new(move |event: &Event| {
             let past = past.borrow();
             let percent = || (ODDS.new_event / past.count(event).max(1)).max(ODDS.common_event);
-            present.contains(&event.node)
+            watched.contains(&event.node)
                 && !past.spares(event)
                 && tried.borrow_mut().insert(event.shape)
                 && Dice(salt ^ event.shape).percent(percent())
@@ -276,7 +309,8 @@ impl Walker<'_> {
         let strikes = self.dice.percent(if event.is_some() { ODDS.strike_at_event } else { ODDS.strike });
         let brief = self.dice.pick(&self.walk.brief_faults).filter(|_| strikes);
         let choices: &[Away] = match brief {
-            Some(_) => &[Away::Others, Away::Others, Away::Others, Away::Same, Away::Same, Away::None],
+            Some(_) if self.dice.percent(ODDS.exchange) => &[Away::Others],
+            Some(_) => &[Away::Same, Away::Same, Away::None],
             None if self.away.is_empty() => {
                 &[Away::Victim, Away::Victim, Away::Victim, Away::Others, Away::Others]
             }
@@ -285,7 +319,7 @@ impl Walker<'_> {
         let next = self.dice.pick(choices).unwrap_or(Away::Same);
         // Servers return before others leave, to stay within `max_down`.
         if next != Away::Same {
-            self.away.clear();
+            self.returned = std::mem::take(&mut self.away);
             self.absences.drain(..).for_each(|absence| _ = absence.send(round.wait.clone()));
         }
         if let Some(kind) = brief {
