@@ -152,9 +152,11 @@ const PANIC: u8 = b'!';
 const RETRY: u8 = b'?';
 
 /// After this many failed checks of the [`locks`], the next child skips the check: its code may never need them.
-/// On a slow host most checks can fail, because a thread that allocates during `fork` waits with its locks held.
+/// A slow host needs many attempts: `fork` locks the allocator, so another thread may block in `malloc` while it holds
+/// one of those locks, and the child then inherits it.
 const ATTEMPTS: u32 = 100;
-/// The first timeout of the check, which grows slowly. A false alarm on a busy machine only costs a retry.
+/// How long the first child waits for those locks before it takes them for held. Later attempts wait longer.
+/// A false alarm on a busy host only costs a retry.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(20);
 
 /// Waits for a fork to exit and returns its status. If its output is incomplete, it is killed after a second,

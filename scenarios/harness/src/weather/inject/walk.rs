@@ -28,27 +28,29 @@ use crate::weather::storm::happens;
 use crate::weather::strike::{Drawn, Roles};
 use crate::weather::{Kind, Strike, Target, Weather};
 
-/// The probabilities of a round, in percent.
+/// The probability, in percent, of each choice that a round can make.
 struct Odds {
-    /// That it waits for an event after many writes, when a server is probably catching up.
+    /// Wait for an event if the previous round waited for many writes, since a server is probably catching up.
     event_after_lag: u64,
-    /// That a round without an event waits for a time, in which timeouts can expire, and not for writes.
+    /// Sleep instead of waiting for writes, so that timeouts can expire.
     time: u64,
-    /// That a wait for writes is one of the longest, if a server is away.
+    /// Wait for at least twice [`MANY_WRITES`] while a server is away, so that it falls far behind.
     long_lag: u64,
-    /// That it chooses a kind of event that is new in this run. The `n`th such event has an `n`th of this.
+    /// Choose an event whose kind is new in this run. The `n`th event of a kind has an `n`th of this probability.
     new_event: u64,
-    /// That it chooses a kind of event, however common it is.
+    /// Choose an event, however common its kind is.
     common_event: u64,
-    /// That it watches only the servers that were the last to return.
+    /// Consider only the events of the servers that returned most recently.
     returned_server: u64,
+    /// Suspend the thread that caused the event.
     hold: u64,
-    /// That it strikes the server of its event, or without an event any server.
+    /// Inject a brief fault into the server that caused the event.
     strike_at_event: u64,
+    /// Inject a brief fault into a random server, if the round has no event.
     strike: u64,
-    /// That the next quorum needs the struck server.
+    /// With a brief fault, make other servers unavailable, so that the next quorum must include the victim.
     exchange: u64,
-    /// That a partition cuts only one direction or some of the links.
+    /// Let a partition cut only one direction or some of the links.
     partial_cut: u64,
 }
 
@@ -135,7 +137,8 @@ pub(crate) struct Walk {
 }
 
 impl Walk {
-    /// Returns whether a group has at least three servers, and a fault can keep one away.
+    /// Returns whether the story allows a walk. It needs a group of at least three replicas, and a fault that makes
+    /// a server unavailable. A walk uses only a few fault kinds, so it cannot serve a story that demands all of them.
     pub(crate) fn is_possible(weather: &Weather, groups: &[Vec<NodeId>]) -> bool {
         !weather.every_kind && Walk::draw(weather, groups, &mut Dice(0)).is_some()
     }
