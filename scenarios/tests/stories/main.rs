@@ -50,7 +50,7 @@ fn every_story_holds() {
 fn every_bug_is_caught_by_its_story() {
     let stories = chosen_stories();
     for system in chosen_systems().split(' ') {
-        let out = stormglass(&format!("bugs {system} --seeds 150 --harmless-seeds 15"));
+        let out = stormglass(&format!("bugs {system} --seeds 150 --harmless-seeds 15 --schedule random"));
         // "17 of 17 caught, 0 of 2 harmless ones flagged"
         let summary = out.lines().last().unwrap_or_default();
         let own = stories.iter().filter(|story| story.system() == system);
@@ -190,7 +190,12 @@ fn every_known_failure_is_told_in_a_short_sentence() {
         let words: Vec<&str> = system["known_failure"]["command"].as_str().unwrap().split(' ').collect();
         let witness = |seed: u64| {
             let mut run = Command::new(env!("CARGO_BIN_EXE_stormglass"));
-            run.arg("run").args(&words[1..4]).args(["--json", "--seed", &seed.to_string()]);
+            run.arg("run").args(&words[1..4]).args([
+                "--json",
+                "--schedule=random",
+                "--seed",
+                &seed.to_string(),
+            ]);
             let outcome: Value =
                 serde_json::from_slice(&run.current_dir(folder.path()).output().unwrap().stdout).unwrap();
             outcome["fall"]["witness"].as_str().map(str::to_owned)
@@ -237,13 +242,17 @@ fn commands_of_the_systems_are_listed() {
 #[cfg(feature = "kv")]
 #[test]
 fn a_crash_at_a_chosen_point_survives_shrinking() {
-    let out = stormglass("bugs kv/rare_puts --seeds 60");
+    let out = stormglass("bugs kv/rare_puts --seeds 60 --schedule random");
     let seed: u64 =
         out.split_once("after ").and_then(|(_, rest)| rest.split(' ').next()?.parse().ok()).unwrap();
     let folder = tempfile::tempdir().unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
     let what = format!("kv/rare_puts:{}:value-before-version", seed - 1);
-    let output = command.args(["shrink", &what, "--json"]).current_dir(folder.path()).output().unwrap();
+    let output = command
+        .args(["shrink", &what, "--schedule=random", "--json"])
+        .current_dir(folder.path())
+        .output()
+        .unwrap();
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(report["faults"], 1, "{report}");
     assert!(report["after"].as_str().unwrap().contains("one crash right after an fsync"), "{report}");

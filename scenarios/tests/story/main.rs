@@ -13,6 +13,7 @@ mod native_store;
 mod passing;
 mod planner;
 mod sabotage;
+mod seeds;
 mod sharing;
 mod store;
 mod triggers;

@@ -82,7 +82,7 @@ impl Bugs {
     fn campaign(&self, program: &Path, system: &str, number: u64) -> Result<Vec<Value>, String> {
         let seeds = self.seeds.to_string();
         let jobs = self.jobs.map(|jobs| format!("--jobs={jobs}"));
-        let mut arguments = vec![system, "--seeds", &seeds];
+        let mut arguments = vec![system, "--seeds", &seeds, "--schedule", "random"];
         arguments.extend(jobs.as_deref());
         run_campaign(program, number, &arguments)
     }

@@ -203,12 +203,7 @@ impl Test {
             timeout.as_millis().max(1)
         );
         let mut words: Vec<OsString> = line.split(' ').map(OsString::from).collect();
-        words.extend([
-            "--schedule".into(),
-            "random".into(),
-            "--findings".into(),
-            store.folder.join("findings").into(),
-        ]);
+        words.extend(["--findings".into(), store.folder.join("findings").into()]);
         words.extend(self.jobs.map(|jobs| format!("--jobs={jobs}").into()));
         print_line(&format!("seeds from {seed}"))?;
         let code = harness(story, words)?;

@@ -24,7 +24,8 @@ const STRATEGIES: [&str; 2] = ["pos", "pctcp3"];
 
 pub(crate) fn stories() -> Vec<Story> {
     vec![
-        Story::new("order/overtaken", "The first message arrives first", overtaken_message),
+        Story::new("order/overtaken", "The first message arrives first", overtaken_message)
+            .catches(["trusts-order"]),
         Story::new("order/punctual", "Twenty rounds take twenty milliseconds", rounds),
         Story::new("order/calm", "Twenty rounds take twenty milliseconds of calm", rounds_and_calm),
         Story::new("order/timed", "Twenty rounds take thirty milliseconds", rounds_in_time)
@@ -162,8 +163,8 @@ fn portfolio() {
     assert!(replay.contains(" --schedule "), "{replay}");
     call(folder.path(), replay).code(1).stdout("the other one was");
     let without = replay.split(" --schedule").next().unwrap();
-    call(folder.path(), without).code(0);
-    call(folder.path(), &format!("{without} --schedule portfolio")).code(1);
+    call(folder.path(), without).code(1);
+    call(folder.path(), &format!("{without} --schedule random")).code(0);
 
     let result: Value = serde_json::from_slice(&fs::read(folder.path().join("r.json")).unwrap()).unwrap();
     let runs = result["stories"][0]["schedules"].as_object().unwrap();

@@ -260,14 +260,14 @@ impl Campaign {
         report: Report<'_>,
     ) -> Result<(), CommandError> {
         let plan = self.state.plan.clone();
-        let starts = Vec::from_iter(find_stories(&plan, &self.stories)?.iter().map(|it| it.starts));
+        let stories = Vec::from_iter(find_stories(&plan, &self.stories)?.into_iter().cloned());
+        let starts = Vec::from_iter(stories.iter().map(|it| it.starts));
         let rules = Vec::from_iter(
             plan.stories.iter().map(|story| Rules { strategy: plan.strategy, ..known.rules(story) }),
         );
         let open = self.state.open_runs().map_while(|n| {
             let (story, seed) = plan.run(n)?;
-            let unit =
-                Unit::new(&plan.stories[story], seed, plan.bug.as_deref()).under(plan.schedule.of(seed));
+            let unit = plan.schedule.unit(&stories[story], seed, plan.bug.as_deref());
             Some(Unit {
                 tag: usize::try_from(n).ok()?,
                 may_branch: starts[story].is_some(),
@@ -313,7 +313,7 @@ impl Campaign {
         let is_unexpected = known < outcome.failures.len();
         // The seed alone may give a run that ends at the known failure.
         if known > 0 && outcome.failures.len() > 1 {
-            let name = unit.clone().under(outcome.schedule).name() + ".json";
+            let name = Unit::of(&outcome).name() + ".json";
             outcome.file = Some(self.folder.join(name).display().to_string());
         }
         let tallies = &mut self.state.tallies;

@@ -7,31 +7,29 @@ use std::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize, de::Error};
 use stormglass_sim::Schedule;
 
+use super::{Known, Unit};
+use crate::story::Story;
+
 /// The schedules of a campaign: one for all seeds, or several.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub(crate) enum Schedules {
-    /// Several schedules; the seed determines which one it runs under.
+    /// The story and the seed determine the schedule.
+    #[default]
     Portfolio,
     /// This schedule for all seeds.
     One(Schedule),
 }
 
-/// The schedules of the portfolio, with a quarter of the seeds each. Half of the seeds run under the default.
-const PORTFOLIO: [Schedule; 4] = [Schedule::Pos, Schedule::PctCp(3), Schedule::Random, Schedule::Random];
-
 impl Schedules {
-    /// Returns the schedule of a seed.
-    pub(crate) fn of(self, seed: u64) -> Schedule {
-        match self {
+    /// Returns the run that a seed stands for. All commands get it here, so that they agree on it.
+    pub(crate) fn unit(self, story: &Story, seed: u64, bug: Option<&str>) -> Unit {
+        let schedule = match self {
             Schedules::One(schedule) => schedule,
-            Schedules::Portfolio => {
-                // Mix the seed, so that neither consecutive seeds nor those of one shard all get the same
-                // schedule.
-                let mixed = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
-                PORTFOLIO[(mixed % PORTFOLIO.len() as u64) as usize]
-            }
-        }
+            Schedules::Portfolio => story.schedule_of(seed),
+        };
+        let rules = Known::default().with_those_of(story).rules(story.name());
+        Unit { schedule, rules, ..Unit::new(story.name(), seed, bug) }
     }
 }
 
@@ -42,13 +40,6 @@ pub(super) fn read_counts<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap
         *counts.entry(name.parse().map_err(D::Error::custom)?).or_default() += runs;
     }
     Ok(counts)
-}
-
-impl Default for Schedules {
-    /// Returns the default schedule for all seeds.
-    fn default() -> Schedules {
-        Schedules::One(Schedule::default())
-    }
 }
 
 impl fmt::Display for Schedules {
@@ -92,22 +83,6 @@ impl From<Schedules> for String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn each_schedule_has_its_share_in_every_shard() {
-        for (first, step) in [(0, 1), (1_000_000, 1), (3, 8), (1, PORTFOLIO.len())] {
-            let mut runs: BTreeMap<Schedule, u64> = BTreeMap::new();
-            for seed in (first..).step_by(step).take(16_000) {
-                *runs.entry(Schedules::Portfolio.of(seed)).or_default() += 1;
-            }
-            for (schedule, fair) in
-                [(Schedule::Random, 8000), (Schedule::Pos, 4000), (Schedule::PctCp(3), 4000)]
-            {
-                let got = runs[&schedule];
-                assert!(got.abs_diff(fair) < fair / 5, "{schedule} from {first} by {step}: {got} of {fair}");
-            }
-        }
-    }
 
     #[test]
     fn counts_of_former_schedules_are_added() {

@@ -14,6 +14,7 @@ use crate::campaign::Workers;
 use crate::campaign::{Pool, Schedules, Unit};
 use crate::outcome::RunResult;
 use crate::run::catalog::Catalog;
+use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_json, print_line};
 
@@ -36,8 +37,8 @@ pub(crate) struct Bugs {
     /// First seed
     #[arg(long, value_name = "N", default_value = "0", value_parser = args::seed)]
     from: u64,
-    /// Scheduling strategy; `portfolio` chooses the one that `fuzz` uses for the seed
-    #[arg(long, value_name = "NAME", default_value = "random")]
+    /// Scheduling strategy; with `portfolio`, the seed determines it
+    #[arg(long, value_name = "NAME", default_value = "portfolio")]
     schedule: Schedules,
     /// Print the table as JSON
     #[arg(long)]
@@ -94,7 +95,7 @@ impl Bugs {
         let mut pool = self.workers.pool();
         // One bug at a time, since seeds after the first failure would be wasted.
         for search in &mut searches {
-            search.run(&mut pool, &self, &progress)?;
+            search.run(select::story(stories, search.story)?, &mut pool, &self, &progress)?;
         }
         drop(progress);
         if self.json {
@@ -115,12 +116,18 @@ impl BugSearch {
 
     /// Runs seeds in ascending order until one fails. Waits for lower seeds in progress, so that the result
     /// does not depend on the number of processes.
-    fn run(&mut self, pool: &mut Pool, bugs: &Bugs, progress: &Progress) -> Result<(), CommandError> {
+    fn run(
+        &mut self,
+        story: &Story,
+        pool: &mut Pool,
+        bugs: &Bugs,
+        progress: &Progress,
+    ) -> Result<(), CommandError> {
         let Bugs { from, seeds, schedule, .. } = *bugs;
         let most = bugs.harmless_seeds.filter(|_| self.harmless).unwrap_or(seeds);
         // The lowest failure: its place among the seeds, its outcome, and the CPU time until then.
         let first: std::cell::RefCell<Option<(usize, RunResult, f64)>> = std::cell::RefCell::default();
-        let (story, bug) = (self.story, self.bug);
+        let bug = self.bug;
         let given = &mut self.given;
         let (spent, budget) = (pool.cpu_seconds(), bugs.cpu.map_or(f64::INFINITY, |cpu| cpu.as_secs_f64()));
         let before = spent.get();
@@ -129,7 +136,7 @@ impl BugSearch {
             more.then(|| {
                 *given += 1;
                 let seed = from.wrapping_add(*given - 1);
-                let unit = Unit::new(story, seed, Some(bug)).under(schedule.of(seed));
+                let unit = schedule.unit(story, seed, Some(bug));
                 Unit { tag: (*given - 1) as usize, ..unit }
             })
         };
@@ -148,7 +155,7 @@ impl BugSearch {
         if let Some((place, outcome, _)) = first {
             if outcome.verdict == crate::outcome::Verdict::Broken {
                 let why = outcome.violation().map(|violation| violation.witness.clone()).unwrap_or_default();
-                return Err(CommandError::Internal(format!("{story}:{}:{bug}: {why}", outcome.seed)));
+                return Err(CommandError::Internal(format!("{}: {why}", outcome.reference())));
             }
             self.caught = true;
             self.seeds = Some(place as u64 + 1);

@@ -59,10 +59,7 @@ fn write_failure(
 ) -> Result<String, CommandError> {
     let unit = match outcome.file.as_ref().filter(|_| runs.is_none()) {
         Some(file) => Finding::load(Path::new(file)).map_err(CommandError::Usage)?.unit(),
-        None => Unit {
-            rules: outcome.rules.clone(),
-            ..Unit::new(&outcome.story, outcome.seed, outcome.bug.as_deref()).under(outcome.schedule)
-        },
+        None => Unit::of(outcome),
     };
     let id = failure.identity.id();
     let suffix = if outcome.failures.first() == Some(failure) { String::new() } else { format!("-{id}") };

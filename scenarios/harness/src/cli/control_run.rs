@@ -35,7 +35,8 @@ impl ControlRuns {
         if !failed.profile.is_loaded_from_file() {
             return None;
         }
-        let unit = Unit { omits_faults: true, ..Unit::new(&tally.story, failed.seed, None) };
+        let unit =
+            Unit { omits_faults: true, ..Unit::new(&tally.story, failed.seed, None).under(failed.schedule) };
         let story = printable(&tally.story);
         let warning = match self.workers.one().run_all(vec![unit]) {
             Ok(runs) => runs.iter().find(|run| run.failures.iter().any(|it| it.is_of_system())).map(|run| {

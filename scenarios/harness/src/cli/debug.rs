@@ -76,6 +76,7 @@ impl Debug {
         let how = if mode::needs_threads(&on_threads[0]) { THREADS } else { "tasks" };
         let mut arguments = vec!["debug".into(), format!("--here={how}").into()];
         arguments.extend(self.run.schedule.map(|schedule| format!("--schedule={schedule}").into()));
+        arguments.extend(self.run.strategy.map(|strategy| format!("--strategy={strategy}").into()));
         arguments.push(OsString::from(&self.run.what));
         let mut gdb = Command::new("gdb");
         // Each thread of a process is then one that gdb lists.

@@ -20,6 +20,7 @@ use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_json, print_line};
 use crate::support::unguarded::LIKELY_CAUSE;
+use crate::weather::Mix;
 
 #[derive(Args)]
 pub(crate) struct Determinism {
@@ -36,10 +37,13 @@ pub(crate) struct Determinism {
     /// Switch on a planted bug
     #[arg(long, value_name = "NAME")]
     bug: Option<String>,
-    /// Scheduling strategy; `portfolio` chooses the one that `fuzz` uses for the seed. A file names its own
-    /// [default: random]
+    /// Scheduling strategy; with `portfolio`, the seed determines it. A file names its own
+    /// [default: portfolio]
     #[arg(long, value_name = "NAME")]
     schedule: Option<Schedules>,
+    /// Fault strategies from which the seed chooses, as for `fuzz`. A file names its own [default: mixed]
+    #[arg(long, value_name = "NAMES")]
+    strategy: Option<Mix>,
     /// Make the second run with another build of this program, such as one for another platform; may be repeated
     #[arg(long, alias = "beside", value_name = "PROGRAM")]
     against: Vec<PathBuf>,
@@ -136,7 +140,12 @@ impl Determinism {
         {
             return match bug {
                 None => {
-                    let run = Named { what: what.clone(), schedule: self.schedule, ..Named::default() };
+                    let run = Named {
+                        what: what.clone(),
+                        schedule: self.schedule,
+                        strategy: self.strategy,
+                        ..Named::default()
+                    };
                     Ok(vec![run.subject(stories)?.unit])
                 }
                 Some(bug) => Err(CommandError::usage(format!(
@@ -147,14 +156,9 @@ impl Determinism {
         let chosen = select::with_bug(stories, select::stories(stories, &self.stories)?, bug)?;
         let runs = (0..self.seeds).flat_map(|n| chosen.iter().map(move |story| (story, n)));
         let unit = |(story, n): (&&Story, u64)| {
-            let unit = Unit::new(story.name(), self.from.wrapping_add(n), bug);
-            match self.schedule {
-                Some(schedules) => {
-                    let schedule = schedules.of(unit.seed);
-                    unit.under(schedule)
-                }
-                None => unit,
-            }
+            let mut unit = self.schedule.unwrap_or_default().unit(story, self.from.wrapping_add(n), bug);
+            unit.rules.strategy = self.strategy.unwrap_or_default();
+            unit
         };
         Ok(runs.map(unit).collect())
     }

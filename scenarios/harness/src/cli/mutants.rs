@@ -48,7 +48,7 @@ pub(crate) struct Mutants {
     /// First seed
     #[arg(long, value_name = "N", default_value = "0", value_parser = args::seed)]
     from: u64,
-    /// Scheduling strategy; `portfolio` chooses the one that `fuzz` uses for the seed
+    /// Scheduling strategy; with `portfolio`, the seed determines it
     #[arg(long, value_name = "NAME", default_value = "portfolio")]
     schedule: Schedules,
     /// Try only N of the mutants that the stories reach, spread evenly over the code
@@ -97,13 +97,8 @@ impl Mutants {
         }
         let names: Vec<String> = stories.iter().map(|story| story.name().to_owned()).collect();
         let Mutants { seeds, from, schedule, runs, .. } = self;
-        let seeds_of = |name: &String| {
-            let name = name.clone();
-            (0..seeds)
-                .map(move |n| from.wrapping_add(n))
-                .map(move |seed| Unit::new(&name, seed, None).under(schedule.of(seed)))
-        };
-        let units: Vec<Unit> = names.iter().flat_map(seeds_of).collect();
+        let seeds_of = |story| (0..seeds).map(move |n| schedule.unit(story, from.wrapping_add(n), None));
+        let units: Vec<Unit> = stories.iter().copied().flat_map(seeds_of).collect();
         let progress = Progress::new(Some(units.len() as u64));
         print_note(format!("{} runs without a mutant show which ones the stories reach", units.len()));
         let surveyed = survey(&mut self.workers.pool(), units, &|| progress.step())?;

@@ -32,8 +32,8 @@ pub(crate) struct Run {
     /// Switch on this planted bug
     #[arg(long)]
     bug: Option<String>,
-    /// Scheduling strategy; `portfolio` chooses the one that `fuzz` uses for the seed
-    #[arg(long, value_name = "NAME", default_value = "random")]
+    /// Scheduling strategy; with `portfolio`, the seed determines it
+    #[arg(long, value_name = "NAME", default_value = "portfolio")]
     schedule: Schedules,
     /// Fault strategies from which the seed chooses, as for `fuzz`
     #[arg(long, value_name = "NAMES", default_value = "mixed")]
@@ -65,7 +65,7 @@ impl Run {
         let story = select::story(stories, &self.story)?;
         select::with_bug(stories, vec![story], self.bug.as_deref())?;
         let seed = self.seed.unwrap_or_else(|| Seed::fresh().0);
-        let mut unit = Unit::new(story.name(), seed, self.bug.as_deref()).under(self.schedule.of(seed));
+        let mut unit = self.schedule.unit(story, seed, self.bug.as_deref());
         unit.rules.strategy = self.strategy;
         let comparison = Comparison::new(self.html.is_some())?;
         let (outcome, trace) = match (&self.trace, &self.html) {

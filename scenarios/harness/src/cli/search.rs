@@ -3,8 +3,9 @@
 use std::cell::RefCell;
 
 use super::progress::Progress;
-use crate::campaign::{Limits, Unit, cores};
+use crate::campaign::{Limits, Schedules, Unit, cores};
 use crate::outcome::{RunResult, Verdict};
+use crate::story::Story;
 use crate::support::error::CommandError;
 
 /// The result of [`search`].
@@ -19,14 +20,14 @@ pub struct Search {
 }
 
 /// Runs at most `seeds` seeds on all cores, from 0 upwards, until one fails.
-pub fn search(story: &str, bug: Option<&str>, seeds: u64) -> Result<Search, CommandError> {
+pub fn search(story: &Story, bug: Option<&str>, seeds: u64) -> Result<Search, CommandError> {
     let progress = Progress::new(Some(seeds));
     let failure = RefCell::<Option<RunResult>>::default();
     let (mut given, mut runs, mut events) = (0, 0, 0);
     let mut next = || {
         let more = given < seeds && failure.borrow().is_none();
         given += u64::from(more);
-        more.then(|| Unit::new(story, given - 1, bug))
+        more.then(|| Schedules::default().unit(story, given - 1, bug))
     };
     let mut done = |_: &Unit, outcome: RunResult| {
         progress.step();

@@ -27,8 +27,8 @@ pub struct Named {
     /// STORY:SEED, STORY:SEED:BUG, a file from findings/, or a bundle
     #[arg(value_name = "STORY:SEED[:BUG] | FILE", value_parser = super::output::input_name)]
     pub what: String,
-    /// Scheduling strategy; `portfolio` chooses the one that `fuzz` uses for the seed. A file names its own
-    /// [default: random]
+    /// Scheduling strategy; with `portfolio`, the seed determines it. A file names its own
+    /// [default: portfolio]
     #[arg(long, value_name = "NAME")]
     pub(super) schedule: Option<Schedules>,
     /// Fault strategies from which the seed chooses, as for `fuzz`. A file names its own [default: mixed]
@@ -107,15 +107,22 @@ impl Named {
         select::with_bug(stories, vec![story], subject.unit.bug.as_deref())?;
         subject.unit.story = story.name().into();
         stories.advice(story.name()).into_iter().for_each(print_note);
-        if let Some(strategy) = self.strategy {
-            if subject.file.is_some() {
-                return Err(CommandError::usage(format!(
-                    "{what} names its own faults; leave out --strategy"
-                )));
+        match (&subject.file, self.schedule) {
+            (None, schedules) => {
+                subject.unit =
+                    schedules.unwrap_or_default().unit(story, subject.unit.seed, subject.unit.bug.as_deref());
+                subject.unit.rules.strategy = self.strategy.unwrap_or_default();
+                Ok(subject)
             }
-            subject.unit.rules.strategy = strategy;
+            (Some(_), _) if self.strategy.is_some() => {
+                Err(CommandError::usage(format!("{what} names its own faults; leave out --strategy")))
+            }
+            (Some((_, finding)), Some(schedules)) => Err(CommandError::usage(format!(
+                "--schedule {schedules}: {what} describes a run under {}; leave out --schedule",
+                finding.schedule
+            ))),
+            (Some(_), None) => Ok(subject),
         }
-        subject.under(self.schedule)
     }
 
     fn open(&self, stories: &Catalog) -> Result<Subject, CommandError> {
@@ -236,25 +243,6 @@ impl Subject {
         }
         let timeout = limits.timeout.or(story.timeout).or(Some(limits.timeout()));
         Ok(visit(&story, Unit { timeout, ..unit }, time, visitor))
-    }
-
-    /// Applies the option `--schedule`.
-    ///
-    /// # Errors
-    /// If the run comes from a file, which names its own schedule.
-    fn under(self, schedules: Option<Schedules>) -> Result<Subject, CommandError> {
-        match (schedules, &self.file) {
-            (None, _) => Ok(self),
-            (Some(schedules), None) => {
-                let schedule = schedules.of(self.unit.seed);
-                Ok(Subject { unit: self.unit.under(schedule), ..self })
-            }
-            (Some(schedules), Some((path, finding))) => Err(CommandError::usage(format!(
-                "--schedule {schedules}: {} describes a run under {}; leave out --schedule",
-                path.display(),
-                finding.schedule
-            ))),
-        }
     }
 }
 

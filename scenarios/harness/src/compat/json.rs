@@ -21,6 +21,8 @@ struct Json {
     bug: Option<String>,
     #[serde(default, skip_serializing_if = "is_default")]
     schedule: Schedule,
+    #[serde(default, skip_serializing_if = "is_default")]
+    explicit_schedule: bool,
     #[serde(default, skip_serializing_if = "Rules::is_default")]
     rules: Rules,
     verdict: Verdict,
@@ -129,6 +131,7 @@ impl Serialize for RunResult {
             seed: run.seed,
             bug: run.bug,
             schedule: run.schedule,
+            explicit_schedule: run.has_explicit_schedule,
             rules: run.rules,
             verdict: run.verdict,
             gaps: run.gaps,
@@ -167,6 +170,7 @@ impl<'de> Deserialize<'de> for RunResult {
             seed: json.seed,
             bug: json.bug,
             schedule: json.schedule,
+            has_explicit_schedule: json.explicit_schedule,
             rules: json.rules,
             verdict: json.verdict,
             gaps: json.gaps,
@@ -221,6 +225,14 @@ mod tests {
         let outcome: Outcome = from_value(json).unwrap();
         assert_eq!((outcome.fall.as_ref(), outcome.tested().restarts), (result().violation(), 2));
         assert_eq!(from_value::<RunResult>(to_value(outcome).unwrap()).unwrap(), result());
+    }
+
+    #[test]
+    fn the_public_outcome_names_the_options_of_its_run() {
+        let mut run = RunResult { seed: 3, has_explicit_schedule: true, ..result() };
+        run.rules.strategy = "walk".parse().unwrap();
+        let outcome: Outcome = from_value(to_value(run).unwrap()).unwrap();
+        assert_eq!(outcome.reference(), "kv/x:3:b --schedule random --strategy walk");
     }
 
     #[test]

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
 use super::seen;
-use crate::outcome::{RunResult, Tested, Verdict, Violation, ViolationKind, hex, is_default};
+use crate::outcome::{Rules, RunResult, Tested, Verdict, Violation, ViolationKind, hex, is_default};
 
 /// The outcome of one run, as in the output of `--json` and in findings.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -51,6 +51,14 @@ pub struct Outcome {
     /// The finding to replay, if story, seed, bug and schedule do not determine the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
+}
+
+/// The options of a run for which [`Outcome`] has no field.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Options {
+    explicit_schedule: bool,
+    rules: Rules,
 }
 
 impl Outcome {
@@ -111,8 +119,7 @@ impl Outcome {
         Duration::from_nanos(self.at_ns)
     }
 
-    /// Returns the arguments with which `replay` repeats the run: `STORY:SEED[:BUG] [--schedule NAME]`, or a
-    /// file.
+    /// Returns the arguments with which `replay` repeats the run: `STORY:SEED[:BUG]` with its options, or a file.
     pub fn reference(&self) -> String {
         let run = RunResult::lost(
             &self.story,
@@ -121,6 +128,14 @@ impl Outcome {
             self.verdict,
             Violation::new("", "", ""),
         );
-        RunResult { schedule: self.schedule, file: self.file.clone(), ..run }.reference()
+        let Options { explicit_schedule, rules } = seen::others(&self.seen);
+        RunResult {
+            schedule: self.schedule,
+            has_explicit_schedule: explicit_schedule,
+            rules,
+            file: self.file.clone(),
+            ..run
+        }
+        .reference()
     }
 }

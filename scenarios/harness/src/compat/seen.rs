@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
 
@@ -34,11 +35,15 @@ pub(super) fn tested(events: &EventCounts) -> Tested {
     tested
 }
 
+/// Reads the JSON keys for which `Outcome` has no field.
+pub(super) fn others<T: DeserializeOwned + Default>(events: &EventCounts) -> T {
+    events.keys().find_map(|key| serde_json::from_str(key.strip_prefix(OTHERS)?).ok()).unwrap_or_default()
+}
+
 pub(super) fn serialize<S: Serializer>(events: &EventCounts, to: S) -> Result<S::Ok, S::Error> {
-    let others = events.keys().find_map(|key| serde_json::from_str(key.strip_prefix(OTHERS)?).ok());
     let mut seen = events.clone();
     seen.retain(|key, _| !key.starts_with(TESTED) && !key.starts_with(OTHERS));
-    Keys { seen, tested: tested(events), others: others.unwrap_or_default() }.serialize(to)
+    Keys { seen, tested: tested(events), others: others(events) }.serialize(to)
 }
 
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<EventCounts, D::Error> {

@@ -22,6 +22,8 @@ pub struct RunResult {
     pub bug: Option<String>,
     /// The schedule of the run.
     pub schedule: Schedule,
+    /// Whether the seed alone would have another schedule.
+    pub has_explicit_schedule: bool,
     /// The switches of the run.
     pub rules: Rules,
     /// The kind of the story.
@@ -72,6 +74,7 @@ impl RunResult {
             seed,
             bug: bug.map(str::to_owned),
             schedule: Schedule::default(),
+            has_explicit_schedule: false,
             rules: Rules::default(),
             profile: Profile::of_stored_name(story),
             verdict,
@@ -160,8 +163,7 @@ impl RunResult {
         Duration::from_nanos(self.at_ns)
     }
 
-    /// Returns the arguments with which `replay` repeats the run: `STORY:SEED[:BUG] [--schedule NAME]`, or a
-    /// file.
+    /// Returns the arguments with which `replay` repeats the run: `STORY:SEED[:BUG]` with its options, or a file.
     pub fn reference(&self) -> String {
         if let Some(file) = &self.file {
             return file.clone();
@@ -170,7 +172,7 @@ impl RunResult {
         if let Some(bug) = &self.bug {
             reference.push_str(&format!(":{bug}"));
         }
-        if !is_default(&self.schedule) {
+        if self.has_explicit_schedule || !is_default(&self.schedule) {
             reference.push_str(&format!(" --schedule {}", self.schedule));
         }
         if !is_default(&self.rules.strategy) {

@@ -205,7 +205,7 @@ pub(super) mod tests {
             time_ms: None,
             shard: None,
             bug: None,
-            schedule: Schedules::default(),
+            schedule: Schedules::One(Default::default()),
         };
         let unreached = vec!["a line (mine::server)".to_owned()];
         CampaignResult { unreached, ..CampaignResult::new(plan, vec![tally, held], 0) }

@@ -8,6 +8,7 @@ pub(crate) mod costs;
 pub(crate) mod fork;
 mod limits;
 pub(crate) mod mode;
+mod portfolio;
 pub(crate) mod start;
 mod unit;
 pub(crate) mod unsupported;
@@ -275,6 +276,7 @@ fn result_of<T>(
         seed: record.course.seed,
         bug: unit.bug.clone(),
         schedule: record.course.schedule,
+        has_explicit_schedule: record.course.schedule != story.schedule_of(record.course.seed),
         rules: record.rules,
         profile: story.profile(),
         verdict,

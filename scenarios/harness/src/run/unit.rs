@@ -106,6 +106,15 @@ impl Unit {
         Unit { story: story.into(), seed, bug: bug.map(str::to_owned), ..Unit::default() }
     }
 
+    /// Returns the unit of a run that had no overrides.
+    pub(crate) fn of(run: &RunResult) -> Unit {
+        Unit {
+            schedule: run.schedule,
+            rules: run.rules.clone(),
+            ..Unit::new(&run.story, run.seed, run.bug.as_deref())
+        }
+    }
+
     /// Returns the unit with another schedule.
     pub(crate) fn under(self, schedule: Schedule) -> Unit {
         Unit { schedule, ..self }
@@ -147,6 +156,7 @@ impl Unit {
     /// Returns the outcome if the worker's process ended before it answered.
     pub(crate) fn lost(&self, verdict: Verdict, violation: Violation) -> RunResult {
         let lost = RunResult::lost(&self.story, self.seed, self.bug.as_deref(), verdict, violation);
-        RunResult { schedule: self.schedule, rules: self.rules.clone(), ..lost }
+        let has_explicit_schedule = self.schedule != super::portfolio::schedule_of(self.seed);
+        RunResult { schedule: self.schedule, has_explicit_schedule, rules: self.rules.clone(), ..lost }
     }
 }

@@ -48,6 +48,8 @@ pub struct Story {
     min_seeds: u64,
     limit: Duration,
     requires_fair_schedule: bool,
+    /// The schedule that its test has chosen in place of the portfolio.
+    pub(crate) own_schedule: Option<Schedule>,
     /// Whether preempted threads may stall for long.
     has_stalls: bool,
     epoch: Duration,
@@ -107,6 +109,7 @@ impl Story {
             min_seeds: 200,
             limit: Duration::from_secs(600),
             requires_fair_schedule: false,
+            own_schedule: None,
             has_stalls: true,
             epoch: Config::default().epoch,
             threads: Threads::AsNeeded,

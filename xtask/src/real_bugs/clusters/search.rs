@@ -101,7 +101,7 @@ impl Story<'_> {
 
     fn run(&self, seed: u64) -> Result<Verdict, String> {
         let mut run = Command::new(self.stormglass);
-        run.args(["run", "story.toml", "--logs", "--seed", &seed.to_string()]);
+        run.args(["run", "story.toml", "--logs", "--schedule=random", "--seed", &seed.to_string()]);
         run.current_dir(&self.folder).env("PATH", &self.path).stdin(Stdio::null());
         let ended = run.output().map_err(|error| format!("stormglass does not start: {error}"))?;
         let output = String::from_utf8_lossy(&ended.stdout) + String::from_utf8_lossy(&ended.stderr);

@@ -49,12 +49,12 @@ pub(crate) struct Demo {
 impl Demo {
     pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
         let named = |name: &str| stories.iter().find(|story| story.name() == name);
-        let bug = BUGS.iter().find(|bug| named(bug.story).is_some());
-        let bug =
+        let bug = BUGS.iter().find_map(|bug| Some((bug, named(bug.story)?)));
+        let (bug, story) =
             bug.ok_or_else(|| CommandError::usage("the demo needs the built-in system `raft` or `kv`"))?;
         let mut campaigns: Vec<&Story> = CAMPAIGNS.into_iter().filter_map(named).collect();
         if campaigns.is_empty() {
-            campaigns.extend(named(bug.story));
+            campaigns.push(story);
         }
 
         heading(
@@ -78,13 +78,13 @@ impl Demo {
                 return Ok(code);
             }
         }
-        self.investigate(bug)
+        self.investigate(story, bug)
     }
 
-    fn investigate(&self, bug: &PlantedBug) -> CommandResult {
+    fn investigate(&self, story: &Story, bug: &PlantedBug) -> CommandResult {
         heading("2. Plant a bug and find it", bug.description)?;
         let clock = Stopwatch::start();
-        let failure = search(bug.story, Some(bug.name), SEARCH_SEEDS)?.failure.ok_or_else(|| {
+        let failure = search(story, Some(bug.name), SEARCH_SEEDS)?.failure.ok_or_else(|| {
             CommandError::Internal(format!("{SEARCH_SEEDS} seeds did not find the bug {}", bug.name))
         })?;
         let took = span(clock.elapsed());
@@ -101,7 +101,8 @@ impl Demo {
             "Shrinking removes every fault and operation that the failure does not need.",
         )?;
         std::fs::create_dir_all(&self.findings)?;
-        reproduce(&["shrink", &failure.reference(), "--output", &finding])?;
+        let run = format!("{}:{}:{}", bug.story, failure.seed, bug.name);
+        reproduce(&["shrink", &run, "--output", &finding])?;
         heading("4. Replay it", "The saved finding repeats exactly the same run in a new process.")?;
         reproduce(&["replay", &finding, "--html", &report])?;
 

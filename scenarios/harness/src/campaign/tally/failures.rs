@@ -115,7 +115,7 @@ impl StoryTally {
         let mut counted = Counted::default();
         let Some(others) = outcome.failures.len().checked_sub(1) else { return counted };
         let RunResult { seed, schedule, events, .. } = *outcome;
-        let file = Unit::new(&outcome.story, seed, outcome.bug.as_deref()).under(schedule).name() + ".json";
+        let file = Unit::of(outcome).name() + ".json";
         let faults = outcome.tested.faults.values().sum();
         let run = Group {
             count: 1,

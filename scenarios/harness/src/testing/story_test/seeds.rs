@@ -12,7 +12,8 @@ use stormglass_sim::Seed;
 use super::failure::Failure;
 use super::{Settings, registry, story_name};
 use crate::campaign::{
-    Answer, Attachments, Finding, Known, Pool, SEARCH_TIME, StoryTally, Unit, cores, tolerate, verify,
+    Answer, Attachments, Finding, Known, Pool, SEARCH_TIME, Schedules, StoryTally, Unit, cores, tolerate,
+    verify,
 };
 use crate::outcome::RunResult;
 use crate::story::Story;
@@ -46,10 +47,7 @@ pub(super) struct Kept {
 pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandError> {
     let mut pool = settings.limits.pool(cores());
     let known = Known::default().with_those_of(story);
-    let of_seed = |seed| Unit {
-        rules: known.rules(story.name()),
-        ..Unit::new(story.name(), seed, None).under(settings.schedules.of(seed))
-    };
+    let of_seed = |seed| Schedules::default().unit(story, seed, None);
     let is_replay = std::env::var_os(VARIABLE).is_some();
     let mut corpus = if is_replay { Vec::new() } else { read_corpus(&settings.corpus, story)? };
     corpus.iter_mut().for_each(|kept| tolerate(&mut kept.finding, &known));

@@ -25,7 +25,7 @@ pub struct Settings {
     pub(super) time: Option<Duration>,
     known: Vec<&'static str>,
     pub(super) from: Option<u64>,
-    pub(super) schedules: Schedules,
+    schedules: Schedules,
     pub(super) corpus: PathBuf,
     pub(super) shrink: Duration,
     pub(super) limits: Limits,
@@ -47,7 +47,7 @@ impl Default for Settings {
             time: None,
             known: Vec::new(),
             from: None,
-            schedules: Schedules::default(),
+            schedules: Schedules::One(Schedule::Random),
             corpus: "stormglass-corpus".into(),
             shrink: Duration::from_secs(30),
             limits: Limits::default(),
@@ -195,6 +195,9 @@ impl Settings {
         }
         if let Some(epoch) = self.epoch {
             story = story.epoch(epoch);
+        }
+        if let Schedules::One(schedule) = self.schedules {
+            story.own_schedule = Some(schedule);
         }
         // A test that has not asked for another schedule may measure time, also in a campaign.
         if matches!(self.schedules, Schedules::One(Schedule::Random | Schedule::Fifo)) {
