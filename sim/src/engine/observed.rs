@@ -71,6 +71,8 @@ pub(crate) struct Observed {
     /// The number of received messages without data: acknowledgements, resets and refusals.
     /// Subtracting this from the links' message totals gives the number of data messages.
     pub(crate) control_messages: u64,
+    /// For the index of each sender, the number of its messages that gave this node's program no data.
+    pub(crate) empty_messages: Vec<u64>,
     /// The number of messages from this node that arrived at a closed port.
     pub(crate) refusals: u64,
     last_refusal: Option<ClosedPort>,
@@ -123,6 +125,16 @@ impl WorldState {
     /// Records that a message without data has arrived.
     pub(crate) fn count_control_message(&mut self, from: NodeId, to: NodeId) {
         self.nodes[to.index()].observed.control_messages += u64::from(from != to);
+        self.count_empty_message(from, to);
+    }
+
+    /// Records that a message has arrived that has no data, or that no socket takes.
+    pub(crate) fn count_empty_message(&mut self, from: NodeId, to: NodeId) {
+        let counts = &mut self.nodes[to.index()].observed.empty_messages;
+        if counts.len() <= from.index() {
+            counts.resize(from.index() + 1, 0);
+        }
+        counts[from.index()] += 1;
     }
 
     pub(crate) fn failed_attempt(&self, node: NodeId) -> Option<FailedAttempt> {

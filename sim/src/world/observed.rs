@@ -1,5 +1,7 @@
 //! Lets a test harness query what the nodes have done: their exits, listeners and network traffic.
 
+use std::time::Duration;
+
 use super::World;
 use crate::NodeId;
 use crate::engine::net::connections::{ConnectionEnd, FaultMark};
@@ -79,6 +81,19 @@ impl World {
                 received: incoming.saturating_sub(observed.control_messages),
             }
         })
+    }
+
+    /// Returns the number of messages with data that one node has delivered to an open port of another.
+    pub fn data_messages(self, from: NodeId, to: NodeId) -> u64 {
+        with_world(|world| {
+            let empty = world.nodes[to.index()].observed.empty_messages.get(from.index());
+            world.sent(from, to).delivered.saturating_sub(empty.copied().unwrap_or(0))
+        })
+    }
+
+    /// Returns the time of a node's latest start.
+    pub fn started_at(self, node: NodeId) -> Duration {
+        Duration::from_nanos(with_world(|world| world.nodes[node.index()].observed.started_at))
     }
 
     /// Returns the ends of the executables' connections. Of those that have ended, it has only the

@@ -63,6 +63,7 @@ impl WorldState {
         let target = self.address_of(to, packet.route.to, packet.target);
         let Some(slot) = self.receiving_port(to, target, source, self.flow(from, packet.source)) else {
             self.count_refusal(from, to, packet.target);
+            self.count_empty_message(from, to);
             // A kernel answers with ICMP. Not every socket learns of it.
             if let Some(slot) = self.informed_sender(from, to, packet) {
                 let room = self.net.ports.at(slot).errors().map_or(0, |_| QUOTED);
