@@ -60,7 +60,9 @@ pub use self::error::{CheckError, SpecError, Spelling};
 pub use self::level::Level;
 pub use self::line_process::{Deadline, LineProcess};
 pub use self::models::Against;
-pub use self::read_back::{Coverage, Ledger, READ_BACK_CLAIM, Replicas, changes, is_refusal, observes};
+pub use self::read_back::{
+    Coverage, Ledger, READ_BACK_CLAIM, Replicas, attempt_of, changes, is_refusal, observes,
+};
 pub use self::recording::Recording;
 pub use self::report::{Conclusion, Report, edn};
 use self::result::{FileResult, Outcome};

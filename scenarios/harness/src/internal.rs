@@ -42,7 +42,7 @@ pub use crate::weather::inject::failover::Failover;
 
 /// The evidence that front ends record about a run, and the rule for judging a whole campaign.
 pub mod verdict {
-    pub use crate::outcome::Gap;
+    pub use crate::outcome::{Ability, Gap};
     pub use crate::story::processes::ProcessLog;
     pub use crate::verdict::{
         Answers, COMMAND_CLAIM, COMPANION_STAYS, Child, End, Evidence, Expectation, Hang, HangCause, Process,

@@ -18,8 +18,7 @@ use crate::bench::target_directory;
 use crate::ci::Step;
 
 /// The strategies and endings of version 0.2.1.
-const EARLIER_MIX: &str =
-    "walk=0,episodes=20,events=10,elections=10,rotation=30,catch-up=30,final-restart=0,short-ending=0";
+const EARLIER_MIX: &str = "walk=0,episodes=20,events=10,elections=10,rotation=30,catch-up=30,final-restart=0";
 
 /// Compare two mixes of fault strategies, or two builds, by their failures per CPU second
 #[derive(clap::Args)]

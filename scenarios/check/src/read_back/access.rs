@@ -1,10 +1,12 @@
 //! Classifies operations by what they read and write, since each workload names them differently.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use stormglass_checker::Sort;
 use stormglass_checker::format::edn::Value;
-use stormglass_checker::workloads::Operation;
+use stormglass_checker::workloads::{Operation, Outcome};
+use stormglass_harness::internal::cluster::availability::{self, Attempt, Ending};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verb {
@@ -93,6 +95,23 @@ pub fn observes(operation: &Operation) -> bool {
 /// Returns whether the operation may store or delete data.
 pub fn changes(operation: &Operation) -> bool {
     accesses(operation).iter().any(|access| !matches!(access.verb, Verb::Read | Verb::Lookup))
+}
+
+/// Describes for the recovery rule an operation that has ended at the time `end`.
+pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
+    let writes = accesses(operation).into_iter().filter(|it| !matches!(it.verb, Verb::Read | Verb::Lookup));
+    let keys = BTreeSet::from_iter(writes.filter_map(|write| write.key));
+    let access = match changes(operation) {
+        true => availability::Access::Write(Vec::from_iter(keys)),
+        false => availability::Access::Read,
+    };
+    let ending = match operation.outcome {
+        Outcome::Ok { .. } if is_refusal(operation) => Ending::Declined,
+        Outcome::Ok { .. } => Ending::Answered,
+        Outcome::Failed { .. } => Ending::Failed,
+        Outcome::Unknown => Ending::Unknown,
+    };
+    Attempt { access, during: Duration::from_nanos(operation.call)..end, ending }
 }
 
 impl Access<'_> {

@@ -17,7 +17,7 @@ use stormglass_checker::workloads::{Kind, Operation, Workload};
 use stormglass_harness::internal::printable;
 
 use self::access::{Access, Verb, accesses};
-pub use self::access::{Coverage, changes, is_refusal, observes};
+pub use self::access::{Coverage, attempt_of, changes, is_refusal, observes};
 pub use self::ledger::Ledger;
 use self::ledger::{Data, WriteOrder};
 use super::report::Anomaly;
@@ -79,13 +79,6 @@ impl CheckSpec {
             | Against::PriorityQueue
             | Against::Lock => None,
         }
-    }
-
-    /// Returns whether every read must reflect all earlier writes, whenever it is made.
-    pub fn forbids_stale_reads(&self) -> bool {
-        use Level::{Linearizable, StrictSerializable, StrongSnapshotIsolation};
-        self.own_workload().is_none()
-            && matches!(self.level(), Linearizable | StrictSerializable | StrongSnapshotIsolation)
     }
 
     /// Indexes the history's writes for comparison with the final reads. Returns `None` if that

@@ -45,6 +45,11 @@ impl Failure {
         matches!(self, Failure::Error { code, .. } if DEFINITE.contains(code))
     }
 
+    /// Returns whether the key is missing, exists already, or has another value than a compare-and-set expects.
+    pub(super) fn is_about_data(&self) -> bool {
+        matches!(self, Failure::Error { code: 20..=22, .. })
+    }
+
     pub(super) fn text(&self) -> String {
         match self {
             Failure::Timeout => "timeout".into(),

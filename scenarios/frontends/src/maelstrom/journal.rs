@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use stormglass_harness::internal::Failure;
+use stormglass_harness::internal::cluster::availability::Availability;
 
 use super::history::History;
 use super::message::Message;
@@ -24,6 +25,7 @@ pub(super) struct Counts {
 #[derive(Default)]
 pub(super) struct Journal {
     pub(super) history: History,
+    pub(super) availability: Availability,
     /// Messages from or to a client.
     pub(super) clients: Counts,
     /// Messages among nodes and services.
@@ -33,18 +35,18 @@ pub(super) struct Journal {
     pub(super) stderr: BTreeMap<String, Vec<u8>>,
     /// The first breach of the protocol, or of `--message-limit`. It ends the run.
     pub(super) breach: Option<Failure>,
-    /// Whether the run has reached its end. `shrink` cuts runs off.
+    /// Whether the run has made its final reads, after which no message is counted. `shrink` cuts runs off.
     pub(super) is_complete: bool,
 }
 
 impl Journal {
     pub(super) fn sent(&mut self, now: Duration, message: &Message) {
-        self.counts(message).sent += 1;
+        self.counts(message).sent += u64::from(!self.is_complete);
         self.log(now, "send", message);
     }
 
     pub(super) fn received(&mut self, now: Duration, message: &Message) {
-        self.counts(message).received += 1;
+        self.counts(message).received += u64::from(!self.is_complete);
         self.log(now, "recv", message);
     }
 

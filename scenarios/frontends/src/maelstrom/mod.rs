@@ -13,6 +13,7 @@ mod message;
 mod nemesis;
 mod network;
 mod node;
+mod recovery;
 mod results;
 mod services;
 mod settings;

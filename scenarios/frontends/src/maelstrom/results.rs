@@ -28,7 +28,7 @@ use stormglass_check::{
     observes,
 };
 
-const STRICT: &str = " (--strict fails on this)";
+pub(super) const STRICT: &str = " (--strict fails on this)";
 
 const LOST: &str = "final reads lack acknowledged writes";
 
@@ -58,6 +58,7 @@ impl Ending {
     /// Returns the failures of the run.
     pub(super) fn check(&self) -> Vec<Failure> {
         let (journal, settings) = (&*self.journal.borrow(), &self.store.test.settings);
+        self.stage.evidence(|evidence| evidence.servers.clone_from(journal.availability.outcomes()));
         let tolerated = &mut *self.tolerated.borrow_mut();
         if settings.rate == 0.0 && !settings.has_final_reads() {
             // No operations were requested, so the test only checks that the nodes run and print valid

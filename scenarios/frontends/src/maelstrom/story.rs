@@ -1,4 +1,4 @@
-//! The phases of a test: `init`, operations under faults, recovery, final reads.
+//! The phases of a test: `init`, operations under faults, recovery, final reads, probes.
 
 use std::cell::RefCell;
 use std::future::pending;
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::{join, join_all, select};
 use serde_json::{Value, json};
-use stormglass_harness::internal::verdict::Gap;
+use stormglass_harness::internal::cluster::availability::{Availability, PartialOutages};
 use stormglass_harness::internal::{Failure as RunFailure, Identity, Profile};
 use stormglass_harness::{Stage, Story, Verdict, Violation};
 use stormglass_sim::sync::Notify;
@@ -31,19 +31,13 @@ const SETUP: Duration = Duration::from_secs(10);
 /// The time between the end of the faults and the final reads.
 const RECOVERY: Duration = Duration::from_secs(10);
 
-/// How long to wait, in virtual time, for a write to succeed after the faults have ended.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// The number of consecutive writes that must fail before the nodes are reported as no longer
-/// accepting writes. Fewer may fail by chance.
-const MIN_FAILED_WRITES: usize = 10;
-
 /// Returns the story of the test in this store, named `maelstrom/WORKLOAD`.
 pub(crate) fn story(store: Store) -> Story {
     let settings = &store.test.settings;
     let name = format!("maelstrom/{}", settings.workload.name().replace('-', "_")).leak();
     // Every wait of the story has a timeout.
-    let limit = settings.time_limit + Duration::from_secs(600) + Duration::from_millis(10 * settings.latency);
+    let limit =
+        settings.time_limit + Duration::from_secs(3600) + Duration::from_millis(10 * settings.latency);
     let run = move |stage| run(stage, store.clone());
     Story::new(name, "The nodes' answers satisfy the workload", run)
         .with_profile(Profile::Maelstrom)
@@ -58,13 +52,16 @@ pub(super) struct Test {
     pub(super) nodes: Vec<Node>,
     /// The client `c0`, which sets up the nodes.
     operator: Client,
-    workers: Vec<Rc<Worker>>,
+    pub(super) workers: Vec<Rc<Worker>>,
 }
 
 async fn run(stage: Stage, store: Store) {
     let (world, settings) = (stage.world(), Rc::new(store.test.settings.clone()));
     let messages = (stage.seed().0 == store.test.seed).then(String::new);
-    let journal = Rc::new(RefCell::new(Journal { messages, ..Journal::default() }));
+    // Maelstrom itself tolerates nodes that stay unavailable.
+    let availability =
+        Availability::new(if settings.strict { PartialOutages::Auto } else { PartialOutages::Warn });
+    let journal = Rc::new(RefCell::new(Journal { messages, availability, ..Journal::default() }));
     let network = Network::new(world, journal.clone());
     let nodes: Vec<Node> =
         settings.nodes.iter().map(|name| Node::start(&stage, &network, name, &settings)).collect();
@@ -108,32 +105,7 @@ impl Test {
             join_all(self.workers.iter().map(read)).await;
         }
         self.network.journal.borrow_mut().is_complete = true;
-    }
-
-    /// If the most recent writes have failed, keeps the workload running until a write succeeds or
-    /// `WRITE_TIMEOUT` passes. This detects nodes that stay read-only after the faults.
-    async fn wait_for_write(&self, generator: &Rc<RefCell<Generator>>) {
-        let world = self.stage.world();
-        let writes = || {
-            let journal = self.network.journal.borrow();
-            let writes =
-                journal.history.operations.iter().filter(|it| self.settings.workload.shows_progress(it));
-            Vec::from_iter(writes.map(|write| write.answer().is_some()))
-        };
-        let (before, deadline) = (writes(), world.now() + WRITE_TIMEOUT);
-        let Some(failed) = before.iter().rev().position(|is_acknowledged| *is_acknowledged) else { return };
-        if failed < if self.settings.nemesis.is_empty() { MIN_FAILED_WRITES } else { 1 } {
-            return;
-        }
-        while world.now() < deadline {
-            self.operations(generator, world.now() + Duration::from_secs(1)).await;
-            if writes()[before.len()..].contains(&true) {
-                return;
-            }
-        }
-        if writes().len() - before.len() >= MIN_FAILED_WRITES {
-            self.stage.evidence(|evidence| evidence.add_gap(Gap::NoWriteAfterRecovery));
-        }
+        self.probe(&generator).await;
     }
 
     pub(super) async fn initialize(&self, node: &Node) {
@@ -176,7 +148,7 @@ impl Test {
     }
 
     /// Begins operations at random intervals until the world's time is `end`, each at a client that is free. Then waits for them.
-    async fn operations(&self, generator: &Rc<RefCell<Generator>>, end: Duration) {
+    pub(super) async fn operations(&self, generator: &Rc<RefCell<Generator>>, end: Duration) {
         let (world, rate) = (self.stage.world(), self.settings.rate);
         let (stream, left) = (world.stream("workload"), || end.saturating_sub(world.now()));
         let free = Rc::new(RefCell::new((0..self.workers.len()).collect::<Vec<usize>>()));

@@ -76,7 +76,7 @@ pub(super) struct File {
     pub(super) invariant: Vec<InvariantTable>,
     /// The mix of operations that are generated for adapters.
     pub(super) workload: Option<Spanned<WorkloadTable>>,
-    /// The options of `stormglass check`, and `progress`.
+    /// The options of `stormglass check`, `progress` and `partial-outages`.
     pub(super) check: Option<Spanned<BTreeMap<String, Spanned<toml::Value>>>>,
 }
 
@@ -116,6 +116,8 @@ pub(super) struct Group {
     pub(super) restart: Option<Spanned<Time>>,
     /// Whether this node must finish with exit code 0.
     pub(super) job: Option<Spanned<bool>>,
+    /// Whether this node may exchange no message in a whole run, as a spare does.
+    pub(super) idle: Option<Spanned<bool>>,
     /// The exit code of this server after a graceful shutdown, if it is not 0.
     pub(super) stop_code: Option<Spanned<u32>>,
     /// A command that runs before a node's first start.

@@ -21,6 +21,7 @@ use super::placeholders::Host;
 use super::schema::{self, File, Group, Mistake, forbid};
 use super::templates::Templates;
 use stormglass_check::{CheckSpec, CheckTable, Spelling};
+use stormglass_harness::cluster::PartialOutages;
 
 /// The most nodes of one table.
 pub(super) const MAX_COUNT: u32 = 100;
@@ -55,6 +56,7 @@ pub(super) struct Setup {
     pub(super) weights: Weights,
     /// The time in which a connected majority must acknowledge a write.
     pub(super) progress: Option<Duration>,
+    pub(super) partial_outages: PartialOutages,
 }
 
 impl Setup {
@@ -123,6 +125,7 @@ impl Setup {
             weights: Weights::new(file, check.as_ref())?,
             check,
             progress: progress.map(|given| parsed(given, duration)).transpose()?,
+            partial_outages: partial_outages(file)?,
             date: file.date.as_ref().map(|given| parsed(given, date)).transpose()?,
             deadline: file.deadline.map_or(DEADLINE, |time| time.0),
             timeout: file.timeout.map_or(TIMEOUT, |time| time.0),
@@ -145,6 +148,18 @@ impl Setup {
 }
 
 pub(super) const PROGRESS: &str = "progress";
+const PARTIAL_OUTAGES: &str = "partial-outages";
+
+/// The keys of `[check]` that are no options of `stormglass check`.
+pub(super) const STORY_KEYS: [&str; 2] = [PROGRESS, PARTIAL_OUTAGES];
+
+pub(super) fn partial_outages(file: &File) -> Result<PartialOutages, Mistake> {
+    let Some(given) = file.check.as_ref().and_then(|table| table.get_ref().get(PARTIAL_OUTAGES)) else {
+        return Ok(PartialOutages::Auto);
+    };
+    let why = "`partial-outages` is \"auto\", \"fail\" or \"warn\"";
+    serde_json::from_value(text_of(given.get_ref()).into()).map_err(|_| Mistake::at(given, why))
+}
 
 /// Returns a value as it is written on a command line.
 pub(super) fn text_of(value: &toml::Value) -> String {
@@ -173,11 +188,11 @@ pub(super) fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, Mis
         .map(|()| None);
     };
     let mut options = CheckTable::new(folder);
-    for (key, given) in table.get_ref().iter().filter(|(key, _)| *key != PROGRESS) {
+    for (key, given) in table.get_ref().iter().filter(|(key, _)| !STORY_KEYS.contains(&key.as_str())) {
         if !CheckTable::KEYS.contains(&key.as_str()) {
             return Err(Mistake::at(
                 given,
-                schema::unknown_name("key", key, &[&CheckTable::KEYS[..], &[PROGRESS]].concat()),
+                schema::unknown_name("key", key, &[&CheckTable::KEYS[..], &STORY_KEYS].concat()),
             ));
         }
         options.set(key, &text_of(given.get_ref())).map_err(|why| Mistake::at(given, why))?;
@@ -258,6 +273,7 @@ fn validate_node(node: &Group) -> Result<(), Mistake> {
 
 pub(super) fn validate_client(client: &Group) -> Result<(), Mistake> {
     forbid(client.failover.as_ref().map(|it| &it.name), "`failover` is a key of [[node]]")?;
+    forbid(client.idle.as_ref(), "`idle` is a key of [[node]]")?;
     forbid(client.stop_code.as_ref(), "`stop-code` is a key of [[node]]")?;
     forbid(client.job.as_ref(), "`job` is a key of [[node]]: every client must finish")?;
     forbid(client.restart.as_ref(), "`restart` is a key of [[node]]: a client runs once")?;

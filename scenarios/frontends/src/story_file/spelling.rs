@@ -61,7 +61,7 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
                 return Err(Mistake::at(value, why));
             }
             ("count" | "processors" | "rate" | "max-down" | "seeds-per-start", _) => unquote(value, text),
-            ("strict" | "job" | "workload", _) => unquote(value, text),
+            ("strict" | "job" | "idle" | "workload", _) => unquote(value, text),
             ("memory", _) => normalize_size(value)?,
             ("application" | "per" | "workarounds", _) => string_to_list(value),
             ("kind", _) => hyphenate_kind(value),

@@ -3,6 +3,7 @@
 use stormglass_checker::models::append_list::{self, AppendList};
 use stormglass_checker::models::kv::{self, Kv};
 
+use super::engine::availability::Task;
 use super::engine::generator::{Bias, Generator, Mix, Op, Shape};
 use super::workload::{Generate, Workload};
 
@@ -102,6 +103,14 @@ impl<T> Generate<T> for Decoded<T> {
     fn next(&mut self, random: u64, bias: Bias) -> T {
         self.generator.bias = bias;
         (self.decode)(self.generator.next(0, random))
+    }
+
+    fn probe(&mut self, task: &Task, random: u64) -> Option<T> {
+        let task = match task {
+            Task::WriteKey(key) => key.strip_prefix('k').map_or(Task::Write, |it| Task::WriteKey(it.into())),
+            other => other.clone(),
+        };
+        self.generator.probe(&task, random).map(self.decode)
     }
 
     fn note_unknown(&mut self) {

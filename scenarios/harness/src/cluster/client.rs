@@ -1,19 +1,26 @@
 //! The clients of a cluster test in Rust: each passes generated operations to the user's function.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::rc::Rc;
 use std::time::Duration;
 
-use futures::future::LocalBoxFuture;
-use stormglass_sim::time::timeout;
+use stormglass_sim::NodeId;
+use stormglass_sim::time::sleep;
 
+use super::caller::{Caller, Functions};
+use super::engine::availability::{Attempt, Probe, Task};
 use super::engine::generator::Bias;
-use super::engine::{Adapter, Ending};
+use super::engine::{Adapter, Ending, Keep, Meter, Purpose};
 use super::workload::Started;
+use crate::Stage;
 use crate::support::dice::Dice;
-use crate::support::units::span;
+
+/// The pause between a client's attempts to get its first answer.
+const STARTUP_PAUSE: Duration = Duration::from_millis(100);
+
+/// The most time for a request of the survey, which delays the storm.
+const SURVEY_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The share of operations before which a client switches to the next server. A client that kept to a working server would
 /// rarely meet one that has been deposed.
@@ -39,38 +46,34 @@ impl<E: Display> From<E> for OpError {
     }
 }
 
-pub(super) type Connect<C> = Box<dyn Fn(u64) -> LocalBoxFuture<'static, Result<C, OpError>>>;
-pub(super) type Call<C, Op, Reply> = Box<dyn Fn(&mut C, Op) -> LocalBoxFuture<'_, Result<Reply, OpError>>>;
-
 /// What the clients of a run share.
 pub(super) struct Shared<C, Op, Reply> {
+    pub(super) stage: Stage,
+    pub(super) meter: Rc<Meter>,
     pub(super) workload: Started<Op, Reply>,
-    pub(super) connect: Connect<C>,
-    pub(super) call: Call<C, Op, Reply>,
-    /// The number of servers that clients talk to.
-    pub(super) servers: u64,
+    pub(super) functions: Rc<Functions<C, Op, Reply>>,
+    /// The servers that clients talk to.
+    pub(super) servers: Vec<NodeId>,
 }
 
 pub(super) struct Client<C, Op, Reply> {
     shared: Rc<Shared<C, Op, Reply>>,
     name: String,
-    /// The number of the server that it talks to, from 1.
-    server: u64,
-    /// The connections whose latest operation has succeeded, by server. In any other, a late reply could be taken for
-    /// that of a later operation.
-    connections: BTreeMap<u64, C>,
+    /// The index of the server that it talks to.
+    server: usize,
+    caller: Caller<C, Op, Reply>,
     /// Why its latest operation had no reply, if it had none.
     last_error: Rc<RefCell<Option<String>>>,
 }
 
-impl<C, Op: Clone, Reply> Client<C, Op, Reply> {
+impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
     /// Creates the client with this number, from 1. Clients begin at different servers.
     pub(super) fn new(shared: &Rc<Shared<C, Op, Reply>>, number: u64) -> Self {
         Client {
             shared: shared.clone(),
             name: format!("c{number}"),
-            server: (number - 1) % shared.servers + 1,
-            connections: BTreeMap::new(),
+            server: (number as usize - 1) % shared.servers.len(),
+            caller: Caller::new(shared.functions.clone()),
             last_error: Rc::default(),
         }
     }
@@ -83,47 +86,100 @@ impl<C, Op: Clone, Reply> Client<C, Op, Reply> {
         self.last_error.clone()
     }
 
+    /// Repeats a read until it is answered. The storm begins when every client has had an answer, so servers need no test of
+    /// their readiness.
+    pub(super) async fn wait_for_answer(&mut self, limit: Duration) {
+        let stream = self.shared.stage.world().stream("workload/probes");
+        loop {
+            let bias = Bias { read_percent: Some(100), ..Bias::default() };
+            let read = self.final_reads().into_iter().next();
+            let op = read.unwrap_or_else(|| self.next(stream.next_u64(), bias));
+            if self.perform(&op, limit).await.is_answer() {
+                return;
+            }
+            sleep(STARTUP_PAUSE).await;
+        }
+    }
+
+    /// Finds out how many servers read and write before the first fault. A second pass shows that they do so at the
+    /// same time.
+    pub(super) async fn survey(&mut self, limit: Duration) {
+        let mut dice = Dice(0);
+        for task in [Task::Read, Task::Write] {
+            let mut working = Vec::from_iter(0..self.shared.servers.len());
+            for _ in 0..2 {
+                if working.len() < 2 {
+                    break;
+                }
+                for server in std::mem::take(&mut working) {
+                    let op = self.shared.workload.generator.borrow_mut().probe(&task, dice.below(u64::MAX));
+                    if let Some(op) = op
+                        && self.shared.stage.step_enabled("operations/survey")
+                        && self
+                            .send(
+                                &op,
+                                Some(server),
+                                Purpose::Probe(Keep::InHistory),
+                                limit.min(SURVEY_TIMEOUT),
+                            )
+                            .await
+                            .is_answer()
+                    {
+                        working.push(server);
+                    }
+                }
+            }
+        }
+    }
+
     fn move_on(&mut self) {
-        self.server = self.server % self.shared.servers + 1;
+        self.server = (self.server + 1) % self.shared.servers.len();
     }
 
-    fn note_error(&self, what: &str) {
-        self.last_error.replace(Some(format!("server {} {what}", self.server)));
-    }
-
-    /// Tries the operation on the current server.
-    async fn attempt(&mut self, op: &Op, limit: Duration) -> Result<Reply, Ending> {
+    /// Performs and records an operation, on `only` one server or else on the first that does not refuse it.
+    async fn send(&mut self, op: &Op, only: Option<usize>, purpose: Purpose, limit: Duration) -> Ending {
         let shared = self.shared.clone();
-        let mut connection = match self.connections.remove(&self.server) {
-            Some(connection) => connection,
-            None => {
-                let connected = timeout(limit, (shared.connect)(self.server)).await;
-                let connected = connected.unwrap_or_else(|_| Err("timed out".into()));
-                connected.map_err(|error| {
-                    let why =
-                        if let OpError::Other(why) = error { format!(": {why}") } else { String::new() };
-                    self.note_error(&format!("accepted no connection{why}"));
-                    Ending::Failed
-                })?
+        let (world, journal) = (shared.stage.world(), &shared.workload.journal);
+        let host = world.id(&self.name).expect("a client has a node");
+        let (call, called_at) = (journal.call(&self.name, op, purpose), world.now());
+        let attempt =
+            |since, ending| Attempt { access: journal.access(op), during: since..world.now(), ending };
+        let mut left = if only.is_some() { 1 } else { shared.servers.len() };
+        let ending = loop {
+            let (server, sent_at) = (only.unwrap_or(self.server), world.now());
+            let count =
+                |ending| shared.meter.add_request(host, shared.servers[server], &attempt(sent_at, ending));
+            let error = match self.caller.call(server as u64 + 1, op.clone(), limit).await {
+                Ok(reply) => {
+                    self.last_error.replace(None);
+                    let ending = journal.answer(call, op, reply, purpose);
+                    count(ending);
+                    break ending;
+                }
+                Err(error) => error,
+            };
+            count(error.ending);
+            self.last_error.replace(Some(format!("server {} {}", server + 1, error.what)));
+            if only.is_none() {
+                self.move_on();
+            }
+            left -= 1;
+            if error.ending != Ending::Failed {
+                break error.ending;
+            } else if left == 0 {
+                journal.fail(call, purpose);
+                break Ending::Failed;
             }
         };
-        let result = timeout(limit, (shared.call)(&mut connection, op.clone())).await;
-        let (what, ending) = match result {
-            Ok(Ok(reply)) => {
-                self.connections.insert(self.server, connection);
-                return Ok(reply);
-            }
-            Ok(Err(OpError::Refused)) => ("refused the operation".to_owned(), Ending::Failed),
-            Ok(Err(OpError::Unknown)) => ("left the outcome unknown".to_owned(), Ending::Unknown),
-            Ok(Err(OpError::Other(why))) => (format!("failed: {why}"), Ending::Unknown),
-            Err(_) => (format!("did not reply within {}", span(limit)), Ending::Unknown),
-        };
-        self.note_error(&what);
-        Err(ending)
+        // The failure of one chosen server says nothing about the client or the key.
+        if only.is_none() || ending.is_answer() {
+            shared.meter.add_operation(&self.name, &attempt(called_at, ending));
+        }
+        ending
     }
 }
 
-impl<C, Op: Clone, Reply> Adapter for Client<C, Op, Reply> {
+impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for Client<C, Op, Reply> {
     type Op = Op;
 
     fn next(&mut self, random: u64, bias: Bias) -> Op {
@@ -142,23 +198,13 @@ impl<C, Op: Clone, Reply> Adapter for Client<C, Op, Reply> {
     }
 
     async fn perform(&mut self, op: &Op, limit: Duration) -> Ending {
-        let shared = self.shared.clone();
-        let call = shared.workload.journal.call(&self.name, op);
-        for _ in 0..shared.servers {
-            match self.attempt(op, limit).await {
-                Ok(reply) => {
-                    self.last_error.replace(None);
-                    shared.workload.journal.answer(call, op, reply);
-                    return Ending::Answered;
-                }
-                Err(Ending::Failed) => self.move_on(),
-                Err(ending) => {
-                    self.move_on();
-                    return ending;
-                }
-            }
-        }
-        shared.workload.journal.fail(call);
-        Ending::Failed
+        self.send(op, None, Purpose::Workload, limit).await
+    }
+
+    async fn probe(&mut self, probe: &Probe, random: u64, keep: Keep, limit: Duration) {
+        let Some(op) = self.shared.workload.generator.borrow_mut().probe(&probe.task, random) else { return };
+        let node = probe.server.as_ref().and_then(|name| self.shared.stage.world().id(name));
+        let only = self.shared.servers.iter().position(|server| Some(*server) == node);
+        self.send(&op, only, Purpose::Probe(keep), limit).await;
     }
 }

@@ -1,12 +1,13 @@
 //! Tests a replicated system: you supply a server and a client, and everything else has a default.
 //!
 //! ```text
-//! the cluster answers ► operations and faults ► a write succeeds ► final reads ► the history is checked
+//! the cluster answers ► operations and faults ► final reads ► probes ► the history is checked
 //! ```
 //!
 //! A story file runs the same phases, with the same operations and faults. The [crate's page](crate) has an example.
 
 mod built_in;
+mod caller;
 mod client;
 pub(crate) mod engine;
 mod invariant;
@@ -20,8 +21,9 @@ use stormglass_sim::process::{Main, Program};
 use stormglass_sim::{IntoExit, NodeId};
 
 pub use self::built_in::{KvOp, ListOp};
+use self::caller::{Call, Connect};
 pub use self::client::OpError;
-use self::client::{Call, Connect};
+pub use self::engine::availability::PartialOutages;
 use self::engine::{DEADLINE, Pace};
 pub use self::invariant::Invariant;
 pub use self::workload::{Draw, Workload};
@@ -47,6 +49,8 @@ pub struct Cluster {
     progress: Option<Duration>,
     leader_line: Option<&'static str>,
     invariants: Vec<Invariant>,
+    partial_outages: PartialOutages,
+    idle: Vec<String>,
 }
 
 struct Group {
@@ -68,6 +72,8 @@ impl Stage {
             progress: None,
             leader_line: None,
             invariants: Vec::new(),
+            partial_outages: PartialOutages::Auto,
+            idle: Vec::new(),
         }
     }
 }
@@ -145,6 +151,17 @@ impl Cluster {
         Cluster { progress: Some(limit), ..self }
     }
 
+    /// Sets what happens if a key, a server or a client works before the faults and not after them.
+    pub fn partial_outages(self, partial_outages: PartialOutages) -> Cluster {
+        Cluster { partial_outages, ..self }
+    }
+
+    /// Declares that the server or the group with this name may exchange no message in a whole run, as a spare does.
+    pub fn idle(mut self, name: &str) -> Cluster {
+        self.idle.push(name.to_owned());
+        self
+    }
+
     /// Sets the number of clients. By default there is one for each server of the first group, and at least three.
     pub fn clients(self, count: u64) -> Cluster {
         Cluster { clients: Some(count), ..self }
@@ -155,7 +172,8 @@ impl Cluster {
         Cluster { pace: Pace { pause, ..self.pace }, ..self }
     }
 
-    /// Sets the time after which an operation is cancelled, and its outcome is unknown. The default is 2 s.
+    /// Sets the time after which an operation is cancelled, and its outcome is unknown. A call that blocks its
+    /// thread is abandoned then. The default is 2 s.
     pub fn timeout(self, timeout: Duration) -> Cluster {
         Cluster { pace: Pace { timeout, ..self.pace }, ..self }
     }

@@ -9,14 +9,12 @@ use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::{LocalBoxFuture, join_all};
 use stormglass_sim::time::sleep;
-use stormglass_sim::{NodeId, activity};
+use stormglass_sim::{NodeId, World, activity, task};
 
 use super::Cluster;
-use super::client::{Call, Client, Connect, Shared};
-use super::engine::generator::Bias;
-use super::engine::{
-    self, Adapter, Cast, Driver, Ending, FrontEnd, Monitor, Pace, Phases, Plan, Server, Work,
-};
+use super::caller::{Call, Connect, Functions};
+use super::client::{Client, Shared};
+use super::engine::{self, Cast, Driver, FrontEnd, Meter, Monitor, Pace, Phases, Plan, Server, Work};
 use super::workload::{Tally, Workload};
 use crate::outcome::{Verdict, Violation};
 use crate::support::terminal::printable;
@@ -24,8 +22,8 @@ use crate::{Stage, Weather};
 
 const MIN_CLIENTS: u64 = 3;
 
-/// The pause between a client's attempts to get its first answer.
-const PROBE_INTERVAL: Duration = Duration::from_millis(100);
+/// The interval at which servers that have ended after a disk error are started again.
+const SUPERVISOR_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     cluster: Cluster,
@@ -35,24 +33,31 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
 ) {
     let mut test = Test::start(cluster).await;
     let workload = workload.start(&test.stage, test.tally.clone());
-    let shared = Rc::new(Shared { workload, connect, call, servers: test.reachable_servers });
+    let shared = Rc::new(Shared {
+        stage: test.stage.clone(),
+        meter: test.meter.clone(),
+        workload,
+        functions: Rc::new(Functions { connect, call }),
+        servers: test.reachable_servers.clone(),
+    });
     for number in 1..=test.client_count {
         // The clients do not need each other, so `shrink` may leave out all but the first.
         let takes_part = number == 1 || test.stage.step_enabled("clients");
         let mut client = Client::new(&shared, number);
         let name = client.name().to_owned();
         test.last_errors.borrow_mut().push(LastError { client: name.clone(), text: client.last_error() });
-        let (stage, driver, tally, pace) =
-            (test.stage.clone(), test.driver.clone(), test.tally.clone(), test.pace);
+        let (driver, pace) = (test.driver.clone(), test.pace);
         let (is_served, first_answer) = oneshot::channel();
         let work = async move {
             if takes_part {
-                probe(&stage, &mut client, pace).await;
+                client.wait_for_answer(pace.timeout).await;
+                if number == 1 {
+                    client.survey(pace.timeout).await;
+                }
                 _ = is_served.send(());
                 let name = client.name().to_owned();
-                driver.operate(&name, &mut client, pace).await;
-                tally.final_from.update(|from| from.or(Some(stage.world().now().as_nanos() as u64)));
-                driver.read_finally(&name, &mut client, pace).await;
+                let orders = driver.operate(&name, &mut client, pace).await;
+                driver.finish(&name, &mut client, pace, orders).await;
             }
         };
         test.add_client(name, Box::pin(work), first_answer);
@@ -63,24 +68,10 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     shared.workload.journal.record_end();
 }
 
-/// Repeats a read until it is answered. The storm begins when every client has had an answer, so servers need no test of
-/// their readiness.
-async fn probe(stage: &Stage, client: &mut impl Adapter, pace: Pace) {
-    let stream = stage.world().stream("workload/probes");
-    loop {
-        let bias = Bias { read_percent: Some(100), ..Bias::default() };
-        let read = client.final_reads().into_iter().next();
-        let op = read.unwrap_or_else(|| client.next(stream.next_u64(), bias));
-        if client.perform(&op, pace.timeout).await == Ending::Answered {
-            return;
-        }
-        sleep(PROBE_INTERVAL).await;
-    }
-}
-
 struct Member {
     id: NodeId,
     group: String,
+    may_be_idle: bool,
 }
 
 impl Server for Member {
@@ -90,6 +81,10 @@ impl Server for Member {
 
     fn group(&self) -> &str {
         &self.group
+    }
+
+    fn may_be_idle(&self) -> bool {
+        self.may_be_idle
     }
 }
 
@@ -105,11 +100,12 @@ struct Test {
     phases: Rc<Phases>,
     driver: Rc<Driver>,
     tally: Tally,
+    meter: Rc<Meter>,
     weather: Weather,
     pace: Pace,
     servers: Vec<Rc<dyn Server>>,
-    /// The size of the first group.
-    reachable_servers: u64,
+    /// The first group.
+    reachable_servers: Vec<NodeId>,
     client_count: u64,
     clients: Vec<engine::Client>,
     first_answers: Vec<oneshot::Receiver<()>>,
@@ -139,9 +135,9 @@ impl Test {
                 "a cluster test needs `edition = 2`, without which panics and errors of servers pass".into(),
             );
         }
-        let reachable_servers = groups.first().map_or(0, |group| group.nodes.len() as u64);
-        let client_count = cluster.clients.unwrap_or(reachable_servers.max(MIN_CLIENTS));
-        if reachable_servers == 0 || client_count == 0 {
+        let reachable_servers = groups.first().map(|group| group.nodes.clone()).unwrap_or_default();
+        let client_count = cluster.clients.unwrap_or(MIN_CLIENTS.max(reachable_servers.len() as u64));
+        if reachable_servers.is_empty() || client_count == 0 {
             return Err("a cluster test needs at least one server and one client".into());
         }
         if pace.pause.is_zero() {
@@ -152,13 +148,7 @@ impl Test {
             Err(flaw) => Err(printable(&format!("{flaw}\nin {invariant:?}"))),
         };
         let monitors: Rc<[Monitor]> = cluster.invariants.iter().map(monitor).collect::<Result<_, _>>()?;
-        let members = groups.iter().flat_map(|group| {
-            group
-                .nodes
-                .iter()
-                .map(|id| Rc::new(Member { id: *id, group: group.name.clone() }) as Rc<dyn Server>)
-        });
-        let servers = Vec::from_iter(members);
+        let servers = members(&cluster)?;
         if !monitors.is_empty() || leader_line.is_some() {
             watch_lines(stage, servers.iter().map(|it| it.id()).collect(), monitors.clone(), *leader_line);
         }
@@ -173,12 +163,14 @@ impl Test {
         let (tally, last_errors) = (Tally::default(), Rc::<RefCell<Vec<LastError>>>::default());
         let errors = last_errors.clone();
         let last_lines = Box::new(move |_: &[String]| describe_errors(&errors.borrow()));
-        let phases = Phases::new(stage, plan, Some(tally.answers.clone()), last_lines);
+        let meter = Rc::new(Meter::new(stage, cluster.partial_outages));
+        let phases = Phases::new(stage, plan, Some(tally.clone()), meter.clone(), last_lines);
         Ok(Test {
             stage: stage.clone(),
             driver: Driver::new(&phases),
             phases,
             tally,
+            meter,
             weather: weather.leader_line(*leader_line),
             pace: *pace,
             servers,
@@ -226,7 +218,9 @@ impl Test {
                 clients: self.clients.clone(),
                 driver: Some(self.driver.clone()),
             };
+            let supervisor = task::spawn(supervise(self.stage.clone(), self.server_nodes()));
             self.phases.run(&cast, self).await;
+            supervisor.abort();
         })
     }
 
@@ -244,6 +238,15 @@ impl FrontEnd for Test {
         Box::pin(async { self.stage.storm(self.weather, &self.server_nodes(), &self.client_nodes()).await })
     }
 
+    fn may_change_members(&self) -> bool {
+        let world = self.stage.world();
+        // After the storm, only the story itself can keep a server down.
+        let was_stopped =
+            |node| !world.is_up(node) || world.is_paused(node) || ending_of(world, node).is_some();
+        self.stage.client_nodes().count() > self.clients.len()
+            || self.server_nodes().into_iter().any(was_stopped)
+    }
+
     fn is_history_valid(&self) -> bool {
         (self.is_history_valid)()
     }
@@ -252,6 +255,43 @@ impl FrontEnd for Test {
         self.monitors.iter().for_each(Monitor::finish);
         let errors = describe_errors(&self.last_errors.borrow());
         self.stage.evidence(|evidence| evidence.last_output = errors);
+    }
+}
+
+/// Returns the servers of all groups.
+fn members(cluster: &Cluster) -> Result<Vec<Rc<dyn Server>>, String> {
+    let (mut members, mut unknown) = (Vec::<Rc<dyn Server>>::new(), cluster.idle.clone());
+    for group in &cluster.groups {
+        for &id in &group.nodes {
+            let names = [cluster.stage.world().name(id), group.name.clone()];
+            unknown.retain(|name| !names.contains(name));
+            let may_be_idle = names.iter().any(|name| cluster.idle.contains(name));
+            members.push(Rc::new(Member { id, group: group.name.clone(), may_be_idle }));
+        }
+    }
+    unknown
+        .first()
+        .map_or(Ok(members), |name| Err(format!("`idle` names {name:?}, which is no server or group")))
+}
+
+/// Returns how the program of a node has ended by itself, unless it was started again.
+fn ending_of(world: World, node: NodeId) -> Option<activity::Ending> {
+    world.endings(node).pop().filter(|ending| ending.start == world.starts(node))
+}
+
+/// Restarts each server that has ended after an injected disk error, as its operator would.
+async fn supervise(stage: Stage, servers: Vec<NodeId>) {
+    let world = stage.world();
+    loop {
+        sleep(SUPERVISOR_INTERVAL).await;
+        for &server in servers.iter().filter(|it| stage.fault_of(**it).is_none()) {
+            if ending_of(world, server).is_some_and(|ending| ending.had_disk_fault) {
+                // A native node stays up when its main function returns.
+                world.stop(server);
+                world.activity(|activity| activity.restarts += 1);
+                world.restart(server);
+            }
+        }
     }
 }
 
@@ -281,9 +321,11 @@ fn watch_lines(
 ) {
     let (world, leader) = (stage.world(), Rc::new(Cell::new(None::<Leader>)));
     let latest = leader.clone();
-    stage.find_leader_by(move || {
-        std::future::ready(latest.get().filter(|it| world.starts(it.node) == it.start).map(|it| it.node))
-    });
+    if leader_line.is_some() {
+        stage.find_leader_by(move || {
+            std::future::ready(latest.get().filter(|it| world.starts(it.node) == it.start).map(|it| it.node))
+        });
+    }
     activity::on_line(Rc::new(move |node, line| {
         if servers.contains(&node) {
             monitors.iter().for_each(|monitor| monitor.observe(node, line.trim_end()));

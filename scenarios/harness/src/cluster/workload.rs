@@ -1,16 +1,20 @@
 //! Typed workloads: a generator of operations, and the model against which their history is checked.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use stormglass_checker::Model;
 
+use super::engine::availability::{Access, Task};
 use super::engine::generator::Bias;
-use super::engine::{Answers, Effect};
+use super::engine::{Answers, Effect, Ending, Keep, Purpose};
 use crate::story::history::is_blind_write;
 use crate::support::dice::Dice;
 use crate::{Call, History, Stage};
+
+/// How often the user's generator is asked for an operation that suits a probe.
+const MAX_DRAWS: usize = 500;
 
 /// The operations of a cluster test, and the model against which their history must be linearizable.
 ///
@@ -79,16 +83,17 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
     }
 
     /// Creates a workload whose operations and replies are not those of its model.
-    pub(super) fn translated<M: Model + 'static>(
+    pub(super) fn translated<M: Model + Clone + 'static>(
         model: M,
         generator: impl Generate<Op> + 'static,
         input: fn(&Op) -> M::Input,
         output: fn(&Op, Reply) -> M::Output,
     ) -> Self {
         let open_journal = move |stage: &Stage, tally: Tally| -> Box<dyn Journal<Op, Reply>> {
-            let final_from = tally.final_from.clone();
-            let history = stage.history_with_final_reads(model, move || final_from.get());
-            Box::new(Typed { stage: stage.clone(), history, tally, input, output })
+            let (answers, unchecked) = (tally.clone(), History::new(model.clone()));
+            let final_from = move || answers.borrow().final_from.map(|time| time.as_nanos() as u64);
+            let history = stage.history_with_final_reads(model, final_from);
+            Box::new(Typed { stage: stage.clone(), history, unchecked, tally, input, output })
         };
         Workload { generator: Box::new(generator), open_journal: Box::new(open_journal) }
     }
@@ -106,6 +111,9 @@ pub(super) struct Started<Op, Reply> {
 
 pub(super) trait Generate<Op> {
     fn next(&mut self, random: u64, bias: Bias) -> Op;
+
+    /// Returns the operation that a probe of the recovery asks for, if the workload has one.
+    fn probe(&mut self, task: &Task, random: u64) -> Option<Op>;
 
     /// Notes that an operation has an unknown outcome, which makes the check of its key more expensive.
     fn note_unknown(&mut self) {}
@@ -134,6 +142,19 @@ impl<M: Model<Input: Clone>> Generate<M::Input> for Own<M> {
         op
     }
 
+    fn probe(&mut self, task: &Task, random: u64) -> Option<M::Input> {
+        if *task == Task::Read {
+            return self.reads.values().next().cloned();
+        }
+        let (mut dice, bias) = (Dice(random), Bias { read_percent: Some(0), ..Bias::default() });
+        (0..MAX_DRAWS).find_map(|_| {
+            self.drawn += 1;
+            let op = (self.draw)(&mut Draw { dice: Dice(dice.below(u64::MAX)), bias, number: self.drawn });
+            let has_other_key = matches!(task, Task::WriteKey(key) if self.model.key(&op) != Some(key));
+            (!self.model.read_only(&op, None) && !has_other_key).then_some(op)
+        })
+    }
+
     fn final_reads(&self) -> Vec<M::Input> {
         self.reads.values().cloned().collect()
     }
@@ -150,6 +171,10 @@ impl<Op: Clone> Generate<Op> for WithReads<Op> {
         self.generator.next(random, bias)
     }
 
+    fn probe(&mut self, task: &Task, random: u64) -> Option<Op> {
+        self.generator.probe(task, random)
+    }
+
     fn note_unknown(&mut self) {
         self.generator.note_unknown();
     }
@@ -160,19 +185,15 @@ impl<Op: Clone> Generate<Op> for WithReads<Op> {
 }
 
 /// What the phases and the check need to know about a history.
-#[derive(Clone, Default)]
-pub(super) struct Tally {
-    pub(super) answers: Rc<RefCell<Answers>>,
-    /// The time at which the final reads began, in nanoseconds.
-    pub(super) final_from: Rc<Cell<Option<u64>>>,
-}
+pub(super) type Tally = Rc<RefCell<Answers>>;
 
 /// A history of any model.
 pub(super) trait Journal<Op, Reply> {
-    fn call(&self, client: &str, op: &Op) -> Call;
-    fn answer(&self, call: Call, op: &Op, reply: Reply);
+    fn access(&self, op: &Op) -> Access;
+    fn call(&self, client: &str, op: &Op, purpose: Purpose) -> Call;
+    fn answer(&self, call: Call, op: &Op, reply: Reply, purpose: Purpose) -> Ending;
     /// Records that a call has certainly had no effect.
-    fn fail(&self, call: Call);
+    fn fail(&self, call: Call, purpose: Purpose);
     /// Returns whether the history so far is linearizable. No operation may be in flight.
     fn is_valid(&self) -> bool;
     /// Adds the summary of the history to the evidence.
@@ -182,37 +203,59 @@ pub(super) trait Journal<Op, Reply> {
 struct Typed<M: Model, Op, Reply> {
     stage: Stage,
     history: History<M>,
+    /// The probes that only the trace shows.
+    unchecked: History<M>,
     tally: Tally,
     input: fn(&Op) -> M::Input,
     output: fn(&Op, Reply) -> M::Output,
 }
 
+impl<M: Model, Op, Reply> Typed<M, Op, Reply> {
+    fn history_for(&self, purpose: Purpose) -> &History<M> {
+        if purpose == Purpose::Probe(Keep::InTrace) { &self.unchecked } else { &self.history }
+    }
+}
+
 impl<M: Model, Op, Reply> Journal<Op, Reply> for Typed<M, Op, Reply> {
-    fn call(&self, client: &str, op: &Op) -> Call {
-        let (input, now) = ((self.input)(op), self.stage.world().now());
-        self.history.with_model(|model| {
-            let name = model.describe(&input, None).verb;
-            self.tally.answers.borrow_mut().call(name, !model.read_only(&input, None), now);
-        });
-        self.history.call(client, input)
+    fn access(&self, op: &Op) -> Access {
+        let input = (self.input)(op);
+        self.history.with_model(|model| match model.read_only(&input, None) {
+            true => Access::Read,
+            false => Access::Write(Vec::from_iter(model.key(&input).map(str::to_owned))),
+        })
     }
 
-    fn answer(&self, call: Call, op: &Op, reply: Reply) {
+    fn call(&self, client: &str, op: &Op, purpose: Purpose) -> Call {
+        let (input, now) = ((self.input)(op), self.stage.world().now());
+        if purpose == Purpose::Workload {
+            self.history.with_model(|model| {
+                let name = model.describe(&input, None).verb;
+                self.tally.borrow_mut().call(name, !model.read_only(&input, None), now);
+            });
+        }
+        self.history_for(purpose).call(client, input)
+    }
+
+    fn answer(&self, call: Call, op: &Op, reply: Reply, purpose: Purpose) -> Ending {
         let (input, output) = ((self.input)(op), (self.output)(op, reply));
         let phase = self.stage.world().activity(|activity| activity.phase);
-        self.history.with_model(|model| {
+        let effect = self.history.with_model(|model| {
             let effect = Effect {
                 observes: !is_blind_write(&model.role(&input, Some(&output))),
                 changes: !model.read_only(&input, None),
                 is_refusal: model.read_only(&input, Some(&output)),
             };
-            self.tally.answers.borrow_mut().answer(model.describe(&input, None).verb, effect, phase);
+            if purpose == Purpose::Workload {
+                self.tally.borrow_mut().answer(model.describe(&input, None).verb, effect, phase);
+            }
+            effect
         });
-        self.history.returned(call, output);
+        self.history_for(purpose).returned(call, output);
+        if effect.changes && effect.is_refusal { Ending::Declined } else { Ending::Answered }
     }
 
-    fn fail(&self, call: Call) {
-        self.history.withdraw(call);
+    fn fail(&self, call: Call, purpose: Purpose) {
+        self.history_for(purpose).withdraw(call);
     }
 
     fn is_valid(&self) -> bool {
@@ -221,7 +264,7 @@ impl<M: Model, Op, Reply> Journal<Op, Reply> for Typed<M, Op, Reply> {
 
     fn record_end(&self) {
         let counted = self.history.answers();
-        let answers = self.tally.answers.borrow().evidence(counted.writes, counted.unread_writes);
+        let answers = self.tally.borrow().evidence(counted.writes, counted.unread_writes);
         self.stage.evidence(|evidence| evidence.answers = Some(answers));
     }
 }

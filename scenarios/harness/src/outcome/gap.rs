@@ -86,7 +86,52 @@ pub enum Gap {
     StoppedListening { name: String },
     /// Writes succeeded at first, and no longer do although all faults have ended.
     NoWriteAfterRecovery,
+    /// Other keys can be written after the recovery, but this one cannot.
+    KeyNotWritable { key: String },
+    /// Fewer servers or clients have an ability after the recovery than before the faults. These have lost it.
+    FewerWork { ability: Ability, names: Vec<String> },
+    /// A server gets messages, but has sent none since its restart, although it did before.
+    SilentSinceRestart { name: String },
+    /// A server has neither sent nor received a message in the whole run.
+    IdleServer { name: String },
 }
+
+/// A kind of work for which servers or clients are counted. Losing one explains the loss of those after it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Ability {
+    /// A server replies to clients, if only with an error.
+    ServerAnswers,
+    /// A server performs reads.
+    ServerReads,
+    /// A server acknowledges writes.
+    ServerWrites,
+    /// The writes of a client are acknowledged.
+    ClientWrites,
+}
+
+impl Ability {
+    fn claim(self) -> &'static str {
+        match self {
+            Ability::ServerAnswers => "as many servers answer as before the faults",
+            Ability::ServerReads => "as many servers perform reads as before the faults",
+            Ability::ServerWrites => "as many servers accept writes as before the faults",
+            Ability::ClientWrites => "as many clients can write as before the faults",
+        }
+    }
+
+    fn loss(self) -> &'static str {
+        match self {
+            Ability::ServerAnswers => "fewer servers answer than before the faults",
+            Ability::ServerReads => "fewer servers perform reads than before the faults",
+            Ability::ServerWrites => "fewer servers accept writes than before the faults",
+            Ability::ClientWrites => "fewer clients can write than before the faults",
+        }
+    }
+}
+
+const PARTIAL_OUTAGE: &str = "`recovery` gives the system more time; if it is meant to behave so, set \
+    `partial-outages = \"warn\"` in [check], or call `Cluster::partial_outages`";
 
 /// How severely missing evidence affects the verdict of a run and of its campaign.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -141,6 +186,7 @@ impl Gap {
             | Gap::InvariantUnmatched { .. }
             | Gap::NoOutput { .. }
             | Gap::EmptyInput { .. }
+            | Gap::IdleServer { .. }
             | Gap::StoryUnfinished => Weight::Untested,
             Gap::NeverStayedUp { .. }
             | Gap::NoReplyAfterRecovery
@@ -150,6 +196,9 @@ impl Gap {
             | Gap::NotRunning { .. }
             | Gap::SeemsToHaveQuit { .. }
             | Gap::StoppedListening { .. }
+            | Gap::KeyNotWritable { .. }
+            | Gap::FewerWork { .. }
+            | Gap::SilentSinceRestart { .. }
             | Gap::NoWriteAfterRecovery => Weight::Suspicious,
         }
     }
@@ -159,10 +208,13 @@ impl Gap {
         match self {
             Gap::NoWriteAfterRecovery
             | Gap::NoReplyAfterRecovery
+            | Gap::KeyNotWritable { .. }
+            | Gap::FewerWork { .. }
             | Gap::NoAnswerInCalm { is_lasting: true } => Some("the clients"),
-            Gap::NotServing { name } | Gap::StoppedListening { name } | Gap::SeemsToHaveQuit { name } => {
-                Some(name.trim_end_matches(|c: char| c.is_ascii_digit()))
-            }
+            Gap::SilentSinceRestart { name }
+            | Gap::NotServing { name }
+            | Gap::StoppedListening { name }
+            | Gap::SeemsToHaveQuit { name } => Some(name.trim_end_matches(|c: char| c.is_ascii_digit())),
             _ => None,
         }
     }
@@ -173,9 +225,18 @@ impl Gap {
     }
 
     /// Says in one line what is missing, and what to do about it.
-    pub(crate) fn summary(&self) -> String {
+    pub fn summary(&self) -> String {
         let Text { what, advice, .. } = self.text();
         format!("{what}: {advice}")
+    }
+
+    /// Describes an outage that the run tolerates. It names no key or client, so that a campaign can count it.
+    pub fn warning(&self) -> String {
+        match self {
+            Gap::KeyNotWritable { .. } => "a key cannot be written after the recovery".to_owned(),
+            Gap::FewerWork { ability, .. } => ability.loss().to_owned(),
+            _ => self.text().what,
+        }
     }
 
     #[expect(clippy::too_many_lines, reason = "it is a table")]
@@ -359,6 +420,28 @@ impl Gap {
                 "a server listens again",
                 &format!("{name} has not listened on any port since its restart"),
                 "if it has recovered nevertheless, give it a `healthcheck`, or a command as `ready`, that shows this",
+            ),
+            Gap::KeyNotWritable { key } => text(
+                "each key can be written after the storm",
+                &format!(
+                    "writes of the key {key:.100} keep failing after the recovery, while others succeed"
+                ),
+                PARTIAL_OUTAGE,
+            ),
+            Gap::FewerWork { ability, names } => text(
+                ability.claim(),
+                &format!("{}: {} did not recover", ability.loss(), names.join(", ")),
+                PARTIAL_OUTAGE,
+            ),
+            Gap::SilentSinceRestart { name } => text(
+                "a server sends messages again",
+                &format!("{name} gets messages, but has sent none since its restart"),
+                PARTIAL_OUTAGE,
+            ),
+            Gap::IdleServer { name } => text(
+                "each server exchanges a message",
+                &format!("{name} exchanged no message in the whole run"),
+                "check its address and port; if it is a spare, give its [[node]] `idle = true`, or call `Cluster::idle`",
             ),
             Gap::LastWritesFailed | Gap::NoWriteAfterRecovery => text(
                 "a write is acknowledged after the storm",

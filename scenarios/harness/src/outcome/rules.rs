@@ -15,7 +15,7 @@ use crate::weather::{Mix, Step};
 /// - Up to 3: the first fault of a long storm may come late.
 /// - Up to 4: all disks use the POSIX model, and there are no fault strategies.
 /// - Up to 5: network faults spare the links to exempt nodes, and Python buffers its output even
-///   in a story with invariants. There is no walk, short ending or final restart, faults grow with the
+///   in a story with invariants. There is no walk or final restart, faults grow with the
 ///   storm only up to 40 s, and threads do not stall at lock functions.
 ///   Copied Python files lose their bytecode, and programs cannot stop faults.
 pub(crate) const FINDING_FORMAT: u32 = 6;

@@ -21,6 +21,10 @@ pub struct Tested {
     pub during_storm: Operations,
     /// The operations after it.
     pub after_storm: Operations,
+    /// The requests of generated operations to each server. One that it did not answer is not `ok`, even if
+    /// the operation has succeeded on another server.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub servers: BTreeMap<String, Operations>,
     /// The number of runs that met each feature of Linux that is not simulated.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub absent: BTreeMap<String, u64>,
@@ -138,6 +142,11 @@ impl Tested {
             visit(group, "failed", counts.failed);
             visit(group, "unknown", counts.unknown);
         }
+        for (server, counts) in &self.servers {
+            visit("server ok", server, counts.ok);
+            visit("server failed", server, counts.failed);
+            visit("server unknown", server, counts.unknown);
+        }
         visit("restarts", "", self.restarts);
         visit("stall", "", self.longest_stall_ns);
         visit("unread", "", self.unread_writes);
@@ -162,6 +171,9 @@ impl Tested {
             "exits" => self.exits.entry(name.to_owned()).or_default(),
             "notes" => self.notes.entry(name.to_owned()).or_default(),
             "strategies" => self.strategies.entry(name.to_owned()).or_default(),
+            "server ok" => &mut self.servers.entry(name.to_owned()).or_default().ok,
+            "server failed" => &mut self.servers.entry(name.to_owned()).or_default().failed,
+            "server unknown" => &mut self.servers.entry(name.to_owned()).or_default().unknown,
             "unread" => &mut self.unread_writes,
             "stall" => {
                 self.longest_stall_ns = self.longest_stall_ns.max(count);

@@ -8,6 +8,9 @@ use crate::support::units::plural;
 /// The maximum number of checks, of exits and of notes that are printed.
 const MAX_LINES: usize = 30;
 
+/// The maximum number of servers whose requests are printed.
+const MAX_SERVERS: usize = 7;
+
 /// Formats what the runs tested as indented lines: the injected faults, the client operations and
 /// any unsupported Linux features.
 pub(crate) fn tested_lines(tested: &Tested) -> String {
@@ -37,10 +40,25 @@ pub(crate) fn tested_lines(tested: &Tested) -> String {
     ];
     lines
         .into_iter()
+        .chain(servers_line(tested))
         .chain(evidence_lines(tested))
         .chain(absent_line(tested))
         .map(|line| format!("  {}\n", printable(&line)))
         .collect()
+}
+
+/// Returns the line with the outcomes of the requests to each server, if there are several.
+fn servers_line(tested: &Tested) -> Option<String> {
+    let mut servers = Vec::from_iter(&tested.servers);
+    let omitted = servers.len().saturating_sub(MAX_SERVERS);
+    if omitted > 0 {
+        servers.sort_by_key(|(_, outcomes)| outcomes.ok);
+    }
+    let describe =
+        |(name, it): &(&String, &Operations)| format!("{name} {}/{}/{}", it.ok, it.failed, it.unknown);
+    let mut parts = Vec::from_iter(servers.iter().take(MAX_SERVERS).map(describe));
+    parts.extend((omitted > 0).then(|| format!("and {omitted} with more answers")));
+    (servers.len() > 1).then(|| format!("requests (ok/failed/unknown): {}", parts.join(", ")))
 }
 
 /// Returns report lines that list the checks performed, the tolerated process exits and any notes.

@@ -11,7 +11,7 @@ use super::stage::Stage;
 use crate::outcome::Gap;
 use crate::support::fault_table::FaultName;
 use crate::weather::{
-    Epilogue, FaultPlan, FinalRestart, Kind, Missed, Mix, Planning, Shared, Strike, Target, Weather, happens,
+    FaultPlan, FinalRestart, Kind, Missed, Mix, Planning, Shared, Strike, Target, Weather, happens,
     strike_now,
 };
 
@@ -34,7 +34,7 @@ impl Stage {
         if self.shared(|storm| storm.has_workload) {
             groups = self.shared(|storm| storm.groups.clone());
             groups.iter_mut().for_each(|group| group.retain(|node| servers.contains(node)));
-            self.shared(|storm| storm.epilogue = Epilogue::draw(&weather, mix, world, servers));
+            self.shared(|storm| storm.final_restart = FinalRestart::draw(&weather, mix, world, servers));
         }
         let planning = has_strategies.then_some(Planning { mix, groups, is_before_format_6 });
         let mut plan = FaultPlan::for_servers(&weather, world, servers.len(), planning.as_ref());
@@ -151,14 +151,11 @@ impl Stage {
         strike_now(self.world(), &shared, strikes, servers, self.world().now()).await;
     }
 
-    /// Returns how the run is to end after its latest storm.
-    pub(crate) fn take_epilogue(&self) -> Epilogue {
-        self.shared(|storm| std::mem::take(&mut storm.epilogue))
-    }
-
-    /// Returns whether a planned final restart takes place. It does unless `shrink` has removed it.
-    pub(crate) fn has_final_restart(&self) -> bool {
-        happens(self.world(), FaultName::FINAL_RESTART)
+    /// Returns the restart that is planned after the final reads, unless `shrink` has removed it.
+    pub(crate) fn take_final_restart(&self) -> Option<FinalRestart> {
+        let restart = self.shared(|storm| storm.final_restart.take())?;
+        let is_intact = self.shared(|storm| storm.losses.servers().is_empty());
+        (is_intact && happens(self.world(), FaultName::FINAL_RESTART)).then_some(restart)
     }
 
     /// Restarts the running servers of one batch.
@@ -181,9 +178,16 @@ impl Stage {
         changed.map(drop)
     }
 
-    /// Returns whether the storm has destroyed synced data of a server. It may then refuse to start.
+    /// Returns whether the storm has destroyed synced data of a server. It may then refuse to start. In a
+    /// cluster test, a wiped server is only damaged until it is ready again.
     pub fn is_damaged(&self, server: NodeId) -> bool {
-        self.shared(|storm| storm.damaged.contains(&server))
+        self.shared(|storm| storm.losses.explain(server, self.world().now()))
+    }
+
+    /// Notes that a server has been ready since this time, so that an earlier wipe no longer explains its failures.
+    #[doc(hidden)]
+    pub fn note_ready(&self, server: NodeId, since: Duration) {
+        self.shared(|storm| storm.losses.note_ready(server, since..self.world().now()));
     }
 
     pub(crate) fn shared<R>(&self, act: impl FnOnce(&mut Shared) -> R) -> R {

@@ -15,7 +15,7 @@ use std::time::Duration;
 use stormglass_checker::{
     self as checker, Budget, Model, Operation, Role, Verdict as HistoryVerdict, describe_lost_writes,
 };
-use stormglass_sim::activity::Phase;
+use stormglass_sim::activity::{Phase, count_operation};
 use stormglass_sim::{World, guard, trace};
 
 use crate::outcome::{Failure, Verdict, Violation};
@@ -160,6 +160,7 @@ impl<M: Model> History<M> {
     pub fn withdraw(&self, call: Call) {
         self.with(|shared| {
             let Operation { client, input, .. } = &shared.records[call.0];
+            count_operation(*client, "fail");
             trace::operation(*client, 0, "fail", &shared.model.describe(input, None).to_string());
         });
         self.backdate(&call, WITHDRAWN);

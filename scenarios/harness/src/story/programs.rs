@@ -159,7 +159,7 @@ impl Stage {
         self.running(Expectation::Job).filter(|node| !self.has_client_task(*node)).collect()
     }
 
-    fn client_nodes(&self) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn client_nodes(&self) -> impl Iterator<Item = NodeId> {
         self.world().all_nodes().filter(|node| self.is_client(*node))
     }
 
@@ -280,7 +280,9 @@ impl Stage {
 
     fn start(&self, node: NodeId, ending: Ending) -> Start {
         let touch = match ending.had_disk_fault {
-            _ if ending.was_damaged && self.is_damaged(node) => Some(Touch::Damage),
+            _ if ending.was_damaged && self.shared(|storm| storm.losses.explain(node, ending.at)) => {
+                Some(Touch::Damage)
+            }
             true => Some(Touch::DiskError),
             false => None,
         };

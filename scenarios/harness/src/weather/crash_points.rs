@@ -50,6 +50,7 @@ pub(super) async fn crash_at_points(targets: &Targets, plan: &[PointCrashes]) {
         })
         .collect();
     let Targets { servers, down, max_down, .. } = targets.clone();
+    let limits = targets.clone();
     let (began, syncs) = (world.now(), RefCell::new(SyncCounts::default()));
     world.set_crash_points(move |server, point| {
         let Some((crashes, stream, probability)) = plan.iter().find(|(crashes, ..)| crashes.point == point)
@@ -61,7 +62,8 @@ pub(super) async fn crash_at_points(targets: &Targets, plan: &[PointCrashes]) {
             None => 1,
         };
         let has_begun = crashes.prefers_rare_from.is_none_or(|from| world.now() >= began + from);
-        let may_crash = has_begun && down.get() < max_down && servers.contains(&server);
+        let may_crash =
+            has_begun && down.get() < max_down && servers.contains(&server) && !limits.has_last_copy(server);
         if !may_crash || !stream.chance(Ratio::from_f64(probability.get() / f64::from(similar))) {
             return false;
         }

@@ -1,4 +1,4 @@
-//! The probabilities with which a seed gets each fault strategy and each ending.
+//! The probabilities with which a seed gets each fault strategy and the final restart.
 
 use std::fmt;
 use std::str::FromStr;
@@ -21,8 +21,6 @@ pub(crate) struct Mix {
     pub(super) catch_up: u64,
     /// The percentage of seeds that restart all servers after the final reads, and then read again.
     pub(super) final_restart: u64,
-    /// The percentage of seeds that try a short recovery and fewer final reads first.
-    pub(super) short_ending: u64,
 }
 
 const MAX_WEIGHT: u64 = 1000;
@@ -44,7 +42,6 @@ impl Default for Mix {
             rotation: 50,
             catch_up: 10,
             final_restart: 50,
-            short_ending: 75,
         }
     }
 }
@@ -59,14 +56,12 @@ impl Mix {
         rotation: 30,
         catch_up: 30,
         final_restart: 0,
-        short_ending: 0,
     };
 
     /// Returns the weights for the seeds without a walk. The default ones leave events and lag to the walk, so a
     /// story that allows none gets those of [`Mix::FORMAT_5`] instead.
     pub(super) fn for_other_seeds(self, allows_walk: bool) -> Mix {
-        let Mix { final_restart, short_ending, .. } = self;
-        let is_default = self == Mix { final_restart, short_ending, ..Mix::default() };
+        let is_default = self == Mix { final_restart: self.final_restart, ..Mix::default() };
         if is_default && !allows_walk || self.episodes + self.reactive() == 0 { Mix::FORMAT_5 } else { self }
     }
 
@@ -85,7 +80,7 @@ impl Mix {
         }
     }
 
-    fn fields(&mut self) -> [Field<'_>; 8] {
+    fn fields(&mut self) -> [Field<'_>; 7] {
         let weight = |strategy: Strategy, value| Field { name: strategy.name(), value, is_strategy: true };
         [
             weight(Strategy::Walk, &mut self.walk),
@@ -95,7 +90,6 @@ impl Mix {
             weight(Strategy::Rotation, &mut self.rotation),
             weight(Strategy::CatchUp, &mut self.catch_up),
             Field { name: "final-restart", value: &mut self.final_restart, is_strategy: false },
-            Field { name: "short-ending", value: &mut self.short_ending, is_strategy: false },
         ]
     }
 }
@@ -108,7 +102,10 @@ impl FromStr for Mix {
         let mut mix = Mix::default();
         let mut fields = mix.fields();
         let names = Vec::from_iter(fields.iter().map(|it| it.name)).join(", ");
-        let items = text.split(',').map(str::trim).filter(|item| *item != "mixed");
+        // Released commands and findings may have `short-ending`, which has no effect.
+        let has_effect =
+            |item: &&str| *item != "mixed" && !item.replace('_', "-").starts_with("short-ending=");
+        let items = text.split(',').map(str::trim).filter(has_effect);
         if items.clone().any(|item| !item.contains('=')) {
             fields.iter_mut().filter(|it| it.is_strategy).for_each(|it| *it.value = 0);
         }
@@ -174,15 +171,15 @@ mod tests {
 
     #[test]
     fn a_mix_is_printed_as_it_is_written() {
-        for text in ["mixed", "walk", "walk,catch-up,final-restart=100", "walk=0,short-ending=0"] {
+        for text in ["mixed", "walk", "walk,catch-up,final-restart=100", "walk=0"] {
             assert_eq!(text.parse::<Mix>().unwrap().to_string(), text);
         }
-        let loose = "walk=0, final_restart=0".parse();
+        let loose = "walk=0, final_restart=0, short-ending=75".parse();
         assert_eq!(loose, Ok(Mix { walk: 0, final_restart: 0, ..Mix::default() }));
         for (text, error) in [
             ("wakl", "none of mixed, walk"),
             ("final-restart", "final-restart=N"),
-            ("short-ending=101", "0 to 100"),
+            ("final-restart=101", "0 to 100"),
             ("walk,walk=0", "at least one"),
         ] {
             assert!(text.parse::<Mix>().unwrap_err().contains(error), "{text}");

@@ -27,6 +27,11 @@ pub(super) struct Targets {
     pub(super) all: Rc<[NodeId]>,
     pub(super) down: Rc<Cell<usize>>,
     pub(super) max_down: usize,
+    began: Duration,
+    /// The groups of replicas of a test with generated operations.
+    groups: Vec<Vec<NodeId>>,
+    /// The latest time at which a write began that has been acknowledged.
+    written_at: Rc<Cell<Duration>>,
 }
 
 impl Targets {
@@ -37,7 +42,20 @@ impl Targets {
             all: servers.iter().chain(clients).copied().collect(),
             down: Rc::new(Cell::new(0)),
             max_down: max_down.min(servers.len()),
+            began: world.now(),
+            groups: Vec::new(),
+            written_at: Rc::default(),
         }
+    }
+
+    /// Returns whether all other replicas have restarted since the latest acknowledged write began. They may still
+    /// be loading their data from this server, so a restart would amount to an outage of all, beyond `max_down`.
+    pub(super) fn has_last_copy(&self, server: NodeId) -> bool {
+        let (world, written_at) = (self.world, self.written_at.get().max(self.began));
+        let is_reloading = |node: NodeId| !world.is_up(node) || world.started_at(node) > written_at;
+        let mut groups = self.groups.iter().filter(|it| it.contains(&server) && it.len() > self.max_down);
+        let is_last = |group: &Vec<NodeId>| group.iter().all(|node| *node == server || is_reloading(*node));
+        groups.any(is_last)
     }
 
     pub(super) fn clients(&self) -> &[NodeId] {
@@ -55,7 +73,11 @@ impl FaultPlan {
         servers: &[NodeId],
         clients: &[NodeId],
     ) {
-        let targets = Targets::new(world, servers, clients, self.max_down);
+        let targets = Targets {
+            groups: if shared.borrow().has_workload { shared.borrow().groups.clone() } else { Vec::new() },
+            written_at: shared.borrow().progress.written_at.clone(),
+            ..Targets::new(world, servers, clients, self.max_down)
+        };
         if let Some(link) = &self.link {
             world.links(link.clone());
         }
@@ -155,7 +177,7 @@ async fn outages(targets: &Targets, kind: Kind, rhythm: Rhythm) {
         sleep(about(stream, rhythm.every)).await;
         let up: Vec<NodeId> = targets.servers.iter().copied().filter(|server| world.is_up(*server)).collect();
         let Some(&server) = stream.pick(&up) else { continue };
-        if targets.down.get() >= targets.max_down {
+        if targets.down.get() >= targets.max_down || kind.restarts() && targets.has_last_copy(server) {
             continue;
         }
         if !happens(world, fault) {

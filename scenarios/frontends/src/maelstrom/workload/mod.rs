@@ -57,12 +57,6 @@ impl Workload {
         self == Workload::LinKv || self.has_transactions()
     }
 
-    /// Returns whether the operation, if it succeeds, shows that the nodes make progress. This is
-    /// true for writes, and for every request in a stateless workload.
-    pub(super) fn shows_progress(self, operation: &workloads::Operation) -> bool {
-        !self.mix().has_state() || stormglass_check::changes(operation) && operation.f != "crash"
-    }
-
     pub(super) fn is_set(self) -> bool {
         matches!(self, Workload::Broadcast | Workload::GSet)
     }

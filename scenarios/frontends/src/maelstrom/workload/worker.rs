@@ -15,7 +15,8 @@ use crate::maelstrom::client::{Client, Failure, Field};
 use crate::maelstrom::history::{is_answered, micro_operations};
 use crate::maelstrom::message::Message;
 use crate::maelstrom::settings::Settings;
-use stormglass_check::edn;
+use stormglass_check::{attempt_of, edn};
+use stormglass_harness::internal::cluster::availability::{Access, Attempt, Ending};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -53,7 +54,7 @@ impl Worker {
             history.names.insert(operation.client, format!("c{}", self.client.number));
             history.call(operation.clone())
         };
-        let result = self.execute(&op).await;
+        let result = self.attempt(&op).await;
         let history = &mut journal.borrow_mut().history;
         let at = history.time(world.now());
         let error = result.as_ref().err().map(Failure::text);
@@ -119,6 +120,35 @@ impl Worker {
             _ => TIMEOUT,
         };
         self.client.call(&self.node, body, field, within).await
+    }
+
+    /// Performs an operation that only the recovery rule sees.
+    pub(in crate::maelstrom) async fn probe(&self, op: &Op) {
+        _ = self.attempt(op).await;
+    }
+
+    /// Executes an operation, and adds its outcome to the recovery rule.
+    async fn attempt(&self, op: &Op) -> Result<Option<Value>, Failure> {
+        let world = self.client.network.world;
+        let (called_at, result) = (world.now(), self.execute(op).await);
+        let access = match op {
+            // These may end without any request.
+            Op::Crash | Op::Assign(_) | Op::Poll => return result,
+            Op::Send { key, .. } => Access::Write(vec![key.clone()]),
+            _ => attempt_of(&call_of(op, 0), called_at).access,
+        };
+        let ending = match &result {
+            Ok(_) => Ending::Answered,
+            Err(failure) if failure.is_about_data() && access == Access::Read => Ending::Answered,
+            Err(failure) if failure.is_about_data() => Ending::Declined,
+            Err(failure) if failure.is_definite() => Ending::Failed,
+            Err(_) => Ending::Unknown,
+        };
+        let attempt = Attempt { access, during: called_at..world.now(), ending };
+        let availability = &mut self.client.network.journal.borrow_mut().availability;
+        availability.add_operation(&self.node, &attempt);
+        availability.add_request(&self.node, &attempt, !matches!(result, Err(Failure::Timeout)));
+        result
     }
 
     /// Returns the answer, or `None` if it only acknowledges the operation.

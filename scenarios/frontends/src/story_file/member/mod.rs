@@ -38,6 +38,7 @@ pub(super) struct Member {
     pub(super) is_service: bool,
     /// Whether the story says that this node finishes with exit code 0.
     pub(super) is_job: bool,
+    pub(super) may_be_idle: bool,
     pub(super) stop_code: Option<u32>,
     /// Whether this client is stopped when the storm ends.
     pub(super) is_workload: bool,
@@ -234,6 +235,7 @@ impl Member {
             base: None,
             is_service: group.is_service,
             stop_code: value(&group.stop_code),
+            may_be_idle: value(&group.idle).unwrap_or(false),
             is_job: value(&group.job).unwrap_or(false),
             is_workload: value(&group.workload).unwrap_or(false),
             stdin_from: group.stdin_from.clone().map(Spanned::into_inner),

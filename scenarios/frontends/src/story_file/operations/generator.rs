@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use crate::workloads::{Generated, Verbs, WORKLOADS};
 use stormglass_check::CheckSpec;
+use stormglass_harness::internal::cluster::availability::Task;
 use stormglass_harness::internal::cluster::generator::{self, Bias, Op, Shape};
 
 /// The maximum number of keys that one transaction reads during the final reads.
@@ -34,6 +35,12 @@ impl Generator {
         self.drawn.bias = bias;
         let op = self.drawn.next(0, random);
         self.encode(op)
+    }
+
+    /// Returns the operation that a probe of the recovery asks for.
+    pub(crate) fn probe(&mut self, task: &Task, random: u64) -> Option<Value> {
+        let op = self.drawn.probe(task, random)?;
+        Some(self.encode(op))
     }
 
     /// Returns whether generated operations may have this name.

@@ -22,7 +22,8 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_harness::internal::cluster::{Answers, Effect};
+use stormglass_harness::internal::cluster::availability::Attempt;
+use stormglass_harness::internal::cluster::{Answers, Effect, Keep, Meter, Purpose};
 use stormglass_harness::internal::{printable, verdict};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::guard;
@@ -34,7 +35,7 @@ use line::{as_checked, with_answer};
 use recorded::Recorded;
 
 use crate::output::shown;
-use stormglass_check::{CheckSpec, Coverage, Ledger, Replicas, changes, is_refusal, observes};
+use stormglass_check::{CheckSpec, Coverage, Ledger, Replicas, attempt_of, changes, is_refusal, observes};
 
 /// The most bytes of a line that a message shows.
 const SHOWN: usize = 300;
@@ -47,11 +48,14 @@ const CATCH_UP: Duration = Duration::from_secs(30);
 pub(super) struct Log {
     stage: Stage,
     history: Rc<RefCell<Recorded>>,
+    /// The probes that only the trace shows.
+    unchecked: RefCell<Recorded>,
+    pub(super) meter: Rc<Meter>,
     clients: RefCell<BTreeMap<String, Client>>,
     pub(super) answers: Rc<RefCell<Answers>>,
     /// A lookup table of the writes in the history, used to tell whether a final read misses any.
     /// It is built when the first final read is answered.
-    ledger: OnceCell<Option<Ledger>>,
+    ledger: RefCell<OnceCell<Option<Ledger>>>,
     /// The time at which a final read first lacked an acknowledged write.
     behind_since: Cell<Option<Duration>>,
     /// The number of operations with which the history has already passed its check.
@@ -74,11 +78,12 @@ struct Client {
 /// A call that has not ended.
 pub(super) struct Open {
     call: usize,
+    purpose: Purpose,
     fields: Fields,
 }
 
 impl Log {
-    pub(super) fn new(stage: &Stage, check: &'static CheckSpec) -> Log {
+    pub(super) fn new(stage: &Stage, check: &'static CheckSpec, meter: Rc<Meter>) -> Log {
         let answers = Rc::<RefCell<Answers>>::default();
         let history = Rc::new(RefCell::new(Recorded::new(stage.world(), check)));
         let replicas = Rc::new(Cell::new(Replicas::MayLag));
@@ -102,9 +107,11 @@ impl Log {
         Log {
             stage: stage.clone(),
             history,
+            unchecked: Recorded::new(stage.world(), check).into(),
+            meter,
             clients: RefCell::default(),
             answers,
-            ledger: OnceCell::new(),
+            ledger: RefCell::default(),
             behind_since: Cell::default(),
             valid_length,
             replicas,
@@ -118,15 +125,21 @@ impl Log {
         self.answers.borrow().evidence(acknowledged, unread)
     }
 
-    /// Checks the history after a round of final reads. In a further round, replicas get new time to catch up.
+    /// Checks the history after a round of final reads.
     pub(super) fn is_valid(&self) -> bool {
         let history = self.history.borrow();
         let length = Some(history.operations.len());
         let check = || ending::check(&self.stage, &history, true, self.replicas.get());
         let is_valid = self.valid_length.get() == length || guard::suspend(check).is_empty();
         self.valid_length.set(length.filter(|_| is_valid));
-        self.behind_since.set(None);
         is_valid
+    }
+
+    /// Prepares for further writes and another round of final reads, in which replicas get new time to catch up.
+    pub(super) fn reopen(&self) {
+        self.history.borrow_mut().unmark_final_reads();
+        self.ledger.take();
+        self.behind_since.set(None);
     }
 
     /// Returns whether an adapter should repeat its latest final read, because the answer lacks
@@ -135,7 +148,8 @@ impl Log {
     pub(super) fn should_read_again(&self, client: &str, deadline: Duration) -> bool {
         let history = self.history.borrow();
         let operations = &history.operations;
-        let ledger = self.ledger.get_or_init(|| history.check.ledger(operations)).as_ref();
+        let ledger = self.ledger.borrow();
+        let ledger = ledger.get_or_init(|| history.check.ledger(operations)).as_ref();
         let read = history.latest_of(client).map(|index| &operations[index]);
         if !ledger.zip(read).is_some_and(|(ledger, read)| ledger.is_behind(operations, read)) {
             return false;
@@ -182,6 +196,7 @@ impl Log {
                         after each line"
                 .to_owned());
         }
+        let count = |operation| self.meter.add_own_operation(node, &operation);
         match (role, prints_calls) {
             (Role::Call, true)
                 if client
@@ -193,45 +208,68 @@ impl Log {
                     "a read is repeated with a \"value\": write what it returned as \"output\"".to_owned()
                 );
             }
-            (Role::Call, true) => client.open = Some(self.call(&name, fields, None)),
+            (Role::Call, true) => {
+                if let Some(unanswered) =
+                    client.open.replace(self.call(&name, fields, None, Purpose::Workload))
+                {
+                    count(self.abandon(&unanswered));
+                }
+            }
             (Role::Call, false) => {
                 return Err("a call of a client that has printed only answers so far: print each call before its request, \
                             or end each line with \"type\": \"ok\", \"fail\" or \"info\""
                     .to_owned());
             }
             (_, false) if fields.contains_key("op") => {
-                let open = self.call(&name, fields, Some(client.latest));
-                self.end(open, role, Fields::new())?;
+                let open = self.call(&name, fields, Some(client.latest), Purpose::Workload);
+                count(self.end(open, role, Fields::new())?);
             }
             _ => {
                 let open = client.open.take();
                 let open = open
                     .ok_or("an answer without a call: print the operation before its request is sent, too")?;
-                self.end(open, role, fields)?;
+                count(self.end(open, role, fields)?);
             }
         }
         client.latest = self.history.borrow_mut().timestamp();
         Ok(())
     }
 
+    fn history_for(&self, purpose: Purpose) -> &RefCell<Recorded> {
+        if purpose == Purpose::Probe(Keep::InTrace) { &self.unchecked } else { &self.history }
+    }
+
     /// Records a call that is made now, or was made `since` an earlier time.
-    pub(super) fn call(&self, client: &str, fields: Fields, since: Option<u64>) -> Open {
-        let mut history = self.history.borrow_mut();
+    pub(super) fn call(&self, client: &str, fields: Fields, since: Option<u64>, purpose: Purpose) -> Open {
+        if purpose == Purpose::Probe(Keep::InTrace) {
+            self.unchecked.borrow_mut().clients.clone_from(&self.history.borrow().clients);
+        }
+        let mut history = self.history_for(purpose).borrow_mut();
         let call = history.call(client, &as_checked(&fields), since);
         let operation = &history.operations[call];
-        self.answers.borrow_mut().call(&operation.f, changes(operation), self.stage.world().now());
-        Open { call, fields }
+        if purpose == Purpose::Workload {
+            self.answers.borrow_mut().call(&operation.f, changes(operation), self.stage.world().now());
+        }
+        Open { call, purpose, fields }
+    }
+
+    /// Describes a call that will get no answer.
+    pub(super) fn abandon(&self, open: &Open) -> Attempt {
+        attempt_of(&self.history_for(open.purpose).borrow().operations[open.call], self.stage.world().now())
     }
 
     /// Records the end of a call.
-    pub(super) fn end(&self, Open { call, fields }: Open, role: Role, answer: Fields) -> Result<(), String> {
+    pub(super) fn end(&self, open: Open, role: Role, answer: Fields) -> Result<Attempt, String> {
+        let Open { call, purpose, fields } = open;
         let fields = with_answer(fields, answer)?;
-        let mut history = self.history.borrow_mut();
-        if role == Role::Failure {
-            history.fail(call);
-        } else if role == Role::Answer {
-            history.answer(call, as_checked(&fields))?;
-            let operation = &history.operations[call];
+        let mut history = self.history_for(purpose).borrow_mut();
+        match role {
+            Role::Failure => history.fail(call),
+            Role::Answer => history.answer(call, as_checked(&fields))?,
+            Role::Call | Role::Unknown => {}
+        }
+        let operation = &history.operations[call];
+        if role == Role::Answer && purpose == Purpose::Workload {
             let phase = self.stage.world().activity(|activity| activity.phase);
             let effect = Effect {
                 observes: observes(operation),
@@ -240,7 +278,7 @@ impl Log {
             };
             self.answers.borrow_mut().answer(&operation.f, effect, phase);
         }
-        Ok(())
+        Ok(attempt_of(operation, self.stage.world().now()))
     }
 }
 

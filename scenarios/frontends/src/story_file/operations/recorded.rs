@@ -90,6 +90,12 @@ impl<T: Timeline> Recorded<T> {
         self.operations[index].outcome = Outcome::Failed { at: self.timestamp() };
     }
 
+    /// Turns all final reads into ordinary ones.
+    pub(super) fn unmark_final_reads(&mut self) {
+        self.operations.iter_mut().for_each(|operation| operation.is_final = false);
+        self.printed.iter_mut().for_each(|fields| _ = fields.remove("final"));
+    }
+
     /// Returns the index of a client's latest operation.
     pub(super) fn latest_of(&self, client: &str) -> Option<usize> {
         let number = self.clients.find(client)?;

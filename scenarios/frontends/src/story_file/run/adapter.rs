@@ -8,8 +8,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use stormglass_harness::internal::cluster::availability::Probe;
 use stormglass_harness::internal::cluster::generator::Bias;
-use stormglass_harness::internal::cluster::{self, Driver, Ending, Pace};
+use stormglass_harness::internal::cluster::{self, Driver, Ending, Keep, Pace, Purpose};
 use stormglass_harness::internal::verdict::{End, Expectation, Process, Subject};
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{Exit, Job, Program, Stream};
@@ -17,6 +18,7 @@ use stormglass_sim::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use stormglass_sim::time::timeout;
 
 use super::Run;
+use super::adapter_startup::Startup;
 use crate::output;
 use crate::story_file::member::Member;
 use crate::story_file::operations::{Generator, Line, Log, Role, object_of};
@@ -81,17 +83,20 @@ impl cluster::Adapter for Adapter {
 
     async fn perform(&mut self, operation: &Operation, limit: Duration) -> Ending {
         match operation {
-            Operation::Generated(operation) => match self.perform_generated(operation, limit).await {
-                Role::Answer => Ending::Answered,
-                Role::Failure => Ending::Failed,
-                Role::Call | Role::Unknown => Ending::Unknown,
-            },
+            Operation::Generated(operation) => {
+                self.perform_generated(operation, Purpose::Workload, limit).await
+            }
             Operation::Own(name) => {
                 let is_answered = self.perform_own(name, limit).await;
                 *self.workload.own.borrow_mut().entry(name).or_default() |= is_answered;
                 if is_answered { Ending::Answered } else { Ending::Unknown }
             }
         }
+    }
+
+    async fn probe(&mut self, probe: &Probe, random: u64, keep: Keep, limit: Duration) {
+        let Some(operation) = self.workload.generator.borrow_mut().probe(&probe.task, random) else { return };
+        self.perform_generated(&operation, Purpose::Probe(keep), limit).await;
     }
 
     fn needs_restart(&self) -> bool {
@@ -113,10 +118,13 @@ impl Adapter {
     ) -> Adapter {
         let (sender, lines) = unbounded_channel();
         let ends = sender.clone();
+        let startup = Rc::new(Startup::new(run, member, server));
+        let of_lines = startup.clone();
         let program =
             run.program(member, &member.run).piped_stdin().on_exit(move |_| _ = ends.send(None)).on_line(
                 move |stream, line| {
                     if let Some(line) = object_of(line).filter(|_| stream == Stream::Stdout) {
+                        of_lines.succeed();
                         _ = sender.send(Some(line.to_vec()));
                     }
                 },
@@ -128,6 +136,7 @@ impl Adapter {
         let program = output::on_end(program, &log.clone(), move |end| {
             // An adapter is killed at each timeout.
             if end.exit != Exit::Stopped {
+                startup.count(&end);
                 log.ended(End { is_supervised: true, ..end });
             }
         });
@@ -147,7 +156,7 @@ impl Adapter {
 
     pub(super) async fn work(mut self, pace: Pace) {
         let workload = self.workload.clone();
-        workload.driver.operate(&self.member.host.name, &mut self, pace).await;
+        let orders = workload.driver.operate(&self.member.host.name, &mut self, pace).await;
         // Require each custom operation to succeed once per campaign rather than once per run,
         // because all of its few attempts in one run may time out.
         for (name, is_answered) in workload.own.take() {
@@ -159,25 +168,35 @@ impl Adapter {
                 self.run.stage.evidence(|evidence| evidence.note(format!("no `{name}` was ever answered")));
             }
         }
-        workload.driver.read_finally(&self.member.host.name, &mut self, pace).await;
+        workload.driver.finish(&self.member.host.name, &mut self, pace, orders).await;
     }
 
     /// Performs and records one operation. Returns how it has ended.
-    async fn perform_generated(&mut self, operation: &Value, limit: Duration) -> Role {
+    async fn perform_generated(&mut self, operation: &Value, purpose: Purpose, limit: Duration) -> Ending {
         let (world, name) = (self.run.world, self.member.host.name.as_str());
         let log = self.run.log.clone().expect("a story with adapters has a check");
         if !self.prepare(&log) {
-            return Role::Failure;
+            return Ending::Failed;
         }
         // On the client's node, so that the trace shows the operation there.
         let (fields, line) = (operation.as_object().cloned().unwrap_or_default(), format!("{operation}\n"));
-        let open = world.as_node(self.host, || log.call(name, fields, None));
+        let open = world.as_node(self.host, || log.call(name, fields, None, purpose));
         self.send(&line);
-        let Some(line) = self.receive(limit).await else { return Role::Unknown };
-        let ended = Line::answer(name, &line, operation).and_then(|Line { role, fields, .. }| {
-            world.as_node(self.host, || log.end(open, role, fields)).map(|()| role)
-        });
-        ended.unwrap_or_else(|why| reject(&log, name, &line, &why))
+        let attempt = match self.receive(limit).await {
+            None => log.abandon(&open),
+            Some(line) => {
+                let ended = Line::answer(name, &line, operation).and_then(|Line { role, fields, .. }| {
+                    world.as_node(self.host, || log.end(open, role, fields))
+                });
+                let Ok(attempt) = ended.inspect_err(|why| log.reject(name, &line, why)) else {
+                    return Ending::Unknown;
+                };
+                attempt
+            }
+        };
+        log.meter.add_operation(name, &attempt);
+        log.meter.add_contacts(self.host, &attempt);
+        attempt.ending
     }
 
     /// Performs a custom operation from the `[workload]` table. Returns whether it was answered.
@@ -240,9 +259,4 @@ impl Adapter {
         self.has_ended = line.is_none();
         line
     }
-}
-
-fn reject(log: &Log, name: &str, line: &[u8], why: &str) -> Role {
-    log.reject(name, line, why);
-    Role::Unknown
 }

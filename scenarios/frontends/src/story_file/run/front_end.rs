@@ -53,10 +53,20 @@ impl FrontEnd for Started {
         })
     }
 
-    fn allows_early_reads(&self) -> bool {
-        self.run.setup.check.as_ref().is_some_and(|check| check.forbids_stale_reads())
-            && self.composer.is_none()
-            && self.run.clients_of(Phase::Final).is_empty()
+    fn may_change_members(&self) -> bool {
+        self.composer.is_some() || self.clients.iter().any(|client| client.member.adapter.is_none())
+    }
+
+    fn is_quiet(&self) -> bool {
+        self.run.is_quiet()
+    }
+
+    fn reopen_history(&self) {
+        self.run.log.iter().for_each(|log| log.reopen());
+    }
+
+    fn has_final_checks(&self) -> bool {
+        self.composer.is_some() || !self.run.clients_of(Phase::Final).is_empty()
     }
 
     fn is_history_valid(&self) -> bool {

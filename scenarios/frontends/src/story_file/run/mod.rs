@@ -5,6 +5,7 @@
 //! ```
 
 mod adapter;
+mod adapter_startup;
 mod announcement;
 mod clients;
 mod composer;
@@ -25,7 +26,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_harness::internal::cluster::{Cast, Phases, Plan, Server, Weights};
+use stormglass_harness::internal::cluster::{Cast, Meter, Phases, Plan, Server, Weights};
 use stormglass_harness::internal::{Profile, Unit};
 use stormglass_harness::weather::DEFAULT_STORM;
 use stormglass_harness::{Stage, Story};
@@ -76,12 +77,13 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
     let Unit { shows_logs, memory, omits_faults, .. } = *unit;
     let run = move |stage: Stage| {
         stage.world().set_file_system(setup.file_system);
-        let log = setup.check.as_ref().map(|check| Rc::new(Log::new(&stage, check)));
+        let meter = Rc::new(Meter::new(&stage, setup.partial_outages));
+        let log = setup.check.as_ref().map(|check| Rc::new(Log::new(&stage, check, meter.clone())));
         let output = Rc::new(Output::new(&setup.nodes));
         let quoted = output.clone();
         let answers = log.as_ref().map(|log| log.answers.clone());
         let phases =
-            Phases::new(&stage, plan(setup), answers, Box::new(move |names| quoted.last_lines(names)));
+            Phases::new(&stage, plan(setup), answers, meter, Box::new(move |names| quoted.last_lines(names)));
         Rc::new(Run {
             world: stage.world(),
             diagnosis: Diagnosis::start(&stage, setup),
@@ -101,7 +103,8 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
     let storm =
         setup.storm.as_ref().map_or(DEFAULT_STORM, |storm| storm.after + storm.lasts + storm.recovery);
     // The deadlines of the phases end a run earlier, with a better message.
-    let limit = 2 * storm + 12 * setup.deadline + Duration::from_secs(3600);
+    let recoveries = plan(setup).recovery * (setup.nodes.len() as u32 + 2);
+    let limit = 2 * storm + 12 * setup.deadline + recoveries + Duration::from_secs(3600);
     let story = Story::new("file", claim, run)
         .named(&setup.name)
         .with_profile(Profile::Cluster)

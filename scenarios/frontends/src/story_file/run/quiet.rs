@@ -32,7 +32,7 @@ impl Run {
         self.setup.may_stop_faults && !self.stage.rules().is_before_format_6()
     }
 
-    fn is_quiet(&self) -> bool {
+    pub(super) fn is_quiet(&self) -> bool {
         self.listeners.borrow().values().any(|listener| self.world.now() < listener.quiet_until.get())
     }
 

@@ -27,14 +27,16 @@ pub struct Answers {
     /// The phase of the latest answer that observes the state.
     last_read: Option<Phase>,
     /// The phase of the first answer that changes the state.
-    pub(super) first_write: Option<Phase>,
+    first_write: Option<Phase>,
     has_called_write: bool,
-    /// The call times of the writes issued since a write was last acknowledged or refused.
+    /// The call times of the writes issued since a write was last acknowledged, without those that were declined.
     pub(super) writes_in_vain: Vec<Duration>,
     /// The number of writes issued since a write was last acknowledged.
     pub(super) failed_writes: usize,
     /// For the name of each operation that was called, whether one was answered.
     was_answered: BTreeMap<String, bool>,
+    /// The time at which the final reads began.
+    pub(crate) final_from: Option<Duration>,
     pub(super) is_complete: bool,
 }
 
@@ -56,14 +58,14 @@ impl Answers {
         if effect.observes {
             self.last_read = Some(phase);
         }
-        if effect.changes {
-            // A refused write shows that the system responds, but does not count as a successful write.
+        if effect.changes && effect.is_refusal {
+            // It had nothing to store, so it shows neither that writes work nor that they fail.
+            self.writes_in_vain.pop();
+        } else if effect.changes {
             self.writes_in_vain.clear();
-            if !effect.is_refusal {
-                self.first_write.get_or_insert(phase);
-                self.writes += 1;
-                self.failed_writes = 0;
-            }
+            self.first_write.get_or_insert(phase);
+            self.writes += 1;
+            self.failed_writes = 0;
         }
     }
 

@@ -1,16 +1,20 @@
-//! Gives generated operations to clients: at a varying pace until the storm is over, and then the final reads.
+//! Gives generated operations to clients: at a varying pace until the storm is over, and then final reads and probes.
 
 use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_sim::sync::Semaphore;
+use futures::StreamExt;
+use futures::channel::{mpsc, oneshot};
 use stormglass_sim::time::{sleep, timeout};
 
+use super::availability::Probe;
 use super::generator::Bias;
 use super::load::{BURST, Load, Schedule};
-use super::{Answers, Phases, Plan};
+use super::{Answers, Ending, Phases, Plan};
 use crate::Stage;
+use crate::support::dice::Dice;
 
 /// The least time for a final read, which may return much.
 pub const FINAL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -39,15 +43,22 @@ impl Pace {
     pub const DEFAULT: Pace = Pace { pause: Duration::from_millis(200), timeout: Duration::from_secs(2) };
 }
 
-/// How an operation has ended.
+/// Why an operation is performed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ending {
-    /// The system has answered.
-    Answered,
-    /// It has certainly had no effect.
-    Failed,
-    /// It may take effect, now or later.
-    Unknown,
+pub enum Purpose {
+    /// It is an ordinary operation or a final read.
+    Workload,
+    /// It finds out what works.
+    Probe(Keep),
+}
+
+/// Where a probe is recorded. It never counts for the check `progress`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Keep {
+    /// In the history too, because reads follow that may see it.
+    InHistory,
+    /// Only in the trace, because the checks expect no write after the final reads.
+    InTrace,
 }
 
 /// A client that performs generated operations, and records them in the history.
@@ -67,6 +78,15 @@ pub trait Adapter {
     /// Performs and records an operation.
     fn perform(&mut self, op: &Self::Op, timeout: Duration) -> impl Future<Output = Ending>;
 
+    /// Performs a probe of the recovery, unless its workload has no such operation.
+    fn probe(
+        &mut self,
+        probe: &Probe,
+        random: u64,
+        keep: Keep,
+        timeout: Duration,
+    ) -> impl Future<Output = ()>;
+
     /// Returns whether its program must be started again for the next operation.
     fn needs_restart(&self) -> bool {
         false
@@ -79,10 +99,9 @@ pub trait Adapter {
 }
 
 /// How many servers of one group have lost data to faults.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Damage {
     /// No server has lost data. Every adapter must complete its final reads.
-    #[default]
     None,
     /// Fewer than half have lost data. They may never recover, so only one adapter must complete
     /// its final reads.
@@ -91,17 +110,14 @@ pub(super) enum Damage {
     HalfOrMore,
 }
 
-/// One round of final reads.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Round {
-    pub(super) damage: Damage,
-    /// Whether each read is made by only one adapter.
-    pub(super) is_divided: bool,
-    /// The time after which an unanswered read is left to the next round.
-    pub(super) ends_at: Option<Duration>,
-    /// Whether the adapters end after it.
-    pub(super) is_last: bool,
+/// What an adapter does after the storm.
+enum Order {
+    Read(Damage),
+    Probe { probe: Probe, keep: Keep, done: oneshot::Sender<()> },
 }
+
+/// The orders for one adapter.
+pub struct Orders(mpsc::UnboundedReceiver<Order>);
 
 /// What the adapters of a run share.
 pub struct Driver {
@@ -114,16 +130,12 @@ pub struct Driver {
     /// The number of adapters that have not paused yet.
     busy: Cell<usize>,
     answers: Option<Rc<RefCell<Answers>>>,
-    /// The names of the adapters.
-    adapters: RefCell<Vec<String>>,
-    /// Closed, and then replaced, when a round of final reads begins or the adapters are dismissed.
-    gate: RefCell<Rc<Semaphore>>,
-    /// The current round of final reads.
-    round: Cell<Option<Round>>,
-    /// The adapters that wait for the next round.
-    idle: RefCell<Vec<String>>,
-    /// The number of adapters whose reads of this round were all answered.
-    readers: Cell<usize>,
+    /// The adapters by their names.
+    adapters: RefCell<BTreeMap<String, mpsc::UnboundedSender<Order>>>,
+    /// The adapters that have not finished this round of final reads.
+    reading: RefCell<Vec<String>>,
+    /// Whether all reads of this round were answered for some adapter.
+    has_any_read: Cell<bool>,
     /// The number of final reads that were answered so far.
     pub(super) final_reads: Cell<u64>,
 }
@@ -139,20 +151,18 @@ impl Driver {
             busy: Cell::default(),
             answers: phases.answers.clone(),
             adapters: RefCell::default(),
-            gate: Rc::new(Semaphore::new(0)).into(),
-            round: Cell::default(),
-            idle: RefCell::default(),
+            reading: RefCell::default(),
             final_reads: Cell::default(),
-            readers: Cell::default(),
+            has_any_read: Cell::default(),
         })
     }
 
-    /// Keeps the adapter `name` busy. Returns when it is time for the final reads.
-    pub async fn operate(&self, name: &str, adapter: &mut impl Adapter, pace: Pace) {
+    /// Keeps the adapter `name` busy. Returns when the ordinary operations of all adapters have ended.
+    pub async fn operate(&self, name: &str, adapter: &mut impl Adapter, pace: Pace) -> Orders {
         let stream = self.stage.world().stream(&format!("workload/{name}"));
         let step = format!("operations/{name}");
-        let gate = self.gate.borrow().clone();
-        self.adapters.borrow_mut().push(name.to_owned());
+        let (sender, orders) = mpsc::unbounded();
+        self.adapters.borrow_mut().insert(name.to_owned(), sender);
         self.busy.update(|busy| busy + 1);
         while self.stage.shares_start() {
             sleep(Duration::from_millis(10)).await;
@@ -175,45 +185,45 @@ impl Driver {
             self.stage.shared(|storm| storm.progress.update(writes));
         }
         self.busy.update(|busy| busy - 1);
-        _ = gate.acquire().await;
         // An operation in flight could be acknowledged after the last read.
         while self.busy.get() > 0 {
             sleep(RESTART).await;
         }
+        Orders(orders)
     }
 
-    /// Makes the adapter `name` perform all rounds of final reads.
-    pub async fn read_finally(&self, name: &str, adapter: &mut impl Adapter, pace: Pace) {
-        while let Some(round) = self.round.get() {
-            let gate = self.gate.borrow().clone();
-            self.read(name, adapter, pace, round).await;
-            if round.is_last {
-                return;
+    /// Makes the adapter `name` perform its final reads and probes, until it is dismissed.
+    pub async fn finish(&self, name: &str, adapter: &mut impl Adapter, pace: Pace, mut orders: Orders) {
+        let mut dice = Dice(self.stage.world().now().as_nanos() as u64);
+        while let Some(order) = orders.0.next().await {
+            match order {
+                Order::Read(damage) => {
+                    self.read(adapter, pace, damage).await;
+                    self.reading.borrow_mut().retain(|other| other != name);
+                }
+                Order::Probe { probe, keep, done } => {
+                    adapter.probe(&probe, dice.below(u64::MAX), keep, pace.timeout).await;
+                    _ = done.send(());
+                }
             }
-            self.idle.borrow_mut().push(name.to_owned());
-            _ = gate.acquire().await;
         }
     }
 
     /// Performs the reads of one round, each until it is answered.
-    async fn read(&self, name: &str, adapter: &mut impl Adapter, pace: Pace, round: Round) {
-        let (world, reads) = (self.stage.world(), adapter.final_reads());
-        // Each adapter makes at least one read, which shows that its server answers.
-        let shares = if round.is_divided { self.adapters.borrow().len().min(reads.len()).max(1) } else { 1 };
-        let own = self.adapters.borrow().iter().position(|it| it == name).unwrap_or_default() % shares;
-        for read in reads.into_iter().skip(own).step_by(shares) {
+    async fn read(&self, adapter: &mut impl Adapter, pace: Pace, damage: Damage) {
+        let world = self.stage.world();
+        if let Some(answers) = &self.answers {
+            answers.borrow_mut().final_from.get_or_insert(world.now());
+        }
+        for read in adapter.final_reads() {
             let give_up_at = world.now() + DAMAGED_TIMEOUT.min(self.plan.deadline / 4);
             loop {
-                let is_answered =
-                    adapter.perform(&read, pace.timeout.max(FINAL_TIMEOUT)).await == Ending::Answered;
+                let is_answered = adapter.perform(&read, pace.timeout.max(FINAL_TIMEOUT)).await.is_answer();
                 if is_answered && !adapter.should_read_again() {
                     break;
                 }
-                if round.ends_at.is_some_and(|end| world.now() >= end) {
-                    return;
-                }
                 sleep(RETRY).await;
-                let may_give_up = match round.damage {
+                let may_give_up = match damage {
                     Damage::None => false,
                     Damage::Minority => self.has_any_read(),
                     // Time out only if the read is unanswered. A damaged server may refuse to
@@ -226,7 +236,7 @@ impl Driver {
             }
             self.final_reads.update(|count| count + 1);
         }
-        self.readers.update(|readers| readers + 1);
+        self.has_any_read.set(true);
     }
 
     /// Waits before the next operation. Returns whether the wait ended early because a fault began
@@ -266,31 +276,36 @@ impl Driver {
         self.is_paused.set(true);
     }
 
+    pub(super) fn names(&self) -> Vec<String> {
+        self.adapters.borrow().keys().cloned().collect()
+    }
+
     /// Begins a round of final reads.
-    pub(super) fn begin(&self, round: Round) {
-        self.round.set(Some(round));
-        self.readers.set(0);
-        self.idle.borrow_mut().clear();
-        self.gate.replace(Rc::new(Semaphore::new(0))).close();
+    pub(super) fn begin_reads(&self, damage: Damage) {
+        self.has_any_read.set(false);
+        self.reading.replace(self.names());
+        self.adapters.borrow().values().for_each(|adapter| _ = adapter.unbounded_send(Order::Read(damage)));
     }
 
-    /// Ends the adapters that wait for another round.
+    /// Returns when the probe has ended.
+    pub(super) async fn probe(&self, probe: Probe, keep: Keep) {
+        let (done, end) = oneshot::channel();
+        let adapter = self.adapters.borrow()[&probe.client].clone();
+        _ = adapter.unbounded_send(Order::Probe { probe, keep, done });
+        _ = end.await;
+    }
+
+    /// Ends the adapters.
     pub(super) fn dismiss(&self) {
-        self.round.set(None);
-        self.gate.borrow().close();
+        self.adapters.take();
     }
 
-    pub(super) fn is_idle(&self, name: &str) -> bool {
-        self.idle.borrow().iter().any(|idle| idle == name)
+    pub(super) fn is_reading(&self, name: &str) -> bool {
+        self.reading.borrow().iter().any(|other| other == name)
     }
 
     /// Returns whether some adapter has completed its reads of this round.
     pub(super) fn has_any_read(&self) -> bool {
-        self.readers.get() > 0
-    }
-
-    /// Returns whether every adapter has completed its reads of this round.
-    pub(super) fn have_all_read(&self) -> bool {
-        self.readers.get() == self.adapters.borrow().len()
+        self.has_any_read.get()
     }
 }

@@ -28,7 +28,12 @@ impl Phases {
 
     pub(super) fn record_end(&self, cast: &Cast, front_end: &dyn FrontEnd) {
         front_end.record_end();
-        let mut gaps = Vec::from_iter(self.have_last_writes_failed(cast).then_some(Gap::LastWritesFailed));
+        self.record_idle_servers(cast);
+        let mut gaps = Vec::new();
+        if cast.driver.is_none() {
+            self.record_unprobed_outages(cast);
+            gaps.extend(self.have_last_writes_failed(cast).then_some(Gap::LastWritesFailed));
+        }
         let is_generated = cast.driver.is_some() && cast.clients.iter().all(|it| it.work == Work::Generated);
         if let Some(answers) = self.answers.as_ref().filter(|_| is_generated) {
             gaps.extend(answers.borrow().unanswered_operation().map(|name| Gap::OperationFailed { name }));

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
+use super::availability::Task;
 use crate::support::dice::Dice;
 
 /// An operation that a client is to perform.
@@ -219,6 +220,42 @@ impl Generator {
                 let to = (from + 1 + dice.below(ACCOUNTS - 1)) % ACCOUNTS;
                 Op::Transfer { from, to, amount: 1 + dice.below(5) }
             }
+        }
+    }
+
+    /// Returns the operation that a probe of the recovery asks for, unless it names a key that was not generated.
+    pub fn probe(&mut self, task: &Task, random: u64) -> Option<Op> {
+        match task {
+            Task::Read => self.final_reads(1).into_iter().next(),
+            Task::Write => Some(self.write(None, random)),
+            Task::WriteKey(key) => {
+                let key = key.parse().ok().filter(|key| *key < self.next_key)?;
+                Some(self.write(Some(key), random))
+            }
+        }
+    }
+
+    /// Returns a write without a condition, of the given key or else of a new one. In a workload without keys it
+    /// is any write, and in one without state any operation.
+    fn write(&mut self, key: Option<u64>, random: u64) -> Op {
+        if !self.settings.mix.has_keys() {
+            let usual = std::mem::replace(&mut self.bias, Bias { read_percent: Some(0), keys: Keys::Few });
+            let op = self.next(0, random);
+            self.bias = usual;
+            return op;
+        }
+        let key = key.unwrap_or(self.next_key);
+        self.next_key = self.next_key.max(key + 1);
+        self.written.insert(key);
+        self.operations += 1;
+        // Transactions and logs number the writes of each key.
+        let unique = self.settings.max_writes_per_key + self.operations;
+        match self.settings.mix {
+            Mix::ListAppend => Op::Txn(json!([["append", key, unique]])),
+            Mix::RwRegister => Op::Txn(json!([["w", key, unique]])),
+            Mix::Kafka => Op::Send { key: key.to_string(), message: unique },
+            Mix::CasRegisters => Op::Write { key, value: random % VALUES },
+            _ => Op::Write { key, value: self.operations },
         }
     }
 

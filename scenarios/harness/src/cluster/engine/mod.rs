@@ -1,17 +1,20 @@
 //! The phases of a cluster test, which Rust tests and story files share.
 //!
 //! ```text
-//! servers are ready ► clients and storm ► a write succeeds ► recovery ► final reads ► final checks
+//! servers are ready ► clients and storm ► recovery ► final reads ► probes ► final checks
 //! ```
 //!
 //! A front end starts the servers and clients, and hands them to [`Phases::run`].
 
 mod answers;
+pub mod availability;
 mod driver;
 mod evidence;
 pub mod generator;
 mod load;
+mod meter;
 mod parts;
+mod probing;
 mod progress;
 mod read_back;
 mod recovery;
@@ -27,8 +30,10 @@ use stormglass_sim::time::timeout;
 use stormglass_sim::{World, activity, task};
 
 pub use self::answers::{Answers, Effect};
-pub use self::driver::{Adapter, Driver, Ending, FINAL_TIMEOUT, Pace, RESTART, RETRY};
+pub use self::availability::Ending;
+pub use self::driver::{Adapter, Driver, FINAL_TIMEOUT, Keep, Orders, Pace, Purpose, RESTART, RETRY};
 pub use self::load::Weights;
+pub use self::meter::Meter;
 pub use self::parts::{Cast, Client, FrontEnd, Server, Work};
 pub use super::invariant::{CompiledInvariant, Flaw, Monitor};
 use crate::Stage;
@@ -64,20 +69,38 @@ pub struct Phases {
     plan: Plan,
     /// The summary of the history, or `None` if the test records none.
     answers: Option<Rc<RefCell<Answers>>>,
+    meter: Rc<Meter>,
     last_lines: LastLines,
     storm_ended_at: Cell<Option<Duration>>,
+    /// For each server, the number of messages that it had received when the storm ended.
+    received_in_storm: RefCell<Vec<u64>>,
 }
 
 impl Phases {
-    /// Creates the state of a run. The front end records each operation in `answers`.
+    /// Creates the state of a run. The front end records each operation in `answers` and `meter`.
     pub fn new(
         stage: &Stage,
         plan: Plan,
         answers: Option<Rc<RefCell<Answers>>>,
+        meter: Rc<Meter>,
         last_lines: LastLines,
     ) -> Rc<Phases> {
+        let of_any_end = meter.clone();
+        stage.add_final_check(move || {
+            of_any_end.record_outcomes();
+            Vec::new()
+        });
         let (stage, world) = (stage.clone(), stage.world());
-        Rc::new(Phases { stage, world, plan, answers, last_lines, storm_ended_at: Cell::default() })
+        Rc::new(Phases {
+            stage,
+            world,
+            plan,
+            answers,
+            meter,
+            last_lines,
+            storm_ended_at: Cell::default(),
+            received_in_storm: RefCell::default(),
+        })
     }
 
     /// Runs all phases from the storm on. The servers are ready, and the clients have started.
@@ -87,6 +110,7 @@ impl Phases {
             storm.groups = Cast::groups(&cast.servers).map(nodes).collect();
             storm.has_workload = cast.driver.is_some();
         });
+        self.meter.servers.replace(cast.servers.iter().map(|server| server.id()).collect());
         if front_end.has_final_phase() {
             self.storm(cast, front_end).await;
             front_end.end_storm().await;
@@ -150,6 +174,8 @@ impl Phases {
         }
         front_end.inject_faults().await;
         self.storm_ended_at.set(Some(self.world.now()));
+        self.received_in_storm.replace(cast.servers.iter().map(|it| self.received(it.id())).collect());
+        self.meter.with(|availability| availability.begin_recovered(self.world.now() + self.plan.recovery));
     }
 
     /// Waits for all servers but those whose data the storm has destroyed.

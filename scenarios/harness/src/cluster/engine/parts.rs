@@ -50,6 +50,9 @@ pub trait Server {
         false
     }
 
+    /// Returns whether the test expects that it may exchange no message.
+    fn may_be_idle(&self) -> bool;
+
     /// Brings the evidence about its processes up to date.
     fn observe(&self) {}
 }
@@ -70,10 +73,20 @@ pub trait FrontEnd {
         Box::pin(ready(()))
     }
 
-    /// Returns whether every read must be up to date, and no later step relies on the recovery time. Reading
-    /// before that time is over can then cause no false failure.
-    fn allows_early_reads(&self) -> bool {
-        true
+    /// Returns whether the test has an administrator of its own, which may have removed a member.
+    fn may_change_members(&self) -> bool;
+
+    /// Returns whether a program has asked for a period without faults that is not over.
+    fn is_quiet(&self) -> bool {
+        false
+    }
+
+    /// Turns the final reads so far into ordinary ones, because further writes and final reads will follow.
+    fn reopen_history(&self) {}
+
+    /// Returns whether [`final_checks`](FrontEnd::final_checks) looks at the servers.
+    fn has_final_checks(&self) -> bool {
+        false
     }
 
     /// Returns whether the history would pass its check if the run ended now, after complete final reads.

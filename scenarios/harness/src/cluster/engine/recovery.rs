@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use stormglass_sim::time::{sleep, timeout};
 
+use super::availability::PROBE_TIMEOUT;
 use super::{Cast, Phases};
-use crate::outcome::Gap;
 
 /// The time for which nodes run after the storm, in a test without clients.
 const CALM_WITHOUT_CLIENTS: Duration = Duration::from_secs(10);
@@ -16,15 +16,7 @@ const CALM_AFTER_CLIENTS: Duration = Duration::from_secs(3);
 /// The minimum time that a node gets to leave a crash loop, even if `deadline` is shorter.
 const MIN_SETTLE_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// How long to wait for a successful write after the storm, on top of the test's `recovery` time.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// The number of consecutive writes that must fail before the run reports that no write succeeded
-/// after the storm. Fewer may fail by chance.
-const MIN_FAILED_WRITES: usize = 20;
-
-/// Like `MIN_FAILED_WRITES`, but counts only writes issued after the recovery time. It is lower
-/// because no fault can explain their failure.
+/// The number of writes after the recovery time that must fail before a run reports it. Fewer may fail by chance.
 const MIN_LATE_WRITES: usize = 3;
 
 const POLL: Duration = Duration::from_millis(100);
@@ -64,7 +56,7 @@ impl Phases {
     }
 
     /// Returns whether a disk has failed. Many databases then refuse writes on purpose.
-    fn may_refuse_writes(&self, cast: &Cast) -> bool {
+    pub(super) fn may_refuse_writes(&self, cast: &Cast) -> bool {
         cast.servers
             .iter()
             .any(|node| self.stage.is_damaged(node.id()) || self.world.had_disk_fault(node.id()))
@@ -80,8 +72,8 @@ impl Phases {
         failed >= MIN_LATE_WRITES && !self.may_refuse_writes(cast)
     }
 
-    /// Keeps the adapters working until a write succeeds, if their latest writes have failed. Final
-    /// reads alone would not notice a system that stays read-only.
+    /// Keeps the adapters working until a write succeeds, if their latest writes have failed. The recovery
+    /// time only begins then, and `progress` is checked until then.
     pub(super) async fn wait_for_write(&self, cast: &Cast) {
         let Some(answers) = &self.answers else { return };
         let failed_writes = || answers.borrow().failed_writes;
@@ -97,9 +89,6 @@ impl Phases {
                 sleep(POLL).await;
             }
         };
-        let has_timed_out = timeout(WRITE_TIMEOUT + self.plan.recovery, acknowledged).await.is_err();
-        if has_timed_out && answers.borrow().first_write.is_some() && failed_writes() >= MIN_FAILED_WRITES {
-            self.stage.evidence(|evidence| evidence.add_gap(Gap::NoWriteAfterRecovery));
-        }
+        _ = timeout(PROBE_TIMEOUT + self.plan.recovery, acknowledged).await;
     }
 }

@@ -174,7 +174,7 @@ impl Injector<'_> {
             Kind::Truncations => return self.damage(due, node, Damage::Truncation),
             Kind::Wipes => {
                 if !world.is_executable(node) || world.has_data(node, &self.is_data(node)) {
-                    self.mark_damaged(node);
+                    self.mark_damaged(due, node);
                 }
                 world.wipe(node);
                 if world.is_executable(node) {
@@ -198,11 +198,8 @@ impl Injector<'_> {
         hook.inspect(|hook| hook(node));
     }
 
-    fn mark_damaged(&self, node: NodeId) {
-        let damaged = &mut self.shared.borrow_mut().damaged;
-        if !damaged.contains(&node) {
-            damaged.push(node);
-        }
+    fn mark_damaged(&self, due: &Due, node: NodeId) {
+        self.shared.borrow_mut().losses.add(node, due.strike.kind, self.world.now());
     }
 
     /// Returns a predicate that selects the files that the node wrote itself.
@@ -218,7 +215,7 @@ impl Injector<'_> {
     fn damage(&self, due: &Due, node: NodeId, damage: Damage) {
         let path = self.world.damage_file(node, damage, due.random, &self.is_data(node));
         if path.is_some() {
-            self.mark_damaged(node);
+            self.mark_damaged(due, node);
         }
         if let Some(line) = self.shared.borrow_mut().struck.last_mut() {
             line.text.push_str(

@@ -27,11 +27,12 @@ use stormglass_sim::{NodeId, World};
 use self::roles::Leader;
 use super::aim::Traffic;
 use super::fault_plan::Chain;
+use super::losses::Losses;
 use super::past::Past;
 use super::step::{Step, Wait};
 use super::storm::{Targets, happens, stream};
 use super::strike::Roles;
-use super::{Epilogue, FaultPlan, Kind, Strike, Target};
+use super::{FaultPlan, FinalRestart, Kind, Strike, Target};
 use crate::support::streams::RandomStream;
 
 /// The interval at which a strike tests a condition that it waits for.
@@ -52,8 +53,7 @@ pub(crate) struct Shared {
     pub(crate) slow: Vec<NodeId>,
     /// The end of the latest stall of each disk.
     pub(crate) stalls: BTreeMap<NodeId, Duration>,
-    /// The servers that have lost synced data.
-    pub(crate) damaged: Vec<NodeId>,
+    pub(crate) losses: Losses,
     /// A line for each strike that has taken place.
     pub(crate) struck: Vec<record::Struck>,
     /// The injected faults, if the run lists them.
@@ -71,7 +71,7 @@ pub(crate) struct Shared {
     /// Whether clients perform generated operations, and so report their `progress`.
     pub(crate) has_workload: bool,
     pub(crate) progress: progress::Progress,
-    pub(crate) epilogue: Epilogue,
+    pub(crate) final_restart: Option<FinalRestart>,
     pub(crate) has_run_command: bool,
     /// The reasons why faults in a fixed sequence were skipped.
     pub(crate) missed: Vec<Missed>,
@@ -374,9 +374,9 @@ impl<'a> Injector<'a> {
             // No protocol keeps data that a majority has lost.
             kind if is_drawn
                 && kind.destroys_data()
-                && self.shared.borrow().damaged.len() >= self.max_damaged() =>
+                && self.shared.borrow().losses.servers().len() >= self.max_damaged() =>
             {
-                Vec::from_iter(due.pick(&self.shared.borrow().damaged))
+                Vec::from_iter(due.pick(&self.shared.borrow().losses.servers()))
             }
             _ => due.nodes(&due.strike.targets),
         };
@@ -398,7 +398,8 @@ impl<'a> Injector<'a> {
             while kind == Kind::Upgrades && !has_room() {
                 sleep(POLL).await;
             }
-            if !has_room() || kind != Kind::Upgrades && !self.world.is_up(node) {
+            let is_spared = !self.world.is_up(node) || kind.restarts() && self.targets.has_last_copy(node);
+            if !has_room() || kind != Kind::Upgrades && is_spared {
                 return;
             }
         }

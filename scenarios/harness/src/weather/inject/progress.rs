@@ -1,5 +1,7 @@
 //! Waits for the workload to make progress, which is measured in acknowledged writes.
 
+use std::cell::Cell;
+use std::rc::Rc;
 use std::time::Duration;
 
 use futures::channel::oneshot;
@@ -17,6 +19,8 @@ const TIMEOUTS_PER_STORM: u32 = 5;
 pub(crate) struct Progress {
     /// The number of acknowledged writes.
     pub(super) writes: u64,
+    /// The latest time at which a write began that has been acknowledged.
+    pub(crate) written_at: Rc<Cell<Duration>>,
     listener: Option<oneshot::Sender<()>>,
     /// Whether the clients should send a burst of writes now.
     pub(crate) wants_writes: bool,

@@ -8,7 +8,7 @@ use std::pin::pin;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use futures::future::{LocalBoxFuture, join_all, select};
+use futures::future::{LocalBoxFuture, join, join_all, select};
 use stormglass_harness::internal::cluster::{Monitor, Server};
 use stormglass_harness::internal::verdict::{COMPANION_STAYS, End, ProcessLog};
 use stormglass_harness::weather::Kind;
@@ -40,6 +40,8 @@ pub(super) struct Node {
     position: usize,
     is_set_up: Cell<bool>,
     is_upgraded: Cell<bool>,
+    /// Whether it was wiped and has not been ready since.
+    is_wiped: Cell<bool>,
     /// What has happened since its latest start.
     start: Cell<Start>,
     /// Whether it is down because it has ended by itself.
@@ -84,6 +86,11 @@ impl Server for Node {
         self.has_finished.get() && !self.run.world.is_up(self.id)
     }
 
+    fn may_be_idle(&self) -> bool {
+        // A copy gets requests only once a failover has moved the name to it.
+        self.member.may_be_idle || self.member.failover.is_some()
+    }
+
     /// Updates the recorded uptime of the node's running processes.
     fn observe(&self) {
         if self.run.world.is_up(self.id) && self.run.world.exit_of(self.id).is_none() {
@@ -118,6 +125,7 @@ impl Node {
             node.install();
         })));
         run.stage.on_wipe(hook(Box::new(|node| {
+            node.is_wiped.set(true);
             node.is_set_up.set(node.member.setup.is_none());
             node.install();
         })));
@@ -161,6 +169,7 @@ impl Node {
             position,
             is_set_up: member.setup.is_none().into(),
             is_upgraded: Cell::default(),
+            is_wiped: Cell::default(),
             start: Cell::default(),
             has_quit: Cell::default(),
             has_finished: Cell::default(),
@@ -207,7 +216,7 @@ impl Node {
         while !self.service.is_done.get() {
             let (starts, since) = (world.starts(id), world.now());
             self.observe();
-            select(pin!(world.wait(id)), pin!(self.run_started())).await;
+            select(pin!(world.wait(id)), pin!(join(self.run_started(), self.rejoin()))).await;
             if self.has_quit.take() && world.starts(id) == starts {
                 if !self.is_set_up.get() && world.exit_of(id).is_some_and(Exit::is_success) {
                     // A failing disk is a fault, which the server must cope with.

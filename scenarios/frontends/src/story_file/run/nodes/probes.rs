@@ -18,6 +18,10 @@ use crate::story_file::schema::Condition;
 const READY_TIMEOUT: Duration = Duration::from_secs(10);
 const LEADER_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// How long a wiped node must stay up once it is ready. A server may open its port first, and then learn from its
+/// peers that it must not run without its data.
+const REJOINING: Duration = Duration::from_secs(1);
+
 impl Node {
     /// Waits until the node is set up, has run `started`, and meets `ready`.
     pub(super) async fn become_ready(&self) {
@@ -31,6 +35,18 @@ impl Node {
             if !matches!(self.member.ready, Some(Condition::Text(_))) {
                 self.logs.main.passed_probe();
             }
+        }
+    }
+
+    /// Waits until a wiped node is ready again. From then on, the wipe no longer explains its failures.
+    pub(super) async fn rejoin(&self) {
+        if self.is_wiped.get() && self.member.ready.is_some() {
+            self.overcome_obstacles().await;
+            self.obstacle.replace(None);
+            let since = self.run.world.now();
+            sleep(REJOINING).await;
+            self.is_wiped.set(false);
+            self.run.stage.note_ready(self.id, since);
         }
     }
 

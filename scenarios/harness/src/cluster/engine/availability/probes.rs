@@ -1,0 +1,162 @@
+//! Chooses the operations that show whether a system has recovered, and decides when to give up.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use super::{Availability, Census};
+use crate::outcome::Ability;
+
+/// The pause between two rounds doubles from the first value to the second. Few attempts keep a history with
+/// their unknown outcomes easy to check.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const MAX_PAUSE: Duration = Duration::from_secs(4);
+
+/// An outage that is only a warning is given up after this many rounds in which nothing began to work.
+const ROUNDS_FOR_WARNING: u32 = 6;
+
+/// Any other outage gets at least this many, however short the timeout is.
+const MIN_ROUNDS: u32 = 8;
+
+/// An operation that a front end is to perform, and to add to the [`Availability`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Probe {
+    /// The client that performs it.
+    pub client: String,
+    /// The only server on which to try it. It is one that was named in [`Availability::add_request`].
+    pub server: Option<String>,
+    /// The operation.
+    pub task: Task,
+}
+
+/// The operation of a [`Probe`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Task {
+    /// Any read.
+    Read,
+    /// Any write, preferably of a new key.
+    Write,
+    /// A write of this key.
+    WriteKey(String),
+}
+
+/// What a front end is to do next.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Next {
+    /// Perform an operation.
+    Probe(Probe),
+    /// Let this time pass.
+    Pause(Duration),
+}
+
+/// Rounds of probes, which continue until everything works or the time is over.
+pub struct Probes {
+    clients: Vec<String>,
+    timeout: Duration,
+    give_up_at: Duration,
+    may_write: bool,
+    round: VecDeque<Probe>,
+    /// The number of rounds since the last one in which something began to work.
+    rounds: u32,
+    /// The least number of probes that a round has begun with.
+    fewest: usize,
+}
+
+impl Probes {
+    /// Plans probes by these clients from the time `now` on.
+    pub fn new(clients: Vec<String>, now: Duration, timeout: Duration) -> Probes {
+        let (give_up_at, round) = (now + timeout, VecDeque::new());
+        Probes { clients, timeout, give_up_at, may_write: true, round, rounds: 0, fewest: usize::MAX }
+    }
+
+    /// Leaves out all writes, so that the probes only wait until the servers answer.
+    pub(crate) fn without_writes(self) -> Probes {
+        Probes { may_write: false, ..self }
+    }
+
+    /// Returns `None` when [`Availability::outages`] has the result.
+    pub fn next(&mut self, availability: &Availability, now: Duration) -> Option<Next> {
+        while let Some(probe) = self.round.pop_front() {
+            if !availability.needs(&probe) {
+                continue;
+            }
+            // Each failure may cost a timeout, and one key is enough for a verdict.
+            let first_key = availability.due_keys.iter().find(|key| !availability.keys[*key].has_recovered);
+            if !matches!(&probe.task, Task::WriteKey(key) if Some(key) != first_key) {
+                return Some(Next::Probe(probe));
+            }
+        }
+        self.round = self.candidates(availability).filter(|probe| availability.needs(probe)).collect();
+        if self.round.len() < self.fewest {
+            self.fewest = self.round.len();
+            self.rounds = 0;
+        }
+        let is_hopeless = match availability.outages().iter().any(|outage| outage.prevents_pass) {
+            true => self.rounds >= MIN_ROUNDS && now >= self.give_up_at,
+            false => self.rounds >= ROUNDS_FOR_WARNING,
+        };
+        if self.round.is_empty() || is_hopeless {
+            return None;
+        }
+        let pause = FIRST_PAUSE * ((1 << self.rounds.min(MIN_ROUNDS)) - 1);
+        self.rounds += 1;
+        Some(Next::Pause(pause.min(MAX_PAUSE).min(self.timeout / MIN_ROUNDS)))
+    }
+
+    fn candidates(&self, availability: &Availability) -> impl Iterator<Item = Probe> {
+        let mut all = Vec::new();
+        if let Some(client) = self.clients.iter().cycle().nth(self.rounds as usize) {
+            for task in [Task::Read, Task::Write] {
+                let on = |server: &String| Probe {
+                    client: client.clone(),
+                    server: Some(server.clone()),
+                    task: task.clone(),
+                };
+                all.extend(availability.outcomes.keys().filter(|_| availability.chooses_servers()).map(on));
+            }
+        }
+        // The clients that have written last come first, since the others may wait for a follower.
+        let writers = availability.censuses.get(&Ability::ClientWrites);
+        let mut clients = self.clients.clone();
+        clients.sort_by_key(|name| !writers.and_then(|it| it.members.get(name)).is_some_and(|it| it.works()));
+        for task in [Task::Write].into_iter().chain(availability.due_keys.iter().cloned().map(Task::WriteKey))
+        {
+            all.extend(clients.iter().map(|it| Probe {
+                client: it.clone(),
+                server: None,
+                task: task.clone(),
+            }));
+        }
+        all.into_iter().filter(|probe| self.may_write || probe.task == Task::Read)
+    }
+}
+
+impl Availability {
+    fn chooses_servers(&self) -> bool {
+        [Ability::ServerReads, Ability::ServerWrites]
+            .iter()
+            .any(|ability| self.censuses.contains_key(ability))
+    }
+
+    /// Returns whether a probe could show something that is not known yet.
+    fn needs(&self, probe: &Probe) -> bool {
+        let lacks = |ability, name: &String| {
+            self.censuses.get(&ability).is_some_and(|census| {
+                census.members.get(name).is_none_or(|it| !it.has_recovered) && !census.has_recovered()
+            })
+        };
+        match (&probe.task, &probe.server) {
+            (Task::WriteKey(key), _) => self.writes.successes > 0 && !self.keys[key].has_recovered,
+            (Task::Read, Some(server)) => {
+                lacks(Ability::ServerAnswers, server) || lacks(Ability::ServerReads, server)
+            }
+            (Task::Write, Some(server)) => lacks(Ability::ServerWrites, server),
+            (_, None) => {
+                // Clients that choose their servers themselves may try a silent one again.
+                let answers = self.censuses.get(&Ability::ServerAnswers).filter(|_| !self.chooses_servers());
+                self.lacks_write()
+                    || lacks(Ability::ClientWrites, &probe.client)
+                    || answers.is_some_and(Census::has_suspect)
+            }
+        }
+    }
+}

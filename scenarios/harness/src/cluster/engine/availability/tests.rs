@@ -1,0 +1,113 @@
+use super::*;
+
+const SECOND: Duration = Duration::from_secs(1);
+const CLIENTS: [&str; 3] = ["c1", "c2", "c3"];
+
+/// Decides whether a write succeeds, by its client and its key.
+type Store<'a> = &'a dyn Fn(&str, &str) -> bool;
+
+struct Run {
+    availability: Availability,
+    now: Duration,
+}
+
+impl Run {
+    fn new(policy: PartialOutages, before: Store<'_>) -> Run {
+        let mut run = Run { availability: Availability::new(policy), now: SECOND };
+        run.work(before);
+        run.availability.begin_faults();
+        run
+    }
+
+    fn write(&mut self, client: &str, key: &str, store: Store<'_>) {
+        let ending = if store(client, key) { Ending::Answered } else { Ending::Unknown };
+        let during = self.now..self.now + SECOND / 100;
+        self.now = during.end;
+        self.availability
+            .add_operation(client, &Attempt { access: Access::Write(vec![key.into()]), during, ending });
+    }
+
+    fn work(&mut self, store: Store<'_>) {
+        for key in ["a", "b", "c"] {
+            CLIENTS.iter().for_each(|client| self.write(client, key, store));
+        }
+    }
+
+    /// Probes a store that behaves like `after` for the time `lasts`, and then works.
+    fn probe_for(mut self, lasts: Duration, after: Store<'_>) -> Vec<Outage> {
+        self.availability.begin_recovered(self.now);
+        let mut probes = Probes::new(CLIENTS.map(String::from).into(), self.now, 60 * SECOND);
+        while let Some(next) = probes.next(&self.availability, self.now) {
+            let store = if self.now < lasts { after } else { WORKS };
+            match next {
+                Next::Pause(pause) => self.now += pause,
+                Next::Probe(Probe { client, task: Task::WriteKey(key), .. }) => {
+                    self.write(&client, &key, store)
+                }
+                Next::Probe(Probe { client, .. }) => self.write(&client, &format!("{:?}", self.now), store),
+            }
+        }
+        self.availability.outages()
+    }
+
+    fn probe(self, after: Store<'_>) -> Vec<Outage> {
+        self.probe_for(Duration::MAX, after)
+    }
+}
+
+const WORKS: Store<'static> = &|_, _| true;
+
+fn auto(before: Store<'_>) -> Run {
+    Run::new(PartialOutages::Auto, before)
+}
+
+fn clients(names: &[&str], prevents_pass: bool) -> [Outage; 1] {
+    let names = names.iter().map(|name| (*name).to_owned()).collect();
+    [Outage { gap: Gap::FewerWork { ability: Ability::ClientWrites, names }, prevents_pass }]
+}
+
+fn key(key: &str, prevents_pass: bool) -> [Outage; 1] {
+    [Outage { gap: Gap::KeyNotWritable { key: key.into() }, prevents_pass }]
+}
+
+#[test]
+fn outages_are_found_although_no_earlier_write_met_them() {
+    assert_eq!(auto(WORKS).probe(WORKS), []);
+    let total = Outage { gap: Gap::NoWriteAfterRecovery, prevents_pass: true };
+    assert_eq!(auto(WORKS).probe(&|_, _| false), [total]);
+    assert_eq!(auto(WORKS).probe(&|client, _| client != "c2"), clients(&["c2"], true));
+    assert_eq!(auto(WORKS).probe(&|_, key| key != "c"), key("c", true));
+}
+
+#[test]
+fn a_slow_recovery_is_no_outage() {
+    assert_eq!(auto(WORKS).probe_for(55 * SECOND, &|client, key| client != "c2" && key != "b"), []);
+}
+
+#[test]
+fn a_role_may_move_even_if_two_held_it_for_a_while() {
+    let mut run = auto(&|client, _| client == "c1");
+    run.work(&|client, _| client != "c3");
+    assert_eq!(run.probe(&|client, _| client == "c2"), []);
+}
+
+#[test]
+fn a_role_that_moves_to_fewer_clients_is_only_a_warning() {
+    let outages = auto(&|client, _| client != "c2").probe(&|client, _| client == "c2");
+    assert_eq!(outages, clients(&["c1", "c3"], false));
+}
+
+#[test]
+fn the_policy_decides_about_a_key_that_was_written_only_once() {
+    for policy in [PartialOutages::Auto, PartialOutages::Fail] {
+        let run = Run::new(policy, &|client, key| key != "a" || client == "c1");
+        assert_eq!(run.probe(&|_, key| key != "a"), key("a", policy == PartialOutages::Fail));
+    }
+    assert_eq!(Run::new(PartialOutages::Warn, WORKS).probe(&|_, key| key != "a"), key("a", false));
+}
+
+#[test]
+fn a_key_that_was_written_only_once_hides_no_locked_one() {
+    let run = auto(&|client, key| key != "a" || client == "c1");
+    assert_eq!(run.probe(&|_, key| key != "a" && key != "c"), key("c", true));
+}

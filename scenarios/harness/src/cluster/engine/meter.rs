@@ -1,0 +1,103 @@
+//! Feeds the recovery rule in a simulated run, where the network shows which servers a client has asked.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+use stormglass_sim::NodeId;
+
+use super::availability::{Access, Attempt, Availability, Ending, PartialOutages};
+use crate::Stage;
+
+/// Records the operations of a run for the recovery rule.
+pub struct Meter {
+    stage: Stage,
+    availability: RefCell<Availability>,
+    pub(super) servers: RefCell<Vec<NodeId>>,
+    /// For a client's node and a server, their messages until the end of the client's latest operation.
+    counted: RefCell<BTreeMap<[NodeId; 2], Exchange>>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Exchange {
+    /// All messages of the client, including attempts to connect.
+    requests: u64,
+    /// The server's messages with data.
+    replies: u64,
+}
+
+impl Meter {
+    /// Creates the record of a run.
+    pub fn new(stage: &Stage, policy: PartialOutages) -> Meter {
+        let availability = Availability::new(policy).into();
+        Meter { stage: stage.clone(), availability, servers: RefCell::default(), counted: RefCell::default() }
+    }
+
+    pub(super) fn with<R>(&self, act: impl FnOnce(&mut Availability) -> R) -> R {
+        let availability = &mut self.availability.borrow_mut();
+        if self.stage.world().activity(|activity| activity.has_injected_fault()) {
+            availability.begin_faults();
+        }
+        act(availability)
+    }
+
+    /// Adds an operation that has just ended.
+    pub fn add_operation(&self, client: &str, operation: &Attempt) {
+        self.with(|availability| availability.add_operation(client, operation));
+        if operation.access != Access::Read && operation.ending == Ending::Answered {
+            self.stage.shared(|storm| storm.progress.written_at.update(|at| at.max(operation.during.start)));
+        }
+    }
+
+    /// Adds an operation that a client has chosen itself. If the run has adapters, only they are counted, because
+    /// only their failures can be probed.
+    pub fn add_own_operation(&self, client: &str, operation: &Attempt) {
+        let has_begun = !self.servers.borrow().is_empty();
+        if has_begun && !self.stage.shared(|storm| storm.has_workload) {
+            self.add_operation(client, operation);
+        }
+    }
+
+    /// Counts an operation for each server to which the client on `host` has sent anything meanwhile.
+    pub fn add_contacts(&self, host: NodeId, operation: &Attempt) {
+        let world = self.stage.world();
+        if self.servers.borrow().contains(&host) {
+            // Its messages cannot be told from those of its server.
+            return self
+                .with(|it| it.add_contact(&world.name(host), operation, operation.ending.is_answer()));
+        }
+        for &server in self.servers.borrow().iter() {
+            let exchange = self.take_exchange(host, server);
+            if exchange.requests > 0 {
+                self.with(|it| it.add_contact(&world.name(server), operation, exchange.replies > 0));
+            }
+        }
+    }
+
+    /// Adds a request that the client on `host` was told to send to this server.
+    pub(crate) fn add_request(&self, host: NodeId, server: NodeId, request: &Attempt) {
+        let has_replied = self.take_exchange(host, server).replies > 0;
+        self.with(|it| it.add_request(&self.stage.world().name(server), request, has_replied));
+        if has_replied && request.ending.is_answer() {
+            self.stage.note_ready(server, request.during.start);
+        }
+    }
+
+    /// Returns the messages since the previous call for these nodes.
+    fn take_exchange(&self, host: NodeId, server: NodeId) -> Exchange {
+        let world = self.stage.world();
+        let all = Exchange {
+            requests: world.sent(host, server).messages,
+            replies: world.data_messages(server, host),
+        };
+        let earlier = self.counted.borrow_mut().insert([host, server], all).unwrap_or_default();
+        Exchange {
+            requests: all.requests - earlier.requests,
+            replies: all.replies.saturating_sub(earlier.replies),
+        }
+    }
+
+    /// Adds the outcomes of each server's requests to the evidence.
+    pub(super) fn record_outcomes(&self) {
+        self.stage.evidence(|evidence| evidence.servers.clone_from(self.availability.borrow().outcomes()));
+    }
+}
