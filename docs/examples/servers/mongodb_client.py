@@ -1,10 +1,11 @@
 """Keeps a set as the documents of a collection."""
 import json, sys, pymongo
 
-collection = pymongo.MongoClient(sys.argv[1], socketTimeoutMS=900, serverSelectionTimeoutMS=900, retryWrites=False).test.set
+database = pymongo.MongoClient(sys.argv[1], socketTimeoutMS=900, serverSelectionTimeoutMS=900, retryWrites=False).test
 
 
 def perform(op: dict) -> dict:
+    collection = database[f"set{op.get('key', '')}"]  # Only `record` gives a key.
     if op["op"] == "read":
         return {"output": [document["_id"] for document in collection.find()]}
     collection.insert_one({"_id": op["value"]})

@@ -1,7 +1,9 @@
 """Publishes numbers to a JetStream stream with three replicas, and reads it message by message."""
-import base64, json, os, socket, sys
+import base64, json, os, re, socket, sys
 
 NO_SUCH_MESSAGE = 10037
+host, port = re.fullmatch(r"\[?(.+?)]?(?::(\d+))?", sys.argv[1]).groups()  # HOST or HOST:PORT
+streams = {"set"}  # The story creates this one. Each key that `record` gives needs another.
 
 
 def perform(op: dict) -> dict:
@@ -13,16 +15,18 @@ def perform(op: dict) -> dict:
             raise OSError(reply["error"])
         return reply
 
-    server = socket.create_connection((sys.argv[1], 4222), timeout=1).makefile("rw")
+    server = socket.create_connection((host, port or 4222), timeout=1).makefile("rw")
     server.write('CONNECT {"verbose":false}\r\n')
+    name = f"set{op.get('key', '')}"
+    if op["op"] == "create" or name not in streams:
+        request(f"$JS.API.STREAM.CREATE.{name}", {"name": name, "num_replicas": 3})
+        streams.add(name)
     if op["op"] == "read":
-        last = request("$JS.API.STREAM.INFO.set", {})["state"]["last_seq"]
-        found = [request("$JS.API.STREAM.MSG.GET.set", {"seq": n + 1}).get("message") for n in range(last)]
+        last = request(f"$JS.API.STREAM.INFO.{name}", {})["state"]["last_seq"]
+        found = [request(f"$JS.API.STREAM.MSG.GET.{name}", {"seq": n + 1}).get("message") for n in range(last)]
         return {"output": [int(base64.b64decode(message["data"])) for message in found if message]}
-    if op["op"] == "create":
-        request("$JS.API.STREAM.CREATE.set", {"name": "set", "num_replicas": 3})
-    else:
-        request("set", op["value"])
+    if op["op"] == "add":
+        request(name, op["value"])
     return {}
 
 

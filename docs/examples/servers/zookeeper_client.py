@@ -6,9 +6,11 @@ server = KazooClient(sys.argv[1])
 server.start()
 for line in sys.stdin:
     op: dict = json.loads(line)
+    path = f"/set{op.get('key', '')}"  # Only `record` gives a key.
     if op["op"] == "add":
-        server.create(f"/set/{op['value']}", makepath=True)
+        server.create(f"{path}/{op['value']}", makepath=True)
         print("{}", flush=True)
     else:
-        server.sync("/set")
-        print(json.dumps({"output": [int(name) for name in server.get_children("/set")]}), flush=True)
+        server.sync(path)
+        names = server.get_children(path) if server.exists(path) else []
+        print(json.dumps({"output": [int(name) for name in names]}), flush=True)
