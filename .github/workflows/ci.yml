@@ -21,7 +21,7 @@ jobs:
       matrix:
         part: [tidy, lint, api, packages, test, services, platforms]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       # A fixed version, so that a new lint does not fail an unrelated change.
       - run: rustup default 1.95.0
       # Ubuntu restricts user namespaces. The tests of `confirm` need them, and a skipped test fails the job.
@@ -34,10 +34,10 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: rustup default 1.95.0
       - run: cargo xtask platforms host
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: reference
           path: target/platforms/results/host/
@@ -52,9 +52,9 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: rustup default 1.95.0
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           name: reference
           path: target/reference
@@ -69,6 +69,6 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - uses: ./.github/actions/install
       - run: stormglass check docs/examples/fine.jsonl --model kv

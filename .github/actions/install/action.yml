@@ -19,11 +19,12 @@ runs:
       run: |
         hash=$({
           echo "$FEATURES"
-          find Cargo.toml Cargo.lock checker scenarios sim systems -type f | LC_ALL=C sort | git hash-object --stdin-paths
+          find Cargo.toml Cargo.lock checker scenarios sim systems -type f -print0 | LC_ALL=C sort -z |
+            xargs -0 git hash-object --
         } | git hash-object --stdin)
         echo "key=stormglass-${ImageOS:-$RUNNER_OS}-$RUNNER_ARCH-$hash" >>"$GITHUB_OUTPUT"
     - id: cache
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@v5
       with:
         path: ${{ runner.temp }}/stormglass/bin
         key: ${{ steps.sources.outputs.key }}
@@ -33,12 +34,14 @@ runs:
       working-directory: ${{ github.action_path }}/../../..
       env:
         FEATURES: ${{ inputs.features }}
-      run: >
-        cargo install --locked --force --path scenarios --no-default-features --features "$FEATURES"
-        --root "$RUNNER_TEMP/stormglass" --target-dir "$RUNNER_TEMP/stormglass/target"
+      # The profile `command` builds faster, but does not suit the built-in systems.
+      run: |
+        case "$FEATURES" in "" | containers) profile=command ;; *) profile=release ;; esac
+        cargo install --locked --force --path scenarios --no-default-features --features "$FEATURES" --profile $profile \
+          --root "$RUNNER_TEMP/stormglass" --target-dir "$RUNNER_TEMP/stormglass/target"
     # Saving is a step of its own, because `actions/cache` saves nothing if the job finds a failure.
     - if: steps.cache.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@v5
       with:
         path: ${{ runner.temp }}/stormglass/bin
         key: ${{ steps.sources.outputs.key }}
