@@ -5,7 +5,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Seek, Write};
 use std::path::Path;
 
-use stormglass_harness::internal::CommandError;
+use stormglass_harness::internal::{CommandError, os};
 
 /// The format of the files that servers and coordinators store. Increase it whenever a stored type changes, and
 /// let the new version migrate older files or read them, too: `tests/real/released` has samples.
@@ -52,7 +52,7 @@ pub fn own(directory: &Path, owner: &Owner<'_>) -> Result<File, CommandError> {
         file.write_all(format!("{mark}Format {FORMAT}.\n").as_bytes()).map_err(wrong)?;
         file.sync_all().map_err(wrong)?;
         // The mark must be on disk before the log: a directory with a log and no mark is refused.
-        File::open(directory).and_then(|directory| directory.sync_all()).map_err(wrong)?;
+        os::sync_directory(directory).map_err(wrong)?;
         return Ok(file);
     }
     let (found, format) = split_format(&text);

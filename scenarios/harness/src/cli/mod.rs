@@ -125,7 +125,7 @@ pub fn parse_words(command: clap::Command, arguments: &[OsString]) -> Result<Arg
 
 /// Parses the command line. If clap has printed a message instead, returns the exit code.
 pub fn parse(command: clap::Command) -> Result<ArgMatches, u8> {
-    let mut words = std::env::args_os();
+    let mut words = crate::support::os::arguments();
     let program = words.next();
     let words = program.into_iter().chain(help::forwarded(words.collect()));
     help::grouped(command).try_get_matches_from(words).map_err(print_message)

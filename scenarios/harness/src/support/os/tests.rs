@@ -18,6 +18,11 @@ fn a_file_keeps_its_identity_until_it_is_replaced() {
 }
 
 #[test]
+fn a_directory_can_be_synced() {
+    sync_directory(tempfile::tempdir().unwrap().path()).unwrap();
+}
+
+#[test]
 fn cpu_time_passes_while_the_process_computes() {
     let (before, clock) = (cpu_time(), Stopwatch::start());
     while cpu_time() < before + Duration::from_millis(50) {

@@ -132,3 +132,13 @@ pub fn pass_program_name(command: &mut Command) {
 pub fn exec(command: &mut Command) -> io::Error {
     command.exec()
 }
+
+/// Returns the arguments of the process, whose wildcards the shell has expanded.
+pub(crate) fn arguments() -> impl Iterator<Item = OsString> {
+    std::env::args_os()
+}
+
+/// Makes the entries of a directory durable.
+pub fn sync_directory(path: &Path) -> io::Result<()> {
+    File::open(path)?.sync_all()
+}

@@ -140,3 +140,13 @@ pub fn exec(command: &mut Command) -> io::Error {
         Err(error) => error,
     }
 }
+
+/// Returns the arguments of the process. It expands unquoted wildcards, which the shells of Windows leave to it.
+pub(crate) fn arguments() -> impl Iterator<Item = OsString> {
+    wild::args_os()
+}
+
+/// Makes the entries of a directory durable, which needs write access.
+pub fn sync_directory(path: &Path) -> io::Result<()> {
+    File::options().write(true).custom_flags(FILE_FLAG_BACKUP_SEMANTICS).open(path)?.sync_all()
+}
