@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use stormglass_checker::format::fields::{Fields, Lines};
+use stormglass_checker::format::jsonl::OperationOf;
 use stormglass_checker::format::value::Value;
-use stormglass_checker::{Budget, ClientNames, Counterexample, Model, Operation, holds};
-use stormglass_checker::{CollectByInsert, Sort};
+use stormglass_checker::{Budget, ClientNames, Counterexample, Model, Operation, Verdict};
+use stormglass_checker::{CollectByInsert, Sort, check, check_client_order, holds, refine};
 
 use super::hints::fields;
 use super::initial::{self, Initial};
@@ -34,7 +35,7 @@ pub(super) fn hint(
         let mut trial: Vec<_> = history.iter().map(|operation| (*operation).clone()).collect();
         let initial = Initial::Keys([(key.to_owned(), state.clone())].into());
         let added = initial::add(&initial, model, against, &mut trial, &mut ClientNames::default());
-        added.is_ok() && holds(model, &trial, BUDGET) == Some(true)
+        added.is_ok() && is_linearizable(model, trial)
     };
     let mut returned: Vec<_> = history.iter().filter(|operation| operation.returned.is_some()).collect();
     returned.order_by_key(|operation| operation.returned_at());
@@ -54,6 +55,16 @@ pub(super) fn hint(
         "this is no violation if the first operation found this state: {}",
         initial::argument(&states)
     ))
+}
+
+/// Checks as the command does, which keeps the order of each client where times are equal.
+fn is_linearizable(model: &AnyModel, mut history: Vec<OperationOf<AnyModel>>) -> bool {
+    let is_coarse = refine(&mut history).coarse > 0;
+    let keeps_client_order = || {
+        let Verdict::Linearizable { witness } = check(model, &history, BUDGET) else { return false };
+        matches!(check_client_order(model, &history, witness, BUDGET), Verdict::Linearizable { .. })
+    };
+    holds(model, &history, BUDGET) == Some(true) && (!is_coarse || keeps_client_order())
 }
 
 /// Returns a hint for a bank that has more money than was deposited, whatever else is wrong with it.

@@ -79,6 +79,13 @@ fn initial() {
 }
 
 fn no_guess() {
+    // Only the order of each client shows that the read is stale, so no initial state explains it.
+    let tie = r#"{"client":0,"op":"put","key":"k","value":"a","call":1,"return":2}
+{"client":0,"op":"put","key":"k","value":"b","call":3,"return":5}
+{"client":0,"op":"get","key":"k","output":"a","call":5,"return":8}
+"#;
+    assert!(!check(&[("tie", tie)], "--model kv").code(1).out.contains("--initial"));
+
     let lost = r#"{"client":0,"txn":[["w","x",7]],"type":"ok","call":0,"return":50}
 {"client":1,"txn":[["r","x",7],["w","x",8]],"type":"ok","call":10,"return":60}
 {"client":2,"txn":[["r","x",7],["w","x",8]],"type":"ok","call":20,"return":70}
