@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use std::process::Stdio;
 
 use rustc_hash::FxHashMap;
-use stormglass_checker::format::{Imported, Recorded};
+use stormglass_checker::format::{Format, Imported, Recorded};
 use stormglass_checker::workloads;
 use stormglass_checker::{Operation, Returned};
 
@@ -68,6 +68,9 @@ impl CheckSpec {
         if !declared.is_current {
             imported.remarks.extend(additional_fields(history));
         }
+        if imported.history.format == Format::Jsonl {
+            imported.remarks.extend(fields_in_place_of_return(history));
+        }
         let history = calls(&mut process, &declared, imported).map_err(CheckError::Program)?;
         let program = Program::new(process, declared);
         let result = self.imported(source, history, AnyModel::Program(program.clone()));
@@ -90,6 +93,22 @@ fn additional_fields(history: &[workloads::Operation]) -> Option<String> {
     let list = wording::shorten(&Vec::from_iter(names).join(", "), wording::LONG);
     (!list.is_empty())
         .then(|| format!("checked only if the model program reads \"fields\" or \"output_fields\": {list}"))
+}
+
+/// Returns a remark that names the fields that only operations of unknown outcome have. One may be meant as `return`.
+fn fields_in_place_of_return(history: &[workloads::Operation]) -> Option<String> {
+    let names = |has_returned: bool| {
+        let details =
+            history.iter().filter(|it| it.answer().is_some() == has_returned).flat_map(|it| &it.details);
+        BTreeSet::from_iter(details.flat_map(|details| &details.fields).map(|(name, _)| name.to_json()))
+    };
+    let list = wording::shorten(&Vec::from_iter(&names(false) - &names(true)).join(", "), wording::LONG);
+    (!list.is_empty()).then(|| {
+        format!(
+            "only operations without \"return\" have {list}; their outcome counts as unknown, which can hide a \
+             violation, so name the time of a reply \"return\""
+        )
+    })
 }
 
 /// Encodes the operations for the program, and has it classify them if it offers that.

@@ -60,6 +60,8 @@ fn verdicts() {
 }
 
 fn fields() {
+    let misnamed = [r#""op":"take","host":1,"end_ns":5,"#, r#""op":"take","host":1"#];
+    check(LOCK, FREE, &misnamed, "").0.code(0).stdout(r#"without "return" have "end_ns";"#);
     let keys = [r#""op":"take","key":1,"value":[true]"#, r#""op":"take","key":2"#];
     let (said, questions) = check(LOCK, r#"{"state":"free","clients":true}"#, &keys, "");
     said.code(1);
