@@ -127,6 +127,8 @@ pub enum CheckError {
     Initial(String),
     /// The model program has failed. The text completes a sentence that begins with "the model program".
     Program(String),
+    /// An error has ended the recording.
+    Aborted(String),
 }
 
 impl CheckError {
@@ -145,6 +147,7 @@ impl fmt::Display for CheckError {
             CheckError::Open(error) => error.fmt(f),
             CheckError::Invalid { why, .. } | CheckError::Initial(why) => f.write_str(why),
             CheckError::Empty(expected) => write!(f, "{expected}, so there is nothing to check"),
+            CheckError::Aborted(why) => write!(f, "the recording ended with an error: {why}"),
             CheckError::Program(what) => write!(f, "the model program {what}"),
         }
     }

@@ -53,7 +53,7 @@ impl CheckSpec {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
         };
-        let followed = self.options().follow_with(&model.decoder(), source.name(), source.open()?, step)?;
+        let followed = self.options().follow_with(&model.decoder(), source.name(), source.open(), step)?;
         self.imported(source, stream.into_file(followed), model)
     }
 }

@@ -1,12 +1,16 @@
 //! `--join`: checks several files as one history.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
+use std::io::{self, BufRead, Cursor};
 use std::path::Path;
+use std::rc::Rc;
 
 use serde::Serialize;
 use stormglass_checker::format::join::{Part, join};
 
 use super::objects::NAMED;
+use super::source::{name_of, open_argument};
 use super::store::History;
 use super::{CheckError, CheckSpec, FileResult, Outcome, STDIN, Source, Verdict};
 
@@ -35,22 +39,55 @@ pub(super) fn name(histories: &[History]) -> String {
     }
 }
 
-impl CheckSpec {
-    fn part(&self, history: &History, limit: usize) -> Result<Part, String> {
+/// A file that can be read repeatedly.
+struct Input {
+    file: String,
+    /// The content, if the file is a pipe.
+    saved: Option<Rc<[u8]>>,
+}
+
+impl Input {
+    fn of(history: &History) -> Result<Input, String> {
         history.error.clone().map_or(Ok(()), Err)?;
-        let source = Source::of_argument(&history.file);
-        let read = |input| Ok(Part::read(source.name(), self.options().format, input, limit)?);
-        source.open().and_then(read).map_err(|error| error.in_file(source.name()))
+        let mut input = Input { file: history.file.clone(), saved: None };
+        if !is_regular(history) {
+            let mut content = Vec::new();
+            let read = input.open().and_then(|mut pipe| pipe.read_to_end(&mut content));
+            read.map_err(|error| CheckError::Open(error).in_file(input.name()))?;
+            input.saved = Some(content.into());
+        }
+        Ok(input)
+    }
+
+    fn name(&self) -> &str {
+        name_of(&self.file)
+    }
+
+    fn open(&self) -> io::Result<Box<dyn BufRead>> {
+        match &self.saved {
+            Some(content) => Ok(Box::new(Cursor::new(content.clone()))),
+            None => open_argument(&self.file),
+        }
+    }
+}
+
+fn is_regular(history: &History) -> bool {
+    history.file != STDIN && Path::new(&history.file).is_file()
+}
+
+impl CheckSpec {
+    fn part(&self, input: &Input, limit: usize) -> Result<Part, String> {
+        let read = |content| Ok(Part::read(input.name(), self.options().format, content, limit)?);
+        input.open().map_err(CheckError::Open).and_then(read).map_err(|error| error.in_file(input.name()))
     }
 
     /// Returns whether files that are checked separately seem to be the parts of one history.
     pub(super) fn look_like_parts(&self, histories: &[History]) -> bool {
         // A pipe cannot be read twice.
-        let files =
-            histories.iter().filter(|history| history.file != STDIN && Path::new(&history.file).is_file());
+        let files = histories.iter().filter(|history| is_regular(history));
         let mut parts: Vec<Part> = Vec::new();
         for history in files {
-            match self.part(history, SAMPLE) {
+            match Input::of(history).and_then(|input| self.part(&input, SAMPLE)) {
                 Ok(part) if part.is_empty() => {}
                 Ok(part) if parts.iter().all(|other| part.complements(other)) => parts.push(part),
                 _ => return false,
@@ -67,9 +104,18 @@ impl CheckSpec {
         if let Some(History { file, .. }) = histories.iter().find(is_repeated) {
             return Err(format!("{file}: it is given twice, so each of its operations would count twice"));
         }
-        let parts =
-            histories.iter().map(|history| self.part(history, usize::MAX)).collect::<Result<_, _>>()?;
-        let joined = join(parts).map_err(|error| error.to_string())?;
+        let inputs: Vec<Input> = histories.iter().map(Input::of).collect::<Result<_, _>>()?;
+        let parts: Vec<Part> =
+            inputs.iter().map(|input| self.part(input, usize::MAX)).collect::<Result<_, _>>()?;
+        let empty = inputs.iter().zip(&parts).filter(|(_, part)| part.is_empty());
+        let empty = Vec::from_iter(empty.map(|(input, _)| {
+            format!(
+                "{} has no operation; if its export failed, the history is incomplete",
+                input.name().escape_debug()
+            )
+        }));
+        let joined =
+            join(parts, Box::new(move |index| inputs[index].open())).map_err(|error| error.to_string())?;
         let file = |(history, offset): (&History, &u64)| JoinedFile {
             file: history.file.clone(),
             first_line: offset + 1,
@@ -77,12 +123,13 @@ impl CheckSpec {
         let files = Vec::from_iter(histories.iter().zip(&joined.offsets).map(file));
         let name = name(histories);
         let spec = CheckSpec { joined_format: Some(joined.format), ..self.clone() };
-        let result =
-            spec.check_source(Source::Joined { name: &name, text: &joined.text }, &histories[0].test);
+        let input = &Cell::new(Some(joined.text));
+        let result = spec.check_source(Source::Opened { name: &name, input }, &histories[0].test);
         let mut result = result.map_err(|error| match error {
             CheckError::Invalid { line, why } => format!("{}: {why}", locate(&files, line)),
             error => error.in_file(&name),
         })?;
+        result.remarks.extend(empty);
         if joined.has_renamed_clients {
             let remark = "several files use the same client at once, so each has its own: f2/0 is client 0 of the second file";
             result.remarks.push(remark.to_owned());

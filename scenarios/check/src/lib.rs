@@ -6,9 +6,9 @@
 //! `workloads` has Maelstrom's and Jepsen's checks, `program` queries an external model program,
 //! and `follow` checks a history that is still being written.
 //!
-//! For the command, `store` finds the history files, `join` merges them, and `result` formats the output. For a
-//! simulated run, `report` builds the result and `read_back` checks that the final reads include
-//! every acknowledged write.
+//! For the command, `store` finds the history files, `join` merges them, `recording` adds the evidence in a file of
+//! `record`, and `result` formats the output. For a simulated run, `report` builds the result and `read_back`
+//! checks that the final reads include every acknowledged write.
 
 #![expect(missing_docs, reason = "only the front ends use this crate, and clap would print some comments")]
 
@@ -32,7 +32,7 @@ mod objects;
 mod page;
 mod program;
 mod read_back;
-mod recording;
+pub mod recording;
 mod report;
 mod result;
 mod sessions;
@@ -63,7 +63,6 @@ pub use self::models::Against;
 pub use self::read_back::{
     Coverage, Ledger, READ_BACK_CLAIM, Replicas, attempt_of, changes, is_refusal, observes,
 };
-pub use self::recording::Recording;
 pub use self::report::{Conclusion, Report, edn};
 use self::result::{FileResult, Outcome};
 use self::source::Source;
@@ -72,7 +71,6 @@ use self::spec::FailedCas;
 use self::store::{History, Test};
 pub use self::subject::BuiltIn;
 pub use self::table::CheckTable;
-use self::workloads::Summary;
 
 #[derive(Args, Clone)]
 #[command(after_long_help = help::LINES)]
@@ -130,9 +128,9 @@ impl Check {
             print_json(&results)?;
         }
         if let Some((path, page)) =
-            self.html.as_ref().zip(results.iter().find_map(|result| result.page.as_ref()))
+            self.html.as_ref().zip(results.iter().find_map(|result| Some(result.page.as_ref()?.html(result))))
         {
-            save(path, page)?;
+            save(path, &page)?;
         }
         Ok(results.iter().map(|result| result.outcome).max().map_or(0, Outcome::exit_code))
     }
@@ -147,19 +145,15 @@ impl Check {
             (None, Err(error)) => return unreadable(format!("{file}: {}", error.message(Spelling::Flags))),
             (None, Ok(spec)) => spec,
         };
-        let source = Source::of_argument(file);
-        let mut result = if files.len() > 1 {
+        let name = source::name_of(file);
+        let result = if files.len() > 1 {
             spec.check_joined(files)
                 .unwrap_or_else(|error| FileResult::unreadable(&join::name(files), spec.level(), error))
         } else {
-            spec.check_source(source, test).unwrap_or_else(|error| {
-                FileResult::unreadable(source.name(), spec.level(), error.in_file(source.name()))
-            })
+            spec.check_file(file, test)
+                .unwrap_or_else(|error| FileResult::unreadable(name, spec.level(), error.in_file(name)))
         };
-        if let Some(workload) = spec.own_workload() {
-            result.level = workload.to_string();
-        }
-        result.summary = result.summary.or(spec.subject.workload.map(Summary::of));
+        let mut result = spec.with_workload(result);
         let is_default =
             spec.level() == Level::StrictSerializable && self.spec.level.is_none() && test.levels.is_empty();
         if is_default && result.outcome == Outcome::Checked(Verdict::Safety) {

@@ -39,7 +39,7 @@ impl CheckSpec {
         if self.follow {
             return self.followed(source, self.opened(model, &[])?);
         }
-        let imported = self.options().read_with(&model.decoder(), source.name(), source.open()?)?;
+        let imported = self.options().read_with(&model.decoder(), source.name(), source.open())?;
         self.imported(source, imported, model)
     }
 
@@ -119,9 +119,8 @@ impl CheckSpec {
             result.remarks.extend(warning.map(str::to_owned));
         }
         result.format = Some(imported.history.format.to_string());
-        result.page = drawn.map(|operations| {
-            self.page(level, &result, imported.history.timed, operations, &imported.nemesis)
-        });
+        result.page =
+            drawn.map(|operations| self.page(level, imported.history.timed, operations, &imported.nemesis));
         Ok(result)
     }
 

@@ -99,18 +99,37 @@ fn faults(events: &[NemesisEvent]) -> Vec<Operation> {
     faults
 }
 
+/// The part of an HTML report that does not depend on the verdict.
+pub(super) struct Page {
+    subject: String,
+    level: Level,
+    is_timed: bool,
+    /// The operations, followed by the faults.
+    operations: Vec<Operation>,
+    first_fault: usize,
+}
+
 impl CheckSpec {
-    /// Returns the HTML report of a result.
     pub(super) fn page(
         &self,
         level: Level,
-        result: &FileResult,
         is_timed: bool,
         mut operations: Vec<Operation>,
         nemesis: &[NemesisEvent],
-    ) -> String {
+    ) -> Page {
         let first_fault = operations.len();
         operations.extend(faults(nemesis));
+        let subject = match self.own_workload() {
+            Some(workload) => workload.to_string(),
+            None => format!("{} · {}", self.subject_name(), level.name()),
+        };
+        Page { subject, level, is_timed, operations, first_fault }
+    }
+}
+
+impl Page {
+    pub(super) fn html(&self, result: &FileResult) -> String {
+        let &Page { ref subject, level, is_timed, ref operations, first_fault } = self;
         let is_violated = matches!(result.outcome, Outcome::Checked(Verdict::Safety));
         let verdict = match result.outcome {
             Outcome::Checked(Verdict::Holds) => result.adjective.to_uppercase(),
@@ -124,19 +143,15 @@ impl CheckSpec {
             None if result.minimal == Some(false) && !result.focus.is_empty() => result.focus.clone(),
             None => result.contradiction.clone(),
         };
-        let subject = match self.own_workload() {
-            Some(workload) => workload.to_string(),
-            None => format!("{} · {}", self.subject_name(), level.name()),
-        };
         let page = HistoryPage {
             title: &result.file,
             verdict,
             is_violated,
             sentences: sentences(result),
             about: format!("{subject} · {}", result.remark),
-            remarks: &Vec::from_iter(result.lost_writes.iter().chain(&result.remarks).cloned()),
+            remarks: &Vec::from_iter(result.lost_writes.iter().cloned().chain(result.all_remarks())),
             is_timed,
-            operations: &operations,
+            operations,
             first_fault,
             order: &result.order,
             keeps_time: matches!(level, Level::Linearizable | Level::StrictSerializable),

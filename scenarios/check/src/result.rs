@@ -43,6 +43,9 @@ pub(super) struct FileResult {
     /// What the user should know about how the file was read, and what might explain a violation.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) remarks: Vec<String>,
+    /// The outcomes at each address of a recording.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) addresses: Vec<super::recording::Outcomes>,
     /// The key whose operations are wrong.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) key: Option<String>,
@@ -88,9 +91,9 @@ pub(super) struct FileResult {
     /// A line of text that lists the lost writes in the counterexample.
     #[serde(skip)]
     pub(super) lost_writes: Option<String>,
-    /// The HTML report, if one is wanted.
+    /// The content of the HTML report, if one is wanted.
     #[serde(skip)]
-    pub(super) page: Option<String>,
+    pub(super) page: Option<super::page::Page>,
     #[serde(skip)]
     pub(super) drawing: Option<String>,
     #[serde(skip)]
@@ -184,6 +187,7 @@ impl FileResult {
             remark: String::new(),
             sentence: None,
             remarks: Vec::new(),
+            addresses: Vec::new(),
             key: None,
             contradiction: Vec::new(),
             lines: Vec::new(),
@@ -220,6 +224,11 @@ impl FileResult {
         }
     }
 
+    /// Returns the remarks, followed by the outcomes at each address.
+    pub(super) fn all_remarks(&self) -> Vec<String> {
+        self.remarks.iter().cloned().chain(self.addresses.iter().map(ToString::to_string)).collect()
+    }
+
     /// Returns the result as text. No line can be taken for a command to a terminal or a CI service.
     pub(super) fn text(&self) -> String {
         let verdict = match self.outcome {
@@ -233,7 +242,9 @@ impl FileResult {
         };
         let headline = format!("{file}  {verdict}  ({})", safe(&self.remark));
         let mut lines = Vec::from_iter((!self.is_announced).then_some(headline));
-        for part in self.sentence.iter().chain(&self.lost_writes).chain(&self.drawing).chain(&self.remarks) {
+        for part in
+            self.sentence.iter().chain(&self.lost_writes).chain(&self.drawing).chain(&self.all_remarks())
+        {
             lines.extend(safe(part).lines().map(|line| format!("  {line}")));
         }
         lines.join("\n")

@@ -1,49 +1,35 @@
 //! Where a history is read from.
 
+use std::cell::Cell;
 use std::fs::File;
-use std::io::{BufRead, BufReader};
+use std::io::{self, BufRead, BufReader};
 use std::num::NonZero;
-
-use super::CheckError;
 
 /// The placeholder line number for an operation that was not read from a file.
 pub(super) const NO_LINE: u64 = 0;
 
 #[derive(Clone, Copy)]
 pub(super) enum Source<'a> {
-    File(&'a str),
-    Stdin,
-    /// The content of several files.
-    Joined {
-        name: &'a str,
-        text: &'a str,
-    },
+    /// A file or a stream, which can be read once.
+    Opened { name: &'a str, input: &'a Cell<Option<Box<dyn BufRead>>> },
     /// The JSON lines that a simulated run has recorded in memory.
     Run(&'a str),
 }
 
 impl<'a> Source<'a> {
-    pub(super) fn of_argument(file: &'a str) -> Self {
-        if file == super::STDIN { Source::Stdin } else { Source::File(file) }
-    }
-
     /// Returns the name that results and errors show.
     pub(super) fn name(self) -> &'a str {
         match self {
-            Source::File(name) | Source::Joined { name, .. } => name,
-            Source::Stdin => "stdin",
+            Source::Opened { name, .. } => name,
             Source::Run(_) => "history",
         }
     }
 
-    pub(super) fn open(self) -> Result<Box<dyn BufRead + 'a>, CheckError> {
-        Ok(match self {
-            Source::File(path) => {
-                Box::new(BufReader::with_capacity(1 << 18, File::open(path).map_err(CheckError::Open)?))
-            }
-            Source::Stdin => Box::new(std::io::stdin().lock()),
-            Source::Run(text) | Source::Joined { text, .. } => Box::new(text.as_bytes()),
-        })
+    pub(super) fn open(self) -> Box<dyn BufRead + 'a> {
+        match self {
+            Source::Opened { input, .. } => input.take().expect("a check reads its history once"),
+            Source::Run(text) => Box::new(text.as_bytes()),
+        }
     }
 
     /// Returns the number of threads for the check. A simulated run gets only one, because a
@@ -51,7 +37,7 @@ impl<'a> Source<'a> {
     pub(super) fn threads(self) -> usize {
         match self {
             Source::Run(_) => 1,
-            _ => std::thread::available_parallelism().map_or(1, NonZero::get),
+            Source::Opened { .. } => std::thread::available_parallelism().map_or(1, NonZero::get),
         }
     }
 
@@ -61,6 +47,19 @@ impl<'a> Source<'a> {
             lines.into_iter().for_each(|line| *line = NO_LINE);
         }
     }
+}
+
+/// Returns the name that results and errors show for an argument.
+pub(super) fn name_of(file: &str) -> &str {
+    if file == super::STDIN { "stdin" } else { file }
+}
+
+/// Opens the file that an argument names, or standard input.
+pub(super) fn open_argument(file: &str) -> io::Result<Box<dyn BufRead>> {
+    Ok(match file {
+        super::STDIN => Box::new(io::stdin().lock()),
+        path => Box::new(BufReader::with_capacity(1 << 18, File::open(path)?)),
+    })
 }
 
 /// Adds the line number to the description of an operation, if it has one.

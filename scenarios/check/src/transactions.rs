@@ -20,7 +20,7 @@ impl CheckSpec {
         let file = source.name();
         let level = self.level();
         let isolation = level.isolation().expect("the level was validated");
-        let mut imported = self.options().read_transactions(file, keys, source.open()?)?;
+        let mut imported = self.options().read_transactions(file, keys, source.open())?;
         source.hide_lines(&mut imported.history.lines);
         let history = &mut imported.history.transactions;
         let number = history.len();
@@ -61,9 +61,8 @@ impl CheckSpec {
         (result.operations, result.unknown_outcomes) = (number, unknown);
         result.remarks.extend(imported.remarks);
         result.format = Some(imported.history.format.to_string());
-        result.page = drawn.map(|operations| {
-            self.page(level, &result, imported.history.timed, operations, &imported.nemesis)
-        });
+        result.page =
+            drawn.map(|operations| self.page(level, imported.history.timed, operations, &imported.nemesis));
         Ok(result)
     }
 }

@@ -81,6 +81,12 @@ impl CheckSpec {
         self.subject.workload.filter(|workload| model_of(*workload).is_none())
     }
 
+    /// Names the workload in a result.
+    pub(super) fn with_workload(&self, result: FileResult) -> FileResult {
+        let level = self.own_workload().map_or(result.level, |workload| workload.to_string());
+        FileResult { level, summary: result.summary.or(self.subject.workload.map(Summary::of)), ..result }
+    }
+
     /// Checks that the arguments go with the workload, or with its absence.
     pub(super) fn suits_workload(&self) -> Result<(), SpecError> {
         let Rules { allow, forbid, total } = &self.rules;
@@ -111,7 +117,7 @@ impl CheckSpec {
         test: &Test,
     ) -> Result<FileResult, CheckError> {
         let file = source.name();
-        let mut imported = self.options().read_operations(file, source.open()?)?;
+        let mut imported = self.options().read_operations(file, source.open())?;
         let lines = Vec::from_iter(imported.history.operations.iter().map(|operation| operation.line));
         source.hide_lines(imported.history.operations.iter_mut().map(|operation| &mut operation.line));
         let history = &imported.history.operations;
@@ -142,7 +148,6 @@ impl CheckSpec {
         if self.wants_page {
             result.page = Some(self.page(
                 Level::Linearizable,
-                &result,
                 settings.timed,
                 page::of_workload(&imported),
                 &imported.nemesis,

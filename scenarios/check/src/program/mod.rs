@@ -48,7 +48,7 @@ impl CheckSpec {
 
     /// Checks a file against the model that a shell command is.
     pub(super) fn program(&self, command: &str, source: Source<'_>) -> Result<FileResult, CheckError> {
-        let input = source.open()?;
+        let input = source.open();
         let mut process =
             Process::start(command, self.model_timeout, Stdio::inherit()).map_err(CheckError::Program)?;
         let declared = process.init().map_err(CheckError::Program)?;

@@ -39,7 +39,11 @@ fn operations() {
     let resaved = format!("\u{feff}[\r\n\r\n{MISS}]");
     check(WRITE, &resaved, JOIN).code(1).stdout("a + b  NOT LINEARIZABLE").stdout("1 is a:1, 4 is b:3");
     check(WRITE, &MISS.replace("null", "1"), JOIN).code(0).stdout("2 operations");
-    check("", WRITE, JOIN).code(0);
+    for empty in ["", "null\n", "[]", "# nothing\n"] {
+        check(empty, WRITE, JOIN).code(0).stdout("a has no operation");
+    }
+    check(WRITE, MISS, &format!("- {JOIN}")).code(1).stdout("stdin has no operation");
+    check(&format!("[{WRITE},{WRITE}]"), &format!("{MISS}\n\n{MISS}"), JOIN).code(1).stdout("4 operations");
     let results: Value = serde_json::from_str(&check(WRITE, MISS, &format!("{JOIN} --json")).out).unwrap();
     assert_eq!(results[0]["joined"][1], json!({"file": "b", "first_line": 2}));
 }

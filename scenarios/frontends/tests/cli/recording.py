@@ -28,6 +28,10 @@ def perform(op: dict) -> dict:
 
 for count, line in enumerate(sys.stdin):
     op = json.loads(line)
+    if fault == "loses-a-key" and not Path("lost").exists() and next(Path().glob("history-*")).read_text().count('"phase":') > 1:
+        Path("lost").touch()
+        for path in store.glob("*002"):
+            path.write_text("")
     if fault == "down" or fault == "no-final" and "final" in op or fault == "read-only" and "value" in op:
         answer = {"type": "fail", "error": "unavailable"}
     else:

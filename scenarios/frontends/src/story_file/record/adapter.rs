@@ -10,6 +10,7 @@ use std::{fmt, io};
 use stormglass_check::{Deadline, LineProcess};
 use stormglass_harness::internal::Stopwatch;
 
+use super::stderr::Stderr;
 use crate::story_file::operations::object_of;
 use stormglass_harness::internal::cluster::Pace;
 
@@ -19,6 +20,8 @@ const MAX_STARTUP: Duration = Duration::from_secs(10);
 /// How to start an adapter.
 pub(super) struct Launch {
     pub(super) name: String,
+    /// The name of its `[[client]]`.
+    pub(super) group: String,
     pub(super) program: PathBuf,
     pub(super) arguments: Vec<String>,
     pub(super) environment: BTreeMap<String, String>,
@@ -35,9 +38,23 @@ impl fmt::Display for Launch {
     }
 }
 
+pub(super) enum Reply {
+    Line(Vec<u8>),
+    /// The adapter was killed for having no answer.
+    TimedOut,
+    Exited {
+        stderr: String,
+    },
+}
+
+struct Process {
+    lines: LineProcess,
+    stderr: Stderr,
+}
+
 pub(super) struct Adapter<'a> {
     pub(super) launch: &'a Launch,
-    process: Option<LineProcess>,
+    process: Option<Process>,
     /// The shortest time from a start to the first answer. It is added to the timeout after each start.
     startup: Duration,
 }
@@ -51,9 +68,13 @@ impl<'a> Adapter<'a> {
         self.process.is_some()
     }
 
-    /// Sends an operation. Returns the answer, or `None` if the adapter has ended or was killed for having none.
-    pub(super) fn ask(&mut self, operation: &str, timeout: Duration) -> Result<Option<Vec<u8>>, String> {
-        match self.process.as_mut().map(|process| next_object(process, Deadline::after(Duration::ZERO))) {
+    /// Sends an operation, and waits for the reply.
+    pub(super) fn ask(&mut self, operation: &str, timeout: Duration) -> Result<Reply, String> {
+        match self
+            .process
+            .as_mut()
+            .map(|process| next_object(&mut process.lines, Deadline::after(Duration::ZERO)))
+        {
             Some(Ok(_)) => {
                 return Err("an adapter prints exactly one JSON line for each operation".to_owned());
             }
@@ -63,22 +84,30 @@ impl<'a> Adapter<'a> {
         let start = (!self.is_running()).then(Stopwatch::start);
         let deadline = Deadline::after(if start.is_some() { timeout + self.startup } else { timeout });
         let mut process = self.process.take().map_or_else(|| self.start(), Ok)?;
-        let answer =
-            process.send(operation, deadline).and_then(|()| next_object(&mut process, deadline)).ok();
-        if answer.is_some() {
-            self.startup = start.map_or(self.startup, |start| start.elapsed().min(self.startup));
-            self.process = Some(process);
-        }
-        Ok(answer)
+        let lines = &mut process.lines;
+        Ok(match lines.send(operation, deadline).and_then(|()| next_object(lines, deadline)) {
+            Ok(line) => {
+                self.startup = start.map_or(self.startup, |start| start.elapsed().min(self.startup));
+                self.process = Some(process);
+                Reply::Line(line)
+            }
+            Err(error) if error.kind() == io::ErrorKind::TimedOut => Reply::TimedOut,
+            Err(_) => {
+                drop(process.lines);
+                Reply::Exited { stderr: process.stderr.tail() }
+            }
+        })
     }
 
-    fn start(&self) -> Result<LineProcess, String> {
+    fn start(&self) -> Result<Process, String> {
         let Launch { program, arguments, environment, folder, .. } = self.launch;
         let mut command = Command::new(program);
         command.args(arguments).envs(environment).current_dir(folder);
         #[cfg(target_os = "linux")]
         end_with_this_thread(&mut command);
-        LineProcess::start(&mut command).map_err(|error| format!("cannot run {}: {error}", program.display()))
+        Stderr::of(&mut command)
+            .and_then(|stderr| Ok(Process { lines: LineProcess::start(&mut command)?, stderr }))
+            .map_err(|error| format!("cannot run {}: {error}", program.display()))
     }
 }
 

@@ -8,7 +8,7 @@ use crate::story_file::placeholders::{Host, fill};
 #[derive(Clone)]
 pub(super) struct Address {
     pub(super) node: String,
-    address: String,
+    pub(super) address: String,
 }
 
 impl Address {

@@ -4,14 +4,19 @@
 //! `confirm`. There is no world, because there are no servers or faults to direct: each adapter is a process
 //! on the host, driven by a thread.
 //!
-//! `plan` reads the story, `addresses` points its adapters at the cluster, `session` has the phases, `adapter`
-//! runs one adapter, and `journal` writes the history.
+//! `plan` reads the story, `addresses` points its adapters at the cluster, and `phases` directs the recording.
+//! `session` performs the operations that `workload` draws, `adapter` runs one adapter, and `journal` writes the file.
+//! The verdict is derived from that file alone, by the code of `stormglass check`.
 
 mod adapter;
 mod addresses;
 mod journal;
+mod phases;
 mod plan;
 mod session;
+mod signals;
+mod stderr;
+mod workload;
 
 use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
@@ -59,11 +64,17 @@ struct Times {
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30s")]
     time: Duration,
     /// Pause between the workload and the final reads
-    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "5s")]
+    #[arg(long, value_name = "DURATION", value_parser = pause, default_value = "5s")]
     recovery: Duration,
-    /// Time for which a final read is retried
+    /// Time for which a probe or a final read is retried
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30s")]
     final_timeout: Duration,
+}
+
+/// Parses a duration that may be zero.
+fn pause(text: &str) -> Result<Duration, String> {
+    duration(text)
+        .or_else(|error| humantime::parse_duration(text).ok().filter(Duration::is_zero).ok_or(error))
 }
 
 impl Record {
@@ -75,6 +86,7 @@ impl Record {
         let first_key =
             (FIRST_KEYS.start + seed % (FIRST_KEYS.end - FIRST_KEYS.start)).next_multiple_of(1000);
         let path = self.out.unwrap_or_else(|| format!("history-{first_key}.jsonl"));
+        signals::listen().map_err(|error| refuse(format!("cannot handle signals: {error}")))?;
         let journal = Journal::create(&path, plan.check, first_key).map_err(refuse)?;
         for note in plan.adapters.iter().map(ToString::to_string).chain(plan.omissions.iter().cloned()) {
             print_note(printable(&note));
@@ -84,8 +96,9 @@ impl Record {
             shell_word(&path),
             plan.check_options
         )));
-        let recording =
-            Session::new(&plan, journal, first_key, self.times).and_then(Session::run).map_err(refuse)?;
-        plan.check.check_recording(&path, recording, self.json)
+        Session::new(&plan, journal, first_key, self.times)
+            .and_then(|session| phases::run(&session))
+            .map_err(refuse)?;
+        plan.check.check_recording(&path, self.json)
     }
 }

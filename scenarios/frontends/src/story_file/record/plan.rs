@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
+use stormglass_check::recording::{Setup, Target};
 use stormglass_check::{BuiltIn, CheckSpec};
 use stormglass_checker::workloads::Workload;
 use stormglass_harness::internal::cluster::Pace;
@@ -25,6 +26,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 
 pub(super) struct Plan {
     pub(super) adapters: Vec<Launch>,
+    pub(super) setup: Setup,
     pub(super) check: &'static CheckSpec,
     /// The options with which `stormglass check` repeats the check.
     pub(super) check_options: String,
@@ -66,9 +68,17 @@ impl Plan {
                 workload.checker.name()
             ));
         }
+        let is_unused = |address: &String| adapters.iter().all(|it| !it.targets.contains(address));
         Ok(Plan {
+            setup: Setup {
+                adapters: adapters.iter().map(|launch| target(&file, addresses, launch)).collect(),
+                unused: addresses.iter().map(|it| it.address.clone()).filter(is_unused).collect(),
+                has_state: workload.mix.has_state(),
+                allow: check.allowed(),
+                partial_outages: setup::partial_outages(&file).map_err(located)?,
+            },
             adapters,
-            check_options: check_options(&file, workload.checker),
+            check_options: check_options(&file),
             mix: workload.mix,
             read_percent: Weights::new(&file, Some(&check)).map_err(located)?.read_percent,
             omissions: omissions(&file),
@@ -95,6 +105,21 @@ fn nodes(file: &File, addresses: &[Address]) -> Result<Vec<Host>, String> {
         nodes.push(Host { name: name.clone(), group: name.clone(), index: 1, address: None });
     }
     Ok(nodes)
+}
+
+fn target(file: &File, addresses: &[Address], launch: &Launch) -> Target {
+    let idle = Vec::from_iter(
+        file.node
+            .iter()
+            .filter(|group| group.idle.as_ref().is_some_and(|idle| *idle.get_ref()))
+            .flat_map(hosts),
+    );
+    let mut used = addresses.iter().filter(|it| launch.targets.contains(&it.address));
+    Target {
+        client: launch.name.clone(),
+        addresses: launch.targets.iter().cloned().collect(),
+        idle: used.all(|it| idle.iter().any(|host| host.name == it.node)),
+    }
 }
 
 fn validate(group: &Group) -> Result<(), Mistake> {
@@ -134,6 +159,7 @@ fn launch(
     }
     Ok(Launch {
         name: host.name.clone(),
+        group: host.group.clone(),
         program,
         arguments,
         environment,
@@ -155,11 +181,11 @@ fn omissions(file: &File) -> Vec<String> {
     clients.chain(operations).chain(progress).collect()
 }
 
-fn check_options(file: &File, checker: BuiltIn) -> String {
+fn check_options(file: &File) -> String {
     let option = |(key, value): (&String, &toml::Spanned<toml::Value>)| match value.get_ref() {
-        _ if key == setup::PROGRESS => None,
-        // With a level, `allow` applies only to the comparison of the final reads, which `check` does not make.
-        _ if key == "allow" && !checker.levels().is_empty() => None,
+        _ if setup::STORY_KEYS.contains(&key.as_str()) => None,
+        // The recording stores these.
+        _ if key == "allow" => None,
         toml::Value::Boolean(is_set) => is_set.then(|| format!("--{key}")),
         value => Some(format!("--{key} {}", shell_word(&text_of(value)))),
     };

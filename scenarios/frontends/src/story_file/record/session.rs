@@ -1,256 +1,242 @@
-//! The phases of a recording: a read that shows that the keys are fresh, the workload, and the final reads.
+//! Performs the jobs of the adapters, and writes their operations into the journal that they share.
 #![expect(
     clippy::disallowed_types,
     clippy::disallowed_methods,
     reason = "a recording runs outside every world"
 )]
 
-use std::collections::BTreeSet;
-use std::sync::{Barrier, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::thread::{self, ScopedJoinHandle, sleep};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::thread::sleep;
 use std::time::Duration;
 
 use serde_json::Value;
-use stormglass_check::{Coverage, Deadline, Ledger, Recording, Replicas};
+use stormglass_check::recording::{End, Note};
+use stormglass_check::{Deadline, Ledger};
 use stormglass_checker::workloads::Operation;
-use stormglass_harness::internal::{Progress, printable};
-use stormglass_harness::weather::Dice;
-
-use super::Times;
-use super::adapter::{Adapter, Launch};
-use super::journal::Journal;
-use super::plan::Plan;
-use crate::story_file::operations::Generator;
-use crate::story_file::operations::line::{Fields, Line, Role, as_checked, is_empty};
-use stormglass_harness::internal::cluster::generator::Bias;
+use stormglass_harness::internal::cluster::availability::Task;
 use stormglass_harness::internal::cluster::{FINAL_TIMEOUT, RESTART, RETRY};
 
-/// How often the progress is updated, and how often it is printed if stderr is no terminal.
-const TICK: Duration = Duration::from_millis(100);
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
+use super::adapter::{Adapter, Launch, Reply};
+use super::journal::{Journal, Open};
+use super::plan::Plan;
+use super::workload::Workload;
+use super::{Times, signals};
+use crate::story_file::operations::line::{Fields, Line, Role, as_checked, is_empty};
+
+/// How often a thread that waits updates the progress, or looks for an interrupt.
+pub(super) const TICK: Duration = Duration::from_millis(100);
+
+/// The number of exits without any answer after which an adapter counts as unable to start.
+const MAX_STARTS: usize = 3;
+
+/// The least number of attempts at a final read. Fewer may fail by chance.
+const MIN_TRIES: usize = 3;
+
+#[derive(Clone)]
+pub(super) enum Job {
+    Probe(Task),
+    Work(Deadline),
+    /// The final reads, with the writes for which a lagging replica is given time.
+    ReadBack(Option<Arc<Ledger>>),
+}
 
 pub(super) struct Session<'a> {
-    plan: &'a Plan,
-    first_key: u64,
-    times: Times,
-    end_of_workload: Deadline,
-    /// Separates the workload from the final reads.
-    barrier: Barrier,
-    ledger: OnceLock<Option<Ledger>>,
-    /// The error that has ended the recording.
-    error: OnceLock<String>,
+    pub(super) plan: &'a Plan,
+    pub(super) times: Times,
+    /// The key of a single set or counter. It has none in the history, but the adapter needs a fresh name for it.
+    only_key: Option<u64>,
+    /// What has ended the recording early.
+    end: OnceLock<End>,
     state: Mutex<State>,
 }
 
-struct State {
-    journal: Journal,
-    generator: Generator,
-    dice: Dice,
-    answered: usize,
-    /// What an adapter has last said in place of an answer.
-    last_problem: String,
-    /// The adapters that have given up their final reads.
-    unfinished: BTreeSet<String>,
+pub(super) struct State {
+    pub(super) journal: Journal,
+    pub(super) answered: usize,
+    /// Whether writes have begun.
+    pub(super) may_have_data: bool,
+    /// The adapters of which an operation has timed out.
+    pub(super) timed_out: BTreeSet<String>,
+    workload: Workload,
+    /// The number of exits of each adapter.
+    exits: BTreeMap<String, usize>,
+    /// The groups of which some adapter has printed a JSON line.
+    started: BTreeSet<String>,
 }
 
 impl<'a> Session<'a> {
     pub(super) fn new(
         plan: &'a Plan,
-        journal: Journal,
+        mut journal: Journal,
         first_key: u64,
         times: Times,
     ) -> Result<Self, String> {
+        journal.note(&Note::Setup(plan.setup.clone()))?;
         let state = State {
             journal,
-            generator: Generator::new(plan.check)?,
-            dice: Dice(first_key),
             answered: 0,
-            last_problem: "the time was too short".to_owned(),
-            unfinished: BTreeSet::new(),
+            may_have_data: false,
+            timed_out: BTreeSet::new(),
+            workload: Workload::new(plan, first_key)?,
+            exits: BTreeMap::new(),
+            started: BTreeSet::new(),
         };
-        Ok(Session {
-            plan,
-            first_key,
-            times,
-            end_of_workload: Deadline::after(times.time),
-            barrier: Barrier::new(plan.adapters.len()),
-            ledger: OnceLock::new(),
-            error: OnceLock::new(),
-            state: Mutex::new(state),
-        })
+        let only_key = (plan.mix.has_state() && !plan.mix.has_keys()).then_some(first_key);
+        Ok(Session { plan, times, only_key, end: OnceLock::new(), state: Mutex::new(state) })
     }
 
-    pub(super) fn run(self) -> Result<Recording, String> {
-        thread::scope(|scope| {
-            let clients =
-                Vec::from_iter(self.plan.adapters.iter().map(|launch| scope.spawn(|| self.client(launch))));
-            let progress = Progress::of_messages(PROGRESS_INTERVAL);
-            while !clients.iter().all(ScopedJoinHandle::is_finished) {
-                progress.message(self.describe_progress());
-                sleep(TICK);
-            }
-        });
-        self.error.into_inner().map_or(Ok(()), Err)?;
-        Ok(self.state.into_inner().unwrap_or_else(PoisonError::into_inner).into_recording(self.plan))
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
+    pub(super) fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn describe_progress(&self) -> String {
-        let state = self.state();
-        let phase = match self.end_of_workload.left() {
-            Duration::ZERO => "recovery and final reads".to_owned(),
-            left => format!("{:.0} s left", left.as_secs_f64()),
-        };
-        format!("{} operations, {} answered; {phase}", state.journal.history.operations.len(), state.answered)
+    pub(super) fn has_ended(&self) -> bool {
+        self.end.get().is_some()
     }
 
-    fn client(&self, launch: &Launch) {
-        let mut adapter = Adapter::new(launch);
-        let stop = |why| _ = self.error.set(format!("{}: {why}", launch.name));
-        self.work(&mut adapter).unwrap_or_else(stop);
-        self.barrier.wait();
-        if self.error.get().is_none() && self.state().answered > 0 {
-            sleep(self.times.recovery);
-            self.read_finally(&mut adapter).unwrap_or_else(stop);
+    /// Writes the last line of the file.
+    pub(super) fn finish(&self) -> Result<(), String> {
+        self.state().journal.note(&Note::End(self.end.get().cloned().unwrap_or(End::Completed)))
+    }
+
+    pub(super) fn execute(&self, adapter: &mut Adapter<'_>, job: Job) {
+        let result = match job {
+            _ if self.has_ended() => Ok(()),
+            Job::Probe(task) => {
+                let operation = self.state().workload.probe(task);
+                operation
+                    .map_or(Ok(()), |it| self.perform(adapter, it, adapter.launch.pace.timeout).map(drop))
+            }
+            Job::Work(end) => self.work(adapter, end),
+            Job::ReadBack(ledger) => self.read_back(adapter, ledger.as_deref()),
+        };
+        if let Err(why) = result {
+            _ = self.end.set(End::Aborted { error: format!("{}: {why}", adapter.launch.name) });
         }
     }
 
-    fn work(&self, adapter: &mut Adapter<'_>) -> Result<(), String> {
-        let pace = adapter.launch.pace;
-        let bias = Bias { read_percent: self.plan.read_percent, ..Bias::default() };
-        while !self.end_of_workload.has_passed() && self.error.get().is_none() {
-            let mut state = self.state();
-            let pause = pace.pause.mul_f64(0.1 + state.dice.below(1_800_000) as f64 / 1e6);
-            let random = state.dice.below(u64::MAX);
-            // Nothing is written until a read has shown that there is no data to overwrite.
-            let operation = match state.answered {
-                0 => state.generator.final_reads().swap_remove(0),
-                _ => state.generator.next(random, bias),
-            };
-            drop(state);
-            if self.perform(adapter, operation, pace.timeout)?.returned_at().is_none() {
-                self.state().generator.unknown();
+    /// Waits for `pause`, unless the workload ends earlier. Returns whether it continues.
+    pub(super) fn wait(&self, pause: Duration, end: Deadline) -> bool {
+        let pause = Deadline::after(pause);
+        while !(end.has_passed() || self.has_ended() || signals::is_interrupted()) {
+            if pause.has_passed() {
+                return true;
             }
-            let pause = if adapter.is_running() { pause } else { pause.max(RESTART) };
-            sleep(pause.min(self.end_of_workload.left()));
+            sleep(pause.left().min(end.left()).min(TICK));
+        }
+        false
+    }
+
+    fn work(&self, adapter: &mut Adapter<'_>, end: Deadline) -> Result<(), String> {
+        let pace = adapter.launch.pace;
+        let mut pause = Duration::ZERO;
+        while self.wait(if adapter.is_running() { pause } else { pause.max(RESTART) }, end) {
+            let operation = self.state().workload.draw();
+            if let Some(operation) = operation
+                && self.perform(adapter, operation, pace.timeout)?.returned_at().is_none()
+            {
+                self.state().workload.note_unknown();
+            }
+            pause = self.state().workload.pause(pace.pause);
         }
         Ok(())
     }
 
-    fn read_finally(&self, adapter: &mut Adapter<'_>) -> Result<(), String> {
+    fn read_back(&self, adapter: &mut Adapter<'_>, ledger: Option<&Ledger>) -> Result<(), String> {
         let limit = self.times.final_timeout;
         let timeout = adapter.launch.pace.timeout.max(FINAL_TIMEOUT.min(limit));
         let catch_up = Deadline::after(limit);
-        let reads = self.state().generator.final_reads();
+        let reads = self.state().workload.final_reads();
+        let is_behind = |read: &Operation| {
+            ledger.is_some_and(|it| it.is_behind(&self.state().journal.recording.operations, read))
+        };
         for mut read in reads {
             read["final"] = true.into();
             let give_up = Deadline::after(limit);
-            while self.error.get().is_none() {
+            for tries in 1.. {
                 let performed = self.perform(adapter, read.clone(), timeout)?;
                 match performed.answer() {
-                    Some(_) if catch_up.has_passed() || !self.is_behind(&performed) => break,
-                    None if give_up.has_passed() => {
-                        self.state().unfinished.insert(adapter.launch.name.clone());
-                        return Ok(());
-                    }
+                    _ if self.has_ended() => return Ok(()),
+                    Some(_) if catch_up.has_passed() || !is_behind(&performed) => break,
+                    None if tries >= MIN_TRIES && give_up.has_passed() => return Ok(()),
                     _ => sleep(RETRY.min(limit)),
                 }
             }
         }
-        Ok(())
+        self.state().journal.note(&Note::ReadBack { client: adapter.launch.name.clone() })
     }
 
-    /// Returns whether a final read lacks acknowledged writes, at a level that lets replicas lag.
-    fn is_behind(&self, read: &Operation) -> bool {
-        let operations = &self.state().journal.history.operations;
-        let ledger = self.ledger.get_or_init(|| self.plan.check.ledger(operations));
-        ledger.as_ref().is_some_and(|ledger| ledger.is_behind(operations, read))
-    }
-
-    /// Performs a generated operation on fresh keys, and returns it as it was recorded.
+    /// Performs an operation, and returns it as it was recorded.
     fn perform(
         &self,
         adapter: &mut Adapter<'_>,
         mut operation: Value,
         timeout: Duration,
     ) -> Result<Operation, String> {
-        let name = &adapter.launch.name;
-        shift_keys(&mut operation, self.first_key);
-        let open = self.state().journal.call(name, operation.as_object().cloned().unwrap_or_default())?;
+        let launch = adapter.launch;
+        let open =
+            self.state().journal.call(&launch.name, operation.as_object().cloned().unwrap_or_default())?;
         let index = open.index;
-        // A single set or counter has no key in the history, but the adapter needs a fresh name for it.
-        let is_one_object = self.plan.mix.has_state() && !self.plan.mix.has_keys();
-        if is_one_object {
-            operation["key"] = self.first_key.into();
+        if let Some(key) = self.only_key {
+            operation["key"] = key.into();
         }
-        let line = adapter.ask(&operation.to_string(), timeout)?;
+        match adapter.ask(&operation.to_string(), timeout)? {
+            Reply::Line(line) => self.accept(launch, open, &operation, &line).map_err(|why| {
+                format!("{why}\nfor {operation}, {} printed: {}", launch.name, quote(&line))
+            })?,
+            Reply::TimedOut => {
+                self.state().timed_out.insert(launch.name.clone());
+                self.state().journal.abandon(open, "no answer in time".to_owned())?;
+            }
+            Reply::Exited { stderr } => {
+                self.count_exit(launch);
+                self.state()
+                    .journal
+                    .abandon(open, format!("the adapter exited\n{stderr}").trim_end().to_owned())?;
+            }
+        }
+        Ok(self.state().journal.recording.operations[index].clone())
+    }
+
+    /// Ends an operation with the line that its adapter has printed.
+    fn accept(&self, launch: &Launch, open: Open, operation: &Value, line: &[u8]) -> Result<(), String> {
+        let Line { role, mut fields, .. } = Line::answer(&launch.name, line, operation)?;
+        fields.retain(|field, _| self.only_key.is_none() || field != "key");
         let mut state = self.state();
-        let Some(line) = line else {
-            state.last_problem = format!("{name} ended or did not answer in time");
-            return Ok(state.journal.history.operations[index].clone());
-        };
-        let printed = || format!("{name} printed: {:.300}", printable(&String::from_utf8_lossy(&line)));
-        let quote = |why: String| format!("{why}\nfor {operation}, {}", printed());
-        let mut answer = Line::answer(name, &line, &operation).map_err(quote)?;
-        answer.fields.retain(|field, _| !is_one_object || field != "key");
-        let is_answered = answer.role == Role::Answer;
-        if is_answered
-            && state.answered == 0
-            && self.plan.mix.has_state()
-            && has_data(&operation, &answer.fields)
+        state.started.insert(launch.group.clone());
+        match role {
+            Role::Answer
+                if !state.may_have_data && self.plan.mix.has_state() && has_data(operation, &fields) =>
+            {
+                let why = "a fresh key has data already, so nothing is written; the adapter must use the key that it is given";
+                Err(why.to_owned())
+            }
+            Role::Answer => {
+                state.answered += 1;
+                state.journal.answer(open, fields)
+            }
+            Role::Failure => state.journal.fail(open, fields, quote(line)),
+            Role::Call | Role::Unknown => state.journal.abandon(open, quote(line)),
+        }
+    }
+
+    /// Ends the recording if no adapter of a group can start. A single one may exit because its server is down.
+    fn count_exit(&self, launch: &Launch) {
+        let mut state = self.state();
+        *state.exits.entry(launch.name.clone()).or_default() += 1;
+        let adapters = self.plan.adapters.iter().zip(&self.plan.setup.adapters);
+        let mut group = adapters.filter(|(other, _)| other.group == launch.group);
+        if !state.started.contains(&launch.group)
+            && group.clone().any(|(_, target)| !target.idle)
+            && group.all(|(other, _)| state.exits.get(&other.name) >= Some(&MAX_STARTS))
         {
-            let why = "a fresh key has data already, so nothing is written; the adapter must use the key that it is given";
-            return Err(quote(why.to_owned()));
-        }
-        state.journal.end(open, answer).map_err(quote)?;
-        if is_answered {
-            state.answered += 1;
-        } else {
-            state.last_problem = printed();
-        }
-        Ok(state.journal.history.operations[index].clone())
-    }
-}
-
-impl State {
-    fn into_recording(self, plan: &Plan) -> Recording {
-        let history = self.journal.history;
-        let has_final_reads = self.answered > 0 && self.unfinished.len() < plan.adapters.len();
-        let gap = if self.answered == 0 {
-            Some("no operation was answered: is the cluster reachable?")
-        } else if plan.mix.has_state() && Coverage::of(&history.operations).acknowledged == 0 {
-            Some("no write was acknowledged")
-        } else {
-            (!has_final_reads).then_some("no adapter completed its final reads, so writes may have been lost")
-        };
-        Recording {
-            operations: history.operations,
-            clients: history.clients,
-            final_reads: has_final_reads.then_some(if self.unfinished.is_empty() {
-                Replicas::MustAgree
-            } else {
-                Replicas::MayLag
-            }),
-            gap: gap.map(|gap| format!("{gap}\n{}", self.last_problem)),
-            remarks: self
-                .unfinished
-                .iter()
-                .map(|name| format!("{name} did not complete its final reads"))
-                .collect(),
+            _ = self.end.set(End::NeverStarted { client: launch.name.clone() });
         }
     }
 }
 
-/// Adds `first_key` to the keys of a generated operation, which are counted from 0.
-fn shift_keys(operation: &mut Value, first_key: u64) {
-    let shift =
-        |key: &mut Value| *key = (first_key + key.as_u64().expect("generated keys are numbers")).into();
-    operation.get_mut("key").into_iter().for_each(shift);
-    let steps = operation.get_mut("txn").and_then(Value::as_array_mut);
-    steps.into_iter().flatten().for_each(|step| shift(&mut step[1]));
+fn quote(line: &[u8]) -> String {
+    format!("{:.300}", String::from_utf8_lossy(line))
 }
 
 /// Returns whether the answer to a read shows any data.

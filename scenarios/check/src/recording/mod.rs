@@ -1,0 +1,163 @@
+//! The file of `stormglass record`, which is the whole evidence for its verdict.
+//!
+//! `note` defines the lines that are no operations, and a [`Recording`] collects what all lines say. `verdict`
+//! derives the result from that, for both `record` and `check`, with the help of `addresses` and `recovery`.
+
+mod addresses;
+mod note;
+mod recovery;
+mod verdict;
+
+use serde::Deserialize;
+use serde_json::Value as Json;
+use stormglass_checker::ClientNames;
+use stormglass_checker::format::edn::Value;
+use stormglass_checker::workloads::{Operation, Outcome};
+use stormglass_harness::internal::cluster::availability::Availability;
+
+pub(crate) use self::addresses::Outcomes;
+pub use self::note::{End, Note, Phase, Setup, Target, header};
+use crate::{CheckError, Replicas, edn};
+
+/// The evidence in the lines of a recording, complete or not.
+#[derive(Default)]
+pub struct Recording {
+    setup: Setup,
+    /// The operations, whose clients are indices of adapters. To save memory, reads keep their answers only if
+    /// they are final.
+    pub operations: Vec<Operation>,
+    clients: ClientNames,
+    adapters: Vec<Adapter>,
+    pub availability: Availability,
+    phase: Phase,
+    end: Option<End>,
+    /// The final reads that came before the probes of the recovery, which may overwrite a loss.
+    first_round: Option<Round>,
+}
+
+/// A history that ends with final reads.
+struct Round {
+    operations: Vec<Operation>,
+    replicas: Replicas,
+}
+
+#[derive(Clone, Default)]
+struct Adapter {
+    /// The index of its latest operation.
+    latest: Option<usize>,
+    last_error: Option<String>,
+    has_answer: bool,
+    has_read_since_recovery: bool,
+    has_read_back: bool,
+}
+
+/// The fields of a generated operation.
+#[derive(Deserialize)]
+struct Line {
+    client: String,
+    op: Option<String>,
+    key: Option<Json>,
+    value: Option<Json>,
+    txn: Option<Json>,
+    output: Option<Json>,
+    ok: Option<Json>,
+    #[serde(rename = "type")]
+    kind: Option<String>,
+    call: u64,
+    #[serde(rename = "return")]
+    returned: Option<u64>,
+}
+
+impl Recording {
+    fn read(text: &str) -> Result<Recording, CheckError> {
+        let mut recording = Recording::default();
+        for (number, line) in (1..).zip(text.split_inclusive('\n')) {
+            // A recording that is killed can leave a part of its last line, which is then a comment.
+            if let Err(why) = recording.add(line)
+                && (line.ends_with('\n') || !line.starts_with('#'))
+            {
+                return Err(CheckError::Invalid { line: number, why });
+            }
+        }
+        Ok(recording)
+    }
+
+    /// Adds the next line of the file.
+    pub fn add(&mut self, line: &str) -> Result<(), String> {
+        let invalid = |error| format!("expected a line of a recording: {error}");
+        if let Some(note) = line.strip_prefix(note::PREFIX) {
+            self.add_note(serde_json::from_str(note).map_err(invalid)?)
+        } else if let Some(rest) = line.strip_prefix("#\"") {
+            // The call of an operation that has failed.
+            self.add(&format!("{{\"{rest}"))
+        } else if line.trim_start().starts_with('{') {
+            self.add_operation(serde_json::from_str(line).map_err(invalid)?)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn add_note(&mut self, note: Note) -> Result<(), String> {
+        match note {
+            Note::Setup(_) if !self.adapters.is_empty() => {
+                return Err("expected one recording; a second begins here".to_owned());
+            }
+            Note::Setup(setup) => {
+                for (number, target) in (0..).zip(&setup.adapters) {
+                    self.clients.insert(number, &target.client);
+                }
+                self.adapters = vec![Adapter::default(); setup.adapters.len()];
+                self.availability = Availability::new(setup.partial_outages);
+                self.setup = setup;
+            }
+            Note::Phase { phase, time } => self.begin(phase, time),
+            Note::Error { client, time, failed, error } => {
+                let adapter = self.index_of(&client)?;
+                self.adapters[adapter].last_error = Some(error);
+                if let Some(index) = self.adapters[adapter].latest.filter(|_| failed) {
+                    self.operations[index].outcome = Outcome::Failed { at: time };
+                }
+                self.count(adapter, time);
+            }
+            Note::ReadBack { client } => {
+                let adapter = self.index_of(&client)?;
+                self.adapters[adapter].has_read_back = true;
+            }
+            Note::End(end) => self.end = Some(end),
+        }
+        Ok(())
+    }
+
+    fn add_operation(&mut self, line: Line) -> Result<(), String> {
+        let adapter = self.index_of(&line.client)?;
+        let value = line.txn.as_ref().or(line.value.as_ref()).map_or(Value::Nil, edn);
+        let name = line.op.unwrap_or_else(|| "txn".to_owned());
+        let mut operation = Operation::new(adapter as u64, name, value, line.call);
+        operation.key = line.key.as_ref().map(edn);
+        operation.is_final = self.phase == Phase::FinalReads;
+        let returned = line.returned.filter(|_| line.kind.as_deref() != Some("fail"));
+        if let Some(time) = returned {
+            let output = line.output.filter(|output| operation.is_final || output.is_boolean());
+            let answer = if operation.is_final { output } else { line.ok.or(output) };
+            operation = operation.ok(time, line.txn.or(answer).as_ref().map_or(Value::Nil, edn));
+        }
+        let latest = &mut self.adapters[adapter].latest;
+        match latest.filter(|index| self.operations[*index].call == line.call) {
+            Some(index) => self.operations[index] = operation,
+            None => {
+                *latest = Some(self.operations.len());
+                self.operations.push(operation);
+            }
+        }
+        // A transaction that has failed is counted with the note that follows it.
+        if let Some(time) = returned {
+            self.count(adapter, time);
+        }
+        Ok(())
+    }
+
+    fn index_of(&self, client: &str) -> Result<usize, String> {
+        let index = self.setup.adapters.iter().position(|target| target.client == client);
+        index.ok_or_else(|| format!("expected one of the recording's adapters; it is {client:?}"))
+    }
+}

@@ -1,0 +1,166 @@
+//! The phases of a recording: the opening probes, the workload, the recovery, its probes, and the final reads.
+#![expect(clippy::disallowed_methods, reason = "a recording runs outside every world")]
+
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::thread::{self, sleep};
+use std::time::Duration;
+
+use stormglass_check::Deadline;
+use stormglass_check::recording::Phase;
+use stormglass_harness::internal::cluster::RESTART;
+use stormglass_harness::internal::cluster::availability::{Next, Probe, Probes, Task};
+use stormglass_harness::internal::cluster::generator::Mix;
+use stormglass_harness::internal::{Progress, Stopwatch};
+
+use super::adapter::Adapter;
+use super::session::{Job, Session, TICK};
+
+/// How often the progress is printed if stderr is no terminal.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The thread of an adapter. It lasts for the whole recording, because its process ends with it.
+struct Worker {
+    jobs: Sender<Job>,
+    done: Receiver<()>,
+}
+
+struct Phases<'a> {
+    session: &'a Session<'a>,
+    workers: Vec<Worker>,
+    progress: Progress,
+}
+
+pub(super) fn run(session: &Session<'_>) -> Result<(), String> {
+    thread::scope(|scope| {
+        let start = |launch| {
+            let (jobs, queue) = channel();
+            let (report, done) = channel();
+            scope.spawn(move || {
+                let mut adapter = Adapter::new(launch);
+                for job in queue {
+                    session.execute(&mut adapter, job);
+                    _ = report.send(());
+                }
+            });
+            Worker { jobs, done }
+        };
+        let workers = session.plan.adapters.iter().map(start).collect();
+        Phases { session, workers, progress: Progress::of_messages(PROGRESS_INTERVAL) }.run()
+    })?;
+    session.finish()
+}
+
+impl Phases<'_> {
+    fn run(&self) -> Result<(), String> {
+        let session = self.session;
+        if !self.open() {
+            return Ok(());
+        }
+        session.state().journal.begin(Phase::Workload)?;
+        self.execute(&Job::Work(Deadline::after(session.times.time)), |_| true);
+        self.pause();
+        // A probe that overwrites a key would hide the loss of its value.
+        if matches!(session.plan.mix, Mix::Registers | Mix::CasRegisters | Mix::RwRegister) {
+            self.read_back()?;
+        }
+        session.state().journal.begin(Phase::Recovered)?;
+        self.probe();
+        // Replicas that may lag get as much time for the writes of the probes as for the others.
+        let check = session.plan.check;
+        if check.needs_complete_history() || check.ledger(&[]).is_some() {
+            self.pause();
+        }
+        self.read_back()
+    }
+
+    fn pause(&self) {
+        if !self.session.has_ended() {
+            self.show("waiting for the recovery");
+            sleep(self.session.times.recovery);
+        }
+    }
+
+    fn read_back(&self) -> Result<(), String> {
+        let session = self.session;
+        session.state().journal.begin(Phase::FinalReads)?;
+        let ledger = session.plan.check.ledger(&session.state().journal.recording.operations).map(Arc::new);
+        self.execute(&Job::ReadBack(ledger), |index| {
+            session.state().journal.recording.needs_read_back(index)
+        });
+        Ok(())
+    }
+
+    /// Finds out what works before the faults. Returns whether anything does.
+    fn open(&self) -> bool {
+        let session = self.session;
+        let deadline = Deadline::after(session.times.time);
+        // Nothing is written until a read has shown that there is no data to overwrite.
+        loop {
+            self.execute(&Job::Probe(Task::Read), |_| true);
+            if session.state().answered > 0 {
+                break;
+            }
+            if !session.wait(RESTART, deadline) {
+                return false;
+            }
+        }
+        session.state().may_have_data = true;
+        let is_responsive =
+            |index: usize| !session.state().timed_out.contains(&session.plan.adapters[index].name);
+        // Only a second success of each shows that several servers work at the same time.
+        for task in [Task::Write, Task::Write, Task::Read] {
+            if task == Task::Read || session.plan.read_percent != Some(100) {
+                self.execute(&Job::Probe(task), is_responsive);
+            }
+        }
+        true
+    }
+
+    /// Performs the probes that the recovery rule asks for.
+    fn probe(&self) {
+        let session = self.session;
+        let targets = &session.plan.setup.adapters;
+        let clock = Stopwatch::start();
+        let timeout = session.times.final_timeout;
+        let mut probes =
+            Probes::new(targets.iter().map(|it| it.client.clone()).collect(), Duration::ZERO, timeout);
+        let has_outage =
+            || session.state().journal.recording.availability.outages().iter().any(|it| it.prevents_pass);
+        while !session.has_ended() {
+            let next = probes.next(&session.state().journal.recording.availability, clock.elapsed());
+            match next {
+                Some(Next::Probe(Probe { client, server, task })) => {
+                    let chosen = match server {
+                        Some(server) => targets.iter().position(|it| it.address() == server),
+                        None => targets.iter().position(|it| it.client == client),
+                    };
+                    self.execute(&Job::Probe(task), |index| Some(index) == chosen);
+                }
+                Some(Next::Pause(pause)) if clock.elapsed() < timeout || !has_outage() => sleep(pause),
+                _ => return,
+            }
+        }
+    }
+
+    /// Gives a job to the chosen adapters, and waits for them.
+    fn execute(&self, job: &Job, is_chosen: impl Fn(usize) -> bool) {
+        let chosen = self.workers.iter().enumerate().filter(|(index, _)| is_chosen(*index));
+        let busy = Vec::from_iter(chosen.filter(|(_, worker)| worker.jobs.send(job.clone()).is_ok()));
+        for (_, worker) in busy {
+            while worker.done.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
+                match job {
+                    Job::Probe(_) => self.show("probing"),
+                    Job::Work(end) => self.show(&format!("{:.0} s left", end.left().as_secs_f64())),
+                    Job::ReadBack(_) => self.show("final reads"),
+                }
+            }
+        }
+    }
+
+    fn show(&self, phase: &str) {
+        let state = self.session.state();
+        let operations = state.journal.recording.operations.len();
+        self.progress.message(format!("{operations} operations, {} answered; {phase}", state.answered));
+    }
+}
