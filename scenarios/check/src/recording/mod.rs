@@ -2,29 +2,30 @@
 //!
 //! `note` defines the lines that are no operations, and a [`Recording`] collects what all lines say. `verdict`
 //! derives the result from that, for both `record` and `check`, with the help of `addresses` and `recovery`.
+//! `exported` is the simpler file with the history of a simulated run.
 
 mod addresses;
+mod exported;
+mod line;
 mod note;
 mod recovery;
 mod verdict;
 
-use serde::Deserialize;
-use serde_json::Value as Json;
 use stormglass_checker::ClientNames;
-use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
 use stormglass_harness::internal::cluster::availability::Availability;
 
 pub(crate) use self::addresses::Outcomes;
+use self::line::Line;
 pub use self::note::{End, Note, Phase, Setup, Target, header};
-use crate::{CheckError, Replicas, edn};
+use crate::{CheckError, Replicas};
 
 /// The evidence in the lines of a recording, complete or not.
 #[derive(Default)]
 pub struct Recording {
     setup: Setup,
-    /// The operations, whose clients are indices of adapters. To save memory, reads keep their answers only if
-    /// they are final.
+    /// The operations, whose clients are indices of adapters. To save memory, only final reads keep a whole
+    /// set or list.
     pub operations: Vec<Operation>,
     clients: ClientNames,
     adapters: Vec<Adapter>,
@@ -49,23 +50,6 @@ struct Adapter {
     has_answer: bool,
     has_read_since_recovery: bool,
     has_read_back: bool,
-}
-
-/// The fields of a generated operation.
-#[derive(Deserialize)]
-struct Line {
-    client: String,
-    op: Option<String>,
-    key: Option<Json>,
-    value: Option<Json>,
-    txn: Option<Json>,
-    output: Option<Json>,
-    ok: Option<Json>,
-    #[serde(rename = "type")]
-    kind: Option<String>,
-    call: u64,
-    #[serde(rename = "return")]
-    returned: Option<u64>,
 }
 
 impl Recording {
@@ -128,21 +112,16 @@ impl Recording {
         Ok(())
     }
 
-    fn add_operation(&mut self, line: Line) -> Result<(), String> {
+    fn add_operation(&mut self, mut line: Line) -> Result<(), String> {
         let adapter = self.index_of(&line.client)?;
-        let value = line.txn.as_ref().or(line.value.as_ref()).map_or(Value::Nil, edn);
-        let name = line.op.unwrap_or_else(|| "txn".to_owned());
-        let mut operation = Operation::new(adapter as u64, name, value, line.call);
-        operation.key = line.key.as_ref().map(edn);
-        operation.is_final = self.phase == Phase::FinalReads;
-        let returned = line.returned.filter(|_| line.kind.as_deref() != Some("fail"));
-        if let Some(time) = returned {
-            let output = line.output.filter(|output| operation.is_final || output.is_boolean());
-            let answer = if operation.is_final { output } else { line.ok.or(output) };
-            operation = operation.ok(time, line.txn.or(answer).as_ref().map_or(Value::Nil, edn));
+        let is_final = self.phase == Phase::FinalReads;
+        if !is_final {
+            line.drop_list();
         }
+        let operation = line.operation(adapter as u64, is_final);
+        let returned = operation.answer().and(operation.returned_at());
         let latest = &mut self.adapters[adapter].latest;
-        match latest.filter(|index| self.operations[*index].call == line.call) {
+        match latest.filter(|index| self.operations[*index].call == operation.call) {
             Some(index) => self.operations[index] = operation,
             None => {
                 *latest = Some(self.operations.len());

@@ -3,21 +3,28 @@
 use std::cell::Cell;
 use std::io::{BufRead, Cursor, Read};
 
-use stormglass_harness::internal::{CommandError, CommandResult, print_json, print_line};
+use stormglass_harness::internal::{CommandError, CommandResult, HISTORY_HEADER, print_json, print_line};
 
 use super::note::{FORMAT, HEADER};
-use super::{End, Recording};
+use super::{End, Recording, exported};
 use crate::result::{count, safe};
 use crate::source::{name_of, open_argument};
 use crate::workloads::kind;
 use crate::{
-    CheckError, CheckSpec, Conclusion, Coverage, FileResult, Outcome, Replicas, Source, Test, Verdict,
+    CheckError, CheckSpec, Conclusion, Coverage, FileResult, Outcome, Replicas, Report, Source, Test, Verdict,
 };
 
 const UNFINISHED: &str =
     "the recording was stopped before the end of its final reads, so writes may have been lost";
 
-const BYTE_ORDER_MARK: &str = "\u{feff}";
+/// The number of bytes within which the first line names its format.
+const HEADER_BYTES: u64 = 64;
+
+/// Returns the format number of a file whose `start` has this header.
+fn format_after(header: &str, start: &[u8]) -> Option<u32> {
+    let rest = str::from_utf8(start).ok()?.trim_start_matches('\u{feff}').strip_prefix(header)?;
+    rest.split(',').next()?.parse().ok()
+}
 
 impl CheckSpec {
     /// Returns the names of the anomalies that are tolerated.
@@ -43,27 +50,37 @@ impl CheckSpec {
         let name = name_of(file);
         let mut input = open_argument(file).map_err(CheckError::Open)?;
         let mut start = Vec::new();
-        let length = (BYTE_ORDER_MARK.len() + HEADER.len()) as u64;
-        (&mut input).take(length).read_until(b'\n', &mut start).map_err(CheckError::Open)?;
-        let is_recording =
-            start.strip_prefix(BYTE_ORDER_MARK.as_bytes()).unwrap_or(&start).starts_with(HEADER.as_bytes());
-        if !is_recording || self.follow {
+        (&mut input).take(HEADER_BYTES).read_until(b'\n', &mut start).map_err(CheckError::Open)?;
+        let recorded = format_after(HEADER, &start);
+        let exported = format_after(HISTORY_HEADER, &start);
+        if recorded.or(exported).is_none() || self.follow {
             return self.check_input(name, Cursor::new(start).chain(input), test);
         }
         input.read_to_end(&mut start).map_err(CheckError::Open)?;
         // The last line can end within a character.
         let text = String::from_utf8(start)
             .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned());
-        let format = text.trim_start_matches(BYTE_ORDER_MARK)[HEADER.len()..].split(',').next();
-        match format.and_then(|number| number.parse().ok()) {
+        match recorded {
             Some(1) => self.check_format_1(name, text),
             Some(FORMAT) => self.check_evidence(name, text),
-            _ => Err(CheckError::Invalid {
-                line: 1,
-                why: format!(
-                    "expected a recording of format {FORMAT} or earlier; this one needs a later Stormglass"
-                ),
-            }),
+            None if exported == Some(exported::FORMAT) => self.check_exported(name, &text),
+            _ => Err(CheckError::Invalid { line: 1, why: "this format needs a later Stormglass".to_owned() }),
+        }
+    }
+
+    /// Adds the anomalies that a story allows, unless they are forbidden.
+    pub(super) fn allowing(&self, names: &[String]) -> CheckSpec {
+        let mut spec = self.clone();
+        let allowed = names.iter().filter_map(|name| kind(name).ok());
+        spec.rules.allow.extend(allowed.filter(|kind| !self.rules.forbid.contains(kind)));
+        spec
+    }
+
+    /// Checks a history that Stormglass has written. It has no lines if all operations have failed.
+    pub(super) fn check_own_lines(&self, name: &str, text: String) -> Result<FileResult, CheckError> {
+        match self.check_input(name, Cursor::new(text), &Test::default()) {
+            Err(CheckError::Empty(_)) => Ok(FileResult::without_success(name, self.level(), "operation")),
+            result => result,
         }
     }
 
@@ -94,14 +111,8 @@ impl CheckSpec {
 
     fn check_evidence(&self, name: &str, text: String) -> Result<FileResult, CheckError> {
         let recording = Recording::read(&text)?;
-        let mut spec = self.clone();
-        let allowed = recording.setup.allow.iter().filter_map(|name| kind(name).ok());
-        spec.rules.allow.extend(allowed.filter(|kind| !self.rules.forbid.contains(kind)));
-        let mut result = match spec.check_input(name, Cursor::new(text), &Test::default()) {
-            // Failed operations are comments.
-            Err(CheckError::Empty(_)) => FileResult::without_success(name, self.level(), "operation"),
-            result => result?,
-        };
+        let spec = self.allowing(&recording.setup.allow);
+        let mut result = spec.check_own_lines(name, text)?;
         let is_violated = result.outcome == Outcome::Checked(Verdict::Safety)
             && (recording.is_complete() || !self.needs_complete_history());
         match &recording.end {
@@ -126,11 +137,17 @@ impl CheckSpec {
         if let Some(replicas) = recording.replicas().filter(|_| recording.is_complete()) {
             self.read_back(&mut report, &recording.operations, &recording.clients, replicas);
         }
-        if let Conclusion::Violated { explanation, .. } = report.conclusion {
-            let lost = FileResult::violated(file, level, explanation);
-            result = result.overruled(FileResult { verdict: "violated", adjective: "valid", ..lost });
-        } else if let Some(gap) = recording.gap() {
+        if let Some(gap) = recording.gap() {
             result = result.overruled(FileResult::undecided(file, level, gap));
+        }
+        self.with_read_back(result, report)
+    }
+
+    /// Adds to a result what the comparison of the final reads with the acknowledged writes has found.
+    pub(super) fn with_read_back(&self, mut result: FileResult, report: Report) -> FileResult {
+        if let Conclusion::Violated { explanation, .. } = report.conclusion {
+            let lost = FileResult::violated(&result.file, self.level(), explanation);
+            result = result.overruled(FileResult { verdict: "violated", adjective: "valid", ..lost });
         }
         result
             .remarks
@@ -195,7 +212,7 @@ impl Recording {
 
 impl FileResult {
     /// Returns another verdict on the same history.
-    fn overruled(self, verdict: FileResult) -> FileResult {
+    pub(super) fn overruled(self, verdict: FileResult) -> FileResult {
         let FileResult { format, operations, unknown_outcomes, page, .. } = self;
         let remark = count("operation", operations, unknown_outcomes);
         FileResult { format, operations, unknown_outcomes, remark, page, ..verdict }

@@ -2,8 +2,8 @@
 //! that the level allows.
 
 use crate::Test;
-use crate::executables::run;
-use crate::shell::Finished;
+use crate::executables::{run, story};
+use crate::shell::{Finished, call};
 
 pub(crate) const TESTS: &[Test] = &[
     ("read_back::every_key_is_read_in_the_end", every_key_is_read_in_the_end),
@@ -15,7 +15,38 @@ pub(crate) const TESTS: &[Test] = &[
     ("read_back::a_drain_is_no_write", a_drain_is_no_write),
     ("read_back::allowed_anomalies_are_reported", allowed_anomalies_are_reported),
     ("read_back::default_options_change_no_report", default_options_change_no_report),
+    ("read_back::replay_exports_the_history", replay_exports_the_history),
 ];
+
+/// Runs a story, and expects that `check` finds a violation in its exported history exactly if the run does.
+fn run_and_export(toml: &str, script: &str) -> Option<Finished> {
+    let folder = story(toml, script)?;
+    let ran = call(folder.path(), "run s.toml --seed 1 --history h");
+    let options = toml
+        .split_once("[check]\n")
+        .unwrap()
+        .1
+        .lines()
+        .filter(|line| !line.starts_with("allow") && !line.ends_with("false"));
+    let options =
+        String::from_iter(options.map(|line| format!(" --{}", line.replace(['=', '\'', '[', ']'], ""))));
+    if let Some(code @ 0..=1) = ran.code {
+        call(folder.path(), &format!("check h{options}")).code(code);
+    }
+    Some(ran)
+}
+
+fn replay_exports_the_history() {
+    let client = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n";
+    let script = r#"echo '{"type":"ok","op":"get","output":1}'"#;
+    let Some(folder) = story(&format!("{client}[check]\nmodel = 'kv'"), script) else { return };
+    for line in ["replay s.toml:1 --history h", "replay s.toml:2 --history h", "check h --model kv"] {
+        call(folder.path(), line).code(1).stdout("NOT LINEARIZABLE");
+    }
+    call(folder.path(), "run s.toml --history c.sh").code(64).stderr("is not replaced");
+    let Some(folder) = story(client, "") else { return };
+    call(folder.path(), "run s.toml --seed 1 --history h").code(64).stderr("no history to export");
+}
 
 /// Runs a story in which two adapters share a key/value store with one file per key. They run the
 /// shell code `hook` before each operation.
@@ -33,7 +64,7 @@ fn map(level: &str, hook: &str) -> Option<Finished> {
                 *) last=null; [ -e $key ] && while read -r one; do last=$one; done <$key; echo "{\"output\":$last}";;
             esac
         done"#;
-    run(&toml, &script.replace("HOOK", hook))
+    run_and_export(&toml, &script.replace("HOOK", hook))
 }
 
 /// Runs a story in which one client prints the completed operations `first`, and a client in the
@@ -46,7 +77,7 @@ fn printed(check: &str, first: &[&str], last: &[&str]) -> Option<Finished> {
     let [first, last] = [first, last].map(|lines| {
         lines.iter().map(|line| format!("echo '{{\"type\":\"ok\",{line}}}'\n")).collect::<String>()
     });
-    run(&toml, &format!("first() {{\n{first}}}\nlast() {{\n{last}}}\n$1"))
+    run_and_export(&toml, &format!("first() {{\n{first}}}\nlast() {{\n{last}}}\n$1"))
 }
 
 fn every_key_is_read_in_the_end() {

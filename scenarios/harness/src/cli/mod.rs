@@ -12,6 +12,7 @@ mod explore;
 mod fix;
 mod fuzz;
 mod help;
+mod history;
 pub(crate) mod html;
 mod list;
 mod merge;

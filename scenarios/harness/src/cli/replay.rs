@@ -38,6 +38,8 @@ pub(crate) struct Replay {
     /// Write all TCP and UDP traffic to FILE, for Wireshark; - is stdout
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Pcap))]
     pcap: Option<PathBuf>,
+    #[command(flatten)]
+    history: super::history::HistoryExport,
     /// Show the output and logs of all nodes on stderr, with virtual timestamps
     #[arg(long)]
     logs: bool,
@@ -112,6 +114,7 @@ impl Replay {
             }
             print_line(&trace_lines(&outcome, &trace)?)?;
         }
+        self.history.write(&unit, limits)?;
         if let Some(path) = &self.html {
             let other = comparison.run_if_needed(&unit, limits, &outcome, text.as_deref())?;
             let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));

@@ -44,6 +44,8 @@ pub(crate) struct Run {
     /// Write an HTML report of the run to FILE
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,
+    #[command(flatten)]
+    history: super::history::HistoryExport,
     /// Show the output and logs of all nodes on stderr, with virtual timestamps
     #[arg(long)]
     logs: bool,
@@ -86,6 +88,7 @@ impl Run {
         } else {
             print_line(&describe(&outcome, &outcome.reference()))?;
         }
+        self.history.write(&unit, self.limits)?;
         if let Some(path) = &self.html {
             let other = comparison.run_if_needed(&unit, self.limits, &outcome, trace.as_deref())?;
             let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));

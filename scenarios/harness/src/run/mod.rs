@@ -162,6 +162,7 @@ fn perform(
     let start = Course::shared(story, unit);
     let record = Rc::new(RefCell::new(Record::new(own, unit.rules.clone(), start.is_some())));
     record.borrow().storm.borrow_mut().injected = (story.profile() == Profile::Cluster).then(Vec::new);
+    record.borrow_mut().wants_history = unit.traces_history;
     let shift = SHIFT.to_string();
     record.borrow_mut().shifts_faults =
         unit.overrides.points.contains_key(&shift) || unit.overrides.calms(&shift);
@@ -209,18 +210,14 @@ fn perform(
     tested.shared_starts.extend(start.map(|start| start.seed.to_string()));
     tested.strategies.extend(record.strategies.iter().map(|name| ((*name).to_owned(), 1)));
 
+    let history = record.history.take();
     let counterexample = record.counterexample.take();
     let mut outcome = RunResult { profile, ..result_of(story, unit, &ran, record, conclusion) };
     if backtrace::is_captured(story, unit) {
         backtrace::append(&mut outcome, &ran.findings);
     }
-    // The trace explains the first failure.
-    let is_of_history =
-        matches!(outcome.violation_kind(), Some(ViolationKind::Linearizable | ViolationKind::History));
-    if let (Some(trace), Some(found)) =
-        (&mut ran.trace, counterexample.filter(|_| is_of_history || outcome.failures.len() == 1))
-    {
-        trace.extend(order_line(&found, outcome.at_ns).bytes());
+    if let Some(trace) = &mut ran.trace {
+        finish_trace(trace, &outcome, counterexample, history);
     }
     Completed {
         attempt: Attempt { costs: costs::Costs::of(&executables.usage), ..Attempt::new(outcome, mode) },
@@ -244,6 +241,24 @@ fn take_weather(record: &mut Record) -> Vec<String> {
         lines.push(format!("{others} more lies"));
     }
     lines
+}
+
+/// Appends to a trace what the checks at the end of the run have kept.
+fn finish_trace(
+    trace: &mut Vec<u8>,
+    outcome: &RunResult,
+    found: Option<Counterexample>,
+    history: Option<String>,
+) {
+    // The trace explains the first failure.
+    let is_of_history =
+        matches!(outcome.violation_kind(), Some(ViolationKind::Linearizable | ViolationKind::History));
+    if let Some(found) = found.filter(|_| is_of_history || outcome.failures.len() == 1) {
+        trace.extend(order_line(&found, outcome.at_ns).bytes());
+    }
+    if let Some(history) = history {
+        trace.extend(format!("{}\n", json!({"history": history})).bytes());
+    }
 }
 
 /// Returns the trace line with the linearization. Operations are numbered in the order of their calls.

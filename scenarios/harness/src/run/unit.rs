@@ -35,6 +35,9 @@ pub struct Unit {
     /// Whether the trace has the bytes of all packets.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub traces_packets: bool,
+    /// Whether the last line of the trace has the file for `--history`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub traces_history: bool,
     /// The file for the run's decisions: JSON lines, each written when the decision is made.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decisions: Option<PathBuf>,

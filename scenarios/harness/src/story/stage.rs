@@ -67,6 +67,9 @@ pub(crate) struct Record {
     pub(crate) final_checks: Vec<FinalCheck>,
     /// Why the history is not linearizable, for the trace.
     pub(crate) counterexample: Option<Counterexample>,
+    pub(crate) wants_history: bool,
+    /// The file for `--history`.
+    pub(crate) history: Option<String>,
     pub(crate) converged: Option<Duration>,
     /// When a schedule that was not fair was replaced by the default; zero if none was.
     fair_from: Duration,
@@ -244,6 +247,13 @@ impl Stage {
         });
         self.describe_wait(move |client| waited.describe_wait(client));
         history
+    }
+
+    /// Keeps the file for `--history`, if that is wanted.
+    #[doc(hidden)]
+    pub fn keep_history(&self, file: impl FnOnce() -> String) {
+        let is_wanted = self.record.borrow().wants_history;
+        self.record.borrow_mut().history = is_wanted.then(file);
     }
 
     /// Keeps the counterexample of a history, if there is one, for the trace.

@@ -30,6 +30,9 @@ pub enum FileKind {
 /// the maximum packet length, and `LINKTYPE_RAW`.
 pub(crate) const PCAP_HEADER: [u32; 6] = [0xa1b2_3c4d, 4 << 16 | 2, 0, 0, 1 << 18, 101];
 
+/// The beginning of an exported history, which continues with the format number.
+pub const HISTORY_HEADER: &str = "# stormglass history, format ";
+
 /// Identifies JSON outputs: a file has the first kind whose keys all occur in its first JSON
 /// object.
 const JSON_KEYS: [(FileKind, &[&str]); 6] = [

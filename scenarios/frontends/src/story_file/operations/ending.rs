@@ -20,6 +20,9 @@ pub(super) fn check(
     replicas: Replicas,
 ) -> Vec<Failure> {
     let check = history.check;
+    stage.keep_history(|| {
+        check.export(&history.operations, &history.clients, &history.lines(), is_complete, replicas)
+    });
     let has_answers = history.operations.iter().any(|operation| operation.answer().is_some());
     if !has_answers || check.needs_complete_history() && !is_complete {
         return Vec::new();

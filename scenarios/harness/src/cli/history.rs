@@ -1,0 +1,35 @@
+//! `--history`: exports the history of a run for `stormglass check`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use serde_json::Value;
+
+use super::html::repeat_with_trace;
+use super::output::{output_file, write_output};
+use crate::campaign::{Limits, Unit};
+use crate::support::error::CommandError;
+use crate::support::file_kind::{FileKind, HISTORY_HEADER};
+
+#[derive(Args)]
+pub(super) struct HistoryExport {
+    /// Write the history of a story file with [check] to FILE, for `stormglass check`; - is stdout
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Prefixed(HISTORY_HEADER)))]
+    history: Option<PathBuf>,
+}
+
+impl HistoryExport {
+    /// Repeats the run to get its history, if that is wanted.
+    pub(super) fn write(&self, unit: &Unit, limits: Limits) -> Result<(), CommandError> {
+        let Some(path) = &self.history else { return Ok(()) };
+        let (_, trace) = repeat_with_trace(Unit { traces_history: true, ..unit.clone() }, limits, None)?;
+        let last: Option<Value> =
+            trace.and_then(|trace| serde_json::from_str(trace.lines().next_back()?).ok());
+        let history = last.as_ref().and_then(|line| line["history"].as_str()).ok_or_else(|| {
+            CommandError::usage(
+                "--history: this run has no history to export; it needs a story file with [check]",
+            )
+        })?;
+        Ok(write_output(path, history.as_bytes())?)
+    }
+}
