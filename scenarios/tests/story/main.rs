@@ -12,6 +12,7 @@ mod failures;
 mod native_store;
 mod passing;
 mod planner;
+mod recovery;
 mod sabotage;
 mod seeds;
 mod sharing;

@@ -109,15 +109,10 @@ fn a_restart_after_the_final_reads_shows_what_is_wrong_on_disk() {
 }
 
 #[test]
-fn a_short_ending_saves_reads_but_changes_no_failure() {
+fn the_flag_of_the_short_ending_has_no_effect() {
     let folder = tempfile::tempdir().unwrap();
-    let both = |bug| {
-        [0, 100].map(|it| fuzz(folder.path(), &format!("--strategy final-restart=0,short-ending={it}{bug}")))
-    };
-    let [full, short] = both("").map(|tally| tally["tested"]["after_storm"]["ok"].as_u64().unwrap());
-    assert!(2 * short < full, "{short} and {full}");
-    // One reader alone would take a stale replica for a lost write.
-    let [full, short] = both(" --bug stale-replica");
-    assert!(!failures(&full).is_empty());
-    assert_eq!(failures(&short), failures(&full));
+    let [without, with] =
+        [0, 100].map(|it| fuzz(folder.path(), &format!("--bug stale-replica --strategy short-ending={it}")));
+    assert!(!failures(&with).is_empty());
+    assert_eq!(with["tested"], without["tested"]);
 }

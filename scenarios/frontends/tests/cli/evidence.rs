@@ -20,6 +20,15 @@ pub(crate) const TESTS: &[Test] = &[
         an_invariant_needs_output_but_an_upper_limit_needs_no_match,
     ),
     ("evidence::an_audit_without_input_has_tested_nothing", an_audit_without_input_has_tested_nothing),
+    (
+        "evidence::a_wipe_explains_an_exit_only_until_the_node_is_ready",
+        a_wipe_explains_an_exit_only_until_the_node_is_ready,
+    ),
+    (
+        "evidence::an_adapter_that_never_starts_ends_the_run_with_its_error",
+        an_adapter_that_never_starts_ends_the_run_with_its_error,
+    ),
+    ("evidence::a_declined_write_is_no_progress", a_declined_write_is_no_progress),
 ];
 
 const NODE: &str = "[[node]]\nname = 'db'\nrun = ['sh', 'c.sh']\nready = 'up'\n";
@@ -114,4 +123,37 @@ fn an_audit_without_input_has_tested_nothing() {
     let Some(ran) = run(toml, "echo") else { return };
     ran.code(3).stdout("audit had nothing to check");
     run(toml, "echo 1").unwrap().code(0);
+}
+
+fn a_wipe_explains_an_exit_only_until_the_node_is_ready() {
+    let toml = format!("{NODE}count = 3\n{}", fault("wipes", "db2"));
+    let after_wipe = |then: &str| {
+        run(
+            &toml,
+            &format!(
+                "echo data >data; sync; [ $(date +%S) -gt 3 ] && {{ {then}; }}; echo up; exec sleep 999"
+            ),
+        )
+    };
+    let Some(ran) = after_wipe("echo up; sleep 3; exit 1") else { return };
+    ran.code(1).stdout("db2 ended by itself");
+    for refusal in ["sleep 3; exit 1", "echo up; sleep 0.2; exit 1"] {
+        after_wipe(refusal).unwrap().code(0).stdout("after a fault had destroyed its data");
+    }
+}
+
+fn an_adapter_that_never_starts_ends_the_run_with_its_error() {
+    let toml =
+        format!("{NODE}[[client]]\nname = 'c'\nadapter = ['sh', 'missing7.sh']\n[check]\nmodel = 'kv'");
+    let Some(ran) = run(&toml, "echo up; exec sleep 999") else { return };
+    ran.code(3).stdout("the adapter c does not start").stdout("missing7.sh");
+}
+
+fn a_declined_write_is_no_progress() {
+    let toml = "[[node]]\nname = 'db'\nrun = ['sleep', '999']\n[[client]]\nname = 'c'\nadapter = ['sh', 'c.sh']\nrate = 20\n\
+                [check]\nmodel = 'cas-register'\nprogress = '5s'";
+    let script = r#"while read -r op; do case $op in
+        *cas*) echo '{"ok":false}';; *read*) echo '{"output":null}';; *) echo '{"type":"fail"}';; esac; done"#;
+    let Some(ran) = run(toml, script) else { return };
+    ran.code(2).stdout("no write was acknowledged for 5 s");
 }

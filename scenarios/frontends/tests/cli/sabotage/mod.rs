@@ -7,6 +7,7 @@
 
 mod expected;
 mod pairs;
+mod partial;
 mod setups;
 
 use std::env;
@@ -20,6 +21,13 @@ use crate::Test;
 pub(crate) const TESTS: &[Test] = &[
     ("sabotage::no_broken_store_passes", no_broken_store_passes),
     ("sabotage::a_known_sabotage_hides_no_other", pairs::a_known_sabotage_hides_no_other),
+    ("sabotage::no_partial_outage_passes", partial::no_partial_outage_passes),
+    (
+        "sabotage::maelstrom_tolerates_partial_outages_unless_it_is_strict",
+        partial::maelstrom_tolerates_partial_outages_unless_it_is_strict,
+    ),
+    ("sabotage::look_alikes_of_outages_pass", partial::look_alikes_of_outages_pass),
+    ("sabotage::an_idle_server_must_be_declared", partial::an_idle_server_must_be_declared),
     ("sabotage::the_correct_store_passes_in_every_setup", the_correct_store_passes_in_every_setup),
     ("sabotage::the_correct_store_passes_under_every_fault", the_correct_store_passes_under_every_fault),
 ];

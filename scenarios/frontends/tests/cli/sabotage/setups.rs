@@ -216,7 +216,7 @@ impl Store<'_> {
 }
 
 /// A folder with the compiled store and an image to run it in.
-pub(super) struct Bench(Project);
+pub(super) struct Bench(pub(super) Project);
 
 impl Bench {
     pub(super) fn new() -> Option<Bench> {

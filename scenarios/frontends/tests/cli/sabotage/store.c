@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 enum { MAX_ENTRIES = 4096, MAX_LINE = 16384, PORT = 7000, ACCOUNTS = 5, BALANCE = 20 };
@@ -172,6 +173,19 @@ static int is_forwarded(void) { return !is_primary && !(broken("stale-replica") 
 
 static int is_silent(void) { return broken("never-answers") || broken_after_restart("silent-after-restart"); }
 
+// Returns whether a write meets a partial outage, or a correct refusal that looks like one.
+static int is_turned_away(void) {
+    long key = number("key");
+    if (only_reads()) return 0;
+    if (broken("write-once-key")) return is_primary && key == 2 && latest(key);
+    if (broken("read-only-followers")) return !is_primary;
+    if (broken("removed-member")) return !access("removed", F_OK);
+    // The role moves in the fifth second. A forwarded request begins with a space.
+    if (broken("former-leader")) return request[0] != ' ' && is_primary != (time(NULL) % 3600 < 5);
+    if (is_primary) return broken_after_restart("one-key") ? key == 2 : broken_after_restart("one-shard") && key % 2 == 0;
+    return broken_after_restart("one-server");
+}
+
 // Performs the request and appends the fields of its answer. Returns Maelstrom's error code, or 0.
 static int perform(void) {
     long key = number("key");
@@ -228,7 +242,7 @@ static int ask(const char *server) {
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     set_timeouts(fd);
     if (connect(fd, (void *)&address, sizeof address)) strcpy(answer, "{\"type\":\"fail\"}\n");
-    else if (dprintf(fd, "%s", request) < 0 || !receive(fd, answer)) strcpy(answer, "{\"type\":\"info\"}\n");
+    else if (dprintf(fd, count ? " %s" : "%s", request) < 0 || !receive(fd, answer)) strcpy(answer, "{\"type\":\"info\"}\n");
     close(fd);
     return !strstr(answer, "\"type\"");
 }
@@ -237,6 +251,10 @@ static void serve(const char *primary) {
     struct sockaddr_in address = {AF_INET, htons(PORT), {broken("unreachable") ? inet_addr("127.0.0.2") : 0}};
     is_primary = !primary;
     start();
+    for (strcpy(request, "{\"op\":\"echo\"}\n"); !is_primary && (broken("standby") || broken("spare")); sleep(1)) {
+        puts("listening");
+        if (broken("standby")) ask(primary);
+    }
     int listener = socket(AF_INET, SOCK_STREAM, 0);
     setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
     if (bind(listener, (void *)&address, sizeof address) || listen(listener, 64)) die("cannot listen");
@@ -245,7 +263,10 @@ static void serve(const char *primary) {
         set_timeouts(peer = accept(listener, NULL, NULL));
         if (!receive(peer, request) || is_silent()) continue;
         strcpy(answer, "{");
-        if (is_forwarded()) ask(primary);
+        if (is_turned_away() && broken("hanging")) peer = -1;
+        if (is_turned_away() && (broken("hanging") || broken("closing"))) continue;
+        if (is_turned_away()) say("\"type\":\"fail\"}\n");
+        else if (is_forwarded()) ask(primary);
         else if (perform()) say("\"type\":\"fail\"}\n");
         else say("}\n");
         dprintf(peer, "%s", answer);
@@ -260,14 +281,15 @@ static void serve_maelstrom(void) {
         int is_setup = is_op("init") || is_op("topology");
         is_primary = !strcmp(strcpy(me, text("dest")), "n0");
         if (!is_setup && is_silent()) continue;
-        if (!is_setup && is_forwarded()) {
+        if (!is_setup && is_turned_away() && broken("hanging")) continue;
+        if (!is_setup && is_forwarded() && !is_turned_away()) {
             field("dest")[2] = '0';
             fputs(request, stdout);
             continue;
         }
         strcpy(client, text("src"));
         sprintf(answer, "{\"src\":\"%s\",\"dest\":\"%s\",\"body\":{\"in_reply_to\":%ld,", me, client, number("msg_id"));
-        int error = is_setup ? 0 : perform();
+        int error = is_setup ? 0 : !is_turned_away() ? perform() : broken("closing") ? 13 : 11;
         close_with(",");
         error ? say("\"type\":\"error\",\"code\":%d}}", error) : say("\"type\":\"%s_ok\"}}", text("type"));
         puts(answer);

@@ -1,0 +1,95 @@
+//! Outages of one key, shard or server after a restart, and correct systems that look like them.
+
+use super::is_selected;
+use super::setups::Bench;
+use crate::shell::Finished;
+
+const KEY: &str = "keep failing after the recovery, while others succeed";
+const CLIENT: &str = "fewer clients can write than before the faults";
+
+/// A story in which each of two servers has a client, and both restart.
+const STORY: &str = "[[node]]
+name = 'db'
+count = 2
+ready = 'listening'
+run = ['./store', 'serve', '{address of db1}']
+first.run = ['./store', 'serve']
+commands.remove = ['/bin/sh', '-c', ': >removed']
+env.SABOTAGE = 'NAME'
+[[client]]
+name = 'c'
+count = 2
+adapter = ['./store', 'adapt', '{address of db{index}}']
+[workload]
+steady = true
+[faults]
+sequence = [{ at = '6s', kind = 'crashes', nodes = ['db1', 'db2'], for = '10ms' }]
+[check]
+model = 'kv'
+";
+
+fn run(bench: &Bench, story: &str, sabotage: &str) -> Finished {
+    bench.0.write("s.toml", story.replace("NAME", sabotage));
+    bench.0.call("run s.toml --seed 1")
+}
+
+/// Returns the selected combinations of what is out, and how. The sample has each of these once.
+fn outages() -> impl Iterator<Item = String> {
+    let ways = |part| ["refusing", "hanging", "closing"].map(|way| format!("{part}+{way}"));
+    let all = ["one-key", "one-shard", "one-server"].into_iter().flat_map(ways).enumerate();
+    all.filter(|(index, name)| is_selected(name, *index, 4)).map(|(_, name)| name)
+}
+
+pub(super) fn no_partial_outage_passes() {
+    let Some(bench) = Bench::new() else { return };
+    for outage in outages() {
+        let text = if outage.starts_with("one-server") { CLIENT } else { KEY };
+        run(&bench, STORY, &outage).code(3).stdout(text);
+    }
+    let with_audit = format!("{STORY}[[client]]\nname = 'audit'\nphase = 'final'\nrun = '/bin/true'");
+    run(&bench, &with_audit, "one-key").code(3).stdout(KEY);
+    run(&bench, &format!("{STORY}partial-outages = 'warn'"), "one-server").code(0).stdout(CLIENT);
+    run(&bench, &format!("{STORY}partial-outages = true"), "none").code(64);
+    run(&bench, STORY, "read-only-after-restart").code(3).stdout("writes keep failing");
+}
+
+pub(super) fn maelstrom_tolerates_partial_outages_unless_it_is_strict() {
+    let Some(bench) = Bench::new() else { return };
+    let run = |sabotage: &str, seed: u64, flags: &str| {
+        bench.0.call(&format!(
+            "maelstrom test -w lin-kv --bin ./store --store results --seed {seed} --env SABOTAGE={sabotage} \
+             --node-count 2 --concurrency 2n --rate 20 --time-limit 12 --nemesis crash --nemesis-interval 3{flags}"
+        ))
+    };
+    for outage in outages() {
+        let seed = (1..=8).find(|seed| run(&outage, *seed, " --strict").code == Some(2)).expect(&outage);
+        run(&outage, seed, "").code(0).stdout("--strict");
+    }
+    for look_alike in ["read-only-followers", "write-once-key"] {
+        run(look_alike, 1, " --strict").code(0);
+    }
+}
+
+pub(super) fn look_alikes_of_outages_pass() {
+    let Some(bench) = Bench::new() else { return };
+    let strict = |story: &str| format!("{story}partial-outages = 'fail'");
+    for name in ["none", "read-only-followers", "former-leader"] {
+        run(&bench, &strict(STORY), name).code(0).stdout("requests (ok/failed/unknown): db1 ");
+    }
+    run(&bench, &strict(&STORY.replace("db{index}", "db1")), "standby").code(0);
+
+    // An outage could look exactly like these.
+    let removal = "{ at = '5s', kind = 'commands', command = 'remove', nodes = ['db2'] }, { at";
+    let removal = STORY.replace("{ at", removal);
+    run(&bench, &removal, "removed-member").code(0).stdout(CLIENT);
+    run(&bench, &strict(&removal), "removed-member").code(3).stdout(CLIENT);
+    run(&bench, STORY, "write-once-key").code(0).stdout("a key cannot be written");
+    run(&bench, &strict(STORY), "write-once-key").code(3).stdout(KEY);
+}
+
+pub(super) fn an_idle_server_must_be_declared() {
+    let Some(bench) = Bench::new() else { return };
+    let story = STORY.replace("db{index}", "db1");
+    run(&bench, &story, "spare").code(3).stdout("db2 exchanged no message");
+    run(&bench, &story.replace("ready =", "idle = true\nready ="), "spare").code(0);
+}
