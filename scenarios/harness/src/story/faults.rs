@@ -130,11 +130,10 @@ impl Stage {
         self.shared(|storm| {
             let stall = storm.stalls.get(&server).filter(|end| now < **end).map(|_| Kind::Stalls);
             storm
-                .outages
-                .get(&server)
-                .copied()
+                .active
+                .outage_of(server)
                 .or(stall)
-                .or(storm.slow.contains(&server).then_some(Kind::SlowNodes))
+                .or(storm.active.is_slow(server).then_some(Kind::SlowNodes))
         })
     }
 

@@ -18,6 +18,7 @@
 //!
 //! To inject a fixed sequence of faults instead, use a list of [`Strike`]s.
 
+mod active;
 mod aim;
 pub(crate) mod application;
 mod catch_up;
@@ -30,6 +31,8 @@ mod final_restart;
 pub(crate) mod inject;
 mod losses;
 mod mix;
+#[cfg(test)]
+mod overlap_tests;
 mod partition;
 mod past;
 mod profile;

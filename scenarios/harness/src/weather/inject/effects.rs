@@ -6,13 +6,13 @@ use std::time::Duration;
 use stormglass_sim::activity::{Action, DiskOperation, next_event};
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::fs::{Fault, FaultRule};
-use stormglass_sim::net::{Latency, LinkConfig};
-use stormglass_sim::time::{ClockFault, sleep};
+use stormglass_sim::time::sleep;
 use stormglass_sim::{Damage, NodeId};
 
 use super::{Cause, Due, Injector, POLL};
 use crate::support::units::span;
 use crate::weather::Kind;
+use crate::weather::active::Effect;
 use crate::weather::partition::{Cut, Shape};
 
 /// The time that a server has between SIGTERM and SIGKILL. That of executables is Docker's.
@@ -31,13 +31,7 @@ impl Injector<'_> {
         self.report(due, &Vec::from_iter(cuts.iter().map(|cut| cut.describe(self.world))).join("; "));
         cuts.iter().for_each(|cut| self.list_cut(due, cut));
         cuts.iter().for_each(|cut| cut.apply(self.world));
-        links.iter().for_each(|link| *self.cuts.borrow_mut().entry(*link).or_default() += 1);
-        self.end_of(due).await;
-        for [from, to] in links {
-            if *self.cuts.borrow_mut().entry([from, to]).and_modify(|count| *count -= 1).or_default() == 0 {
-                self.world.heal_one_way(from, to);
-            }
-        }
+        self.impose(links.into_iter().map(Effect::Cut).collect(), self.end_of(due)).await;
     }
 
     /// Returns the cuts between the targets of a partition and the peers that are exempt from faults.
@@ -97,17 +91,12 @@ impl Injector<'_> {
         self.list_fault(due, node, None);
         let end = self.end_of(due);
         match kind {
-            Kind::Pauses | Kind::ClientPauses => {
-                world.pause(node);
-                end.await;
-                world.resume(node);
-            }
+            Kind::Pauses | Kind::ClientPauses => self.impose(vec![Effect::Paused(node)], end).await,
             Kind::Clocks => {
                 // From 50 ms to 51 s.
                 let offset = 50_000_000 << (due.random % 11);
-                world.skew(node, ClockFault::Offset(if due.random >> 63 == 0 { offset } else { -offset }));
-                end.await;
-                world.skew(node, ClockFault::Offset(0));
+                let offset = if due.random >> 63 == 0 { offset } else { -offset };
+                self.impose(vec![Effect::Offset(node, offset)], end).await;
             }
             Kind::SyncErrors => self.fail_disk(due, node, Fault::SyncError).await,
             Kind::ReadErrors => self.fail_disk(due, node, Fault::ReadError).await,
@@ -121,10 +110,7 @@ impl Injector<'_> {
             }
             Kind::FullDisks => {
                 self.record(due, node, &format!("its disk is full for {}", span(self.left(&due.strike))));
-                let capacity = world.disk(node, |disk| disk.config().capacity);
-                world.disk(node, |disk| disk.leave_room(due.random % 256));
-                end.await;
-                world.disk(node, |disk| disk.configure(|config| config.capacity = capacity));
+                self.impose(vec![Effect::Full(node, due.random % 256)], end).await;
             }
             Kind::Resets => {
                 world.note_on(node, "fault: its connections are reset");
@@ -133,10 +119,12 @@ impl Injector<'_> {
             Kind::SlowNodes => self.slow_down(due, node).await,
             _ => {
                 assert!(kind.is_outage(), "{kind:?} has no effect");
-                self.stop(due, node).await;
-                end.await;
-                self.past.borrow_mut().recovering.push(node);
-                world.restart(node);
+                let downtime = async {
+                    self.stop(due, node).await;
+                    end.await;
+                    self.past.borrow_mut().recovering.push(node);
+                };
+                self.impose(vec![Effect::Down(node)], downtime).await;
             }
         }
     }
@@ -238,14 +226,6 @@ impl Injector<'_> {
 
     /// Delays each message and each sync of a node by 25 ms to 1.6 s.
     async fn slow_down(&self, due: &Due, node: NodeId) {
-        let world = self.world;
-        // Two slow nodes share a link, whose configuration the second would take for the normal one.
-        while !self.shared.borrow().slow.is_empty() {
-            if self.has_ended(due) {
-                return;
-            }
-            sleep(POLL).await;
-        }
         let delay = Duration::from_millis(25 << (due.random % 7));
         let at_most = if due.end.is_some() { "at most " } else { "" };
         self.record(
@@ -257,20 +237,11 @@ impl Injector<'_> {
                 span(self.left(&due.strike))
             ),
         );
-        self.shared.borrow_mut().slow.push(node);
         let exempt = self.shared.borrow().exempt.clone();
         let others = self.targets.all.iter().chain(&exempt).filter(|other| **other != node);
-        let links: Vec<[NodeId; 2]> = others.flat_map(|other| [[node, *other], [*other, node]]).collect();
-        let normal: Vec<LinkConfig> = links.iter().map(|[from, to]| world.link_config(*from, *to)).collect();
-        let (latency, sync) = (Latency::Constant(delay), world.disk(node, |disk| disk.config().sync));
-        for ([from, to], config) in links.iter().zip(&normal) {
-            world.link(*from, *to, LinkConfig { latency, ..config.clone() });
-        }
-        world.disk(node, |disk| disk.configure(|config| config.sync = latency));
-        self.end_of(due).await;
-        links.into_iter().zip(normal).for_each(|([from, to], config)| world.link(from, to, config));
-        world.disk(node, |disk| disk.configure(|config| config.sync = sync));
-        self.shared.borrow_mut().slow.clear();
+        let links = others.flat_map(|other| [[node, *other], [*other, node]]);
+        let effects = links.map(|link| Effect::SlowLink(link, delay)).chain([Effect::SlowDisk(node, delay)]);
+        self.impose(effects.collect(), self.end_of(due)).await;
     }
 
     /// Delays messages to `node`. A fault from a fixed sequence affects all the senders that it
@@ -284,8 +255,13 @@ impl Injector<'_> {
         if due.strike.others.is_empty() {
             senders.extend(&self.shared.borrow().exempt);
         }
-        senders.retain(|sender| *sender != node && !self.world.is_held(*sender, node));
+        // A link that the story itself holds must stay held.
+        let is_delayed =
+            |sender| self.shared.borrow().active.strongest(Effect::Held([sender, node])).is_some();
+        senders
+            .retain(|sender| *sender != node && (is_delayed(*sender) || !self.world.is_held(*sender, node)));
         if due.strike.drawn.is_some() {
+            senders.retain(|sender| !is_delayed(*sender));
             senders = Vec::from_iter(due.pick(&senders));
         }
         if senders.is_empty() {
@@ -299,9 +275,8 @@ impl Injector<'_> {
             node,
             &format!("messages from {} are delayed for {}", names.join(", "), span(self.left(&due.strike))),
         );
-        senders.iter().for_each(|sender| self.world.hold(*sender, node));
-        self.end_of(due).await;
-        senders.iter().for_each(|sender| self.world.release(*sender, node));
+        self.impose(senders.iter().map(|sender| Effect::Held([*sender, node])).collect(), self.end_of(due))
+            .await;
     }
 
     /// Suspends the thread that triggered the fault, or else the next thread that changes the disk.

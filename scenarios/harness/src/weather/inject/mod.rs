@@ -25,6 +25,7 @@ use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World};
 
 use self::roles::Leader;
+use super::active::{ActiveEffects, Effect};
 use super::aim::Traffic;
 use super::fault_plan::Chain;
 use super::losses::Losses;
@@ -48,9 +49,7 @@ pub(crate) struct Shared {
     pub(crate) on_wipe: Option<Hook>,
     pub(crate) on_failover: Option<failover::MoveName>,
     pub(crate) commands: BTreeMap<String, Hook>,
-    /// The outage of each server that has one.
-    pub(crate) outages: BTreeMap<NodeId, Kind>,
-    pub(crate) slow: Vec<NodeId>,
+    pub(crate) active: Rc<ActiveEffects>,
     /// The end of the latest stall of each disk.
     pub(crate) stalls: BTreeMap<NodeId, Duration>,
     pub(crate) losses: Losses,
@@ -158,8 +157,6 @@ struct Injector<'a> {
     /// The total time spent waiting for trigger log lines. Later faults are postponed by this much.
     postponed: Cell<Duration>,
     past: Rc<RefCell<Past>>,
-    /// The number of partitions that cut each link.
-    cuts: RefCell<BTreeMap<[NodeId; 2], usize>>,
 }
 
 /// Injects the faults of a plan, and returns when all have ended.
@@ -246,7 +243,6 @@ impl<'a> Injector<'a> {
             printer: Cell::default(),
             postponed: Cell::default(),
             past: Rc::default(),
-            cuts: RefCell::default(),
         }
     }
 
@@ -270,10 +266,6 @@ impl<'a> Injector<'a> {
     /// Returns whether a storm that lasts until `end` is over.
     fn is_over(&self, end: Duration) -> bool {
         self.now() >= end || self.has_ended_early()
-    }
-
-    fn has_ended(&self, due: &Due) -> bool {
-        due.end.clone().map_or(self.left(&due.strike).is_zero(), |end| end.now_or_never().is_some())
     }
 
     /// Waits until a fault ends.
@@ -393,8 +385,9 @@ impl<'a> Injector<'a> {
             return self.affect(due, node).await;
         }
         if due.strike.drawn.is_some() {
-            let has_room =
-                || down.get() < self.targets.max_down && !self.shared.borrow().outages.contains_key(&node);
+            let has_room = || {
+                down.get() < self.targets.max_down && self.shared.borrow().active.outage_of(node).is_none()
+            };
             while kind == Kind::Upgrades && !has_room() {
                 sleep(POLL).await;
             }
@@ -404,10 +397,14 @@ impl<'a> Injector<'a> {
             }
         }
         down.set(down.get() + 1);
-        self.shared.borrow_mut().outages.insert(node, kind);
-        self.affect(due, node).await;
-        self.shared.borrow_mut().outages.remove(&node);
+        self.impose(vec![Effect::Outage(node, kind)], self.affect(due, node)).await;
         down.set(down.get() - 1);
+    }
+
+    /// Keeps these effects until `end` completes.
+    async fn impose(&self, effects: Vec<Effect>, end: impl Future<Output = ()>) {
+        let active = self.shared.borrow().active.clone();
+        active.impose(self.world, effects, end.boxed_local()).await;
     }
 
     /// Returns the time until a strike ends.

@@ -32,7 +32,7 @@ impl Injector<'_> {
         }
         let is_available = |server: &NodeId| {
             self.world.is_up(*server)
-                && !self.shared.borrow().outages.contains_key(server)
+                && self.shared.borrow().active.outage_of(*server).is_none()
                 && !(roles.prefers_connected && self.is_in_minority(*server))
         };
         servers.order_by_key(|server| !is_available(server));
