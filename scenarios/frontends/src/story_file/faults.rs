@@ -54,6 +54,7 @@ impl Storm {
         }
         let cast = Cast {
             servers: positions.iter().map(|at| &nodes[*at]).collect(),
+            exempt: (0..nodes.len()).filter(|at| !positions.contains(at)).map(|at| &nodes[at]).collect(),
             clients: clients
                 .iter()
                 .filter(|client| client.phase == Phase::Storm && client.on.is_none())
@@ -172,6 +173,8 @@ fn is_called(member: &Member, name: &str) -> bool {
 /// Those that faults can strike.
 struct Cast<'a> {
     servers: Vec<&'a Member>,
+    /// The nodes that get no faults of their own, but may be at the other end of a link.
+    exempt: Vec<&'a Member>,
     clients: Vec<&'a Member>,
 }
 
@@ -264,6 +267,10 @@ impl Cast<'_> {
                 | Kind::Delays
         );
         let candidates = self.servers.iter().chain(self.clients.iter().filter(|_| hits_clients));
+        // A table that is only partly exempt stands for its other copies.
+        let is_named = |it: &&&Member| given.get_ref().contains(&it.host.name);
+        let peers = self.exempt.iter().filter(|_| matches!(kind, Kind::Partitions | Kind::Delays));
+        let candidates = candidates.chain(peers.filter(is_named));
         let mut all = Vec::new();
         for name in given.get_ref() {
             let hosts = Vec::from_iter(

@@ -29,6 +29,10 @@ pub(crate) const TESTS: &[Test] = &[
         an_adapter_that_never_starts_ends_the_run_with_its_error,
     ),
     ("evidence::a_declined_write_is_no_progress", a_declined_write_is_no_progress),
+    (
+        "evidence::partitions_cut_clients_off_if_the_servers_do_not_talk",
+        partitions_cut_clients_off_if_the_servers_do_not_talk,
+    ),
 ];
 
 const NODE: &str = "[[node]]\nname = 'db'\nrun = ['sh', 'c.sh']\nready = 'up'\n";
@@ -156,4 +160,22 @@ fn a_declined_write_is_no_progress() {
         *cas*) echo '{"ok":false}';; *read*) echo '{"output":null}';; *) echo '{"type":"fail"}';; esac; done"#;
     let Some(ran) = run(toml, script) else { return };
     ran.code(2).stdout("no write was acknowledged for 5 s");
+}
+
+fn partitions_cut_clients_off_if_the_servers_do_not_talk() {
+    let script = "import socket, sys, time
+server = socket.create_server(('', 80))
+while sys.argv[1] != 'c': server.accept()[0].close()
+while True:
+    time.sleep(.1)
+    for host in b'db1', b'db2', b'db3': socket.create_connection((host, 80), .2).close()";
+    let nodes = format!("[[node]]\nname = 'db'\ncount = 3\nready = 80\n{PYTHON}");
+    let start = format!("{nodes}[[client]]\nname = 'c'\nworkload = true\n{PYTHON}[faults]\nafter = '1s'\n");
+    let Some(folder) = story(&format!("{start}kinds = ['partitions']"), script).filter(|_| has_python())
+    else {
+        return;
+    };
+    call(folder.path(), "run s.toml --seed 1 --strategy rotation").code(1).stdout("TimeoutError");
+    let from_exempt = "exempt = ['db3']\nsequence = [{ at = '1s', kind = 'partitions', nodes = ['c'], from = ['db3'], for = '1s' }]";
+    run(&format!("{start}{from_exempt}"), script).unwrap().code(1).stdout("TimeoutError");
 }

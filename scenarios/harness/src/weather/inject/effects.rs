@@ -59,7 +59,11 @@ impl Injector<'_> {
             others.extend(clients);
         }
         others.retain(|other| !nodes.contains(other));
-        let Some(drawn) = due.strike.drawn else { return vec![Cut::both(&nodes, &others)] };
+        let Some(mut drawn) = due.strike.drawn else { return vec![Cut::both(&nodes, &others)] };
+        if has_peers && self.are_peers_silent() {
+            drawn.divides_clients = true;
+            drawn.shape = Shape::IsolateOne;
+        }
         nodes.extend(others);
         if drawn.shape == Shape::Bridge && nodes.len() > 2 {
             // The target is at one end of the bridge.
@@ -75,6 +79,14 @@ impl Injector<'_> {
                 .for_each(|(nth, client)| cut.add(*client, due.random.rotate_right(nth) & 1 == 0));
         }
         cuts
+    }
+
+    /// Returns whether the servers of a cluster test talk only to clients, so that a cut between them would block nothing.
+    fn are_peers_silent(&self) -> bool {
+        let servers = self.shared.borrow().groups.concat();
+        let has_sent =
+            |from: &NodeId| servers.iter().any(|to| to != from && self.world.sent(*from, *to).messages > 0);
+        self.targets.clients().iter().any(has_sent) && !servers.iter().any(has_sent)
     }
 
     /// Applies any fault but a partition to a node, and returns when it has ended.
