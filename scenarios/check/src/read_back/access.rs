@@ -100,7 +100,10 @@ pub fn changes(operation: &Operation) -> bool {
 /// Describes for the recovery rule an operation that has ended at the time `end`.
 pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
     let writes = accesses(operation).into_iter().filter(|it| !matches!(it.verb, Verb::Read | Verb::Lookup));
-    let keys = BTreeSet::from_iter(writes.filter_map(|write| write.key));
+    let mut keys = BTreeSet::from_iter(writes.filter_map(|write| write.key));
+    if Verb::of(&operation.f) == Verb::Transfer {
+        keys.extend(["from", "to"].iter().filter_map(|side| operation.value.get(side)).map(canonical));
+    }
     let access = match changes(operation) {
         true => availability::Access::Write(Vec::from_iter(keys)),
         false => availability::Access::Read,

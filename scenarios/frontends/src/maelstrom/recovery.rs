@@ -58,9 +58,8 @@ impl Test {
                 }
             }
         }
-        let hint = if self.settings.strict { "" } else { STRICT };
         for outage in self.availability(|it| it.outages()) {
-            self.stage.evidence(|evidence| outage.record(evidence, hint));
+            self.stage.evidence(|evidence| outage.record(evidence, STRICT));
         }
     }
 }

@@ -60,7 +60,7 @@ async fn run(stage: Stage, store: Store) {
     let messages = (stage.seed().0 == store.test.seed).then(String::new);
     // Maelstrom itself tolerates nodes that stay unavailable.
     let availability =
-        Availability::new(if settings.strict { PartialOutages::Auto } else { PartialOutages::Warn });
+        Availability::new(if settings.strict { PartialOutages::Fail } else { PartialOutages::Warn });
     let journal = Rc::new(RefCell::new(Journal { messages, availability, ..Journal::default() }));
     let network = Network::new(world, journal.clone());
     let nodes: Vec<Node> =

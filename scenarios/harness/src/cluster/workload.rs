@@ -14,7 +14,7 @@ use crate::support::dice::Dice;
 use crate::{Call, History, Stage};
 
 /// How often the user's generator is asked for an operation that suits a probe.
-const MAX_DRAWS: usize = 500;
+const MAX_DRAWS: usize = 200;
 
 /// The operations of a cluster test, and the model against which their history must be linearizable.
 ///

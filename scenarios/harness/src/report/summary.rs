@@ -228,7 +228,8 @@ fn extras(tally: &StoryTally) -> String {
     if let untested @ 1.. = tally.tested.untested_runs() {
         extras.push_str(&format!("  {untested} tested nothing"));
     }
-    if tally.slowest_convergence_ns > 0 {
+    // A run that is undecided may not have recovered at all.
+    if tally.slowest_convergence_ns > 0 && tally.undecided == 0 {
         let slowest = span(Duration::from_nanos(tally.slowest_convergence_ns));
         extras.push_str(&format!("  recovered within {slowest}"));
     }

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use stormglass_harness::internal::cluster::availability::Probe;
+use stormglass_harness::internal::cluster::availability::{Probe, Task};
 use stormglass_harness::internal::cluster::generator::Bias;
 use stormglass_harness::internal::cluster::{self, Driver, Ending, Keep, Pace, Purpose};
 use stormglass_harness::internal::verdict::{End, Expectation, Process, Subject};
@@ -96,6 +96,10 @@ impl cluster::Adapter for Adapter {
 
     async fn probe(&mut self, probe: &Probe, random: u64, keep: Keep, limit: Duration) {
         let Some(operation) = self.workload.generator.borrow_mut().probe(&probe.task, random) else { return };
+        let is_running = self.run.log.clone().is_some_and(|log| self.prepare(&log)) && !self.has_ended;
+        if is_running && probe.task == (Task::Reach { is_fresh: true }) {
+            self.kill().await;
+        }
         self.perform_generated(&operation, Purpose::Probe(keep), limit).await;
     }
 
@@ -241,6 +245,12 @@ impl Adapter {
         }
     }
 
+    async fn kill(&mut self) {
+        self.job.as_ref().map_or_else(|| self.run.world.stop(self.host), Job::kill);
+        while let Some(Some(_)) = self.lines.recv().await {}
+        self.has_ended = true;
+    }
+
     /// Returns the next line; `None` if the adapter has ended, or was killed for having none.
     async fn receive(&mut self, limit: Duration) -> Option<Vec<u8>> {
         let world = self.run.world;
@@ -251,8 +261,7 @@ impl Adapter {
             }
             // Killing a paused client would end its pause.
             if !std::mem::replace(&mut was_paused, world.is_paused(self.host)) && !was_paused {
-                self.job.as_ref().map_or_else(|| world.stop(self.host), Job::kill);
-                while let Some(Some(_)) = self.lines.recv().await {}
+                self.kill().await;
                 break None;
             }
         };

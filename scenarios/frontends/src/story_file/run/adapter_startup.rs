@@ -14,9 +14,9 @@ use crate::story_file::member::Member;
 /// The number of exits after which an adapter that has done nothing else is given up.
 const MAX_EXITS: u32 = 4;
 
-/// The number for an adapter on a server's node, where the network does not show whether it has tried to work.
-/// Only its exits after the storm count.
-const MAX_EXITS_OF_GUEST: u32 = 40;
+/// The number for an adapter that prints no error, or runs on a server's node, where the network does not show whether
+/// it has tried to work. Only its exits after the storm count.
+const MAX_UNCLEAR_EXITS: u32 = 40;
 
 pub(super) struct Startup {
     run: Rc<Run>,
@@ -42,11 +42,12 @@ impl Startup {
             world.failed_attempt(host).is_some()
                 || world.all_nodes().any(|node| node != host && world.sent(host, node).messages > 0)
         };
+        let is_unclear = self.is_guest || end.output.is_empty();
         let may_be_explained =
-            if self.is_guest { !self.run.phases.is_calm() } else { world.id(name).is_some_and(has_tried) };
+            is_unclear && !self.run.phases.is_calm() || world.id(name).is_some_and(has_tried);
         let Some(exits) = self.exits.get().filter(|_| !may_be_explained) else { return };
         self.exits.set(Some(exits + 1));
-        if exits + 1 == if self.is_guest { MAX_EXITS_OF_GUEST } else { MAX_EXITS } {
+        if exits + 1 >= if is_unclear { MAX_UNCLEAR_EXITS } else { MAX_EXITS } {
             let witness = format!(
                 "the adapter {name} does not start\nit keeps ending with {} before its first answer{}",
                 end.exit, end.output

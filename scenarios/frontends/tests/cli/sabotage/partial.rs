@@ -50,6 +50,14 @@ pub(super) fn no_partial_outage_passes() {
     run(&bench, &with_audit, "one-key").code(3).stdout(KEY);
     run(&bench, &format!("{STORY}partial-outages = 'warn'"), "one-server").code(0).stdout(CLIENT);
     run(&bench, &format!("{STORY}partial-outages = true"), "none").code(64);
+    let bank = STORY
+        .replace("model = 'kv'", "workload = 'bank'\ntotal = 100")
+        .replace("env.", "env.WORKLOAD = 'bank'\nenv.");
+    run(&bench, &bank, "one-key").code(3).stdout("writes of the key 2 keep failing");
+    // These clients leave their server for good when it fails.
+    let with_failover = STORY.replace("{index}}'", "{index}}', '{address of db1}'").replace("'10ms'", "'2s'");
+    run(&bench, &with_failover, "one-server+closing").code(3).stdout("fewer servers answer");
+    run(&bench, &with_failover, "none").code(0);
     run(&bench, STORY, "read-only-after-restart").code(3).stdout("writes keep failing");
 }
 
@@ -65,9 +73,8 @@ pub(super) fn maelstrom_tolerates_partial_outages_unless_it_is_strict() {
         let seed = (1..=8).find(|seed| run(&outage, *seed, " --strict").code == Some(2)).expect(&outage);
         run(&outage, seed, "").code(0).stdout("--strict");
     }
-    for look_alike in ["read-only-followers", "write-once-key"] {
-        run(look_alike, 1, " --strict").code(0);
-    }
+    run("read-only-followers", 1, " --strict").code(0);
+    run("write-once-key", 1, "").code(0);
 }
 
 pub(super) fn look_alikes_of_outages_pass() {

@@ -175,7 +175,7 @@ static int is_silent(void) { return broken("never-answers") || broken_after_rest
 
 // Returns whether a write meets a partial outage, or a correct refusal that looks like one.
 static int is_turned_away(void) {
-    long key = number("key");
+    long key = !is_op("transfer") ? number("key") : number("from") == 2 ? 2 : number("to");
     if (only_reads()) return 0;
     if (broken("write-once-key")) return is_primary && key == 2 && latest(key);
     if (broken("read-only-followers")) return !is_primary;
@@ -325,5 +325,6 @@ int main(int argc, char **argv) {
     if (!strcmp(argv[1], "serve")) serve(argv[2]);
     if (!strcmp(argv[1], "ping")) return strcpy(request, "{\"op\":\"echo\"}\n"), !ask(argv[2]);
     if (strcmp(argv[1], "adapt")) return run_client(argv[2], !strcmp(argv[1], "print"));
-    while (fgets(request, MAX_LINE, stdin)) ask(argv[2]), fputs(answer, stdout);
+    for (int server = 2; fgets(request, MAX_LINE, stdin); fputs(answer, stdout))
+        if (!ask(argv[server]) && server + 1 < argc) server++;
 }

@@ -227,7 +227,14 @@ impl Generator {
     pub fn probe(&mut self, task: &Task, random: u64) -> Option<Op> {
         match task {
             Task::Read => self.final_reads(1).into_iter().next(),
-            Task::Write => Some(self.write(None, random)),
+            Task::Write | Task::Reach { .. } => Some(self.write(None, random)),
+            Task::WriteKey(account) if self.settings.mix == Mix::Bank => {
+                let own = account.parse().ok().filter(|it| *it < ACCOUNTS)?;
+                let other = (own + 1 + random / 2 % (ACCOUNTS - 1)) % ACCOUNTS;
+                // Either account may be empty.
+                let [from, to] = if random.is_multiple_of(2) { [own, other] } else { [other, own] };
+                Some(Op::Transfer { from, to, amount: 1 })
+            }
             Task::WriteKey(key) => {
                 let key = key.parse().ok().filter(|key| *key < self.next_key)?;
                 Some(self.write(Some(key), random))

@@ -14,15 +14,25 @@ pub struct Meter {
     availability: RefCell<Availability>,
     pub(super) servers: RefCell<Vec<NodeId>>,
     /// For a client's node and a server, their messages until the end of the client's latest operation.
-    counted: RefCell<BTreeMap<[NodeId; 2], Exchange>>,
+    counted: RefCell<BTreeMap<[NodeId; 2], Counts>>,
 }
 
+/// The numbers of messages between a client and a server.
+#[derive(Clone, Copy, Default)]
+struct Counts {
+    sent: u64,
+    received: u64,
+    /// Of these, the ones with data.
+    requests: u64,
+    replies: u64,
+    latest: Exchange,
+}
+
+/// What passed between a client and a server during one operation.
 #[derive(Clone, Copy, Default)]
 struct Exchange {
-    /// All messages of the client, including attempts to connect.
-    requests: u64,
-    /// The server's messages with data.
-    replies: u64,
+    was_asked: bool,
+    has_replied: bool,
 }
 
 impl Meter {
@@ -57,7 +67,7 @@ impl Meter {
         }
     }
 
-    /// Counts an operation for each server to which the client on `host` has sent anything meanwhile.
+    /// Counts an operation for each server that the client on `host` has asked meanwhile.
     pub fn add_contacts(&self, host: NodeId, operation: &Attempt) {
         let world = self.stage.world();
         if self.servers.borrow().contains(&host) {
@@ -67,15 +77,16 @@ impl Meter {
         }
         for &server in self.servers.borrow().iter() {
             let exchange = self.take_exchange(host, server);
-            if exchange.requests > 0 {
-                self.with(|it| it.add_contact(&world.name(server), operation, exchange.replies > 0));
+            // The reply of a slow server may arrive during the next operation.
+            if exchange.was_asked || exchange.has_replied {
+                self.with(|it| it.add_contact(&world.name(server), operation, exchange.has_replied));
             }
         }
     }
 
     /// Adds a request that the client on `host` was told to send to this server.
     pub(crate) fn add_request(&self, host: NodeId, server: NodeId, request: &Attempt) {
-        let has_replied = self.take_exchange(host, server).replies > 0;
+        let has_replied = self.take_exchange(host, server).has_replied;
         self.with(|it| it.add_request(&self.stage.world().name(server), request, has_replied));
         if has_replied && request.ending.is_answer() {
             self.stage.note_ready(server, request.during.start);
@@ -85,15 +96,21 @@ impl Meter {
     /// Returns the messages since the previous call for these nodes.
     fn take_exchange(&self, host: NodeId, server: NodeId) -> Exchange {
         let world = self.stage.world();
-        let all = Exchange {
-            requests: world.sent(host, server).messages,
-            replies: world.data_messages(server, host),
+        let earlier = self.counted.borrow().get(&[host, server]).copied().unwrap_or_default();
+        let (sent, received) = (world.sent(host, server).messages, world.sent(server, host).messages);
+        let (requests, replies) = (world.data_messages(host, server), world.data_messages(server, host));
+        // Messages without data also close the previous connection, or keep an idle one alive.
+        let has_tried = sent > earlier.sent
+            && (!world.accepts_connections(server)
+                || received == earlier.received && !earlier.latest.has_replied);
+        let latest = Exchange {
+            was_asked: requests > earlier.requests || has_tried,
+            has_replied: replies > earlier.replies,
         };
-        let earlier = self.counted.borrow_mut().insert([host, server], all).unwrap_or_default();
-        Exchange {
-            requests: all.requests - earlier.requests,
-            replies: all.replies.saturating_sub(earlier.replies),
-        }
+        self.counted
+            .borrow_mut()
+            .insert([host, server], Counts { sent, received, requests, replies, latest });
+        latest
     }
 
     /// Adds the outcomes of each server's requests to the evidence.

@@ -24,7 +24,7 @@ impl Phases {
         let mut has_recovered = true;
         loop {
             if probes_first && has_recovered {
-                self.wait_until_ready(&cast.servers, READY_AGAIN).await;
+                self.recover(cast).await?;
                 self.expect_recovery();
                 has_recovered = self.probe(cast, driver, front_end, Keep::InHistory).await;
             }

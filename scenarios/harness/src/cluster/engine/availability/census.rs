@@ -24,7 +24,7 @@ pub(super) struct Record {
     /// Whether an attempt has succeeded that began after the recovery.
     pub(super) has_recovered: bool,
     /// The number of attempts that began after the recovery.
-    tries: u64,
+    pub(super) tries: u64,
     /// The end of the latest failed attempt that began after the recovery.
     failed_at: Option<Duration>,
 }
@@ -65,8 +65,17 @@ impl Record {
     }
 
     /// Returns whether it was tried repeatedly after the recovery, always without success.
-    pub(super) fn is_down(&self) -> bool {
+    pub(super) fn is_fruitless(&self) -> bool {
         self.tries >= MIN_TRIES && !self.has_recovered
+    }
+
+    /// Returns whether it has failed since the recovery, and has not succeeded.
+    pub(super) fn is_suspect(&self) -> bool {
+        self.failed_at.is_some() && !self.has_recovered
+    }
+
+    pub(super) fn is_down(&self) -> bool {
+        self.is_fruitless() && self.is_suspect()
     }
 
     pub(super) fn has_failed_since(&self, time: Duration) -> bool {
@@ -80,6 +89,10 @@ pub(super) struct Census {
     pub(super) members: BTreeMap<String, Record>,
     /// The most members that worked at the same time before the first fault.
     baseline: usize,
+    /// Whether some member failed before the first fault, as a follower does.
+    has_roles: bool,
+    /// The most members that are known to have worked at the same time before the recovery.
+    known: usize,
 }
 
 /// Fewer members work than before.
@@ -93,6 +106,7 @@ pub(super) struct Shortfall {
 impl Census {
     pub(super) fn take_baseline(&mut self) {
         self.members.values_mut().for_each(|member| member.worked_before_faults = member.works());
+        self.has_roles = self.count(|member| member.has_failed_last) > 0;
         let working = self.count(Record::works);
         self.baseline = self.peak().max(if working >= BEYOND_HANDOVER { working } else { 0 });
     }
@@ -111,11 +125,20 @@ impl Census {
         all.map(|series| self.count(|member| worked_at(member, series.start))).max().unwrap_or(0)
     }
 
-    /// Returns how many members must work. The first fault often comes early, so the storm is evidence too,
-    /// except for two members out of more: a deposed leader may still serve beside its successor.
-    fn expected(&self) -> usize {
+    /// Prepares for the count after the recovery. The first fault often comes early, so the storm is evidence too,
+    /// except for two members out of more: a deposed leader may still serve along with its successor.
+    pub(super) fn begin_recovered(&mut self) {
+        self.members.values_mut().for_each(Record::forget_recovery);
         let peak = self.peak();
-        self.baseline.max(if peak >= BEYOND_HANDOVER.min(self.members.len()) { peak } else { 0 })
+        self.known =
+            self.baseline.max(if peak >= BEYOND_HANDOVER.min(self.members.len()) { peak } else { 0 });
+    }
+
+    /// Returns how many members must work. If several do and none has shown a role, one that had not been tried
+    /// before the faults makes up for no other.
+    fn expected(&self) -> usize {
+        let is_uniform = !self.has_roles && self.known.max(self.count(|it| it.has_recovered)) > 1;
+        self.known.max(self.count(|it| is_uniform && (it.worked_before_faults || it.has_recovered)))
     }
 
     /// Returns whether enough members have shown that they work after the recovery.
@@ -125,7 +148,7 @@ impl Census {
 
     /// Returns whether a member that is needed has worked, and has only failed since the recovery.
     pub(super) fn has_suspect(&self) -> bool {
-        self.count(|it| it.successes > 0 && it.tries > 0 && !it.has_recovered) > 0 && !self.has_recovered()
+        self.count(|it| it.successes > 0 && it.is_suspect()) > 0 && !self.has_recovered()
     }
 
     /// Compares the members that work with those expected. Only a failure since the time `late` is certain.
@@ -142,9 +165,8 @@ impl Census {
         let lost = self.members.iter().filter(|(_, member)| member.successes > 0 && member.is_down());
         Some(Shortfall {
             names: lost.map(|(name, _)| name.clone()).collect(),
-            is_certain: has_survivor
-                && has_loss
-                && (working < self.baseline || expected == self.members.len()),
+            // If not all have worked at once, there may be several roles, and one member may have taken two.
+            is_certain: has_survivor && has_loss && self.known == self.members.len(),
         })
     }
 }

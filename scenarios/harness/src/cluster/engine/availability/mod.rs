@@ -135,8 +135,8 @@ impl Availability {
     pub fn begin_recovered(&mut self, from: Duration) {
         self.begin_faults();
         self.recovered_from = Some(from);
-        let members = self.censuses.values_mut().flat_map(|census| census.members.values_mut());
-        members.chain(self.keys.values_mut()).chain([&mut self.writes]).for_each(Record::forget_recovery);
+        self.censuses.values_mut().for_each(Census::begin_recovered);
+        self.keys.values_mut().chain([&mut self.writes]).for_each(Record::forget_recovery);
         // No write may have met the outage of a key yet, if the last fault has caused it.
         let mut keys = Vec::from_iter(&self.keys);
         keys.sort_by_key(|(_, key)| std::cmp::Reverse(key.successes));
@@ -201,7 +201,7 @@ impl Availability {
     /// Returns what has been tried since the recovery and does not work, without the effects of other outages.
     pub fn outages(&self) -> Vec<Outage> {
         let Some(from) = self.recovered_from else { return Vec::new() };
-        if self.lacks_write() && self.writes.is_down() {
+        if self.lacks_write() && self.writes.is_fruitless() {
             let prevents_pass = !self.may_refuse || self.policy == PartialOutages::Fail;
             return vec![Outage { gap: Gap::NoWriteAfterRecovery, prevents_pass }];
         }
@@ -213,13 +213,10 @@ impl Availability {
             Some(self.partial_outage(gap, shortfall.is_certain && !self.may_have_shrunk))
         });
         // A key that was never overwritten may be one that can be written only once.
-        let of_keys =
-            self.keys.iter().filter(|(name, key)| key.is_down() && self.due_keys.contains(name)).map(
-                |(name, key)| {
-                    let is_certain = key.successes > 1 && key.has_failed_since(late);
-                    self.partial_outage(Gap::KeyNotWritable { key: name.clone() }, is_certain)
-                },
-            );
+        let of_keys = self.due_keys.iter().filter(|name| self.keys[*name].is_down()).map(|name| {
+            let is_certain = self.keys[name].successes > 1 && self.keys[name].has_failed_since(late);
+            self.partial_outage(Gap::KeyNotWritable { key: name.clone() }, is_certain)
+        });
         let is_mild = |outage: &Outage| !outage.prevents_pass;
         of_members.min_by_key(is_mild).into_iter().chain(of_keys.min_by_key(is_mild)).collect()
     }

@@ -1,6 +1,6 @@
 //! Chooses the operations that show whether a system has recovered, and decides when to give up.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::{Availability, Census};
@@ -37,6 +37,11 @@ pub enum Task {
     Write,
     /// A write of this key.
     WriteKey(String),
+    /// Any write, with which a client that chooses its servers itself may reach one that has not answered yet.
+    Reach {
+        /// Whether to restart the client first, so that it forgets which servers have failed.
+        is_fresh: bool,
+    },
 }
 
 /// What a front end is to do next.
@@ -59,13 +64,28 @@ pub struct Probes {
     rounds: u32,
     /// The least number of probes that a round has begun with.
     fewest: usize,
+    /// The keys of all probes so far, and the latest of this round.
+    probed_keys: BTreeSet<String>,
+    last_key: Option<String>,
+    has_restarted_clients: bool,
 }
 
 impl Probes {
     /// Plans probes by these clients from the time `now` on.
     pub fn new(clients: Vec<String>, now: Duration, timeout: Duration) -> Probes {
         let (give_up_at, round) = (now + timeout, VecDeque::new());
-        Probes { clients, timeout, give_up_at, may_write: true, round, rounds: 0, fewest: usize::MAX }
+        Probes {
+            clients,
+            timeout,
+            give_up_at,
+            may_write: true,
+            round,
+            rounds: 0,
+            fewest: usize::MAX,
+            probed_keys: BTreeSet::new(),
+            last_key: None,
+            has_restarted_clients: false,
+        }
     }
 
     /// Leaves out all writes, so that the probes only wait until the servers answer.
@@ -79,13 +99,25 @@ impl Probes {
             if !availability.needs(&probe) {
                 continue;
             }
-            // Each failure may cost a timeout, and one key is enough for a verdict.
-            let first_key = availability.due_keys.iter().find(|key| !availability.keys[*key].has_recovered);
-            if !matches!(&probe.task, Task::WriteKey(key) if Some(key) != first_key) {
-                return Some(Next::Probe(probe));
+            if let Task::WriteKey(key) = &probe.task {
+                // Each failure may cost a timeout, and one key is enough for a verdict.
+                if self
+                    .last_key
+                    .as_ref()
+                    .is_some_and(|last| last != key && availability.keys[last].is_suspect())
+                {
+                    break;
+                }
+                self.last_key = Some(key.clone());
+                self.probed_keys.insert(key.clone());
             }
+            return Some(Next::Probe(probe));
         }
+        self.last_key = None;
         self.round = self.candidates(availability).filter(|probe| availability.needs(probe)).collect();
+        if self.round.is_empty() && self.may_write {
+            self.reach_other_servers(availability);
+        }
         if self.round.len() < self.fewest {
             self.fewest = self.round.len();
             self.rounds = 0;
@@ -102,6 +134,24 @@ impl Probes {
         Some(Next::Pause(pause.min(MAX_PAUSE).min(self.timeout / MIN_ROUNDS)))
     }
 
+    /// Plans a round for the servers that the clients have left. It comes last, since a restart also repairs a client.
+    fn reach_other_servers(&mut self, availability: &Availability) {
+        let Some(servers) = availability.missing_servers() else { return };
+        if !std::mem::replace(&mut self.has_restarted_clients, true) {
+            self.fewest = usize::MAX;
+        } else if !servers.has_suspect() {
+            return;
+        }
+        for client in &self.clients {
+            let probe = |nth| Probe {
+                client: client.clone(),
+                server: None,
+                task: Task::Reach { is_fresh: nth == 0 },
+            };
+            self.round.extend((0..servers.members.len()).map(probe));
+        }
+    }
+
     fn candidates(&self, availability: &Availability) -> impl Iterator<Item = Probe> {
         let mut all = Vec::new();
         if let Some(client) = self.clients.iter().cycle().nth(self.rounds as usize) {
@@ -114,12 +164,15 @@ impl Probes {
                 all.extend(availability.outcomes.keys().filter(|_| availability.chooses_servers()).map(on));
             }
         }
+        // A workload may be unable to draw a write of a given key.
+        let is_possible =
+            |key: &&String| !self.probed_keys.contains(*key) || availability.keys[*key].tries > 0;
+        let keys = availability.due_keys.iter().filter(is_possible);
         // The clients that have written last come first, since the others may wait for a follower.
         let writers = availability.censuses.get(&Ability::ClientWrites);
         let mut clients = self.clients.clone();
         clients.sort_by_key(|name| !writers.and_then(|it| it.members.get(name)).is_some_and(|it| it.works()));
-        for task in [Task::Write].into_iter().chain(availability.due_keys.iter().cloned().map(Task::WriteKey))
-        {
+        for task in [Task::Write].into_iter().chain(keys.cloned().map(Task::WriteKey)) {
             all.extend(clients.iter().map(|it| Probe {
                 client: it.clone(),
                 server: None,
@@ -137,6 +190,11 @@ impl Availability {
             .any(|ability| self.censuses.contains_key(ability))
     }
 
+    /// Returns the servers, if the clients choose among them and too few have answered since the recovery.
+    fn missing_servers(&self) -> Option<&Census> {
+        self.censuses.get(&Ability::ServerAnswers).filter(|it| !self.chooses_servers() && !it.has_recovered())
+    }
+
     /// Returns whether a probe could show something that is not known yet.
     fn needs(&self, probe: &Probe) -> bool {
         let lacks = |ability, name: &String| {
@@ -150,13 +208,8 @@ impl Availability {
                 lacks(Ability::ServerAnswers, server) || lacks(Ability::ServerReads, server)
             }
             (Task::Write, Some(server)) => lacks(Ability::ServerWrites, server),
-            (_, None) => {
-                // Clients that choose their servers themselves may try a silent one again.
-                let answers = self.censuses.get(&Ability::ServerAnswers).filter(|_| !self.chooses_servers());
-                self.lacks_write()
-                    || lacks(Ability::ClientWrites, &probe.client)
-                    || answers.is_some_and(Census::has_suspect)
-            }
+            (Task::Reach { .. }, _) => self.missing_servers().is_some(),
+            (_, None) => self.lacks_write() || lacks(Ability::ClientWrites, &probe.client),
         }
     }
 }

@@ -111,3 +111,15 @@ fn a_key_that_was_written_only_once_hides_no_locked_one() {
     let run = auto(&|client, key| key != "a" || client == "c1");
     assert_eq!(run.probe(&|_, key| key != "a" && key != "c"), key("c", true));
 }
+
+#[test]
+fn two_roles_that_move_to_one_client_are_only_a_warning() {
+    assert_eq!(auto(&|client, _| client != "c3").probe(&|client, _| client == "c1"), clients(&["c2"], false));
+}
+
+#[test]
+fn a_client_that_had_not_tried_makes_up_for_no_other() {
+    let mut run = Run { availability: Availability::default(), now: SECOND };
+    ["c2", "c3", "c2", "c3"].into_iter().for_each(|client| run.write(client, "a", WORKS));
+    assert_eq!(run.probe(&|client, _| client != "c2"), clients(&["c2"], false));
+}
