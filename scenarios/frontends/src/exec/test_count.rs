@@ -18,6 +18,11 @@ const NONE_FOUND: [&str; 7] = [
 /// example, `Summary("Ran ", " test")` matches `Ran 3 tests`.
 struct Summary(&'static str, &'static str);
 
+const NODE_TAP: Summary = Summary("# pass ", "");
+
+/// The parts of a summary line that count skipped tests which its total includes, for Surefire and RSpec.
+const SKIPPED: [Summary; 2] = [Summary("Skipped: ", ""), Summary("", " pending")];
+
 const SUMMARIES: [Summary; 12] = [
     // The summary lines of Rust, Python's unittest, GoogleTest and CTest.
     Summary("test result: ok. ", " passed"),
@@ -29,7 +34,7 @@ const SUMMARIES: [Summary; 12] = [
     Summary("[WARNING] Tests run: ", ","),
     Summary("OK (", " test"),
     // The summary lines of Node.js, Mocha, RSpec and Minitest.
-    Summary("# pass ", ""),
+    NODE_TAP,
     Summary("ℹ pass ", ""),
     Summary("", " passing ("),
     Summary("", " examples, 0 failures"),
@@ -47,6 +52,8 @@ pub(super) struct TestCount {
     /// afterwards.
     follows_go_warning: bool,
     go: GoResults,
+    /// The value of `tests` when the current TAP stream began.
+    before_tap: Option<u64>,
 }
 
 /// The results that `go test -v` has printed.
@@ -88,6 +95,12 @@ impl TestCount {
             self.tests = self.tests.saturating_sub(skipped);
             self.has_empty_suite = true;
         }
+        if line.starts_with("TAP version ") {
+            self.before_tap = Some(self.tests);
+        } else if NODE_TAP.count(line).is_some() {
+            // The summary replaces the `ok` lines, which Node also prints for a suite of skipped tests.
+            self.tests = self.before_tap.take().unwrap_or(self.tests);
+        }
         self.go.read(line);
         let count = match line {
             _ if self.go.are_all_skipped() && (line == "PASS" || line.starts_with("ok  \t")) => Some(0),
@@ -124,7 +137,8 @@ fn count_in(line: &str) -> Option<u64> {
         return Some(0);
     }
     if let Some(count) = SUMMARIES.iter().find_map(|summary| summary.count(line)) {
-        return Some(count);
+        let skipped = line.split(", ").find_map(|part| SKIPPED.iter().find_map(|it| it.count(part)));
+        return Some(count.saturating_sub(skipped.unwrap_or(0)));
     }
     // `go test` prints `ok` for a passing package, and TAP prints it for a passing test.
     if line.starts_with("ok ") {
@@ -146,6 +160,22 @@ fn count_in(line: &str) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn suites_and_skipped_tests_do_not_count() {
+        for (output, is_zero) in [
+            ("TAP version 13\n  ok 1 - a # SKIP\nok 1 - shop\n# pass 0", true),
+            ("TAP version 13\n  ok 1 - a\nok 1 - shop\n# pass 1", false),
+            ("Ran 1 test\nTAP version 13\nok 1 - shop\n# pass 0", false),
+            ("[WARNING] Tests run: 2, Failures: 0, Errors: 0, Skipped: 2", true),
+            ("2 examples, 0 failures, 2 pending", true),
+            ("2 examples, 0 failures, 1 pending", false),
+        ] {
+            let mut count = TestCount::default();
+            output.lines().for_each(|line| count.read(line.as_bytes()));
+            assert_eq!(count.is_zero(), is_zero, "{output}");
+        }
+    }
 
     #[test]
     fn skipped_go_tests_do_not_count() {
