@@ -12,6 +12,7 @@ pub(crate) const TESTS: &[Test] = &[
     ),
     ("invariants::one_that_matches_nothing_is_no_pass", one_that_matches_nothing_is_no_pass),
     ("invariants::mistakes_name_their_line", mistakes_name_their_line),
+    ("invariants::lines_conflict_if_their_nodes_send_later", lines_conflict_if_their_nodes_send_later),
 ];
 
 /// Returns a story file with two nodes, the first of which restarts. `invariant` starts on line 8.
@@ -77,5 +78,17 @@ fn mistakes_name_their_line() {
         (format!("{TERM}never = true\nwithin = '1s'"), ":10: `within` needs `at-most`"),
     ] {
         run(&with(&table), "").map(|ran| ran.code(64).stderr(message));
+    }
+}
+
+fn lines_conflict_if_their_nodes_send_later() {
+    let toml = format!(
+        "[[node]]\nname = 'db'\ncount = 2\nrun = 'bash c.sh {{index}}'\n\
+        [[invariant]]\n{TERM}one = 'node'\nper = ['term']\nonce-sent = true"
+    );
+    for (senders, code) in [(1, 0), (2, 1)] {
+        let script =
+            format!("echo term 1; sleep 1; (($1 <= {senders})) && echo >/dev/udp/db$((3 - $1))/7; sleep 999");
+        run(&toml, &script).map(|ran| ran.code(code));
     }
 }

@@ -15,6 +15,7 @@ use crate::support::terminal::printable;
 use crate::support::units::span;
 
 /// A log line that has matched the invariant's pattern.
+#[derive(Clone)]
 struct Line {
     node: NodeId,
     start: u64,
@@ -26,6 +27,12 @@ struct Line {
     value: String,
 }
 
+/// Two lines of different nodes that violate the rule as soon as both nodes have sent a message.
+struct Contradiction {
+    earlier: Line,
+    later: Line,
+}
+
 /// The state of one invariant in a run.
 pub struct Monitor {
     stage: Stage,
@@ -34,6 +41,7 @@ pub struct Monitor {
     invariant: Invariant,
     /// The earlier lines that a new line may conflict with, grouped by the values named in `per`.
     lines: RefCell<BTreeMap<Vec<String>, VecDeque<Line>>>,
+    unsent: RefCell<Vec<Contradiction>>,
     /// Whether any node has printed a line, matching or not.
     has_read: Cell<bool>,
 }
@@ -47,6 +55,7 @@ impl Monitor {
             pattern,
             invariant,
             lines: RefCell::default(),
+            unsent: RefCell::default(),
             has_read: Cell::default(),
         };
         if monitor.invariant.is_rare && monitor.needs_match() {
@@ -67,6 +76,7 @@ impl Monitor {
     pub fn observe(&self, node: NodeId, text: &str) {
         let Monitor { name, pattern, invariant: Invariant { per, rule, .. }, .. } = self;
         self.has_read.set(true);
+        self.check_unsent();
         let Some(groups) = pattern.captures(text) else { return };
         let world = self.stage.world();
         let start = world.starts(node);
@@ -98,11 +108,38 @@ impl Monitor {
         }
         let earlier = all.entry(per.iter().map(value_of).collect()).or_default();
         if let Some(conflict) = self.conflict(earlier, &line) {
-            let violation = Violation::new("claim", name, format!("{name}: {conflict}{}", self.quote(&line)));
-            let identity = Identity::Assertion { message: name.clone() };
-            self.stage.report(vec![Failure::new(Verdict::Safety, violation).identified_as(identity)]);
+            self.report(&conflict, &line);
         }
         earlier.push_back(line);
+    }
+
+    fn report(&self, conflict: &str, line: &Line) {
+        let name = &self.name;
+        let violation = Violation::new("claim", name, format!("{name}: {conflict}{}", self.quote(line)));
+        let identity = Identity::Assertion { message: name.clone() };
+        self.stage.report(vec![Failure::new(Verdict::Safety, violation).identified_as(identity)]);
+    }
+
+    /// Returns whether a line counts for other nodes and for later starts of its own.
+    fn is_public(&self, line: &Line) -> bool {
+        !self.invariant.counts_once_sent || self.stage.world().sends(line.node, line.start) > line.sends
+    }
+
+    /// Reports the contradictions whose nodes have both sent by now, and forgets those that a restart has resolved.
+    fn check_unsent(&self) {
+        let (Rule::One(name) | Rule::NeverDecreases(name)) = &self.invariant.rule else { return };
+        let may_count = |it: &Line| self.is_public(it) || self.stage.world().starts(it.node) == it.start;
+        for Contradiction { earlier, later } in self.unsent.take() {
+            if self.is_public(&earlier) && self.is_public(&later) {
+                self.report(&self.change(name, &earlier, &later), &later);
+            } else if may_count(&earlier) && may_count(&later) {
+                self.unsent.borrow_mut().push(Contradiction { earlier, later });
+            }
+        }
+    }
+
+    fn change(&self, name: &str, earlier: &Line, later: &Line) -> String {
+        format!("{name} was {:?}, and then {:?}{}", earlier.value, later.value, self.quote(earlier))
     }
 
     /// Describes how `line` conflicts with the `earlier` lines, if it does. Also removes lines from
@@ -123,17 +160,21 @@ impl Monitor {
                 });
             }
         };
-        let is_public = |it: &Line| {
-            !self.invariant.counts_once_sent || self.stage.world().sends(it.node, it.start) > it.sends
-        };
+        let is_public = |it: &Line| self.is_public(it);
         let is_own = |it: &Line| it.node == line.node && it.start == line.start;
         let contradicts = |it: &&Line| match self.invariant.rule {
             Rule::One(_) => it.value != line.value,
             _ => compare(&line.value, &it.value) == Some(Ordering::Less),
         };
         let conflict = earlier.iter().filter(|it| is_public(it) || is_own(it)).rfind(contradicts);
-        let text = conflict
-            .map(|it| format!("{name} was {:?}, and then {:?}{}", it.value, line.value, self.quote(it)));
+        let text = conflict.map(|it| self.change(name, it, line));
+        let mut unsent = self.unsent.borrow_mut();
+        for other in earlier.iter().filter(|it| !is_public(it) && it.node != line.node).filter(contradicts) {
+            // The first contradiction between two nodes is also the first to count.
+            if !unsent.iter().any(|it| it.earlier.node == other.node && it.later.node == line.node) {
+                unsent.push(Contradiction { earlier: other.clone(), later: line.clone() });
+            }
+        }
         earlier.drain(..earlier.iter().rposition(is_public).unwrap_or(0));
         earlier.retain(|it| is_public(it) || it.node != line.node);
         text
@@ -151,6 +192,7 @@ impl Monitor {
 
     /// Records at the end of a run whether the invariant had anything to check.
     pub fn finish(&self) {
+        self.check_unsent();
         let name = self.name.clone();
         if !self.needs_match() && !self.has_read.get() && !self.invariant.is_rare {
             self.stage.evidence(|evidence| evidence.add_gap(Gap::NoOutput { name }));
