@@ -104,6 +104,13 @@ impl Test {
             };
             join_all(self.workers.iter().map(read)).await;
         }
+        // Partitions separate only nodes, so they cannot affect those that talk only to services.
+        if world.activity(|it| it.faults.is_empty() && it.has_unnoticed_partition()) {
+            self.stage.evidence(|evidence| {
+                evidence.expects_faults = false;
+                evidence.note("no partition blocked a message between nodes");
+            });
+        }
         self.network.journal.borrow_mut().is_complete = true;
         self.probe(&generator).await;
     }

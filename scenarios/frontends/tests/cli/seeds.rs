@@ -13,6 +13,7 @@ use crate::shell::call;
 pub(crate) const TESTS: &[Test] = &[
     ("seeds::all_commands_agree_on_a_listed_seed", all_commands_agree_on_a_listed_seed),
     ("seeds::a_summary_leads_to_runs_with_its_options", a_summary_leads_to_runs_with_its_options),
+    ("seeds::maelstrom_nodes_need_not_talk_to_each_other", maelstrom_nodes_need_not_talk_to_each_other),
 ];
 
 /// Fails at its first restart.
@@ -107,4 +108,21 @@ fn a_summary_leads_to_runs_with_its_options() {
     let ran = ran.code(1).stdout(&format!("replay s.toml:3 {options}"));
     let best = ran.out.split_once("best finding ").unwrap().1.lines().next().unwrap();
     assert!(folder.path().join(best).is_file(), "{best}");
+}
+
+fn maelstrom_nodes_need_not_talk_to_each_other() {
+    let echo = r#"#!/usr/bin/perl
+        $| = 1;
+        while (<>) {
+            s/"(src|dest)"/$1 eq 'src' ? '"dest"' : '"src"'/ge;
+            s/"type":"\w+/$&_ok/; s/msg_id/in_reply_to/; s/"node_id".*\],//;
+            print;
+        }"#;
+    let Some(folder) = story("", echo) else { return };
+    fs::set_permissions(folder.path().join("c.sh"), fs::Permissions::from_mode(0o755)).unwrap();
+    let test =
+        "maelstrom test -w echo --bin ./c.sh --node-count 3 --time-limit 30 --rate 1 --nemesis partition";
+    for seeds in ["--seed 1", "--seed 1 --seeds 2"] {
+        call(folder.path(), &format!("{test} {seeds}")).code(0).stdout("note: no partition blocked");
+    }
 }
