@@ -244,7 +244,7 @@ fn corpus() {
     )
     .unwrap();
     call(folder.path(), "fuzz rough/holds --from 100 --seeds 10 --corpus corpus")
-        .code(0)
+        .code(3)
         .stderr("corpus/older.json: not run: there is no story `rough/had_another_name`")
         .stdout("; 1 not run, of stories that do not exist");
 }

@@ -155,16 +155,16 @@ fn the_corpus_is_never_excused_and_never_silent() {
     call(folder, "merge r.json --known known").code(1);
 
     fs::write(folder.join("c.sh"), "exit 0").unwrap();
-    let skips = |story: &str, why: &str| {
+    let skips = |story: &str, why: &str, code| {
         let line = format!("corpus/bug.json: {why}");
-        call(folder, &format!("fuzz {story} --from 1 --seeds 1 {options}")).code(0).stdout(&line);
+        call(folder, &format!("fuzz {story} --from 1 --seeds 1 {options}")).code(code).stdout(&line);
         let xml = fs::read_to_string(folder.join("r.xml")).unwrap();
         assert!(xml.contains(&format!("<skipped message=\"{why}")) && xml.contains("bug.json"), "{xml}");
-        call(folder, "merge r.json").code(0).stdout(&line);
+        call(folder, "merge r.json").code(code).stdout(&line);
     };
-    skips("s.toml", "undecided");
+    skips("s.toml", "undecided", 0);
     fs::rename(folder.join("s.toml"), folder.join("renamed.toml")).unwrap();
-    skips("renamed.toml", "not run");
+    skips("renamed.toml", "not run", 3);
 }
 
 fn a_damaged_result_is_refused_and_a_shard_is_not_replaced() {

@@ -22,6 +22,9 @@ pub(super) struct Corpus {
     without_story: usize,
     /// The number of findings of planted bugs, which are expected to fail.
     planted: usize,
+    /// Whether no finding runs in any shard, and the story of one is gone. A corpus of other stories that
+    /// exist is in order, since several campaigns may share it.
+    pub(super) is_orphaned: bool,
     /// The findings that did not run or are undecided: the reason for each file.
     pub(super) skipped: BTreeMap<String, String>,
 }
@@ -52,21 +55,28 @@ impl Corpus {
             findings: Vec::new(),
             without_story: 0,
             planted: 0,
+            is_orphaned: false,
             skipped: BTreeMap::new(),
         };
+        let mut has_runnable = false;
+        let mut has_orphan = false;
         for (n, path) in (0..).zip(paths) {
             let finding = Finding::load(&path).map_err(CommandError::Usage)?;
+            let name = story_near(&path, &finding.story);
+            let story = chosen.iter().find(|story| is_same_story(story.name(), &name));
+            let is_gone = !is_existing_file(&name) && all.iter().all(|story| story.name() != finding.story);
+            has_runnable |= finding.bug.is_none() && story.is_some();
+            has_orphan |= finding.bug.is_none() && is_gone;
             if !shard.has(n) {
                 continue;
             }
-            let name = story_near(&path, &finding.story);
             let why = if finding.bug.is_some() {
                 corpus.planted += 1;
                 "it is of a planted bug".to_owned()
-            } else if let Some(story) = chosen.iter().find(|story| is_same_story(story.name(), &name)) {
+            } else if let Some(story) = story {
                 corpus.findings.push((path, Finding { story: story.name().into(), ..finding }));
                 continue;
-            } else if !is_existing_file(&name) && all.iter().all(|story| story.name() != finding.story) {
+            } else if is_gone {
                 corpus.without_story += 1;
                 let why = format!(
                     "there is no story `{}`; if it was renamed, change `story` in this file",
@@ -79,7 +89,7 @@ impl Corpus {
             };
             corpus.skipped.insert(path.display().to_string(), format!("not run: {why}"));
         }
-        Ok(corpus)
+        Ok(Corpus { is_orphaned: has_orphan && !has_runnable, ..corpus })
     }
 
     /// Returns whether the findings are those of fixed bugs. They are not if the corpus is the

@@ -245,6 +245,7 @@ impl Campaign {
         let summary = corpus.run(pool, known, &mut |old, new| {
             self.count_corpus_run(has_fixed_bugs.then_some(old), &new, known, report)
         })?;
+        self.state.tallies.iter_mut().for_each(|tally| tally.corpus_orphaned = corpus.is_orphaned);
         self.state.corpus_skipped = corpus.skipped;
         self.state.cpu_ms = clock.read();
         self.state.corpus = None;

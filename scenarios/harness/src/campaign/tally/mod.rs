@@ -60,6 +60,9 @@ pub(crate) struct StoryTally {
     /// above.
     #[serde(default, rename = "again", skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) corpus_failures: BTreeMap<String, RunResult>,
+    /// Whether no finding of the corpus ran, because their stories are gone.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) corpus_orphaned: bool,
     /// The known failures that occurred: maps each identity key to the reason in the `--known`
     /// file.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -117,6 +120,7 @@ impl StoryTally {
             failures: BTreeMap::new(),
             uncounted_failures: 0,
             corpus_failures: BTreeMap::new(),
+            corpus_orphaned: false,
             known: BTreeMap::new(),
             known_rates: BTreeMap::new(),
             regressions: BTreeSet::new(),
@@ -171,6 +175,7 @@ impl StoryTally {
                 .or_insert_with(|| failure.clone());
         }
         self.skipped_checks.extend(other.skipped_checks.clone());
+        self.corpus_orphaned |= other.corpus_orphaned;
         self.regressions.extend(other.regressions.clone());
         add(&mut self.nothing_else, &other.nothing_else);
         self.corpus_failures.extend(other.corpus_failures.clone());
@@ -265,6 +270,10 @@ impl StoryTally {
     pub(crate) fn add_warnings(&mut self, has_bug: bool) {
         self.warnings.clear();
         self.warn_of_shared_ids();
+        if self.corpus_orphaned {
+            self.warnings
+                .push("no finding of the corpus ran: correct their `story`, or delete them".to_owned());
+        }
         if self.uncounted_failures > 0 {
             self.warnings.push(format!(
                 "{} more runs failed, with other signatures than the first {MAX_FAILURES}: a claim should not contain text that \
