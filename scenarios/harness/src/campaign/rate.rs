@@ -29,6 +29,22 @@ impl Rate {
         self.failed <= self.runs && self.runs > 0
     }
 
+    /// Returns the least number of failures in `runs` runs that is clearly above this rate.
+    pub(crate) fn rejected_from(self, runs: u64) -> Option<u64> {
+        let is_rejected = |failed| Rate { failed, runs }.is_clearly_above(self);
+        let mut accepted = 0;
+        let mut rejected = is_rejected(runs).then_some(runs)?;
+        while rejected - accepted > 1 {
+            let middle = accepted.midpoint(rejected);
+            if is_rejected(middle) {
+                rejected = middle;
+            } else {
+                accepted = middle;
+            }
+        }
+        Some(rejected)
+    }
+
     /// Returns whether this rate is clearly above `earlier`, by Fisher's one-sided exact test.
     pub(super) fn is_clearly_above(self, earlier: Rate) -> bool {
         let [failed, passed, failed_before, passed_before] =
@@ -67,6 +83,12 @@ impl fmt::Display for Rate {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_smaller_sample_rejects_later() {
+        let counts = ["1/2", "1/5", "1/20", "12/200"].map(|it| Rate::parse(it).unwrap().rejected_from(30));
+        assert_eq!(counts, [None, Some(29), Some(15), Some(9)]);
+    }
 
     #[test]
     fn only_a_clearly_higher_rate_counts() {

@@ -105,7 +105,17 @@ fn failure_lines(failure: &FailureReport<'_>, all_runs: u64, folder: &Path) -> S
         text.push_str(&format!("      found by {}\n", printable(&counts.join(", "))));
     }
     text.extend(acceptance(failure).map(|line| format!("      {}\n", printable(&line))));
+    text.extend(failure.known_rate.map(|rate| format!("      {}\n", threshold(rate, all_runs))));
     text
+}
+
+/// Says how many failures a known rate rejects in a campaign of `runs` runs.
+fn threshold(rate: Rate, runs: u64) -> String {
+    match rate.rejected_from(runs) {
+        Some(count) => format!("the rate {rate} rejects {count} or more failures in {runs} runs"),
+        None if rate.failed == rate.runs => format!("the rate {rate} never rejects"),
+        None => format!("the rate {rate} never rejects in {runs} runs: measure it with more seeds"),
+    }
 }
 
 /// Says what the file of known failures means for a failure that it lists.
@@ -125,6 +135,9 @@ fn known_lines(result: &CampaignResult) -> String {
             if let Some((runs, id)) = report.runs.zip(report.failure.listable_ids().next()) {
                 let rate = Rate { failed: runs.count, runs: tally.runs };
                 lines.push_str(&format!("  {id} {rate} {}: REASON\n", printable(&tally.story)));
+                // The next campaign runs all its seeds, even if this one has stopped at the failure.
+                let planned = result.plan.seeds.unwrap_or(tally.runs).min(u32::MAX.into());
+                lines.push_str(&format!("  # {}\n", threshold(rate, planned)));
             }
         }
     }

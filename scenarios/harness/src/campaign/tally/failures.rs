@@ -76,6 +76,8 @@ pub(crate) struct FailureReport<'a> {
     pub(crate) runs: Option<&'a Group>,
     /// The reason that the file of known failures gives for accepting this failure.
     pub(crate) known: Option<&'a String>,
+    /// The rate that this file states.
+    pub(crate) known_rate: Option<Rate>,
     /// Why the failure is not accepted although that file lists it.
     pub(crate) rejection: Option<Rejection>,
 }
@@ -189,6 +191,7 @@ impl StoryTally {
             },
             runs,
             known: listed.filter(|_| rejection.is_none()),
+            known_rate: self.known_rates.get(&key).copied(),
             rejection,
         }
     }
