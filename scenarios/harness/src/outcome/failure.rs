@@ -13,7 +13,7 @@ pub struct Failure {
     pub violation: Violation,
     /// What tells this failure from others.
     pub identity: Identity,
-    /// The coarser identity that version 0.2.1 gave to this failure. Users' files may refer to it.
+    /// The coarser identity that an earlier version gave to this failure. Users' files may refer to it.
     pub former: Option<Identity>,
 }
 
@@ -67,9 +67,14 @@ impl Failure {
             || matches!(self.identity, Identity::Stall { .. })
     }
 
-    /// Returns its id, and then its former id.
+    /// Returns its identity, and then those of earlier versions.
+    fn identities(&self) -> impl Iterator<Item = Identity> {
+        std::iter::once(self.identity.clone()).chain(self.identity.coarser()).chain(self.former.clone())
+    }
+
+    /// Returns its id, and then its former ids.
     pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
-        std::iter::once(&self.identity).chain(&self.former).map(Identity::id)
+        self.identities().map(|it| it.id())
     }
 
     /// Returns the ids by which a file of known failures can accept this failure.
@@ -84,14 +89,13 @@ impl Failure {
             return false;
         }
         let key = self.identity.key();
-        let mut candidates = std::iter::once(&later.identity).chain(&later.former);
         match (&self.identity, tolerance) {
             (_, Tolerance::SameBuild) => key == later.identity.key(),
             // Findings up to format 3 have no identities, so they also take this branch.
             (Identity::Check { violation, .. }, _) => is_same_claim(violation, &later.violation),
-            _ if candidates.clone().any(|it| it.key() == key) => true,
+            _ if later.identities().any(|it| it.key() == key) => true,
             (_, Tolerance::OtherBuild) => false,
-            (_, Tolerance::EditedProgram) => candidates.any(|it| it.clone().without_message().key() == key),
+            (_, Tolerance::EditedProgram) => later.identities().any(|it| it.without_message().key() == key),
             (simulated, Tolerance::RealKernel) => on_real_kernel(simulated.clone())
                 .is_some_and(|it| self.clone().identified_as(it).recurs_as(later, Tolerance::EditedProgram)),
         }
@@ -112,7 +116,18 @@ fn on_real_kernel(mut identity: Identity) -> Option<Identity> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outcome::Origin;
+    use crate::outcome::{HistorySymptom, Origin};
+
+    #[test]
+    fn a_finer_symptom_keeps_the_ids_of_all_versions() {
+        let plain = Failure::new(Verdict::Safety, Violation::new("linearizable", "", ""));
+        let [lost, undone] = [HistorySymptom::Lost, HistorySymptom::Undone]
+            .map(|symptom| plain.clone().refined(Identity::History { symptom }));
+        assert!(undone.ids().skip(1).eq(lost.ids()));
+        assert!(
+            lost.recurs_as(&undone, Tolerance::OtherBuild) && !undone.recurs_as(&lost, Tolerance::OtherBuild)
+        );
+    }
 
     #[test]
     fn only_a_real_run_repeats_a_stop_without_its_cause() {

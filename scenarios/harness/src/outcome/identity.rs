@@ -125,6 +125,18 @@ impl Identity {
         self
     }
 
+    /// Returns the coarser identity that version 0.2.2 gave to this failure, if there was one.
+    pub(super) fn coarser(&self) -> Option<Identity> {
+        let mut coarser = self.clone();
+        match &mut coarser {
+            Identity::History { symptom: symptom @ HistorySymptom::Undone } => {
+                *symptom = HistorySymptom::Lost
+            }
+            _ => return None,
+        }
+        Some(coarser)
+    }
+
     /// Returns the short name by which users refer to this failure. Unlike the key, it stays the
     /// same when a Rust panic moves to another line of its file.
     pub fn id(&self) -> String {

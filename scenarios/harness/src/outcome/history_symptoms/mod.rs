@@ -21,7 +21,9 @@ pub enum HistorySymptom {
     NeverWritten,
     /// The final reads of a key all miss an acknowledged write.
     Lost,
-    /// Any other read misses an acknowledged write.
+    /// They all miss a write that was not acknowledged, but that an earlier read had returned.
+    Undone,
+    /// Any other read misses a write that was acknowledged or read.
     Stale,
     /// No single read is wrong, but no order explains all of them.
     Misordered,
@@ -32,6 +34,7 @@ impl HistorySymptom {
         match self {
             HistorySymptom::NeverWritten => "a read returned what was never written",
             HistorySymptom::Lost => "an acknowledged write is lost at the final read",
+            HistorySymptom::Undone => "a write that had been read is lost at the final read",
             HistorySymptom::Stale => "a read is stale",
             HistorySymptom::Misordered => "no order explains all answers",
         }
@@ -42,6 +45,7 @@ impl HistorySymptom {
         match self {
             HistorySymptom::NeverWritten => "never written",
             HistorySymptom::Lost => "lost",
+            HistorySymptom::Undone => "undone",
             HistorySymptom::Stale => "stale",
             HistorySymptom::Misordered => "misordered",
         }
@@ -61,7 +65,13 @@ impl Failure {
         let mut keys = BTreeMap::<Option<&str>, Key<'_>>::new();
         for (index, operation) in history.iter().enumerate() {
             let end = operation.returned.as_ref().map_or(NEVER, |it| it.at);
-            let span = Span { index, client: operation.client, call: operation.call, end };
+            let span = Span {
+                index,
+                client: operation.client,
+                call: operation.call,
+                end,
+                is_acknowledged: end != NEVER,
+            };
             keys.entry(model.key(&operation.input))
                 .or_default()
                 .add(span, model.role(&operation.input, operation.output()));
@@ -107,6 +117,7 @@ struct Span {
     client: u64,
     call: u64,
     end: u64,
+    is_acknowledged: bool,
 }
 
 /// What a read has returned. A missing value is empty.
@@ -196,7 +207,7 @@ impl<'a> Key<'a> {
             }
             Role::VersionedPut { value, answer, .. } => {
                 let end = if matches!(answer, Answer::Ok) { span.end } else { NEVER };
-                self.puts.entry(value).or_default().push(Span { end, ..span });
+                self.puts.entry(value).or_default().push(Span { end, is_acknowledged: end != NEVER, ..span });
             }
             Role::Append { token: added, .. }
             | Role::AppendElement(added)
@@ -244,17 +255,22 @@ impl<'a> Key<'a> {
     /// position of one such read.
     fn examine(mut self, final_from: u64, examples: &mut BTreeMap<HistorySymptom, usize>) {
         self.end_writes_at_reads();
-        let index = Index::new(&self);
+        let index = Index::new(&self, |_| true);
         let finals = self.reads.iter().filter(|read| read.span.call >= final_from);
         let finals = BTreeMap::from_iter(finals.map(|read| (read.span.client, read)));
         let is_lost = !finals.is_empty()
             && finals.values().all(|read| index.is_written(read) && index.misses(read, final_from));
+        let acknowledged = Index::new(&self, |write| write.is_acknowledged);
+        let loss = match finals.values().all(|read| acknowledged.misses(read, final_from)) {
+            true => HistorySymptom::Lost,
+            false => HistorySymptom::Undone,
+        };
         for read in &self.reads {
             let symptom = match index.is_written(read) {
                 false => HistorySymptom::NeverWritten,
                 true if !index.misses(read, read.span.call) => continue,
                 true if !is_lost => HistorySymptom::Stale,
-                true if read.span.call >= final_from => HistorySymptom::Lost,
+                true if read.span.call >= final_from => loss,
                 // The loss explains the earlier reads of its key.
                 true => continue,
             };
@@ -264,9 +280,10 @@ impl<'a> Key<'a> {
 }
 
 impl<'a> Index<'a> {
-    fn new(key: &'a Key<'a>) -> Index<'a> {
+    /// Creates an index in which reads can miss only the writes that `counts` selects.
+    fn new(key: &'a Key<'a>, counts: fn(&&Span) -> bool) -> Index<'a> {
         let ends = |puts: &[Span]| Totals::new(puts.iter().map(|it| (it.call, it.end)), u64::max);
-        let writes = key.puts.values().chain(key.additions.values()).flatten();
+        let writes = key.puts.values().chain(key.additions.values()).flatten().filter(counts);
         let lasting = key.additions.iter().filter(|(added, _)| {
             key.puts.is_empty() && !key.has_unknown_removal && !key.removed.contains(*added)
         });
@@ -278,7 +295,9 @@ impl<'a> Index<'a> {
             put_ends: key.puts.iter().map(|(value, puts)| (*value, ends(puts))).collect(),
             latest_call: Totals::new(writes.map(|it| (it.end, it.call)), u64::max),
             lasting: lasting
-                .filter_map(|(added, spans)| Some((spans.iter().map(|it| it.end).min()?, *added)))
+                .filter_map(|(added, spans)| {
+                    Some((spans.iter().filter(counts).map(|it| it.end).min()?, *added))
+                })
                 .collect(),
             least: sum(|it| (it.span.end, it.what.max(0))),
             decrements: sum(|it| (it.span.call, it.what.min(0))),

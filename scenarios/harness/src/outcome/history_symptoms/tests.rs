@@ -54,6 +54,8 @@ fn registers_have_their_symptoms() {
         ("w1 w2 f1 f2", &[Stale]),
         ("w1 u2 r2 r1 f2", &[Stale]),
         ("w1 w2 r1 f1 f1", &[Lost]),
+        ("w1 u2 r2 f1", &[Undone]),
+        ("u1 r1 w2 f1", &[Lost]),
         ("w1 f", &[Lost]),
         ("w1 f7", &[NeverWritten]),
         ("r1 w1 r", &[NeverWritten, Stale]),
@@ -72,7 +74,12 @@ fn sets_and_counters_have_their_symptoms() {
         ),
         false => (set::Input::Add { key: "x".into(), value: value.into() }, set::Output::Done),
     };
-    for (text, expected) in [("w1 w2 r2 u3 f1,2", Stale), ("w1 w2 f2", Lost), ("w1 f1,7", NeverWritten)] {
+    for (text, expected) in [
+        ("w1 w2 r2 u3 f1,2", Stale),
+        ("w1 w2 f2", Lost),
+        ("w1 u2 r1,2 f1", Undone),
+        ("w1 f1,7", NeverWritten),
+    ] {
         assert_eq!(of_text(set::Set, text, of_set), [expected], "{text}");
     }
     let of_counter = |is_read: bool, value: &str| match is_read {
