@@ -4,6 +4,7 @@ mod children;
 mod errors;
 #[cfg(test)]
 mod identity_tests;
+mod last_words;
 mod released;
 mod runners;
 mod symptoms;
@@ -17,11 +18,12 @@ use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::rc::Rc;
 
-use stormglass_harness::internal::printable;
 use stormglass_harness::internal::verdict::{End, ProcessLog};
-use stormglass_sim::process::{Program, Stream};
+use stormglass_harness::internal::{Origin, printable};
+use stormglass_sim::process::{Exit, Program, Stream};
 use stormglass_sim::{World, guard};
 
+use self::last_words::LastWords;
 use self::symptoms::SymptomReader;
 
 /// The number of lines in a witness, and the most bytes of each.
@@ -72,11 +74,24 @@ pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(End) 
     let of_stall = reader.clone();
     log.read_last_error_with(move || of_stall.borrow().last_error());
     let program = children::report(program, reader.clone(), log.clone());
-    SymptomReader::attach(&reader, program).on_line(move |_, line| filled.borrow_mut().push(line)).on_exit(
-        move |exit| {
-            observer(End { symptoms: reader.take().finish(exit), ..End::new(exit, tail.take().into_text()) })
-        },
-    )
+    let world = log.stage().world();
+    let last_words = Rc::<RefCell<LastWords>>::default();
+    let heard = last_words.clone();
+    let program = SymptomReader::attach(&reader, program).on_line(move |_, line| {
+        filled.borrow_mut().push(line);
+        heard.borrow_mut().read(world.now(), line);
+    });
+    program.on_exit(move |exit| {
+        let mut symptoms = reader.take().finish(exit);
+        // With the codes in between, a shell reports the signal that has killed its child.
+        let is_unexplained =
+            matches!(exit, Exit::Code(1..=128 | 160..)) && symptoms.origin == Origin::default();
+        let last_words = last_words.take();
+        if is_unexplained {
+            symptoms.origin.last_line = last_words.reason(world.now());
+        }
+        observer(End { symptoms, ..End::new(exit, tail.take().into_text()) })
+    })
 }
 
 /// The last different lines of the programs of one node, over all their starts.

@@ -50,7 +50,15 @@ impl Failure {
     /// Identifies a stall by the role that is stuck, and by the last error that it printed.
     pub(crate) fn stuck(self, role: &str, error: Option<String>) -> Failure {
         let claim = self.violation.claim.clone();
-        self.refined(Identity::Stall { claim, role: role.to_owned(), error })
+        self.refined(Identity::Stall { claim, role: role.to_owned(), error, last_line: None })
+    }
+
+    /// Adds to the identity of a stall without an error the last line of the program that keeps exiting.
+    pub(crate) fn after_line(mut self, line: Option<String>) -> Failure {
+        if let Identity::Stall { error: None, last_line, .. } = &mut self.identity {
+            *last_line = line;
+        }
+        self
     }
 
     /// Returns one failure for each identity, or this one if there is none.

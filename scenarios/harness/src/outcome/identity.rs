@@ -66,6 +66,9 @@ pub enum Identity {
         /// The last error that the stuck program printed.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<String>,
+        /// Without an error, the [`Origin::last_line`] of a program that keeps exiting.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        last_line: Option<String>,
     },
     /// Any other violation.
     Check { verdict: Verdict, violation: Violation },
@@ -101,8 +104,9 @@ impl Identity {
             Identity::History { symptom } => {
                 format!("linearizable: the history is linearizable: {}", symptom.name())
             }
-            Identity::Stall { claim, role, error } => {
-                format!("stall: {claim}: {role}: {}", without_values(error.as_deref().unwrap_or_default()))
+            Identity::Stall { claim, role, error, last_line } => {
+                let error = error.as_deref().or(last_line.as_deref());
+                format!("stall: {claim}: {role}: {}", without_values(error.unwrap_or_default()))
             }
             Identity::Check { verdict, violation } => match (verdict, violation.kind()) {
                 // Add a suffix so that a history check that ran out of budget never has the same
@@ -119,8 +123,9 @@ impl Identity {
     pub(crate) fn without_message(mut self) -> Identity {
         if let Identity::Exit { origin, .. } | Identity::Signal { origin, .. } = &mut self {
             *origin = Origin { frames: std::mem::take(&mut origin.frames), ..Origin::default() };
-        } else if let Identity::Stall { error, .. } = &mut self {
+        } else if let Identity::Stall { error, last_line, .. } = &mut self {
             *error = None;
+            *last_line = None;
         }
         self
     }
@@ -131,6 +136,9 @@ impl Identity {
         match &mut coarser {
             Identity::History { symptom: symptom @ HistorySymptom::Undone } => {
                 *symptom = HistorySymptom::Lost
+            }
+            Identity::Exit { origin: Origin { last_line, .. }, .. } | Identity::Stall { last_line, .. } => {
+                _ = last_line.take()?
             }
             _ => return None,
         }

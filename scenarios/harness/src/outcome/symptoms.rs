@@ -14,6 +14,9 @@ pub struct Origin {
     /// The program's panic message, exception, failed assertion or last error.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
+    /// Without a message, the warning or complaint that the program printed just before its exit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_line: Option<String>,
     /// The functions at the top of the program's stack, innermost first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub frames: Vec<String>,
@@ -38,7 +41,8 @@ impl Origin {
     /// Returns the origin's part of a key. `mask` removes the values from a message.
     pub(super) fn key(&self, mask: fn(&str) -> String) -> String {
         let frames = self.frames.iter().map(|function| format!(" < {function}"));
-        let message = self.message.iter().map(|message| format!(": {}", mask(message)));
+        let message =
+            self.message.iter().chain(&self.last_line).map(|message| format!(": {}", mask(message)));
         let context = self.context.iter().map(|context| format!(" ({})", mask(context)));
         let statement = self.statement.iter().map(|statement| format!(" at `{statement}`"));
         frames.chain(message).chain(context).chain(statement).collect()

@@ -30,12 +30,12 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
         Identity::NotInitialized => "a node did not answer `init`".to_owned(),
         Identity::Anomaly { class } => format!("the history has the anomaly {class}"),
         Identity::History { symptom } => format!("{}: {}", of_claim(), symptom.sentence()),
-        Identity::Stall { role, error, .. } => {
+        Identity::Stall { role, error, last_line, .. } => {
             let mut text = of_claim();
             text.extend(
                 (failure.violation.kind() == ViolationKind::Converges).then(|| format!(": {role} is stuck")),
             );
-            text.extend(error.iter().map(|error| format!(", after: {error}")));
+            text.extend(error.iter().chain(last_line).map(|error| format!(", after: {error}")));
             text
         }
         Identity::Check { .. } => of_claim(),
@@ -49,7 +49,8 @@ pub fn titles(outcome: &RunResult) -> String {
 }
 
 fn ended(role: &str, exit: Exit, origin: &Origin) -> String {
-    let message = origin.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
+    let message =
+        String::from_iter(origin.message.iter().chain(&origin.last_line).map(|it| format!(": {it}")));
     format!("{role} ended with {exit}{}{message}{}", frames(origin), details(origin))
 }
 

@@ -117,6 +117,11 @@ impl ProcessLog {
         }
     }
 
+    /// Returns the stage of the process.
+    pub fn stage(&self) -> &Stage {
+        &self.stage
+    }
+
     /// Records that a descendant of the process has failed.
     pub fn child_ended(&self, child: Child) {
         let record = ChildRecord { child, at: self.stage.world().now(), touch: self.touch() };

@@ -70,7 +70,8 @@ impl Stage {
             } else {
                 continue;
             };
-            suspects.push(Suspect { role: process.identity_role.clone(), error });
+            let last_line = process.last_exit_line().filter(|_| keeps_failing(process));
+            suspects.push(Suspect { role: process.identity_role.clone(), error, last_line });
         }
         suspects
     }
@@ -80,6 +81,7 @@ impl Stage {
 struct Suspect {
     role: String,
     error: Option<String>,
+    last_line: Option<String>,
 }
 
 /// Returns a failure for each suspect. One that printed no error is left out if another of its role did.
@@ -90,5 +92,7 @@ fn failures(claim: &str, witness: String, suspects: Vec<Suspect>) -> Vec<Failure
     }
     let has_error = |role: &str| suspects.iter().any(|it| it.role == role && it.error.is_some());
     let telling = suspects.iter().filter(|it| it.error.is_some() || !has_error(&it.role));
-    telling.map(|it| failure.clone().stuck(&it.role, it.error.clone())).collect()
+    telling
+        .map(|it| failure.clone().stuck(&it.role, it.error.clone()).after_line(it.last_line.clone()))
+        .collect()
 }

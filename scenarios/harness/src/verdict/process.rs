@@ -198,6 +198,10 @@ impl Process {
         self.starts.iter().rev().find_map(Start::own_end)?.symptoms.origin.message.clone()
     }
 
+    pub(crate) fn last_exit_line(&self) -> Option<String> {
+        self.starts.iter().rev().find_map(Start::own_end)?.symptoms.origin.last_line.clone()
+    }
+
     pub(super) fn has_succeeded(&self) -> bool {
         self.starts.iter().filter_map(Start::own_end).any(|end| end.exit.is_success())
     }

@@ -127,7 +127,11 @@ fn trouble(evidence: &Evidence, process: &Process) -> Option<Trouble> {
 
 fn stalled(process: &Process, claim: String, witness: String) -> Trouble {
     let failure = Failure::new(Verdict::Liveness, Violation::new("claim", claim, witness));
-    Trouble::Failure(vec![failure.stuck(&process.identity_role, process.last_exit_message())])
+    Trouble::Failure(vec![
+        failure
+            .stuck(&process.identity_role, process.last_exit_message())
+            .after_line(process.last_exit_line()),
+    ])
 }
 
 fn unfinished_job(evidence: &Evidence, process: &Process) -> Option<Trouble> {

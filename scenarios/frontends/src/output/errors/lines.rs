@@ -72,11 +72,11 @@ impl Line {
 }
 
 /// Returns whether a line without a word such as "error" still says why a program cannot continue.
-pub(super) fn names_obstacle(text: &str) -> bool {
+pub(in crate::output) fn names_obstacle(text: &str) -> bool {
     words(text).any(|word| is_listed(word, "already cannot corrupt could deadlock denied exists invalid locked missing refused refusing stale unable"))
 }
 
-pub(super) fn is_farewell(message: &str) -> bool {
+pub(in crate::output) fn is_farewell(message: &str) -> bool {
     starts_with_any(message, &WRAPPERS) || words(message).all(|word| is_listed(word, FAREWELL_WORDS))
 }
 

@@ -7,7 +7,7 @@ mod rust;
 mod stack_trace;
 pub(super) mod uncaught;
 
-pub(super) use lines::mentions_retry;
+pub(super) use lines::{is_farewell, mentions_retry, names_obstacle};
 pub(super) use python::Traceback;
 pub(super) use stack_trace::StackTrace;
 
@@ -105,7 +105,7 @@ impl Errors {
             let mut trace = StackTrace::new(&self.previous);
             trace.read(line);
             Format::Message(trace)
-        } else if causes.read(line) && !lines::is_farewell(&self.previous) {
+        } else if causes.read(line) && !is_farewell(&self.previous) {
             Format::Message(StackTrace::new(&self.previous))
         } else {
             return false;
@@ -137,7 +137,7 @@ impl Errors {
         }
         let mut reasons = self.unsurvived();
         if !races.is_empty() && reasons.is_empty() {
-            reasons.extend(self.last_line().filter(|it| !lines::is_farewell(it)).map(Origin::of));
+            reasons.extend(self.last_line().filter(|it| !is_farewell(it)).map(Origin::of));
         }
         reasons.extend_from_slice(races);
         reasons
@@ -178,7 +178,7 @@ impl Errors {
                 && !contains_any(message, &["CalledProcessError", "Error: Command failed"])
         });
         if reasons.is_empty() && starts_with_any(&self.previous, &["error: ", "Error: "]) {
-            reasons.extend((!lines::is_farewell(&self.previous)).then(|| Origin::of(&self.previous)));
+            reasons.extend((!is_farewell(&self.previous)).then(|| Origin::of(&self.previous)));
         }
         reasons
     }
@@ -198,7 +198,7 @@ impl Errors {
             .or_else(|| self.last_complaint.as_ref()?.error())
             .or_else(|| first(self.causes()))
             // Many programs log everything to stderr, so the stream says nothing here.
-            .or_else(|| self.last_line().filter(|line| lines::names_obstacle(line)))
+            .or_else(|| self.last_line().filter(|line| names_obstacle(line)))
     }
 }
 

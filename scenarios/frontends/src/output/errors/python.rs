@@ -224,6 +224,7 @@ impl Exception {
         let is_assertion = starts_with_any(message, &["AssertionError", "assert ", "Failed: "]);
         self.statements.reverse();
         Origin {
+            last_line: None,
             statement: (is_assertion && !self.statements.is_empty()).then(|| self.statements.join(" < ")),
             frames: Vec::from_iter(self.own_function.or(self.innermost_function)),
             message: self.message,
