@@ -1,6 +1,7 @@
 //! What programs print: the last lines for a witness, and all of them for a person.
 
 mod children;
+mod dead_threads;
 mod errors;
 #[cfg(test)]
 mod identity_tests;
@@ -66,14 +67,14 @@ impl Tail {
 }
 
 /// Calls `observer` whenever the program ends, passing the last output lines and failure symptoms.
-/// Also gives `log` the ends of the program's children, and its last error.
+/// Also gives `log` the ends of the program's children and threads, and its last error.
 pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(End) + 'static) -> Program {
     let tail = Rc::new(RefCell::new(Tail::default()));
     let filled = tail.clone();
     let reader = Rc::<RefCell<SymptomReader>>::default();
     let of_stall = reader.clone();
     log.read_last_error_with(move || of_stall.borrow().last_error());
-    let program = children::report(program, reader.clone(), log.clone());
+    let program = children::report(dead_threads::report(program, log), reader.clone(), log.clone());
     let world = log.stage().world();
     let last_words = Rc::<RefCell<LastWords>>::default();
     let heard = last_words.clone();

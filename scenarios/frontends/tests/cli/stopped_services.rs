@@ -15,6 +15,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("stopped_services::restart_covers_no_programming_error", restart_covers_no_programming_error),
     ("stopped_services::most_seeds_spare_the_application", most_seeds_spare_the_application),
     ("stopped_services::a_broken_test_is_named", a_broken_test_is_named),
+    ("stopped_services::a_pass_lists_a_dead_thread", a_pass_lists_a_dead_thread),
 ];
 
 fn each_cause_is_named_and_has_its_own_id() {
@@ -98,4 +99,13 @@ fn a_broken_test_is_named() {
     call(folder.path(), "fuzz s.toml --from 1 --fail-fast -j1").code(1).stdout(WARNING);
     fs::write(folder.path().join("c.sh"), "[ $(wc -l <starts) = 1 ]").unwrap();
     assert!(!call(folder.path(), "fuzz s.toml --from 1 --seeds 3 -j1").code(1).out.contains(WARNING));
+}
+
+fn a_pass_lists_a_dead_thread() {
+    let script =
+        "echo 'Exception in thread \"expiry-3\" java.lang.IllegalStateException: lease 17' >&2; sleep 99";
+    for table in ["node", "client"] {
+        let Some(ran) = run(&format!("[[{table}]]\nname = 'db'\nrun = 'sh c.sh'"), script) else { return };
+        ran.code(0).stdout("note: db: an uncaught exception ended the thread `expiry`: ").stdout("lease #");
+    }
 }

@@ -7,7 +7,7 @@ const MAX_LENGTH: usize = 160;
 /// words, and text in square or curly brackets. For example, `db2 lost 3, 4` becomes `# lost #`.
 ///
 /// Released ids depend on the result, so it must not change.
-pub(crate) fn without_values(message: &str) -> String {
+pub fn without_values(message: &str) -> String {
     let mut masked = String::new();
     let mut rest = message.trim();
     while let Some(first) = rest.chars().next() {

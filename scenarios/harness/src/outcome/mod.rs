@@ -28,7 +28,7 @@ pub(crate) use history_symptoms::HistorySymptom;
 pub(crate) use identity::ID_LENGTH;
 pub use identity::Identity;
 pub use kind::ViolationKind;
-pub(crate) use mask::without_values;
+pub use mask::without_values;
 pub use profile::{COMMAND_SUFFIX, Profile, names_story_file};
 pub use result::RunResult;
 pub(crate) use rules::{FINDING_FORMAT, Rules};

@@ -122,6 +122,11 @@ impl ProcessLog {
         &self.stage
     }
 
+    /// Returns the name that the process shares with its replicas.
+    pub fn role(&self) -> String {
+        self.change(|process| process.role.clone())
+    }
+
     /// Records that a descendant of the process has failed.
     pub fn child_ended(&self, child: Child) {
         let record = ChildRecord { child, at: self.stage.world().now(), touch: self.touch() };
