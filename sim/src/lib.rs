@@ -196,7 +196,9 @@ pub mod activity {
         Action, DiskOperation, Event, LineListener, LogLevel, Occurrence, include_native_nodes, next_event,
         next_event_down_to, on_line,
     };
-    pub use crate::engine::net::connections::{ConnectionEnd, FaultMark, Requests, SocketOwner};
+    pub use crate::engine::net::connections::{
+        ConnectionEnd, FaultMark, Requests, Served, SocketOwner, ThreadHistory,
+    };
     pub use crate::engine::observed::{Ending, FailedAttempt, Traffic};
     pub use crate::engine::rules::SimulatorRules;
 }

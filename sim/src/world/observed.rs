@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::World;
 use crate::NodeId;
-use crate::engine::net::connections::{ConnectionEnd, FaultMark};
+use crate::engine::net::connections::{ConnectionEnd, FaultMark, Served, ThreadHistory};
 use crate::engine::observed::{Ending, FailedAttempt, Traffic};
 use crate::engine::with_world;
 
@@ -100,6 +100,17 @@ impl World {
     /// last for each kind of request.
     pub fn connection_ends(self) -> Vec<ConnectionEnd> {
         with_world(|world| world.connection_ends())
+    }
+
+    /// Returns how the current start of an executable has treated requests.
+    pub fn served(self, node: NodeId) -> Served {
+        let start = self.starts(node);
+        with_world(|world| world.executables.connections.served(node, start).clone())
+    }
+
+    /// Returns the thread of an executable that has printed the line which is being delivered.
+    pub fn printing_thread(self) -> ThreadHistory {
+        with_world(|world| world.executables.connections.printer.unwrap_or_default())
     }
 
     /// Returns the faults of executables so far, oldest first.

@@ -16,6 +16,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("stopped_services::most_seeds_spare_the_application", most_seeds_spare_the_application),
     ("stopped_services::a_broken_test_is_named", a_broken_test_is_named),
     ("stopped_services::a_pass_lists_a_dead_thread", a_pass_lists_a_dead_thread),
+    ("stopped_services::a_bystander_changes_no_identity", a_bystander_changes_no_identity),
 ];
 
 fn each_cause_is_named_and_has_its_own_id() {
@@ -107,5 +108,36 @@ fn a_pass_lists_a_dead_thread() {
     for table in ["node", "client"] {
         let Some(ran) = run(&format!("[[{table}]]\nname = 'db'\nrun = 'sh c.sh'"), script) else { return };
         ran.code(0).stdout("note: db: an uncaught exception ended the thread `expiry`: ").stdout("lease #");
+    }
+}
+
+fn a_bystander_changes_no_identity() {
+    if !is_installed("/usr/bin/python3") {
+        return;
+    }
+    let Some(folder) = story("", include_str!("bystanders.py")) else { return };
+    let result = |worker: &str, bystander: &str| -> Value {
+        let toml = format!(
+            "application = 'app'\n[[node]]\nname = 'app'\nrun = '/usr/bin/python3 -S c.sh {worker} {bystander}'\n\
+             [[node]]\nname = 'queue'\nrun = '/usr/bin/python3 -S c.sh queue'\nready = 7000\n\
+             [[client]]\nname = 'audit'\nphase = 'final'\nrun = '/usr/bin/python3 -S c.sh load'\n\
+             [faults]\nsequence = [{{ at = '1250ms', kind = 'power-losses', nodes = 'queue', for = '1s' }}]"
+        );
+        fs::write(folder.path().join("s.toml"), toml).unwrap();
+        serde_json::from_str(&call(folder.path(), "run s.toml --seed 1 --json").code(1).out).unwrap()
+    };
+    let alone = ["hangs", "quits", "raises", "hangs_elsewhere", "raises_elsewhere"]
+        .map(|worker| result(worker, "none")["identities"].to_string());
+    assert_eq!(BTreeSet::from_iter(&alone).len(), alone.len(), "{alone:?}");
+    assert_eq!(result("hangs", "thread")["identities"].to_string(), alone[0]);
+    for [bystander, former] in [
+        ["thread", "an exception has ended a thread of app"],
+        ["pool", "an exception has ended a thread of app"],
+        ["idle", "app waits on a half-open connection"],
+    ] {
+        let result = result("quits", bystander);
+        assert_eq!(result["identities"].to_string(), alone[1], "{bystander}");
+        assert_eq!(result["failures"][0]["former"]["context"], former);
+        assert!(result["clues"][0]["what"].as_str().unwrap().contains("TAKE jobs"), "{result}");
     }
 }

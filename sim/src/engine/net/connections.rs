@@ -15,6 +15,9 @@ const MAX_REQUEST: usize = 160;
 /// The number of kinds of requests after which new kinds are no longer told apart.
 const MAX_KINDS: usize = 2000;
 
+/// A server's data after a pause of this length is no longer part of its answer.
+const MIN_PAUSE: Duration = Duration::from_millis(500);
+
 /// One end of a connection between two nodes.
 #[derive(Clone, Debug)]
 pub struct ConnectionEnd {
@@ -34,6 +37,12 @@ pub struct ConnectionEnd {
     pub used_at: Duration,
     /// The requests of this node that began with the same word, on all its connections to the port.
     pub similar: Requests,
+    /// The time of the server's last data since that request.
+    pub answered_at: Option<Duration>,
+    /// The number of requests on this connection.
+    pub requests: u64,
+    /// How often the server has sent more data long after an answer, as it does to a subscriber.
+    pub pushes: u64,
     /// The time at which the first of the two ends ceased to exist.
     pub broken_at: Option<Duration>,
     /// Whether this end still takes the connection to be open.
@@ -44,6 +53,13 @@ pub struct ConnectionEnd {
     pub unread: usize,
 }
 
+impl ConnectionEnd {
+    /// Returns whether the server has sent nothing since the last request.
+    pub fn is_unanswered(&self) -> bool {
+        self.requests > 0 && self.answered_at.is_none()
+    }
+}
+
 /// A process that uses a socket.
 #[derive(Clone, Debug)]
 pub struct SocketOwner {
@@ -51,6 +67,26 @@ pub struct SocketOwner {
     pub name: String,
     /// Its pid on its node.
     pub pid: i32,
+}
+
+/// What tells the thread of one request from a worker.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ThreadHistory {
+    /// The time of its creation.
+    pub began_at: Duration,
+    /// Whether it has used a connection that another node opened.
+    pub has_served: bool,
+}
+
+/// How one start of a node has treated the requests of other nodes.
+#[derive(Clone, Debug, Default)]
+pub struct Served {
+    /// The time of the first request.
+    pub first_request_at: Option<Duration>,
+    /// The time of the last answer.
+    pub last_answer_at: Duration,
+    /// The times at which a connection ended with an unanswered request.
+    pub dropped_at: Vec<Duration>,
 }
 
 /// A count of similar requests.
@@ -99,6 +135,10 @@ pub(crate) struct ConnectionLog {
     ended: BTreeMap<RequestKind, ConnectionEnd>,
     requests: BTreeMap<RequestKind, Requests>,
     pub(crate) faults: Vec<FaultMark>,
+    /// For each node, by the number of its start.
+    served: BTreeMap<NodeId, BTreeMap<u64, Served>>,
+    /// The thread whose output is being delivered.
+    pub(crate) printer: Option<ThreadHistory>,
 }
 
 impl ConnectionLog {
@@ -108,7 +148,17 @@ impl ConnectionLog {
             ended: BTreeMap::new(),
             requests: BTreeMap::new(),
             faults: Vec::new(),
+            served: BTreeMap::new(),
+            printer: None,
         }
+    }
+
+    pub(crate) fn served(&mut self, node: NodeId, start: u64) -> &mut Served {
+        self.served.entry(node).or_default().entry(start).or_default()
+    }
+
+    pub(crate) fn is_incoming(&self, index: u32) -> bool {
+        self.live.get(&index).is_some_and(|it| !it.end.is_outgoing)
     }
 
     /// Returns whether an endpoint is recorded, and this process was not the last to use it.
@@ -155,6 +205,9 @@ impl WorldState {
             request: String::new(),
             used_at: Duration::from_nanos(self.now),
             similar: Requests::default(),
+            answered_at: None,
+            requests: 0,
+            pushes: 0,
             broken_at: None,
             is_open: false,
             is_awaited: false,
@@ -167,7 +220,10 @@ impl WorldState {
     pub(crate) fn log_send(&mut self, index: u32, ends: Ends, bytes: &[u8]) {
         let now = Duration::from_nanos(self.now);
         let log = &mut self.executables.connections;
-        let Some(own) = log.live.get_mut(&index).filter(|it| it.end.is_outgoing) else { return };
+        let Some(own) = log.live.get_mut(&index) else { return };
+        if !own.end.is_outgoing {
+            return self.log_answer(index, ends);
+        }
         let text = text_of(bytes);
         let verb = text.split(' ').next().filter(|word| word.chars().all(|c| c.is_ascii_alphabetic()));
         verb.unwrap_or_default().clone_into(&mut own.kind.verb);
@@ -180,6 +236,20 @@ impl WorldState {
             if let Some(Tracked { end, .. }) = log.live.get_mut(index) {
                 end.request.clone_from(&text);
                 end.used_at = now;
+                end.answered_at = None;
+                end.requests += 1;
+            }
+        }
+        log.served(ends.peer, self.nodes[ends.peer.index()].starts).first_request_at.get_or_insert(now);
+    }
+
+    fn log_answer(&mut self, index: u32, ends: Ends) {
+        let now = Duration::from_nanos(self.now);
+        let log = &mut self.executables.connections;
+        log.served(ends.node, self.nodes[ends.node.index()].starts).last_answer_at = now;
+        for index in [&index].into_iter().chain(self.net.streams.ends.get(&ends.reversed())) {
+            if let Some(Tracked { end, .. }) = log.live.get_mut(index) {
+                end.pushes += u64::from(end.answered_at.replace(now).is_some_and(|at| at + MIN_PAUSE <= now));
             }
         }
     }
@@ -190,6 +260,9 @@ impl WorldState {
         let now = Duration::from_nanos(self.now);
         if let Some(other) = self.net.streams.ends.get(&ends.reversed()).and_then(|it| log.live.get_mut(it)) {
             other.end.broken_at.get_or_insert(now);
+        }
+        if !end.is_outgoing && end.is_unanswered() {
+            log.served(kind.node, kind.start).dropped_at.push(now);
         }
         if end.is_outgoing && log.requests.get(&kind).is_some_and(|it| it.last_at == end.used_at) {
             end.broken_at.get_or_insert(now);

@@ -61,6 +61,8 @@ pub(crate) struct Thread {
     pub(super) io_priority: Cell<u32>,
     /// The complement of its affinity.
     pub(super) avoided_processors: Cell<u64>,
+    /// Only tracked for executables.
+    pub(crate) history: Cell<crate::activity::ThreadHistory>,
     pub(crate) is_waiting: Cell<bool>,
     /// The address in its last call of `futex`, if it belongs to an executable.
     pub(crate) last_futex: Cell<u64>,
@@ -131,6 +133,10 @@ impl Kernel {
             false => self.programs.next_pid(),
         };
         let thread = Rc::new(Thread { tid, ..Thread::default() });
+        if !process.is_linked() {
+            let began_at = std::time::Duration::from_nanos(with_world(|world| world.now));
+            thread.history.set(crate::activity::ThreadHistory { began_at, has_served: false });
+        }
         if let Some(creator) = creator {
             thread.name.set(creator.name.get());
             thread.slack.set(creator.slack.get());

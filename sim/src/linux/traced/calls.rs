@@ -43,6 +43,9 @@ impl Thread {
         };
         memory.record(&self.process, self.kernel.tid, call, &result);
         let has_waited = self.note_call(call, &result);
+        crate::engine::with_world(|world| {
+            world.executables.connections.printer = Some(self.kernel.history.get())
+        });
         for released in holds_of_output(|| self.machine.deliver_output(&self.process)) {
             _ = released.await;
         }

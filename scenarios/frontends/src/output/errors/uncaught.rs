@@ -125,6 +125,11 @@ impl Uncaught {
         subject
     }
 
+    /// Returns whether this is a report of Perl or Ruby.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.plain.is_some()
+    }
+
     pub(crate) fn origin(&self) -> Origin {
         self.plain
             .as_ref()

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use stormglass_sim::activity::ConnectionEnd;
 
+use super::bystanders::{is_idle, verb};
 use super::{Diagnosis, Observation, Sign};
 use crate::output::shown;
 
@@ -17,27 +18,58 @@ const MIN_SILENCE: Duration = Duration::from_secs(20);
 /// An idle open connection is reported only if its node has made at least this many similar requests.
 const MIN_REPEATS: u64 = 3;
 
+/// A connection has carried regular work if it had at least this many requests and pushes.
+const MIN_TRAFFIC: u64 = 2;
+
 /// The number of characters of a request that are shown.
 const MAX_SHOWN: usize = 36;
 
 impl Diagnosis {
     pub(super) fn dead_connections(&self) -> Vec<Observation> {
-        let mut ends = self.world.connection_ends();
-        ends.retain(|end| self.world.is_up(end.node));
-        ends.sort_by_key(|end| (end.unread == 0, Reverse(end.similar.count)));
+        let mut ends = self.ends();
+        ends.sort_by_key(|end| Reverse(if self.is_stranded(end) { end.requests + end.pushes } else { 0 }));
         ends.iter().filter_map(|end| self.half_open(end).or_else(|| self.abandoned(end, &ends))).collect()
     }
 
+    /// Returns the state by which version 0.2.2 identified a stop with a half-open connection.
+    pub(super) fn former_state_of_connections(&self) -> Option<String> {
+        let role =
+            self.ends().iter().filter(|end| self.is_stranded(end)).find_map(|end| self.role_of(end.node))?;
+        Some(format!("{role} waits on a half-open connection"))
+    }
+
+    fn ends(&self) -> Vec<ConnectionEnd> {
+        let mut ends = self.world.connection_ends();
+        ends.retain(|end| self.world.is_up(end.node));
+        ends.sort_by_key(|end| (end.unread == 0, Reverse(end.similar.count)));
+        ends
+    }
+
+    fn half_open_since(&self, end: &ConnectionEnd) -> Option<Duration> {
+        end.broken_at.filter(|at| end.is_open && *at + MIN_HALF_OPEN <= self.world.now())
+    }
+
+    /// Returns whether a program watches a half-open connection whose requests it has not made elsewhere since.
+    fn is_stranded(&self, end: &ConnectionEnd) -> bool {
+        let is_replaced = |at: Duration| end.similar.last_at > at.max(end.used_at) && !end.request.is_empty();
+        end.is_awaited && end.is_outgoing && self.half_open_since(end).is_some_and(|at| !is_replaced(at))
+    }
+
     fn half_open(&self, end: &ConnectionEnd) -> Option<Observation> {
-        let broken_at = end.broken_at.filter(|at| end.is_open && *at + MIN_HALF_OPEN <= self.world.now())?;
-        let is_replaced = end.similar.last_at > broken_at.max(end.used_at) && !end.request.is_empty();
+        let broken_at = self.half_open_since(end)?;
+        let sign = match self.is_stranded(end) {
+            false => Sign::OtherHalfOpen,
+            true if is_idle(end) => Sign::IdleHalfOpen,
+            true if end.requests + end.pushes >= MIN_TRAFFIC => Sign::BusyHalfOpen,
+            true => Sign::AwaitedHalfOpen,
+        };
+        let mut state = "waits on a half-open connection".to_owned();
+        state.extend(self.role_of(end.peer).map(|peer| format!(" to {peer}")));
+        state.extend(verb(end).map(|verb| format!(" after `{verb:.MAX_SHOWN$}`")));
         let verb = if end.is_awaited { "waits on" } else { "holds" };
         Some(Observation {
-            sign: if end.is_awaited && end.is_outgoing && !is_replaced {
-                Sign::AwaitedHalfOpen
-            } else {
-                Sign::OtherHalfOpen
-            },
+            sign,
+            state: (sign <= Sign::AwaitedHalfOpen).then_some(state),
             node: end.node,
             what: format!("{} {verb} a half-open {}", self.owner(end)?, self.connection(end)),
             since: format!(
@@ -77,6 +109,8 @@ impl Diagnosis {
         since.extend(end.broken_at.map(|time| format!("; the connection ended at {}", moment(time))));
         Some(Observation {
             sign: Sign::Abandoned,
+            // Requests also cease because the workload has ended.
+            state: None,
             node: end.node,
             what: format!("{} {state} its {}", self.owner(end)?, self.connection(end)),
             since,

@@ -8,9 +8,9 @@ use stormglass_sim::NodeId;
 use stormglass_sim::process::{Exit, Stream};
 
 use super::{Diagnosis, Observation, Sign};
-use crate::output::{Uncaught, shown, without_colors};
+use crate::output::{Uncaught, is_programming_error, shown, without_colors};
 
-/// The number of exceptions after which the oldest is dropped.
+/// The number of exceptions after which one is dropped for each new one.
 const MAX_KEPT: usize = 100;
 
 /// The number of characters of a message that are shown.
@@ -25,7 +25,13 @@ pub(super) struct Exception {
 }
 
 enum Ended {
-    Thread(Box<Uncaught>),
+    Thread {
+        report: Box<Uncaught>,
+        /// Whether the thread was created for one request or job.
+        is_transient: bool,
+        /// Whether it has handled requests.
+        has_served: bool,
+    },
     Program(Origin),
 }
 
@@ -34,8 +40,13 @@ impl Diagnosis {
     pub(in crate::story_file::run) fn read(&self, node: NodeId, stream: Stream, line: &[u8]) {
         let line = without_colors(&String::from_utf8_lossy(line.trim_ascii_end()));
         if let Some(report) = Uncaught::begin(stream, &line) {
-            self.add(node, Ended::Thread(Box::new(report)));
-        } else if let Some(Exception { ended: Ended::Thread(report), .. }) =
+            let thread = self.world.printing_thread();
+            let is_transient = self.is_transient(node, thread);
+            self.add(
+                node,
+                Ended::Thread { report: Box::new(report), is_transient, has_served: thread.has_served },
+            );
+        } else if let Some(Exception { ended: Ended::Thread { report, .. }, .. }) =
             self.exceptions.borrow_mut().iter_mut().rfind(|it| it.node == node)
         {
             report.read(stream, &line);
@@ -53,29 +64,54 @@ impl Diagnosis {
     fn add(&self, node: NodeId, ended: Ended) {
         let mut all = self.exceptions.borrow_mut();
         if all.len() == MAX_KEPT {
-            all.remove(0);
+            // The exceptions of many requests must not displace that of a worker.
+            let of_request = all.iter().rposition(|it| matches!(it.ended, Ended::Thread { is_transient, has_served, .. } if is_transient || has_served));
+            all.remove(of_request.unwrap_or(0));
         }
         all.push(Exception { node, start: self.world.starts(node), at: self.world.now(), ended });
     }
 
+    /// Returns the state by which version 0.2.2 identified a stop after an exception.
+    pub(super) fn former_state_of_threads(&self) -> Option<String> {
+        let counts = |it: &&Exception| {
+            it.start == self.world.starts(it.node)
+                && matches!(&it.ended, Ended::Thread { report, .. } if !report.is_plain())
+        };
+        let role = self.exceptions.borrow().iter().filter(counts).find_map(|it| self.role_of(it.node))?;
+        Some(format!("an exception has ended a thread of {role}"))
+    }
+
     pub(super) fn uncaught_exceptions(&self) -> Vec<Observation> {
+        let ends = self.world.connection_ends();
         let servers = Vec::from_iter(self.world.all_nodes().filter(|node| self.role_of(*node).is_some()));
         let describe = |&Exception { node, start, at, ref ended }: &Exception| {
             let name = self.world.name(node);
             let sign = match ended {
                 Ended::Program(_) if at == self.world.now() => Sign::FatalException,
-                Ended::Thread(_) if start == self.world.starts(node) => Sign::DeadThread,
+                Ended::Thread { is_transient, has_served, .. } if start == self.world.starts(node) => {
+                    match *is_transient || *has_served && self.has_dropped_request(node, at, &ends) {
+                        true => Sign::FailedRequest,
+                        false if self.world.fault_marks().first().is_some_and(|it| at < it.at) => {
+                            Sign::EarlyDeadThread
+                        }
+                        false => Sign::DeadThread,
+                    }
+                }
                 _ => Sign::PastException,
             };
             let text = match ended {
                 Ended::Program(origin) => format!("{name}{}", cause(origin)),
-                Ended::Thread(report) => match &report.thread {
+                Ended::Thread { report, .. } => match &report.thread {
                     Some(thread) => format!("the thread `{thread}` of {name}{}", cause(&report.origin())),
                     None => format!("a task of {name}{}", cause(&report.origin())),
                 },
             };
             Observation {
                 sign,
+                state: match ended {
+                    Ended::Thread { report, .. } if sign == Sign::DeadThread => Some(loss(report)),
+                    _ => None,
+                },
                 node,
                 what: format!("an uncaught exception ended {:.MAX_SHOWN$}", shown(text.as_bytes())),
                 since: format!("it was printed at {}", self.moment(at, &servers)),
@@ -83,6 +119,13 @@ impl Diagnosis {
         };
         self.exceptions.borrow().iter().map(describe).collect()
     }
+}
+
+/// Says which thread a node has lost. The error is left out if it depends on the kind of the fault.
+fn loss(report: &Uncaught) -> String {
+    let origin = report.origin();
+    let error = origin.message.as_deref().filter(|_| is_programming_error(&origin));
+    format!("has lost {} to {}", report.subject(), error.unwrap_or("an exception"))
 }
 
 fn cause(origin: &Origin) -> String {

@@ -1,5 +1,6 @@
 //! Explains a service that has stopped, by its dead connections and its uncaught exceptions.
 
+mod bystanders;
 mod connections;
 mod exceptions;
 
@@ -9,7 +10,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_harness::internal::verdict::End;
-use stormglass_harness::internal::{Clue, Failure, Identity, span};
+use stormglass_harness::internal::{Clue, Failure, Identity, Origin, span};
 use stormglass_harness::{Stage, Verdict};
 use stormglass_sim::activity::FaultMark;
 use stormglass_sim::process::Exit;
@@ -33,12 +34,20 @@ const MAX_CLUES: usize = 20;
 enum Sign {
     /// An exception is ending a node's program right now.
     FatalException,
-    /// An exception has ended a thread of a program that still runs.
+    /// A program waits for data on a connection that it has used repeatedly, and that its server no longer has.
+    BusyHalfOpen,
+    /// An exception has ended a long-lived thread of a program that still runs.
     DeadThread,
-    /// A program waits on a connection that its server no longer has.
+    /// A program waits for data on any other connection that its server no longer has.
     AwaitedHalfOpen,
     /// A program has stopped making a kind of request.
     Abandoned,
+    /// An exception has ended a long-lived thread before the first fault.
+    EarlyDeadThread,
+    /// An exception has ended the handling of one request or job.
+    FailedRequest,
+    /// A program watches a half-open connection on which no data is due.
+    IdleHalfOpen,
     /// A connection is half-open on the side of the server, or the program does without it.
     OtherHalfOpen,
     /// A restart has followed the exception.
@@ -51,6 +60,16 @@ struct Observation {
     node: NodeId,
     what: String,
     since: String,
+    /// What it says about the node in the identity of a stop. A sign that healthy services have too says nothing.
+    state: Option<String>,
+}
+
+/// What is wrong at one time.
+#[derive(Clone, Default)]
+struct Snapshot {
+    observations: Vec<Observation>,
+    /// The state by which version 0.2.2 identified a stop. Ids in users' files derive from it.
+    former_state: Option<String>,
 }
 
 pub(super) struct Diagnosis {
@@ -60,7 +79,7 @@ pub(super) struct Diagnosis {
     /// The time at which the final clients started.
     audited_from: Cell<Option<Duration>>,
     /// What was wrong at `EARLY_LOOK`.
-    early: RefCell<Vec<Observation>>,
+    early: RefCell<Snapshot>,
 }
 
 impl Diagnosis {
@@ -83,70 +102,76 @@ impl Diagnosis {
             let diagnosis = self.clone();
             drop(task::spawn(async move {
                 sleep(EARLY_LOOK).await;
-                let mut all = diagnosis.observations();
-                all.iter_mut()
+                let mut early = diagnosis.snapshot();
+                early
+                    .observations
+                    .iter_mut()
                     .for_each(|it| it.since += &format!(" (as of {})", span(diagnosis.world.now())));
-                diagnosis.early.replace(all);
+                diagnosis.early.replace(early);
             }));
         }
     }
 
     /// Returns what explains a client's exit code, if that says that the service had stopped.
-    fn observations_of_stop(&self, code: i32) -> Option<Vec<Observation>> {
+    fn snapshot_of_stop(&self, code: i32) -> Option<Snapshot> {
         match code {
-            Clue::STOPPED => Some(self.observations()),
+            Clue::STOPPED => Some(self.snapshot()),
             Clue::LATE => Some(self.early.borrow().clone()),
             _ => None,
         }
     }
 
-    fn observations(&self) -> Vec<Observation> {
+    fn snapshot(&self) -> Snapshot {
         let mut all = self.uncaught_exceptions();
         all.extend(self.dead_connections());
         all.sort_by_key(|it| it.sign);
         let mut seen = BTreeSet::new();
         all.retain(|it| seen.insert(it.what.clone()));
-        all
+        let former_state = self.former_state_of_threads().or_else(|| self.former_state_of_connections());
+        Snapshot { observations: all, former_state }
     }
 
     fn clues(&self, failure: &Failure) -> Vec<Clue> {
         let of_stop = match failure.identity {
-            Identity::Exit { code, .. } => self.observations_of_stop(code),
+            Identity::Exit { code, .. } => self.snapshot_of_stop(code),
             _ => None,
         };
         let has_stopped = of_stop.is_some() || failure.verdict == Verdict::Liveness;
-        let all = of_stop.unwrap_or_else(|| self.observations());
+        let all = of_stop.unwrap_or_else(|| self.snapshot()).observations;
+        let Some(strongest) = all.first().map(|it| it.sign) else { return Vec::new() };
         // The weaker signs also occur in healthy systems, or are effects of the stronger ones.
-        let weakest = match all.first().map(|it| it.sign) {
-            Some(Sign::FatalException) => Sign::FatalException,
-            Some(Sign::Abandoned | Sign::OtherHalfOpen) if has_stopped => Sign::OtherHalfOpen,
-            _ => Sign::AwaitedHalfOpen,
+        let is_telling = |sign| match sign {
+            _ if strongest == Sign::FatalException => sign == strongest,
+            Sign::Abandoned | Sign::OtherHalfOpen => has_stopped && strongest >= Sign::Abandoned,
+            Sign::PastException => false,
+            _ => true,
         };
+        // One clue of each kind comes first, so that many of one kind hide no other.
+        let mut seen = BTreeSet::new();
+        let (first, others): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|it| is_telling(it.sign) && seen.insert(it.sign));
         let clue = |(index, Observation { sign, what, since, .. })| Clue {
             what,
             since,
-            is_relevant: sign <= weakest && index < MAX_RELEVANT,
+            is_relevant: is_telling(sign) && index < MAX_RELEVANT,
         };
-        all.into_iter().take(MAX_CLUES).enumerate().map(clue).collect()
+        first.into_iter().chain(others).take(MAX_CLUES).enumerate().map(clue).collect()
     }
 
     /// Adds the state of the application to the identity of a client that reports it as stopped.
     /// A client sees the same for all causes, so one of them would otherwise hide the fix of another.
     pub(super) fn identify_stop(&self, end: &mut End) {
         let Exit::Code(code) = end.exit else { return };
-        let Some(all) = self.observations_of_stop(code).filter(|_| !self.setup.application.is_empty()) else {
+        let Some(snapshot) = self.snapshot_of_stop(code).filter(|_| !self.setup.application.is_empty())
+        else {
             return;
         };
-        let state = all.into_iter().find_map(|Observation { sign, node, .. }| {
-            let role = self.role_of(node)?;
-            match sign {
-                Sign::DeadThread => Some(format!("an exception has ended a thread of {role}")),
-                Sign::AwaitedHalfOpen => Some(format!("{role} waits on a half-open connection")),
-                _ => None,
-            }
-        });
-        end.symptoms.origin.context = state;
-        end.symptoms.former_origin = None;
+        let mut own = snapshot.observations.into_iter().filter(|it| self.is_of_application(it.node));
+        let state = own.find_map(|it| Some(format!("{} {}", self.role_of(it.node)?, it.state?)));
+        let origin = &mut end.symptoms.origin;
+        end.symptoms.former_origin =
+            Some(Origin { context: snapshot.former_state, last_line: None, ..origin.clone() });
+        origin.context = state;
     }
 
     /// Returns the name of a node's table, or `None` for a client.

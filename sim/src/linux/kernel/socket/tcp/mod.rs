@@ -82,6 +82,9 @@ impl Tcp {
         let pid = caller.process.pid;
         with_world(|world| {
             let log = &mut world.executables.connections;
+            if world.net.streams.endpoints.holds(key) && log.is_incoming(key.index) {
+                caller.thread.history.update(|it| crate::activity::ThreadHistory { has_served: true, ..it });
+            }
             if world.net.streams.endpoints.holds(key) && log.is_new_owner(key.index, pid) {
                 let name =
                     caller.process.threads.borrow().first().map(|it| it.name.get()).unwrap_or_default();
