@@ -1,6 +1,8 @@
 //! The parts of the harness that the front ends, the built-in systems and `#[stormglass::story]` use. Not a stable interface.
 
-pub use crate::campaign::{Limits, Workers, cores, seed_of, write_atomically, write_below, write_private};
+pub use crate::campaign::{
+    Limits, TimeBudget, Workers, cores, seed_of, write_atomically, write_below, write_private,
+};
 pub use crate::cli::args::{first_seed as parse_first_seed, seed as parse_seed};
 pub use crate::cli::html::{run_with_trace, save, write_page};
 pub use crate::cli::output::{input_file, input_name, is_stdout, output_file, output_or, write_output};

@@ -72,9 +72,10 @@ pub(crate) struct Exec {
     /// Folder for findings, HTML reports and kept files. The program does not see it
     #[arg(long = "findings", alias = "out", value_name = "DIR", default_value = OUT)]
     out: PathBuf,
-    /// Real time for shrinking each of the first three distinct failures; 0 only saves them
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration_or_zero)]
-    shrink_time: Duration,
+    /// Real time for shrinking each of the first three distinct failures; 0 only saves them [default: 10s
+    /// of CPU time per job]
+    #[arg(long, value_name = "TIME", value_parser = duration_or_zero)]
+    shrink_time: Option<Duration>,
     /// Virtual time in which the program must end [default: 1h]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     deadline: Option<Duration>,

@@ -8,14 +8,16 @@ use owo_colors::OwoColorize;
 use serde::Serialize;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::{
-    Catalog, CommandError, Identity, Progress, Saved, Tested, Unit, command_line, failure_details,
-    failure_headline, failure_title, print_line, print_note, printable, remark_lines, repeats, save_failure,
-    shell_word, span,
+    Catalog, CommandError, Identity, Progress, Saved, Tested, TimeBudget, Unit, command_line,
+    failure_details, failure_headline, failure_title, print_line, print_note, printable, remark_lines,
+    repeats, save_failure, shell_word, span,
 };
 use stormglass_harness::internal::{Failure, RunResult};
 
 use super::story::{Command, long_stall};
 use super::{Exec, headline};
+
+const SHRINK_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(10));
 
 /// The most failures of a program that are saved, and that are reduced. Each takes further runs.
 const SAVED: usize = 10;
@@ -186,7 +188,8 @@ impl Exec {
         outcome: &RunResult,
         reduces: bool,
     ) -> Result<Option<PathBuf>, CommandError> {
-        let time = if reduces { self.shrink_time } else { Duration::ZERO };
+        let time = if reduces { self.shrink_time } else { Some(Duration::ZERO) };
+        let time = time.map_or(SHRINK_TIME, TimeBudget::Real);
         let saved = command.save(&self.out).map_err(CommandError::from).and_then(|story| {
             let outcome = RunResult { story, ..outcome.clone() };
             save_failure(stories, outcome, &self.out, &command.name(), self.workers, time)

@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::{Answer, Attachments, Finding, Known, Pool, Shard, verify};
+use super::{Answer, Attachments, Finding, Known, Pool, Shard, TimeBudget, verify};
 use crate::outcome::{Failure, names_story_file};
 use crate::story::Story;
 use crate::support::claims::resolve;
 use crate::support::error::CommandError;
 use crate::support::terminal::print_note;
 
-/// The timeout for checking that one saved finding is fixed, by making runs similar to it.
-pub(crate) const SEARCH_TIME: Duration = Duration::from_secs(60);
+/// The time for checking that one saved finding is fixed, by making runs similar to it.
+pub(crate) const SEARCH_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(60));
 
 /// The findings of a folder that a campaign runs again.
 pub(super) struct Corpus {

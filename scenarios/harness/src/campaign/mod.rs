@@ -27,6 +27,7 @@
 
 pub(crate) mod batch;
 mod blocks;
+mod budget;
 mod corpus;
 mod environment;
 mod exit_status;
@@ -66,6 +67,8 @@ use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::error::CommandError;
 
+pub(crate) use budget::Meter;
+pub use budget::TimeBudget;
 use corpus::Corpus;
 pub(crate) use corpus::{SEARCH_TIME, story_near, tolerate, unused_streams};
 pub(crate) use finding::{Attachments, Finding, file_name, read_finding};

@@ -44,6 +44,8 @@ pub struct Pool {
     started: u64,
     /// The total CPU time of the completed runs, in seconds.
     cpu_seconds: Rc<Cell<f64>>,
+    /// The same, with each part divided by the number of workers that shared it.
+    cpu_per_worker: Rc<Cell<Duration>>,
     /// Units to reassign, because their worker ended before starting them.
     returned: VecDeque<Unit>,
     /// Units whose worker was killed from outside. Each is run again while no other unit is running.
@@ -67,6 +69,7 @@ impl Pool {
             keeps_streams: false,
             started: 0,
             cpu_seconds: Rc::default(),
+            cpu_per_worker: Rc::default(),
             returned: VecDeque::new(),
             to_retry: VecDeque::new(),
             retrying: None,
@@ -97,6 +100,11 @@ impl Pool {
         self.cpu_seconds.clone()
     }
 
+    /// Returns a counter of the time that the runs would have taken on an idle host.
+    pub(super) fn cpu_per_worker(&self) -> Rc<Cell<Duration>> {
+        self.cpu_per_worker.clone()
+    }
+
     /// Returns what executables have cost in the present workers.
     pub(crate) fn costs(&self) -> Costs {
         let mut costs = Costs::default();
@@ -121,8 +129,11 @@ impl Pool {
         next: &mut dyn FnMut(u64) -> Option<Unit>,
         done: &mut dyn FnMut(&Unit, RunResult),
     ) -> io::Result<()> {
+        let mut busy = 1;
         loop {
             self.assign(next)?;
+            busy = busy.max(self.workers.values().filter(|worker| !worker.is_idle()).count());
+            let before = self.cpu_seconds.get();
             let waiting = self.returned.len() + self.to_retry.len();
             // A worker that accepts no units is about to be removed; its replacement may get some.
             if waiting == 0 && self.workers.values().all(|worker| worker.is_idle() && worker.accepts_units())
@@ -138,6 +149,8 @@ impl Pool {
                 self.handle(event, done)?;
             }
             self.check_workers(done)?;
+            let share = Duration::from_secs_f64((self.cpu_seconds.get() - before) / busy as f64);
+            self.cpu_per_worker.update(|sum| sum + share);
         }
     }
 

@@ -9,18 +9,21 @@ use serde::Serialize;
 
 use super::progress::Progress;
 use super::subject::{Source, replayable_manifest};
-use crate::campaign::{Answer, Attachments, Baseline, Finding, Workers, measure, verify, write_atomically};
+use crate::campaign::{
+    Answer, Attachments, Baseline, Finding, Meter, TimeBudget, Workers, measure, verify, write_atomically,
+};
 use crate::outcome::{RunResult, Verdict};
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::shell::shell_word;
 use crate::support::terminal::print_note;
 use crate::support::units::duration;
-use crate::support::wall::Stopwatch;
 use crate::{recording, report};
 
 /// A stored reproduction rate based on fewer failures than this is measured again, if possible.
 const FEW_FAILURES: u64 = 3;
+
+const DEFAULT_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(180));
 
 /// The `replay` options for verifying a fix with runs similar to the finding.
 #[derive(Args)]
@@ -29,9 +32,10 @@ pub(super) struct FixSearch {
     /// computed from how often such runs failed before the change]
     #[arg(long, value_name = "N")]
     tries: Option<u64>,
-    /// Timeout for all runs of --tries together; if it expires, the result is undecided
-    #[arg(long, value_name = "DURATION", default_value = "3m", value_parser = duration)]
-    time: Duration,
+    /// Real time for all runs together; if it ends before enough tries have passed, the result is undecided
+    /// [default: 3m of CPU time per job]
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    time: Option<Duration>,
 }
 
 /// The result of verifying a fix. `replay --json` prints it under the `verification` key.
@@ -61,22 +65,24 @@ impl FixSearch {
         source: &Source,
         workers: Workers,
     ) -> Result<Verification, CommandError> {
-        let began = Stopwatch::start();
-        let left = || self.time.saturating_sub(began.elapsed());
+        let time = self.time.map_or(DEFAULT_TIME, TimeBudget::Real);
+        let pool = &mut workers.pool();
+        let meter = Meter::start(pool);
+        let left = || meter.left(time);
         let progress = Progress::searching();
         let mut baseline = Attachments::read(path).reproduction;
         if baseline.failed < FEW_FAILURES && self.tries.is_none() && source.manifest.is_none() {
             progress.message("measuring how often the recorded programs fail".to_owned());
-            let measured = measure_recorded(path, workers, self.time / 3)?;
+            let measured = measure_recorded(path, workers, time.map(|it| it / 3))?;
             baseline = measured.filter(|it| it.tries > baseline.tries).unwrap_or(baseline);
         }
         progress.message("searching around the finding".to_owned());
-        let pool = &mut workers.pool();
         let answer = verify(finding, &baseline, self.tries, pool, left(), &|text| progress.message(text))?;
         let failure = finding.expected.as_ref().map(report::titles).unwrap_or_default();
         let Some(fresh) = answer.finding() else { return Ok(Verification { failure, answer, file: None }) };
         // Skip the measurement if the finding records its programs, because it can then be measured later.
-        let time = if fresh.profile().is_loaded_from_file() { Duration::ZERO } else { left() / 10 };
+        let time =
+            left().map(|it| if fresh.profile().is_loaded_from_file() { Duration::ZERO } else { it / 10 });
         let baseline = measure(fresh, pool, u64::MAX, time)?;
         let file = Path::new("findings").join(fresh.file_name());
         let saved = fresh
@@ -91,7 +97,11 @@ impl FixSearch {
 
 /// Measures a finding's reproduction rate using the programs recorded with it. Returns `None` if
 /// the recording is missing, damaged or for another architecture.
-fn measure_recorded(path: &Path, workers: Workers, time: Duration) -> Result<Option<Baseline>, CommandError> {
+fn measure_recorded(
+    path: &Path,
+    workers: Workers,
+    time: TimeBudget,
+) -> Result<Option<Baseline>, CommandError> {
     let Some(manifest) = replayable_manifest(path) else {
         return Ok(None);
     };

@@ -2,13 +2,12 @@
 //! shrunk finding and an HTML report.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use stormglass_sim::chance::Overrides;
 
 use super::html::{page_html, repeat_with_trace};
 use super::shrink::effort;
-use crate::campaign::{Baseline, Finding, Unit, Workers, write_atomically};
+use crate::campaign::{Baseline, Finding, TimeBudget, Unit, Workers, write_atomically};
 use crate::outcome::RunResult;
 use crate::page::Page;
 use crate::run::catalog::Catalog;
@@ -41,7 +40,7 @@ pub fn save_failure(
     folder: &Path,
     name: &str,
     workers: Workers,
-    time: Duration,
+    time: TimeBudget,
 ) -> Result<Saved, CommandError> {
     let unit = Unit::new(&outcome.story, outcome.seed, None);
     let is_repeatable = outcome.digest.is_some() && !outcome.is_cut_short();
@@ -63,7 +62,7 @@ pub fn save_failure(
     };
     let path = folder.join(format!("{name}-{}.json", unit.seed));
     write(&path, &Finding::new(outcome, Overrides::default()), Baseline::default())?;
-    if time.is_zero() || !is_repeatable {
+    if time.amount().is_zero() || !is_repeatable {
         return Ok(Saved { path, reduced: None });
     }
     let effort = Effort { time, ..effort(profile, workers) };

@@ -10,7 +10,7 @@ use super::CommandResult;
 use super::html::{print_cause, repeat_with_trace};
 use super::progress::Progress;
 use super::subject::{Named, Subject};
-use crate::campaign::{Finding, OnExt4, Workers, build};
+use crate::campaign::{Finding, OnExt4, TimeBudget, Workers, build};
 use crate::cli::output::{is_stdout, output_file, output_or, write_output};
 use crate::outcome::{Failure, Profile, RunResult, Tolerance};
 use crate::run::catalog::Catalog;
@@ -31,7 +31,8 @@ pub(crate) struct Shrink {
     /// Maximum number of runs [default: 5000]
     #[arg(long, value_name = "RUNS", value_parser = clap::value_parser!(u64).range(1..))]
     budget: Option<u64>,
-    /// Real time after which the smallest run so far is taken [default: 1m for a TOML file without --budget]
+    /// Real time after which the smallest run so far is taken [default: 1m of CPU time per job for a TOML file
+    /// without --budget]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     time: Option<Duration>,
     /// The id of the failure to keep, if the run has several [default: those of its first violation]
@@ -69,11 +70,12 @@ struct Report<'a> {
 /// Returns the default effort for a story. A run of a story file takes seconds.
 pub(super) fn effort(profile: Profile, workers: Workers) -> Effort {
     let effort =
-        Effort { workers, budget: 5000, time: Duration::MAX, is_costly: false, locate: page::locate };
+        Effort { workers, budget: 5000, time: TimeBudget::UNLIMITED, is_costly: false, locate: page::locate };
+    let time = TimeBudget::Cpu(Duration::from_secs(60));
     match profile {
         // The search for costly runs does not suit a command, whose only faults are stalls in many small streams.
-        Profile::Command | Profile::Executables => Effort { time: Duration::from_secs(60), ..effort },
-        Profile::Cluster => Effort { time: Duration::from_secs(60), is_costly: true, ..effort },
+        Profile::Command | Profile::Executables => Effort { time, ..effort },
+        Profile::Cluster => Effort { time, is_costly: true, ..effort },
         Profile::Linked | Profile::Maelstrom => effort,
     }
 }
@@ -145,9 +147,9 @@ impl Shrink {
             return Err(CommandError::usage("--sequence: only a story file can have a `sequence`"));
         }
         if let Some(budget) = self.budget {
-            (effort.budget, effort.time) = (budget, Duration::MAX);
+            (effort.budget, effort.time) = (budget, TimeBudget::UNLIMITED);
         }
-        effort.time = self.time.unwrap_or(effort.time);
+        effort.time = self.time.map_or(effort.time, TimeBudget::Real);
         let ids = ids_to_keep(&subject, self.failure, self.workers)?;
         let progress = Progress::searching();
         let shrunk = shrink(subject.unit, &ids, &effort, &mut |size| progress.message(size.to_string()))?;
@@ -190,7 +192,7 @@ impl Shrink {
                 (false, _) if effort.is_costly && shrunk.faults_finished => {
                     "the failure did not recur in any run that lacked one of these faults"
                 }
-                (false, _) if effort.time != Duration::MAX => {
+                (false, _) if effort.time != TimeBudget::UNLIMITED => {
                     "fewer may be enough: shrink the result again, or give more --time"
                 }
                 (false, true) => {

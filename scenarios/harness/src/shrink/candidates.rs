@@ -1,16 +1,13 @@
 //! Runs candidates and checks whether they have the same failure.
 
-use std::time::Duration;
-
 use stormglass_sim::chance::{Decision, Overrides};
 
 use super::{Effort, Limit, Locate, Moment};
-use crate::campaign::{Baseline, Finding, Pool, Unit, measure};
+use crate::campaign::{Baseline, Finding, Meter, Pool, TimeBudget, Unit, measure};
 use crate::outcome::{Failure, Profile, RunResult, Tolerance, Verdict};
 use crate::run::MAX_EVENTS;
 use crate::support::error::CommandError;
 use crate::support::unguarded::LIKELY_CAUSE;
-use crate::support::wall::Stopwatch;
 
 /// The maximum number of events of a candidate, as a multiple of the failing run's. A longer one does not
 /// count.
@@ -127,9 +124,9 @@ pub(super) struct WorkerCandidates {
     left: u64,
     reserved: u64,
     runs: u64,
-    /// The real time of the search. Its last quarter counts as reserved.
-    time: Duration,
-    began: Stopwatch,
+    /// The time of the search. Its last quarter counts as reserved.
+    time: TimeBudget,
+    meter: Meter,
     locate: Option<Locate>,
     /// The latest recorded run, which is reused if runs are costly or the time budget is spent.
     pub(super) latest: Record,
@@ -182,7 +179,7 @@ impl WorkerCandidates {
     ) -> Result<WorkerCandidates, CommandError> {
         let Effort { workers, budget, time, is_costly, locate } = *effort;
         let mut pool = workers.pool();
-        let began = Stopwatch::start();
+        let meter = Meter::start(&pool);
         let mut latest = Record::make(&mut pool, unit.clone(), is_costly.then_some(locate))?;
         let is_large = !is_costly && has_large_storm(&latest.outcome);
         if is_large {
@@ -204,7 +201,7 @@ impl WorkerCandidates {
             reserved: 0,
             runs: 1,
             time,
-            began,
+            meter,
             locate,
             latest,
         })
@@ -242,13 +239,8 @@ impl WorkerCandidates {
 
     /// Measures the shrunk finding's reproduction rate, using what is left of the run budget. Stops
     /// once `time` has passed since shrinking began.
-    pub(super) fn measure(&mut self, finding: &Finding, time: Duration) -> Result<Baseline, CommandError> {
-        measure(
-            finding,
-            &mut self.pool,
-            self.left.saturating_sub(1),
-            time.saturating_sub(self.began.elapsed()),
-        )
+    pub(super) fn measure(&mut self, finding: &Finding, time: TimeBudget) -> Result<Baseline, CommandError> {
+        measure(finding, &mut self.pool, self.left.saturating_sub(1), self.meter.left(time))
     }
 
     /// Returns the limit that has been reached, if any.
@@ -310,7 +302,7 @@ impl WorkerCandidates {
             && known.until_ns == unit.until_ns;
         // Reuse the latest record only if runs are costly or time is up. Otherwise run again, which
         // also reveals nondeterminism in the code under test.
-        if !is_same || self.locate.is_none() && self.began.elapsed() < self.time {
+        if !is_same || self.locate.is_none() && self.meter.is_within(self.time) {
             self.count_runs(1);
             self.latest = Record::make(&mut self.pool, unit, self.locate)?;
         }
@@ -386,8 +378,8 @@ impl Candidates for WorkerCandidates {
     }
 
     fn left(&self) -> u64 {
-        let time = if self.reserved > 0 { self.time / 4 * 3 } else { self.time };
-        if self.began.elapsed() < time { self.left.saturating_sub(self.reserved) } else { 0 }
+        let time = if self.reserved > 0 { self.time.map(|it| it / 4 * 3) } else { self.time };
+        if self.meter.is_within(time) { self.left.saturating_sub(self.reserved) } else { 0 }
     }
 }
 

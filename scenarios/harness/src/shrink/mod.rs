@@ -32,7 +32,6 @@ mod tests;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use stormglass_sim::chance::{Decision, Overrides};
 
@@ -42,7 +41,7 @@ pub(crate) use costly::Moment;
 use part::{Part, is_independent};
 pub(crate) use part::{Size, without_faults};
 
-use crate::campaign::{Baseline, Finding, Unit, Workers};
+use crate::campaign::{Baseline, Finding, TimeBudget, Unit, Workers};
 use crate::outcome::{RunResult, Verdict};
 use crate::support::error::CommandError;
 use crate::support::streams::{EPISODES, STYLE};
@@ -52,8 +51,8 @@ pub(crate) struct Effort {
     pub(crate) workers: Workers,
     /// The most runs.
     pub(crate) budget: u64,
-    /// The real time after which no further candidate begins.
-    pub(crate) time: Duration,
+    /// The time after which no further candidate begins.
+    pub(crate) time: TimeBudget,
     /// Whether the story is known to have runs that take seconds. A large run of another story begins as a costly one.
     pub(crate) is_costly: bool,
     pub(crate) locate: Locate,
@@ -62,7 +61,7 @@ pub(crate) struct Effort {
 /// Finds the violation of a run in its trace.
 pub(crate) type Locate = fn(&str, &RunResult) -> Option<Moment>;
 
-/// Which budget of an [`Effort`] ran out: the number of runs or the real time.
+/// Which budget of an [`Effort`] ran out: the number of runs or the time.
 #[derive(Clone, Copy, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Limit {
@@ -125,7 +124,8 @@ pub(crate) fn shrink(
     progress: &mut dyn FnMut(&Size),
 ) -> Result<Shrunk, CommandError> {
     // Reserve a sixth of the time for measuring the reproduction rate of the result.
-    let mut candidates = WorkerCandidates::new(unit, ids, &Effort { time: effort.time / 6 * 5, ..*effort })?;
+    let mut candidates =
+        WorkerCandidates::new(unit, ids, &Effort { time: effort.time.map(|it| it / 6 * 5), ..*effort })?;
     let is_file = candidates.profile.is_loaded_from_file();
     let named = |size: &Size| if is_file { size.with_fixed_clients() } else { size.clone() };
     let mut progress = |size: &Size| progress(&named(size));

@@ -8,7 +8,7 @@ use serde::Serialize;
 use stormglass_sim::fs::FileSystem;
 
 use super::{Baseline, search};
-use crate::campaign::{Finding, Workers};
+use crate::campaign::{Finding, TimeBudget, Workers};
 use crate::outcome::{Tolerance, Verdict};
 use crate::support::error::CommandError;
 
@@ -40,7 +40,7 @@ impl OnExt4 {
         finding: &Finding,
         baseline: &Baseline,
         workers: Workers,
-        time: Duration,
+        time: TimeBudget,
     ) -> Result<Option<OnExt4>, CommandError> {
         if finding.expected.as_ref().and_then(|it| it.tested.file_system()) != Some(FileSystem::Posix) {
             return Ok(None);
@@ -51,12 +51,18 @@ impl OnExt4 {
         let goal = needed.unwrap_or(0).max(MIN_TRIES);
         let mut passed = 0;
         let mut fails = false;
-        search(&finding, &mut workers.one(), 2 * goal, time.min(MAX_TIME), &mut |_, outcome| {
-            fails = finding.recurs_in(&outcome, Tolerance::OtherBuild)
-                && outcome.tested.file_system() != Some(FileSystem::Posix);
-            passed += u64::from(outcome.verdict == Verdict::Holds && outcome.tested.nothing.is_empty());
-            if fails || passed >= goal { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        })?;
+        search(
+            &finding,
+            &mut workers.one(),
+            2 * goal,
+            time.map(|it| it.min(MAX_TIME)),
+            &mut |_, outcome| {
+                fails = finding.recurs_in(&outcome, Tolerance::OtherBuild)
+                    && outcome.tested.file_system() != Some(FileSystem::Posix);
+                passed += u64::from(outcome.verdict == Verdict::Holds && outcome.tested.nothing.is_empty());
+                if fails || passed >= goal { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            },
+        )?;
         Ok(Some(match needed {
             _ if fails => OnExt4::Fails,
             Some(_) if passed >= goal => OnExt4::NotSeen { passed },

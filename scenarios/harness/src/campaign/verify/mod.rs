@@ -14,16 +14,14 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::ControlFlow;
-use std::time::Duration;
 
 use serde::Serialize;
 
 pub(crate) use self::baseline::Baseline;
 pub(crate) use self::recipe::Recipe;
-use super::{Finding, Pool, Unit};
+use super::{Finding, Meter, Pool, TimeBudget, Unit};
 use crate::outcome::{Failure, RunResult, Tolerance, Verdict};
 use crate::support::error::CommandError;
-use crate::support::wall::Stopwatch;
 pub(crate) use file_system::OnExt4;
 
 /// Measuring a reproduction rate stops after this many reproductions or [`MAX_MEASURED`] runs.
@@ -100,7 +98,7 @@ pub(crate) fn measure(
     finding: &Finding,
     pool: &mut Pool,
     max_tries: u64,
-    time: Duration,
+    time: TimeBudget,
 ) -> Result<Baseline, CommandError> {
     let mut baseline = Baseline::default();
     // Do not measure hangs, because each reproduction would run until the timeout.
@@ -127,7 +125,7 @@ pub(crate) fn verify(
     baseline: &Baseline,
     wanted: Option<u64>,
     pool: &mut Pool,
-    time: Duration,
+    time: TimeBudget,
     progress: &dyn Fn(String),
 ) -> Result<Answer, CommandError> {
     let needed = wanted.or(baseline.needed_tries());
@@ -175,20 +173,20 @@ fn search(
     finding: &Finding,
     pool: &mut Pool,
     max_tries: u64,
-    time: Duration,
+    time: TimeBudget,
     visit: &mut dyn FnMut(Unit, RunResult) -> ControlFlow<()>,
 ) -> Result<(), CommandError> {
-    if max_tries == 0 || time.is_zero() {
+    if max_tries == 0 || time.amount().is_zero() {
         return Ok(());
     }
-    let began = Stopwatch::start();
+    let meter = Meter::start(pool);
     let (_, decisions) = pool.record(finding.unit())?;
     let steps = finding.expected.as_ref().map(|it| it.steps.clone()).unwrap_or_default();
     let recipe = Recipe::new(finding.unit(), &decisions, steps);
     let is_over = Cell::new(false);
     let mut indices = 0..usize::try_from(max_tries).unwrap_or(usize::MAX);
     let mut next = || {
-        let index = indices.next().filter(|_| !is_over.get() && began.elapsed() < time)?;
+        let index = indices.next().filter(|_| !is_over.get() && meter.is_within(time))?;
         Some(recipe.nth(index))
     };
     let mut waiting = BTreeMap::new();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 
 use super::{MAX_MEASURED, measure};
-use crate::campaign::{Attachments, Campaign, Finding, Pool, build, write_atomically};
+use crate::campaign::{Attachments, Campaign, Finding, Pool, TimeBudget, build, write_atomically};
 use crate::support::error::CommandError;
 use crate::support::wall::Stopwatch;
 
@@ -34,7 +34,7 @@ impl Campaign {
             let finding = Finding::load(&path).map_err(CommandError::Usage)?;
             // Skip findings saved by another build, which a resumed campaign may contain.
             if finding.stormglass == build() {
-                let baseline = measure(&finding, pool, MAX_MEASURED, left)?;
+                let baseline = measure(&finding, pool, MAX_MEASURED, TimeBudget::Real(left))?;
                 write_atomically(&path, &finding.text(Some(Attachments::of(baseline)))?)?;
             }
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use stormglass_sim::Schedule;
 
-use crate::campaign::{Known, Limits, Schedules};
+use crate::campaign::{Known, Limits, Schedules, TimeBudget};
 use crate::story::edition::{Edition, Rules};
 use crate::story::{Story, Threads};
 use crate::support::units::{date, duration};
@@ -27,7 +27,7 @@ pub struct Settings {
     pub(super) from: Option<u64>,
     schedules: Schedules,
     pub(super) corpus: PathBuf,
-    pub(super) shrink: Duration,
+    pub(super) shrink: TimeBudget,
     pub(super) limits: Limits,
     limit: Option<Duration>,
     epoch: Option<Duration>,
@@ -49,7 +49,7 @@ impl Default for Settings {
             from: None,
             schedules: Schedules::One(Schedule::Random),
             corpus: "stormglass-corpus".into(),
-            shrink: Duration::from_secs(30),
+            shrink: TimeBudget::Cpu(Duration::from_secs(30)),
             limits: Limits::default(),
             limit: None,
             epoch: None,
@@ -111,7 +111,7 @@ impl Settings {
 
     /// The real time for reducing a failure.
     pub fn shrink(self, time: &str) -> Settings {
-        self.set("shrink", duration(time), |settings, time| settings.shrink = time)
+        self.set("shrink", duration(time), |settings, time| settings.shrink = TimeBudget::Real(time))
     }
 
     /// Sets the maximum CPU time for each run.
