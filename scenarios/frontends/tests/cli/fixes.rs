@@ -19,6 +19,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("fixes::a_stored_finding_keeps_its_identity_and_rate", a_stored_finding_keeps_its_identity_and_rate),
     ("fixes::a_rust_finding_has_its_rate", a_rust_finding_has_its_rate),
     ("fixes::measuring_runs_no_recorded_host_command", measuring_runs_no_recorded_host_command),
+    ("fixes::plain_seeds_find_a_bug_that_became_rare", plain_seeds_find_a_bug_that_became_rare),
+    ("fixes::a_verified_fix_states_its_longest_fault", a_verified_fix_states_its_longest_fault),
 ];
 
 const CLIENT: &str = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n";
@@ -69,6 +71,8 @@ fn the_guide_leads_to_a_verified_fix() {
     for line in lines {
         let comment = line.split_once("# ").map_or("0: ", |(_, comment)| comment);
         let (code, output) = comment.split_once(": ").unwrap();
+        // Another test covers the plain seeds, which take a minute here.
+        let line = line.replace("# 0: not seen", "--tries 18 #");
         let mut shell = Command::new("sh");
         shell
             .arg("-c")
@@ -97,7 +101,10 @@ fn an_edit_does_not_hide_a_bug() {
 fn a_pass_needs_a_rate_and_enough_tries() {
     let Some(folder) = edited_to("true") else { return };
     let folder = folder.path();
-    call(folder, REPLAY).code(0).stdout(" tries; it failed in 8 of ");
+    call(folder, REPLAY)
+        .code(0)
+        .stdout(" tries; it failed in 8 of ")
+        .stdout("300 passed, which excludes a failure rate above 1 %");
     fs::remove_dir_all(folder.join("findings/stormglass-inputs")).unwrap();
     call(folder, REPLAY).code(3).stdout("undecided: 60 tries have passed");
     call(folder, &format!("{REPLAY} --tries 5")).code(0).stdout("not seen in 5 tries");
@@ -161,4 +168,22 @@ fn measuring_runs_no_recorded_host_command() {
     fs::write(folder.join("c.sh"), "true").unwrap();
     call(folder, &format!("replay {finding}")).code(3);
     assert!(!folder.join("ran").exists());
+}
+
+fn plain_seeds_find_a_bug_that_became_rare() {
+    let Some(folder) = edited_to("[ $(od -An -N1 -tu1 /dev/urandom) -lt 252 ] || exit 3") else { return };
+    edit_finding(folder.path(), |finding| finding["reproduction"] = json!({"failed": 8, "tries": 8}));
+    call(folder.path(), &format!("{REPLAY} --tries 18"))
+        .code(0)
+        .stdout("4 passed, which excludes a failure rate above 53 %");
+    call(folder.path(), REPLAY).code(1).stdout("still fails");
+}
+
+fn a_verified_fix_states_its_longest_fault() {
+    let toml = "[[node]]\nname = 'db'\nrun = 'sh c.sh'\n\
+        [faults]\nsequence = [{ at = '1s', kind = 'crashes', nodes = 'db', for = '7s' }]";
+    let Some(folder) = story(toml, "mkdir lock && sleep 999") else { return };
+    find(folder.path(), "s.toml");
+    fs::write(folder.path().join("c.sh"), "sleep 999").unwrap();
+    call(folder.path(), &format!("{REPLAY} --tries 1")).code(0).stdout("the longest fault tried lasted 7");
 }

@@ -25,6 +25,9 @@ const FEW_FAILURES: u64 = 3;
 
 const DEFAULT_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(180));
 
+/// The part of the default time that a fix gets although enough tries have passed.
+const PLAIN_SEEDS_UNTIL: TimeBudget = TimeBudget::Cpu(Duration::from_secs(60));
+
 /// The `replay` options for verifying a fix with runs similar to the finding.
 #[derive(Args)]
 pub(super) struct FixSearch {
@@ -77,7 +80,12 @@ impl FixSearch {
             baseline = measured.filter(|it| it.tries > baseline.tries).unwrap_or(baseline);
         }
         progress.message("searching around the finding".to_owned());
-        let answer = verify(finding, &baseline, self.tries, pool, left(), &|text| progress.message(text))?;
+        let show = |text| progress.message(text);
+        let mut answer = verify(finding, &baseline, self.tries, pool, left(), &show)?;
+        if self.tries.is_none() {
+            let rest = meter.left(self.time.map_or(PLAIN_SEEDS_UNTIL, TimeBudget::Real));
+            answer = answer.after_plain_seeds(finding, pool, rest, &show)?;
+        }
         let failure = finding.expected.as_ref().map(report::titles).unwrap_or_default();
         let Some(fresh) = answer.finding() else { return Ok(Verification { failure, answer, file: None }) };
         // Skip the measurement if the finding records its programs, because it can then be measured later.

@@ -54,6 +54,8 @@ struct Json {
     profile: Option<Profile>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     faults: Vec<Injected>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    longest_faults_ns: BTreeMap<String, u64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     steps: Vec<Step>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -142,6 +144,7 @@ impl Serialize for RunResult {
             seen: run.seen,
             tested: run.tested,
             faults: run.faults,
+            longest_faults_ns: run.longest_faults_ns,
             steps: run.steps,
             weather: run.weather,
             converged_ns: run.converged_ns,
@@ -181,6 +184,7 @@ impl<'de> Deserialize<'de> for RunResult {
             seen: json.seen,
             tested: json.tested,
             faults: json.faults,
+            longest_faults_ns: json.longest_faults_ns,
             steps: json.steps,
             weather: json.weather,
             converged_ns: json.converged_ns,

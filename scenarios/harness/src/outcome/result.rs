@@ -1,5 +1,6 @@
 //! The result of one run.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use stormglass_sim::Schedule;
@@ -50,6 +51,8 @@ pub struct RunResult {
     pub tested: Tested,
     /// The faults that struck whole nodes and links of a story file. `tested` counts all faults.
     pub faults: Vec<Injected>,
+    /// The duration of the longest fault of each kind, in nanoseconds.
+    pub longest_faults_ns: BTreeMap<String, u64>,
     /// The faults of the strategy as steps, unless the run holds.
     pub steps: Vec<Step>,
     /// The faults in words, for people.
@@ -88,6 +91,7 @@ impl RunResult {
             seen: EventCounts::new(),
             tested: Tested::default(),
             faults: Vec::new(),
+            longest_faults_ns: BTreeMap::new(),
             steps: Vec::new(),
             weather: Vec::new(),
             converged_ns: None,

@@ -17,6 +17,7 @@ pub(crate) mod waits;
 
 use std::any::Any;
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::time::Duration;
@@ -279,6 +280,11 @@ fn result_of<T>(
     conclusion: Conclusion,
 ) -> RunResult {
     let Conclusion { verdict, failures, gaps, inconclusive, tested } = conclusion;
+    let mut longest_faults_ns = BTreeMap::new();
+    for fault in record.storm.borrow().struck.iter().filter(|it| !it.lasts.is_zero()) {
+        let longest = longest_faults_ns.entry(fault.noun.to_owned()).or_default();
+        *longest = nanos(fault.lasts).max(*longest);
+    }
     let weather = take_weather(&mut record);
     let storm = record.storm.take();
     let steps = if verdict == Verdict::Holds { Vec::new() } else { storm.steps };
@@ -306,6 +312,7 @@ fn result_of<T>(
         seen,
         tested,
         faults: storm.injected.unwrap_or_default(),
+        longest_faults_ns,
         steps,
         weather,
         converged_ns: record.converged.map(nanos),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::Serialize;
 use stormglass_sim::fs::FileSystem;
 
-use super::{Baseline, search};
+use super::{Baseline, Recipe, search};
 use crate::campaign::{Finding, TimeBudget, Workers};
 use crate::outcome::{Tolerance, Verdict};
 use crate::support::error::CommandError;
@@ -53,6 +53,7 @@ impl OnExt4 {
         let mut fails = false;
         search(
             &finding,
+            Recipe::nth,
             &mut workers.one(),
             2 * goal,
             time.map(|it| it.min(MAX_TIME)),

@@ -6,6 +6,7 @@
 //! enough.
 
 mod baseline;
+mod coverage;
 mod file_system;
 mod recipe;
 mod saved;
@@ -18,6 +19,7 @@ use std::ops::ControlFlow;
 use serde::Serialize;
 
 pub(crate) use self::baseline::Baseline;
+use self::coverage::{Coverage, ENOUGH_SEEDS};
 pub(crate) use self::recipe::Recipe;
 use super::{Finding, Meter, Pool, TimeBudget, Unit};
 use crate::outcome::{Failure, RunResult, Tolerance, Verdict};
@@ -53,7 +55,12 @@ pub(crate) enum Answer {
         tries: u64,
     },
     /// Enough similar runs passed to consider the failure fixed.
-    NotSeen { passed: u64, baseline: Baseline },
+    NotSeen {
+        passed: u64,
+        baseline: Baseline,
+        #[serde(flatten)]
+        coverage: Coverage,
+    },
     /// Too few similar runs passed, or the required number is unknown.
     Undecided { passed: u64, needed: Option<u64> },
 }
@@ -75,11 +82,11 @@ impl fmt::Display for Answer {
             Answer::FailsDifferently { tries, .. } => {
                 write!(f, "undecided: none of {tries} tries has this failure, but there is another one")
             }
-            Answer::NotSeen { passed, baseline: Baseline { tries: 0, .. } } => {
-                write!(f, "not seen in {passed} tries; its rate before is unknown")
+            Answer::NotSeen { passed, baseline: Baseline { tries: 0, .. }, coverage } => {
+                write!(f, "not seen in {passed} tries; its rate before is unknown\n  {coverage}")
             }
-            Answer::NotSeen { passed, baseline: Baseline { failed, tries, .. } } => {
-                write!(f, "not seen in {passed} tries; it failed in {failed} of {tries} before")
+            Answer::NotSeen { passed, baseline: Baseline { failed, tries, .. }, coverage } => {
+                write!(f, "not seen in {passed} tries; it failed in {failed} of {tries} before\n  {coverage}")
             }
             Answer::Undecided { passed, needed: Some(needed) } => {
                 write!(f, "undecided: only {passed} of the necessary {needed} tries have passed")
@@ -106,7 +113,7 @@ pub(crate) fn measure(
     if !finding.is_of_bug() || finding.expected.as_ref().is_some_and(hangs) {
         return Ok(baseline);
     }
-    search(finding, pool, max_tries.min(MAX_MEASURED), time, &mut |_, outcome| {
+    search(finding, Recipe::nth, pool, max_tries.min(MAX_MEASURED), time, &mut |_, outcome| {
         baseline.tries += 1;
         baseline.failed += u64::from(finding.recurs_in(&outcome, Tolerance::OtherBuild));
         let is_own =
@@ -130,47 +137,103 @@ pub(crate) fn verify(
 ) -> Result<Answer, CommandError> {
     let needed = wanted.or(baseline.needed_tries());
     let goal = needed.unwrap_or(BLIND_TRIES);
-    // If the original failure involved faults, a run that tested nothing (for example, because no
-    // fault was injected) does not count as a pass.
-    let had_faults = finding.expected.as_ref().is_some_and(|it| !it.tested.faults.is_empty());
-    let mut tries = 0;
-    let mut passed = 0;
-    let mut same = None;
-    let mut other = None;
-    search(finding, pool, goal.saturating_mul(MAX_WASTE), time, &mut |unit, outcome| {
-        tries += 1;
+    let mut seen = Tries::default();
+    search(finding, Recipe::nth, pool, goal.saturating_mul(MAX_WASTE), time, &mut |unit, outcome| {
+        seen.add(finding, baseline, Recipe::is_plain(unit.tag), unit, outcome);
+        progress(format!("searching around the finding: {} of {goal} tries have passed", seen.passed));
+        let is_over =
+            seen.same.is_some() || seen.passed >= goal || seen.other.is_some() && seen.count >= goal;
+        if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    })?;
+    let passed = seen.passed;
+    Ok(seen.failure_or(|coverage| match needed == Some(passed) {
+        true => Answer::NotSeen { passed, baseline: baseline.clone(), coverage },
+        false => Answer::Undecided { passed, needed },
+    }))
+}
+
+impl Answer {
+    /// Continues a successful verification with plain seeds. An incomplete fix often fails only under other
+    /// faults than the finding's.
+    pub(crate) fn after_plain_seeds(
+        self,
+        finding: &Finding,
+        pool: &mut Pool,
+        time: TimeBudget,
+        progress: &dyn Fn(String),
+    ) -> Result<Answer, CommandError> {
+        let Answer::NotSeen { passed, baseline, coverage } = self else { return Ok(self) };
+        let missing = ENOUGH_SEEDS.saturating_sub(coverage.plain_seeds);
+        let mut seen = Tries { count: passed, coverage, ..Tries::default() };
+        search(finding, Recipe::plain, pool, missing, time, &mut |unit, outcome| {
+            seen.add(finding, &baseline, true, unit, outcome);
+            progress(format!("the tries have passed, and so have {} plain seeds", seen.coverage.plain_seeds));
+            if seen.same.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })?;
+        Ok(seen.failure_or(|coverage| Answer::NotSeen { passed, baseline, coverage }))
+    }
+}
+
+/// The runs of a verification so far.
+#[derive(Default)]
+struct Tries {
+    count: u64,
+    passed: u64,
+    coverage: Coverage,
+    /// The run that has the finding's failure.
+    same: Option<Box<Finding>>,
+    /// The first run that has a new failure.
+    other: Option<Box<Finding>>,
+}
+
+impl Tries {
+    fn add(
+        &mut self,
+        finding: &Finding,
+        baseline: &Baseline,
+        is_plain: bool,
+        unit: Unit,
+        outcome: RunResult,
+    ) {
+        self.count += 1;
         let is_old =
             |it: &Failure| outcome.rules.knows(it) || it.ids().any(|id| baseline.others.contains(&id));
         let has_new = outcome.failures.iter().any(|it| it.verdict.is_failure() && !is_old(it));
+        let had_faults = finding.expected.as_ref().is_some_and(|it| !it.tested.faults.is_empty());
+        let has_passed = match outcome.verdict {
+            // If the original failure involved faults, a run that tested nothing does not count.
+            Verdict::Holds => !had_faults || outcome.gaps.is_empty(),
+            // Another bug that was there before does not keep a complete run from showing the fix.
+            Verdict::Safety => {
+                outcome.digest.is_some() && outcome.gaps.is_empty() && outcome.failures.iter().all(is_old)
+            }
+            _ => false,
+        };
         if finding.recurs_in(&outcome, if has_new { Tolerance::EditedProgram } else { Tolerance::OtherBuild })
         {
-            same = Some(Box::new(Finding::new(outcome, unit.overrides)));
-        } else if outcome.verdict == Verdict::Holds {
-            passed += u64::from(!had_faults || outcome.gaps.is_empty());
+            self.same = Some(Box::new(Finding::new(outcome, unit.overrides)));
         } else if has_new {
-            other.get_or_insert_with(|| Box::new(Finding::new(outcome, unit.overrides)));
-        } else {
-            // Another bug that was there before does not keep a complete run from showing the fix.
-            let is_complete =
-                outcome.verdict == Verdict::Safety && outcome.digest.is_some() && outcome.gaps.is_empty();
-            passed += u64::from(is_complete && outcome.failures.iter().all(is_old));
+            self.other.get_or_insert_with(|| Box::new(Finding::new(outcome, unit.overrides)));
+        } else if has_passed {
+            self.passed += 1;
+            self.coverage.add(finding, &outcome, is_plain);
         }
-        progress(format!("searching around the finding: {passed} of {goal} tries have passed"));
-        let is_over = same.is_some() || passed >= goal || other.is_some() && tries >= goal;
-        if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    })?;
-    Ok(match (same, other) {
-        (Some(finding), _) => Answer::StillFails { finding, tries },
-        (None, Some(finding)) => Answer::FailsDifferently { finding, tries },
-        _ if needed == Some(passed) => Answer::NotSeen { passed, baseline: baseline.clone() },
-        _ => Answer::Undecided { passed, needed },
-    })
+    }
+
+    fn failure_or(self, otherwise: impl FnOnce(Coverage) -> Answer) -> Answer {
+        match (self.same, self.other) {
+            (Some(finding), _) => Answer::StillFails { finding, tries: self.count },
+            (None, Some(finding)) => Answer::FailsDifferently { finding, tries: self.count },
+            (None, None) => otherwise(self.coverage),
+        }
+    }
 }
 
-/// Makes runs similar to `finding` until `visit` breaks or a limit is reached. `visit` receives the
-/// runs in index order, so the result does not depend on the number of workers.
+/// Makes the runs that `nth` derives from `finding` until `visit` breaks or a limit is reached. `visit`
+/// receives the runs in index order, so the result does not depend on the number of workers.
 fn search(
     finding: &Finding,
+    nth: fn(&Recipe, usize) -> Unit,
     pool: &mut Pool,
     max_tries: u64,
     time: TimeBudget,
@@ -187,7 +250,7 @@ fn search(
     let mut indices = 0..usize::try_from(max_tries).unwrap_or(usize::MAX);
     let mut next = || {
         let index = indices.next().filter(|_| !is_over.get() && meter.is_within(time))?;
-        Some(recipe.nth(index))
+        Some(nth(&recipe, index))
     };
     let mut waiting = BTreeMap::new();
     let mut visited = 0;
@@ -196,7 +259,7 @@ fn search(
         while !is_over.get()
             && let Some(outcome) = waiting.remove(&visited)
         {
-            is_over.set(visit(recipe.nth(visited), outcome).is_break());
+            is_over.set(visit(nth(&recipe, visited), outcome).is_break());
             visited += 1;
         }
     })?;

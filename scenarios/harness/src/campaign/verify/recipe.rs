@@ -81,6 +81,16 @@ impl Recipe {
         unit
     }
 
+    /// Returns whether the similar run number `index` is a plain new seed.
+    pub(super) fn is_plain(index: usize) -> bool {
+        TURNS[index % TURNS.len()] == Keeps::Nothing
+    }
+
+    /// Returns a plain seed that differs from those of the similar runs.
+    pub(super) fn plain(&self, index: usize) -> Unit {
+        Unit { seed: self.draw("plain seed", index) % (1 << 32), ..self.keeping(Keeps::Nothing, index) }
+    }
+
     /// Returns a run with the finding's settings and a new seed, which is derived from `index`.
     pub(crate) fn with_other_seed(&self, index: usize) -> Unit {
         self.keeping(Keeps::Faults, index)

@@ -24,7 +24,8 @@ const MAX_LINE: usize = 400;
 pub(crate) struct Struck {
     at: Duration,
     /// Zero for a fault without a duration.
-    lasts: Duration,
+    pub(crate) lasts: Duration,
+    pub(crate) noun: &'static str,
     pub(super) text: String,
 }
 
@@ -138,6 +139,7 @@ impl Injector<'_> {
         struck.push(Struck {
             at: self.world.now(),
             lasts: if strike.kind.is_instant() { Duration::ZERO } else { self.left(strike) },
+            noun: strike.kind.name().noun,
             text: format!("{}: {whom}{event}{role}", strike.kind.name().noun),
         });
     }

@@ -1,0 +1,60 @@
+//! What the passing runs of a verification rule out.
+
+use std::fmt;
+use std::time::Duration;
+
+use serde::Serialize;
+
+use crate::campaign::Finding;
+use crate::outcome::RunResult;
+use crate::support::units::span;
+
+/// The probability with which a failure at the excluded rate would have been seen.
+const CONFIDENCE: f64 = 0.95;
+
+/// The number of passing plain seeds that excludes a failure rate of 1 %.
+pub(super) const ENOUGH_SEEDS: u64 = 300;
+
+/// The extent of the runs that have passed.
+#[derive(Default, Serialize)]
+pub(crate) struct Coverage {
+    /// The number of those that copied nothing from the finding.
+    pub(super) plain_seeds: u64,
+    /// The share of all seeds above which the failure would probably have occurred in one of these.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    excluded_rate: Option<f64>,
+    /// The longest fault of a kind that the finding has. A long fault of another kind tests no timeout of the fix.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    longest_fault_ns: Option<u64>,
+}
+
+impl Coverage {
+    pub(super) fn add(&mut self, finding: &Finding, run: &RunResult, is_plain: bool) {
+        if is_plain {
+            self.plain_seeds += 1;
+            self.excluded_rate = Some(1.0 - (1.0 - CONFIDENCE).powf(1.0 / self.plain_seeds as f64));
+        }
+        // The findings of earlier versions do not list their kinds.
+        let kinds = finding.expected.as_ref().map(|it| &it.longest_faults_ns).filter(|it| !it.is_empty());
+        let similar =
+            run.longest_faults_ns.iter().filter(|(kind, _)| kinds.is_none_or(|it| it.contains_key(*kind)));
+        self.longest_fault_ns = self.longest_fault_ns.max(similar.map(|(_, lasts)| *lasts).max());
+    }
+}
+
+impl fmt::Display for Coverage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.excluded_rate {
+            None => write!(f, "no plain seed has passed, so no failure rate is excluded")?,
+            Some(rate) => write!(
+                f,
+                "plain seeds: {} passed, which excludes a failure rate above {:.0} % with {:.0} % confidence",
+                self.plain_seeds,
+                (rate * 100.0).ceil(),
+                CONFIDENCE * 100.0
+            )?,
+        }
+        let Some(longest) = self.longest_fault_ns else { return Ok(()) };
+        write!(f, "; the longest fault tried lasted {}", span(Duration::from_nanos(longest)))
+    }
+}
