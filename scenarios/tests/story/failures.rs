@@ -95,3 +95,12 @@ fn the_excerpt_has_all_outages_that_remain_after_shrinking() {
         assert_eq!(text.matches(outage).count(), 12, "{text}");
     }
 }
+
+#[test]
+fn a_failure_is_printed_before_it_is_shrunk() {
+    let folder = tempfile::tempdir().unwrap();
+    let ran = test(folder.path(), &[], "a_process_panics");
+    // The test runner holds back the final report, which goes to stdout.
+    let notes = &ran.text[ran.stdout.len()..];
+    assert!(notes.contains("shrinking it") && notes.contains("a reply with"), "{notes}");
+}

@@ -2,19 +2,20 @@
 
 use std::path::{Path, PathBuf};
 
-use super::seeds::Kept;
+use super::seeds::{Kept, PROGRESS_INTERVAL};
 use super::{Settings, StoryTest};
 use crate::campaign::{Attachments, Baseline, Finding, Unit, Workers, write_atomically};
 use crate::outcome::{RunResult, ViolationKind};
 use crate::page::{self, Page};
 use crate::report::{self, headline};
 use crate::run::mode;
-use crate::shrink::{Effort, shrink};
+use crate::shrink::{Effort, Size, shrink};
 use crate::support::error::CommandError;
 use crate::support::link::link;
 use crate::support::shell::shell_word;
 use crate::support::terminal::{print_note, printable};
 use crate::support::unguarded::LIKELY_CAUSE;
+use crate::support::wall::Stopwatch;
 use crate::testing::seeds::VARIABLE;
 
 /// The most runs for reducing a failure, as in the command `shrink`.
@@ -93,10 +94,20 @@ impl Failure {
             // Report the failure before shrinking, in case the test runner kills the test meanwhile
             // and its captured output is lost.
             let place = if saved.is_ok() { format!(", see {}", path.display()) } else { String::new() };
+            let story = &self.unit.story;
+            let failure = self.message(self.unit.seed, &[]);
             print_note(format!(
-                "{} fails with seed {}{place}; shrinking it",
-                self.unit.story, self.unit.seed
+                "{story} fails with seed {}{place}; shrinking it\n  {}",
+                self.unit.seed,
+                failure.trim_end()
             ));
+            let mut latest_note = Stopwatch::start();
+            let mut progress = |size: &Size| {
+                if latest_note.elapsed() >= PROGRESS_INTERVAL {
+                    latest_note = Stopwatch::start();
+                    print_note(format!("{story}: shrunk to {size} so far"));
+                }
+            };
             let effort = Effort {
                 workers: Workers::with(settings.limits),
                 budget: BUDGET,
@@ -104,7 +115,7 @@ impl Failure {
                 is_costly: false,
                 locate: page::locate,
             };
-            match shrink(self.unit.clone(), &[], &effort, &mut |_| {}) {
+            match shrink(self.unit.clone(), &[], &effort, &mut progress) {
                 Ok(shrunk) => {
                     let rest = if shrunk.environment_finished { "" } else { ", or less: the setting `shrink` gives more time" };
                     finding = Finding { summary: Some(format!("{}{rest}", shrunk.after)), ..shrunk.finding };

@@ -24,7 +24,7 @@ use crate::testing::seeds::{Seeds, VARIABLE};
 use crate::testing::tally::{fails_test, show_known, show_warnings, why_undecided};
 
 /// The real time between two notes on the progress of a long test.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
+pub(super) const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Whether a test of this program has already warned about saved findings that no test replays.
 static HAS_REPORTED_FILES: AtomicBool = AtomicBool::new(false);
