@@ -7,6 +7,7 @@ mod errors;
 mod identity_tests;
 mod last_words;
 mod released;
+mod requests;
 mod runners;
 mod symptoms;
 mod text;
@@ -19,8 +20,8 @@ use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::rc::Rc;
 
+use stormglass_harness::internal::printable;
 use stormglass_harness::internal::verdict::{End, ProcessLog};
-use stormglass_harness::internal::{Origin, printable};
 use stormglass_sim::process::{Exit, Program, Stream};
 use stormglass_sim::{World, guard};
 
@@ -78,15 +79,17 @@ pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(End) 
     let world = log.stage().world();
     let last_words = Rc::<RefCell<LastWords>>::default();
     let heard = last_words.clone();
-    let program = SymptomReader::attach(&reader, program).on_line(move |_, line| {
+    let program = SymptomReader::attach(&reader, program, log.clone()).on_line(move |_, line| {
         filled.borrow_mut().push(line);
         heard.borrow_mut().read(world.now(), line);
     });
     program.on_exit(move |exit| {
+        reader.borrow_mut().advance_to(world.now());
         let mut symptoms = reader.take().finish(exit);
         // With the codes in between, a shell reports the signal that has killed its child.
-        let is_unexplained =
-            matches!(exit, Exit::Code(1..=128 | 160..)) && symptoms.origin == Origin::default();
+        let is_unexplained = matches!(exit, Exit::Code(1..=128 | 160..))
+            && symptoms.origin.message.is_none()
+            && symptoms.origin.frames.is_empty();
         let last_words = last_words.take();
         if is_unexplained {
             symptoms.origin.last_line = last_words.reason(world.now());

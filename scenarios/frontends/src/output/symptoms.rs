@@ -3,12 +3,15 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
+use std::time::Duration;
 
+use stormglass_harness::internal::verdict::ProcessLog;
 use stormglass_harness::internal::{Origin, Symptoms};
 use stormglass_sim::process::{Exit, Program, Stream, UNSUPPORTED_NOTE};
 
 use super::errors::Errors;
 use super::released::ReleasedReader;
+use super::requests::FailedRequest;
 use super::runners::Runners;
 use crate::stack::top_functions;
 
@@ -25,6 +28,9 @@ const MAX_LINE: usize = 2000;
 #[derive(Default)]
 pub(super) struct SymptomReader {
     errors: Errors,
+    failed_request: FailedRequest,
+    /// The errors since the program has last survived a request's exception.
+    later_errors: Option<Errors>,
     runners: Runners,
     released: ReleasedReader,
     crash: Option<Crash>,
@@ -39,16 +45,27 @@ struct Crash {
 impl SymptomReader {
     /// Makes `program` pass its output lines and crashes to `reader`. The caller must reset the
     /// reader each time the program exits, so that a restart begins with no symptoms.
-    pub(super) fn attach(reader: &Rc<RefCell<SymptomReader>>, program: Program) -> Program {
+    pub(super) fn attach(reader: &Rc<RefCell<SymptomReader>>, program: Program, log: ProcessLog) -> Program {
         let of_lines = reader.clone();
         let of_signals = reader.clone();
-        program.on_line(move |stream, line| of_lines.borrow_mut().read(stream, line)).on_fatal_signal(
-            move |signal, thread| {
-                if CRASHES.contains(&signal) {
-                    of_signals.borrow_mut().crash = Some(Crash { signal, frames: top_functions(thread) });
-                }
-            },
-        )
+        let read = move |stream, line: &[u8]| {
+            let mut reader = of_lines.borrow_mut();
+            reader.advance_to(log.stage().world().now());
+            reader.failed_request.read(&log, stream, line);
+            reader.read(stream, line);
+        };
+        program.on_line(read).on_fatal_signal(move |signal, thread| {
+            if CRASHES.contains(&signal) {
+                of_signals.borrow_mut().crash = Some(Crash { signal, frames: top_functions(thread) });
+            }
+        })
+    }
+
+    /// Notes that the program still runs at this time.
+    pub(super) fn advance_to(&mut self, now: Duration) {
+        if self.failed_request.take_survived(now) && self.errors.is_of_thread() {
+            self.later_errors = Some(Errors::default());
+        }
     }
 
     pub(super) fn read(&mut self, stream: Stream, line: &[u8]) {
@@ -67,15 +84,24 @@ impl SymptomReader {
         }
         let line = without_colors(&String::from_utf8_lossy(&line[..line.len().min(MAX_LINE)]));
         self.errors.read(stream, &line);
+        self.later_errors.iter_mut().for_each(|errors| errors.read(stream, &line));
         self.runners.read(stream, &line);
         self.released.read(stream, &line);
     }
 
-    pub(super) fn finish(self, exit: Exit) -> Symptoms {
+    pub(super) fn finish(mut self, exit: Exit) -> Symptoms {
+        let mut origin = self.origin(exit);
+        // A poisoned lock shows that the earlier panic did harm after all.
+        let is_unrelated = |later: &Errors| !later.latest().is_some_and(|it| it.contains("PoisonError"));
+        if let Some(later) = self.later_errors.take().filter(is_unrelated) {
+            self.errors = later;
+            let own = self.origin(exit);
+            origin = Origin { superseded: (origin != own).then(|| Box::new(origin)), ..own };
+        }
         let tests = self.released.tests().to_vec();
         let assertions = self.released.assertions();
         Symptoms {
-            origin: self.origin(exit),
+            origin,
             further_origins: self.reasons(exit).skip(1).collect(),
             former_origin: self.is_deliberate(exit).then(|| self.released.origin(self.stack(exit))),
             report: self.runners.finish(&tests, &assertions),

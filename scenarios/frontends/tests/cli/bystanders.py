@@ -2,11 +2,14 @@
 
 The arguments are the worker's behaviour and the bystander, or `queue`, or `load`.
 """
+import os
 import socket
 import sys
 import time
 from contextlib import suppress
-from threading import Thread
+from threading import Event, Thread
+
+has_bad_request = Event()
 
 
 def spawn(function, *arguments) -> None:
@@ -47,6 +50,13 @@ def quits() -> None:
         work(timeout=1)
 
 
+def exits() -> None:
+    has_bad_request.wait()
+    time.sleep(3)
+    print("the journal is full", file=sys.stderr)
+    os._exit(3)
+
+
 def idle() -> None:
     queue = socket.create_connection(("queue", 7000))
     queue.sendall(b"PING\n")
@@ -56,8 +66,10 @@ def idle() -> None:
 
 def handle(client: socket.socket) -> None:
     with client:
-        if client.recv(99) == b"BAD" and sys.argv[2] in ("thread", "pool"):
-            raise ValueError("bad request")
+        if client.recv(99) == b"BAD":
+            has_bad_request.set()
+            if sys.argv[2] in ("thread", "pool"):
+                raise ValueError("bad request")
         client.sendall(b"OK")
 
 

@@ -130,6 +130,12 @@ fn a_bystander_changes_no_identity() {
         .map(|worker| result(worker, "none")["identities"].to_string());
     assert_eq!(BTreeSet::from_iter(&alone).len(), alone.len(), "{alone:?}");
     assert_eq!(result("hangs", "thread")["identities"].to_string(), alone[0]);
+    let mut exit = result("exits", "thread")["identities"][0].take();
+    assert_eq!(
+        exit.as_object_mut().unwrap().remove("superseded").unwrap()["message"],
+        "ValueError: bad request"
+    );
+    assert_eq!(exit, result("exits", "none")["identities"][0]);
     for [bystander, former] in [
         ["thread", "an exception has ended a thread of app"],
         ["pool", "an exception has ended a thread of app"],

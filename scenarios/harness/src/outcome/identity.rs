@@ -137,6 +137,11 @@ impl Identity {
             Identity::History { symptom: symptom @ HistorySymptom::Undone } => {
                 *symptom = HistorySymptom::Lost
             }
+            Identity::Exit { origin, .. } | Identity::Signal { origin, .. }
+                if origin.superseded.is_some() =>
+            {
+                *origin = *origin.superseded.take()?
+            }
             Identity::Exit { origin: Origin { last_line, .. }, .. } | Identity::Stall { last_line, .. } => {
                 _ = last_line.take()?
             }

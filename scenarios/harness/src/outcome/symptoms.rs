@@ -26,6 +26,9 @@ pub struct Origin {
     /// The source code of a failed assertion. It is compared exactly.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub statement: Option<String>,
+    /// The exception of a request that the program had survived. Version 0.2.2 identified the exit by it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub superseded: Option<Box<Origin>>,
 }
 
 impl Origin {

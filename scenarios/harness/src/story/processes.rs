@@ -127,6 +127,11 @@ impl ProcessLog {
         self.change(|process| process.role.clone())
     }
 
+    /// Returns the node of the process, once that is known.
+    pub fn node(&self) -> Option<NodeId> {
+        self.change(|process| process.node)
+    }
+
     /// Records that a descendant of the process has failed.
     pub fn child_ended(&self, child: Child) {
         let record = ChildRecord { child, at: self.stage.world().now(), touch: self.touch() };

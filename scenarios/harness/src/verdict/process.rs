@@ -195,7 +195,9 @@ impl Process {
 
     /// Returns the error with which the process last ended by itself.
     pub(crate) fn last_exit_message(&self) -> Option<String> {
-        self.starts.iter().rev().find_map(Start::own_end)?.symptoms.origin.message.clone()
+        let origin = &self.starts.iter().rev().find_map(Start::own_end)?.symptoms.origin;
+        // The ids of stalls have no room for two messages, so they keep the one that users have listed.
+        origin.superseded.as_deref().unwrap_or(origin).message.clone()
     }
 
     pub(crate) fn last_exit_line(&self) -> Option<String> {

@@ -47,6 +47,8 @@ struct Report {
     heading: String,
     /// Whether the runtime or the log level says that the error ends the program.
     is_fatal: bool,
+    /// Whether it begins by naming the thread that has ended.
+    is_of_thread: bool,
     causes: rust::Causes,
 }
 
@@ -110,7 +112,11 @@ impl Errors {
         } else {
             return false;
         };
-        self.report = Some(Report { format, stream, heading: self.previous.clone(), is_fatal, causes });
+        let is_of_thread = [line, &self.previous]
+            .iter()
+            .any(|it| starts_with_any(it, &["Exception in thread ", "thread '"]));
+        self.report =
+            Some(Report { is_of_thread, format, stream, heading: self.previous.clone(), is_fatal, causes });
         true
     }
 
@@ -122,6 +128,11 @@ impl Errors {
     /// Returns whether the latest report is a panic that Go's test runner has caught and raised again.
     pub(super) fn is_panic_of_test(&self) -> bool {
         matches!(&self.report, Some(Report { format: Format::Go(panic), .. }) if panic.is_of_test())
+    }
+
+    /// Returns whether the latest report is that of an exception which has ended only its thread.
+    pub(super) fn is_of_thread(&self) -> bool {
+        self.report.as_ref().is_some_and(|it| it.is_of_thread && !it.ends_program())
     }
 
     /// Removes and returns the data races that Go's detector has reported.
