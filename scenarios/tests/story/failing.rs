@@ -111,3 +111,28 @@ async fn fails_after_many_outages(stage: Stage) {
     }
     stage.fail("the server keeps its data", "it has lost them");
 }
+
+/// One slow message is enough to fail.
+#[stormglass::story(from = 0, native = true)]
+#[ignore = "part of other tests"]
+async fn no_message_is_slow(stage: Stage) {
+    use stormglass::sim::net::UdpSocket;
+    let world = stage.world();
+    stage.client("sender", async move {
+        let socket = UdpSocket::bind("0.0.0.0:1").await.unwrap();
+        for _ in 0..100 {
+            stormglass::sim::time::sleep(SECOND / 10).await;
+            socket.send_to(&world.now().as_nanos().to_le_bytes(), "receiver:1").await.unwrap();
+        }
+    });
+    stage.client("receiver", async move {
+        let socket = UdpSocket::bind("0.0.0.0:1").await.unwrap();
+        let mut latencies = std::collections::BTreeSet::new();
+        for _ in 0..100 {
+            let mut sent = [0; 16];
+            socket.recv(&mut sent).await.unwrap();
+            latencies.insert(world.now().as_nanos() - u128::from_le_bytes(sent));
+        }
+        assert!(latencies.len() == 1, "a message is slower than another");
+    });
+}

@@ -104,3 +104,12 @@ fn a_failure_is_printed_before_it_is_shrunk() {
     let notes = &ran.text[ran.stdout.len()..];
     assert!(notes.contains("shrinking it") && notes.contains("a reply with"), "{notes}");
 }
+
+#[test]
+fn many_single_delays_are_left_to_the_command() {
+    let folder = tempfile::tempdir().unwrap();
+    let ran = test(folder.path(), &[], "no_message_is_slow")
+        .has(FAILED, &["100 delayed messages; the command `shrink`"]);
+    let (file, _) = ran.after("kept:").split_once(',').unwrap();
+    run(folder.path(), &["stormglass", "shrink", file]).has(1, &["one delayed message"]);
+}

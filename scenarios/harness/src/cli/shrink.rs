@@ -69,8 +69,14 @@ struct Report<'a> {
 
 /// Returns the default effort for a story. A run of a story file takes seconds.
 pub(super) fn effort(profile: Profile, workers: Workers) -> Effort {
-    let effort =
-        Effort { workers, budget: 5000, time: TimeBudget::UNLIMITED, is_costly: false, locate: page::locate };
+    let effort = Effort {
+        workers,
+        budget: 5000,
+        time: TimeBudget::UNLIMITED,
+        is_costly: false,
+        keeps_many_delays: false,
+        locate: page::locate,
+    };
     let time = TimeBudget::Cpu(Duration::from_secs(60));
     match profile {
         // The search for costly runs does not suit a command, whose only faults are stalls in many small streams.

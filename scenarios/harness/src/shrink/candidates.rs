@@ -39,6 +39,11 @@ pub(super) trait Candidates {
         None
     }
 
+    /// See [`Effort::keeps_many_delays`].
+    fn keeps_many_delays(&self) -> bool {
+        false
+    }
+
     /// Limits the events of later candidates. `None` restores the original limit.
     fn limit_events(&mut self, events: Option<u64>);
 
@@ -127,6 +132,7 @@ pub(super) struct WorkerCandidates {
     /// The time of the search. Its last quarter counts as reserved.
     time: TimeBudget,
     meter: Meter,
+    keeps_many_delays: bool,
     locate: Option<Locate>,
     /// The latest recorded run, which is reused if runs are costly or the time budget is spent.
     pub(super) latest: Record,
@@ -177,7 +183,7 @@ impl WorkerCandidates {
         ids: &[String],
         effort: &Effort,
     ) -> Result<WorkerCandidates, CommandError> {
-        let Effort { workers, budget, time, is_costly, locate } = *effort;
+        let Effort { workers, budget, time, is_costly, keeps_many_delays, locate } = *effort;
         let mut pool = workers.pool();
         let meter = Meter::start(&pool);
         let mut latest = Record::make(&mut pool, unit.clone(), is_costly.then_some(locate))?;
@@ -202,6 +208,7 @@ impl WorkerCandidates {
             runs: 1,
             time,
             meter,
+            keeps_many_delays,
             locate,
             latest,
         })
@@ -367,6 +374,10 @@ impl Candidates for WorkerCandidates {
 
     fn limit_events(&mut self, events: Option<u64>) {
         self.unit.max_events = events.or(self.max_events);
+    }
+
+    fn keeps_many_delays(&self) -> bool {
+        self.keeps_many_delays
     }
 
     fn reserve(&mut self, runs: u64) {

@@ -38,7 +38,7 @@ use stormglass_sim::chance::{Decision, Overrides};
 use candidates::{Candidates, WorkerCandidates};
 pub(crate) use candidates::{Goal, event_limit};
 pub(crate) use costly::Moment;
-use part::{Part, is_independent};
+use part::{Part, is_delay, is_independent};
 pub(crate) use part::{Size, without_faults};
 
 use crate::campaign::{Baseline, Finding, TimeBudget, Unit, Workers};
@@ -55,6 +55,8 @@ pub(crate) struct Effort {
     pub(crate) time: TimeBudget,
     /// Whether the story is known to have runs that take seconds. A large run of another story begins as a costly one.
     pub(crate) is_costly: bool,
+    /// Whether the search ends with minimal faults and operations, if many single delays remain.
+    pub(crate) keeps_many_delays: bool,
     pub(crate) locate: Locate,
 }
 
@@ -414,7 +416,7 @@ impl<'a> Search<'a> {
 
     /// Calms single decisions of a part, as many as possible.
     fn calm_points(&mut self, part: Part) -> Result<(), CommandError> {
-        let remaining: Vec<Decision> = self
+        let all: Vec<Decision> = self
             .decisions
             .iter()
             .filter(|decision| Part::of(&decision.stream) == part)
@@ -422,10 +424,14 @@ impl<'a> Search<'a> {
             .filter(|decision| decision.value != decision.calm)
             .cloned()
             .collect();
+        let keeps_delays = self.candidates.keeps_many_delays() && Size::of(&all).has_many_delays();
+        let (delays, remaining): (Vec<_>, Vec<_>) =
+            all.iter().cloned().partition(|it| keeps_delays && is_delay(it));
         if remaining.is_empty() || self.candidates.is_exhausted() {
             return Ok(());
         }
-        let keep_only = |kept: &[Decision], base: &Overrides| costly::keep_only(base, &remaining, kept);
+        let keep_only =
+            |kept: &[Decision], base: &Overrides| costly::keep_only(base, &all, &[kept, &delays].concat());
         let (candidates, base) = (RefCell::new(&mut *self.candidates), &self.overrides);
         let mut first = |count, kept: &dyn Fn(usize) -> Vec<Decision>| {
             candidates.borrow_mut().first(count, &|nth| keep_only(&kept(nth), base))

@@ -96,6 +96,14 @@ pub(crate) fn without_faults(overrides: &Overrides, decisions: &[Decision]) -> O
     calmer
 }
 
+/// Returns whether a decision only delays a message or a task.
+pub(super) fn is_delay(decision: &Decision) -> bool {
+    matches!(decision.decision_kind(), Some(DecisionKind::Latency | DecisionKind::Task | DecisionKind::Event))
+}
+
+/// Up to this number of delays, each is worth a few runs, since the report gets much shorter.
+const MANY_DELAYS: usize = 64;
+
 /// The size of a run: the number of decisions of each kind that are not calm.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Size {
@@ -182,6 +190,11 @@ impl Size {
 
     fn add_fault(&mut self, name: &str) {
         *self.faults.entry(name.to_owned()).or_default() += 1;
+    }
+
+    /// Returns whether removing delays and choices of the schedule one by one would take many runs.
+    pub(crate) fn has_many_delays(&self) -> bool {
+        self.delayed + self.choices > MANY_DELAYS
     }
 
     /// Returns the number of faults.

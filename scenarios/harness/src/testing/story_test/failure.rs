@@ -113,11 +113,16 @@ impl Failure {
                 budget: BUDGET,
                 time: settings.shrink,
                 is_costly: false,
+                keeps_many_delays: true,
                 locate: page::locate,
             };
             match shrink(self.unit.clone(), &[], &effort, &mut progress) {
                 Ok(shrunk) => {
-                    let rest = if shrunk.environment_finished { "" } else { ", or less: the setting `shrink` gives more time" };
+                    let rest = match shrunk.environment_finished {
+                        false => ", or less: the setting `shrink` gives more time",
+                        true if shrunk.after.has_many_delays() => "; the command `shrink` may remove delays",
+                        true => "",
+                    };
                     finding = Finding { summary: Some(format!("{}{rest}", shrunk.after)), ..shrunk.finding };
                     saved = save(&finding, shrunk.baseline);
                     self.outcome = finding.expected.clone()?;
