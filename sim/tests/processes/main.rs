@@ -22,6 +22,7 @@ mod memory;
 mod network;
 mod options;
 mod output;
+mod parked;
 mod preemption;
 mod same_code;
 mod statics;

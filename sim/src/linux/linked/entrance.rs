@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
 use super::memory::OwnMemory;
+use super::parked::{self, ThreadData};
 use super::statics::Statics;
 use super::thread::Thread;
 use super::waiting::{answer, answer_at_once, wait};
@@ -120,6 +121,18 @@ const FOR_MEMORY: [c_long; 6] = [
 /// # Safety
 /// The arguments must be valid for the call.
 unsafe fn system_call(call: &Call) -> Option<c_long> {
+    // SAFETY: the pointers in the call are valid for it, as this function requires.
+    let enter = || unsafe { enter_kernel(call) };
+    match ThreadData::of(call) {
+        // SAFETY: the data comes from this call.
+        Some(data) => unsafe { parked::wait(data, enter) },
+        None => enter(),
+    }
+}
+
+/// # Safety
+/// The arguments must be valid for the call.
+unsafe fn enter_kernel(call: &Call) -> Option<c_long> {
     /// `free` of glibc reads it while it holds the lock of the heap, so the answer must not allocate.
     const OVERCOMMIT: &CStr = c"/proc/sys/vm/overcommit_memory";
     let [first, second, ..] = call.arguments;

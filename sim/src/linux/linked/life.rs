@@ -75,6 +75,7 @@ impl Running {
     /// Closes the files of a process that has ended or crashed.
     pub(super) fn release(&self) {
         points::run_on(|thread| std::ptr::eq(&*thread.running, self));
+        LINKED.parked.forget(self);
         let _ = CONTEXT.try_with(|context| {
             // The host closes the connections of a process that has crashed. After a power loss nothing does.
             let node = self.process.node;

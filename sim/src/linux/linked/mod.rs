@@ -18,6 +18,7 @@ mod hosted;
 mod life;
 mod memory;
 mod names;
+mod parked;
 mod place;
 mod points;
 pub(crate) mod space;
@@ -52,6 +53,7 @@ struct Linked {
     threads: RefCell<BTreeMap<libc::pthread_t, &'static Thread>>,
     /// The threads that wait at a preemption point.
     preempted: RefCell<Vec<&'static Thread>>,
+    parked: parked::Parked,
     /// Whether the program was built with preemption points.
     has_points: Cell<bool>,
     /// Why the last look-up of a name failed.
@@ -72,6 +74,7 @@ static LINKED: LazyLock<&'static Shared<Linked>> = LazyLock::new(|| {
         processes: RefCell::default(),
         threads: RefCell::default(),
         preempted: RefCell::default(),
+        parked: parked::Parked::default(),
         has_points: Cell::new(false),
         unknown_name: RefCell::default(),
         initial_statics: OnceCell::new(),
@@ -92,6 +95,7 @@ fn install() {
         entrance::install();
         guard::suspend(crate::engine::trace::logs::begin_on_world_thread);
         guard::suspend(points::install);
+        guard::suspend(parked::install);
         guard::refuse_files();
         exit::clean_up();
         faults::install();

@@ -108,6 +108,11 @@ impl Initial {
 }
 
 impl Statics {
+    /// Returns `None` for a native node, which uses the variables of the test.
+    pub(super) fn of_process(&self) -> Option<&Statics> {
+        (!self.parts.borrow().is_empty()).then_some(self)
+    }
+
     /// Returns whether an address is that of a variable that the process does not share.
     pub(super) fn contain(&self, address: usize) -> bool {
         self.parts.borrow().iter().any(|part| part.memory().contains(&address))
@@ -125,6 +130,10 @@ impl Statics {
 }
 
 impl InPlace {
+    pub(super) fn get(&self) -> Option<&'static Statics> {
+        self.0.get().and_then(Statics::of_process)
+    }
+
     /// Swaps in the variables of a process, or those of the test. Returns the previous ones.
     pub(super) fn replace(&self, next: Option<&'static Statics>) -> Option<&'static Statics> {
         let previous = self.0.replace(next);

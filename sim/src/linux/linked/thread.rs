@@ -16,13 +16,13 @@ use std::task::{Context, Poll, Waker};
 use libc::{pthread_attr_t, pthread_key_t, pthread_t};
 use tokio::runtime::Handle;
 
-use super::LINKED;
 use super::entrance::as_caller;
 use super::faults::Fatal;
 use super::life::Running;
 use super::points::Points;
 use super::turn::Turn;
 use super::waiting::wait;
+use super::{LINKED, parked};
 use crate::NodeId;
 use crate::engine::executor::{self, JoinError, Runnable, TaskKey};
 use crate::engine::waits::Stack;
@@ -100,8 +100,10 @@ impl Thread {
 
     /// Runs the thread until it blocks or ends, within the step of other code.
     pub(super) fn run_out_of_turn(&'static self) {
+        parked::wake_missed();
         let previous = LINKED.statics_in_place.replace(Some(&self.running.statics));
         self.run();
+        parked::wake_missed();
         LINKED.statics_in_place.replace(previous);
     }
 
@@ -269,6 +271,7 @@ impl Future for Turns {
             CONTEXT.with(|context| context.foreign_statics.set(None));
             LINKED.statics_in_place.replace(Some(&thread.running.statics));
             let ended = thread.run();
+            parked::wake_missed();
             CONTEXT.with(|context| context.foreign_statics.set(Some(&STATICS_HOOKS)));
             progress::end();
             if ended || thread.has_fatal() || thread.points.has_sightings() {

@@ -1,0 +1,97 @@
+//! Wakes threads that wait in `parking_lot` for another process or for the test.
+//!
+//! That crate keeps waiting threads in a static table, under the address of their lock or condition variable, the *key*. Each
+//! process has its own table, so code outside of it finds no thread to wake. That code then records in the lock that no thread
+//! waits. So if it changes the word at a key, the waiting thread is woken, and unparks that key in its own table.
+//!
+//! A lock may share its word with other data. A needless wake-up is harmless, since the thread checks the lock again.
+
+mod thread_data;
+
+use std::cell::RefCell;
+use std::ffi::c_long;
+
+use parking_lot_core::{DEFAULT_UNPARK_TOKEN, unpark_all};
+
+use super::LINKED;
+use super::life::Running;
+use super::statics::Statics;
+use super::thread::{self, Thread};
+use super::waiting::{answer, answer_at_once};
+use crate::linux::kernel::Key;
+pub(super) use thread_data::{ThreadData, install};
+
+/// The threads that wait in `parking_lot` and have missed no wake-up, in the order of their arrival.
+#[derive(Default)]
+pub(super) struct Parked(RefCell<Vec<Waiter>>);
+
+struct Waiter {
+    thread: &'static Thread,
+    data: ThreadData,
+    /// The word at the key, as the thread's own process has left it.
+    word: usize,
+}
+
+impl Waiter {
+    /// Returns whether the code that has just run with these statics may have tried in vain to wake the thread.
+    fn has_missed_wake_up(&mut self, in_place: Option<&Statics>) -> bool {
+        // SAFETY: a waiter is listed only during its call.
+        let Some(lock) = (unsafe { self.data.lock() }) else { return false };
+        if lock.word == self.word {
+            return false;
+        }
+        let own = self.thread.running.statics.of_process();
+        if own.map(std::ptr::from_ref) == in_place.map(std::ptr::from_ref) {
+            self.word = lock.word;
+            return false;
+        }
+        // The address of a static variable now holds another copy of the lock.
+        !own.into_iter().chain(in_place).any(|statics| statics.contain(lock.key))
+    }
+}
+
+impl Parked {
+    fn position(&self, thread: &Thread) -> Option<usize> {
+        self.0.borrow().iter().position(|waiter| std::ptr::eq(waiter.thread, thread))
+    }
+
+    /// Forgets the threads of a process that has ended.
+    pub(super) fn forget(&self, running: &Running) {
+        self.0.borrow_mut().retain(|waiter| !std::ptr::eq(&*waiter.thread.running, running));
+    }
+}
+
+/// Wakes the threads that have missed a wake-up. It must follow user code while that code's statics are still in place.
+pub(super) fn wake_missed() {
+    let mut waiters = LINKED.parked.0.borrow_mut();
+    if waiters.is_empty() {
+        return;
+    }
+    let in_place = LINKED.statics_in_place.get();
+    for waiter in waiters.extract_if(.., |waiter| waiter.has_missed_wake_up(in_place)) {
+        LINKED.kernel.futexes.wake(Key { space: 0, address: waiter.data.futex() }, 1, u32::MAX);
+    }
+}
+
+/// Makes the futex call with which `parking_lot` blocks the running thread, and delivers a wake-up that it misses meanwhile.
+///
+/// # Safety
+/// `data` must come from that call.
+pub(super) unsafe fn wait(data: ThreadData, call: impl FnOnce() -> Option<c_long>) -> Option<c_long> {
+    // SAFETY: the thread is in its call until this function returns.
+    let lock = || unsafe { data.lock() };
+    let Some(first) = lock() else { return call() };
+    let thread = thread::current();
+    let parked = &LINKED.parked;
+    answer_at_once(|| parked.0.borrow_mut().push(Waiter { thread, data, word: first.word }));
+    // A thread that runs out of turn stops here, and may miss its wake-up before it makes the call.
+    let result = if answer(|| parked.position(thread)).is_some() { call() } else { Some(0) };
+    let listed = answer(|| parked.position(thread).map(|index| parked.0.borrow_mut().remove(index)));
+    if listed.is_none()
+        && let Some(lock) = lock()
+    {
+        // SAFETY: this token hands over no lock, so each woken thread acquires its lock by itself.
+        unsafe { unpark_all(lock.key, DEFAULT_UNPARK_TOKEN) };
+    }
+    result
+}
