@@ -52,6 +52,8 @@ pub(crate) struct ThreadContext {
     pub(crate) has_custom_strategy: Cell<bool>,
     /// Set between steps, while the static variables of a linked process are still in place.
     pub(crate) foreign_statics: Cell<Option<&'static statics::Hooks>>,
+    /// Set once a thread has waited in `parking_lot`: see [`statics::wake_missed`].
+    pub(crate) wake_missed: Cell<Option<fn()>>,
     /// Whether the running step has read or changed state that nodes share, and so can depend on the order of
     /// steps on different nodes.
     pub(crate) shared_access: Cell<bool>,
@@ -119,6 +121,7 @@ thread_local! {
             has_strategy: Cell::new(false),
             has_custom_strategy: Cell::new(false),
             foreign_statics: Cell::new(None),
+            wake_missed: Cell::new(None),
             shared_access: Cell::new(false),
             buffer: Cell::new(None),
             has_woken: Cell::new(false),

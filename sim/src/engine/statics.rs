@@ -31,4 +31,15 @@ pub(crate) fn wake(context: &ThreadContext, waker: Waker) {
         restore(context);
     }
     waker.wake();
+    wake_missed(context);
+}
+
+/// Wakes the threads that code with the test's statics could not find, because `parking_lot` lists them in those of their process.
+#[inline(always)]
+pub(crate) fn wake_missed(context: &ThreadContext) {
+    if let Some(wake) = context.wake_missed.get()
+        && context.foreign_statics.get().is_none()
+    {
+        wake();
+    }
 }

@@ -19,6 +19,7 @@ use crate::{NodeId, guard, world};
 pub(super) fn drive(context: &ThreadContext, mut main: Pin<&mut dyn Future<Output = ()>>, limits: Limits) {
     let turn = if limits.visit.is_some() { turn::<true> } else { turn::<false> };
     loop {
+        statics::wake_missed(context);
         let ended = catch_unwind(AssertUnwindSafe(|| turn(context, main.as_mut(), limits)));
         statics::restore(context);
         match ended {
@@ -137,6 +138,7 @@ fn end_step(context: &ThreadContext) -> bool {
         statics::restore(context);
         world::run_watchers(context);
     }
+    statics::wake_missed(context);
     !context.stop.get()
 }
 

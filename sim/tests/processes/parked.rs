@@ -217,3 +217,15 @@ fn a_key_need_not_be_an_address() {
         waiter.await;
     });
 }
+
+#[test]
+fn a_test_on_the_thread_of_the_world_wakes_a_process() {
+    holds(send_to_a_process);
+}
+
+#[test]
+fn a_timer_of_the_simulator_wakes_a_process() {
+    holds(|world| async move {
+        returns_at(world, "sleeper", 1, &Arc::new(()), |_| block_on(time::sleep(SECOND))).await;
+    });
+}

@@ -18,6 +18,7 @@ use super::life::Running;
 use super::statics::Statics;
 use super::thread::{self, Thread};
 use super::waiting::{answer, answer_at_once};
+use crate::engine::CONTEXT;
 use crate::linux::kernel::Key;
 pub(super) use thread_data::{ThreadData, install};
 
@@ -84,6 +85,7 @@ pub(super) unsafe fn wait(data: ThreadData, call: impl FnOnce() -> Option<c_long
     let thread = thread::current();
     let parked = &LINKED.parked;
     answer_at_once(|| parked.0.borrow_mut().push(Waiter { thread, data, word: first.word }));
+    CONTEXT.with(|context| context.wake_missed.set(Some(wake_missed)));
     // A thread that runs out of turn stops here, and may miss its wake-up before it makes the call.
     let result = if answer(|| parked.position(thread)).is_some() { call() } else { Some(0) };
     let listed = answer(|| parked.position(thread).map(|index| parked.0.borrow_mut().remove(index)));
