@@ -1,7 +1,8 @@
 //! Parks the thread of an async main function so that other processes and the test can wake it.
 //!
 //! tokio's multi-thread runtime may park that thread with `parking_lot`, which finds waiting threads in a static table. Each process
-//! has its own table, so a wake-up from outside would be lost. The table cannot be shared: its keys are addresses, which are equal
+//! has its own table, so a wake-up from outside needs the help of `linux/linked/parked`, which knows only one version of that crate.
+//! The table cannot be shared: its keys are addresses, which are equal
 //! for the static locks of different processes. The locks of std need no table.
 #![expect(clippy::disallowed_types, reason = "only the thread of a process waits")]
 
