@@ -13,11 +13,10 @@ use super::{LINE_LENGTH, without_colors};
 const MAX_LINES: usize = 3;
 
 /// A program that runs for longer after a line has survived what the line reports.
-const MAX_AGE: Duration = Duration::from_secs(1);
+const MAX_AGE: Duration = Duration::from_millis(50);
 
 /// Further words by which a line without a level differs from ordinary output.
-const COMPLAINTS: &str =
-    "bad broken corrupted damaged mismatch no not torn truncated unexpected unknown wrong";
+const COMPLAINTS: &str = "bad broken corrupted damaged mismatch torn truncated unexpected unknown wrong";
 
 /// The last lines of one execution of a program.
 #[derive(Default)]

@@ -225,19 +225,19 @@ fn a_finding_stands_for_its_failures_that_are_not_known() {
 }
 
 fn a_last_warning_tells_exits_apart() {
-    let script = |text: &str, pause: u8| {
+    let script = |text: &str, pause: f32| {
         format!("echo \"$$:M 01 Jan 2020 00:00:05.372 # {text}\"; sleep {pause}; exit 1")
     };
     let restarted = "deadline = '9s'\n[[node]]\nname = 'db'\nrun = 'sh c.sh'\nready = 'up'\nrestart = '1s'";
     for (toml, code) in [(CLIENT, 1), (restarted, 2)] {
-        let Some(folder) = story(toml, &script("Bad log at 17", 0)) else { return };
+        let Some(folder) = story(toml, &script("Bad log at 17", 0.0)) else { return };
         let folder = folder.path();
         accept_all(folder, FUZZ).stdout(": Bad log at 17  (seeds");
-        fuzz_edited(folder, &script("Bad log at 29", 0)).code(0);
-        fuzz_edited(folder, &script("Bad cluster file", 0)).code(code);
+        fuzz_edited(folder, &script("Bad log at 29", 0.0)).code(0);
+        fuzz_edited(folder, &script("Bad cluster file", 0.0)).code(code);
         // An older warning leaves the id of a silent exit, which earlier versions gave to all of these.
-        fs::write(folder.join("c.sh"), script("Memory is low", 2)).unwrap();
+        fs::write(folder.join("c.sh"), script("Memory is low", 0.5)).unwrap();
         accept_all(folder, FUZZ);
-        fuzz_edited(folder, &script("Bad cluster file", 0)).code(0).stdout("finer ids");
+        fuzz_edited(folder, &script("Bad cluster file", 0.0)).code(0).stdout("finer ids");
     }
 }
