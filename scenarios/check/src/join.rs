@@ -10,6 +10,7 @@ use serde::Serialize;
 use stormglass_checker::format::join::{Part, join};
 
 use super::objects::NAMED;
+use super::recording::ignored_evidence;
 use super::source::{name_of, open_argument};
 use super::store::History;
 use super::{CheckError, CheckSpec, FileResult, Outcome, STDIN, Source, Verdict};
@@ -114,6 +115,8 @@ impl CheckSpec {
                 input.name().escape_debug()
             )
         }));
+        let ignored =
+            Vec::from_iter(inputs.iter().filter_map(|it| ignored_evidence(it.name(), it.open().ok()?)));
         let joined =
             join(parts, Box::new(move |index| inputs[index].open())).map_err(|error| error.to_string())?;
         let file = |(history, offset): (&History, &u64)| JoinedFile {
@@ -129,7 +132,7 @@ impl CheckSpec {
             CheckError::Invalid { line, why } => format!("{}: {why}", locate(&files, line)),
             error => error.in_file(&name),
         })?;
-        result.remarks.extend(empty);
+        result.remarks.extend(empty.into_iter().chain(ignored));
         if joined.has_renamed_clients {
             let remark = "several files use the same client at once, so each has its own: f2/0 is client 0 of the second file";
             result.remarks.push(remark.to_owned());

@@ -18,6 +18,8 @@ pub(super) const FORMAT: u32 = 1;
 struct Ending {
     /// Whether the clients have finished.
     complete: bool,
+    /// The number of lines with operations.
+    operations: usize,
     may_lag: bool,
     /// The times at which each client called its final reads.
     final_reads: BTreeMap<String, BTreeSet<u64>>,
@@ -41,8 +43,13 @@ impl CheckSpec {
                 .or_default()
                 .insert(read.call);
         }
-        let ending =
-            Ending { complete, may_lag: replicas == Replicas::MayLag, final_reads, allow: self.allowed() };
+        let ending = Ending {
+            complete,
+            operations: lines.lines().count(),
+            may_lag: replicas == Replicas::MayLag,
+            final_reads,
+            allow: self.allowed(),
+        };
         format!(
             "{HISTORY_HEADER}{FORMAT}, virtual nanoseconds\n{PREFIX}{}\n{lines}",
             serde_json::json!(ending)
@@ -54,6 +61,14 @@ impl CheckSpec {
             |line, error| CheckError::Invalid { line, why: format!("expected an exported history: {error}") };
         let note = text.lines().nth(1).and_then(|line| line.strip_prefix(PREFIX)).unwrap_or_default();
         let ending: Ending = serde_json::from_str(note).map_err(|error| invalid(2, error))?;
+        let found = text.lines().filter(|line| line.starts_with('{')).count();
+        if found < ending.operations {
+            let why = format!(
+                "the file has only {found} of its {} operations; to check these, delete its first line",
+                ending.operations
+            );
+            return Ok(FileResult::undecided(name, self.level(), why));
+        }
         let spec = self.allowing(&ending.allow);
         let result = spec.check_own_lines(name, text.to_owned())?;
         let is_violated = result.outcome == Outcome::Checked(Verdict::Safety);

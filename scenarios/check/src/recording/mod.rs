@@ -18,6 +18,7 @@ use stormglass_harness::internal::cluster::availability::Availability;
 pub(crate) use self::addresses::Outcomes;
 use self::line::Line;
 pub use self::note::{End, Note, Phase, Setup, Target, header};
+pub(crate) use self::verdict::ignored_evidence;
 use crate::{CheckError, Replicas};
 
 /// The evidence in the lines of a recording, complete or not.

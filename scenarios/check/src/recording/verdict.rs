@@ -26,6 +26,17 @@ fn format_after(header: &str, start: &[u8]) -> Option<u32> {
     rest.split(',').next()?.parse().ok()
 }
 
+/// Returns a remark for a check that reads only the operations of a file, if the file has further evidence.
+pub(crate) fn ignored_evidence(name: &str, input: impl BufRead) -> Option<String> {
+    let mut start = Vec::new();
+    input.take(HEADER_BYTES).read_until(b'\n', &mut start).ok()?;
+    format_after(HEADER, &start).or(format_after(HISTORY_HEADER, &start))?;
+    Some(format!(
+        "lost writes and the recovery in {} are only checked without --join and --follow",
+        name.escape_debug()
+    ))
+}
+
 impl CheckSpec {
     /// Returns the names of the anomalies that are tolerated.
     pub fn allowed(&self) -> Vec<String> {
@@ -54,7 +65,10 @@ impl CheckSpec {
         let recorded = format_after(HEADER, &start);
         let exported = format_after(HISTORY_HEADER, &start);
         if recorded.or(exported).is_none() || self.follow {
-            return self.check_input(name, Cursor::new(start).chain(input), test);
+            let remark = ignored_evidence(name, &start[..]);
+            let mut result = self.check_input(name, Cursor::new(start).chain(input), test)?;
+            result.remarks.extend(remark);
+            return Ok(result);
         }
         input.read_to_end(&mut start).map_err(CheckError::Open)?;
         // The last line can end within a character.

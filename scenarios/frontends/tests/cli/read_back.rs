@@ -44,6 +44,10 @@ fn replay_exports_the_history() {
         call(folder.path(), line).code(1).stdout("NOT LINEARIZABLE");
     }
     call(folder.path(), "run s.toml --history c.sh").code(64).stderr("is not replaced");
+    let exported = std::fs::read_to_string(folder.path().join("h")).unwrap();
+    std::fs::write(folder.path().join("cut"), exported.trim_end().rsplit_once('\n').unwrap().0).unwrap();
+    call(folder.path(), "check cut --model kv").code(3).stdout("only 0 of its 1 operations");
+    call(folder.path(), "check h cut --join --model kv").code(1).stdout("only checked without --join");
     let Some(folder) = story(client, "") else { return };
     call(folder.path(), "run s.toml --seed 1 --history h").code(64).stderr("no history to export");
 }

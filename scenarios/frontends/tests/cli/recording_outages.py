@@ -3,7 +3,7 @@ import fcntl, json, sys, time
 from pathlib import Path
 
 address, condition, symptom = sys.argv[1:]
-for line in sys.stdin:
+for count, line in enumerate(sys.stdin):
     op = json.loads(line)
     path, write, history = Path(str(op["key"])), "value" in op, Path("h").read_text()
     values = path.read_text().split() if path.exists() else []

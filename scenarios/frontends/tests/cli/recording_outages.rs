@@ -78,6 +78,7 @@ fn missing_evidence() {
         .stdout("at b (c2): 0 answered");
     refusing("recovered and write").record().code(3).stdout("no write was acknowledged after the recovery");
     refusing("recovered and write and address == 'b'").record().code(3).stdout("b did not recover");
+    refusing("address == 'b' and (recovered or count < 4)").record().code(3).stdout("b did not recover");
     refusing("'final' in op and address == 'b'").record().code(3).stdout("but not all final reads");
 }
 

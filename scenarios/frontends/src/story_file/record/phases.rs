@@ -19,6 +19,10 @@ use super::session::{Job, Session, TICK};
 /// How often the progress is printed if stderr is no terminal.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
+/// The most rounds of opening probes, and the pause between them.
+const SURVEYS: u32 = 3;
+const SURVEY_PAUSE: Duration = Duration::from_millis(400);
+
 /// The thread of an adapter. It lasts for the whole recording, because its process ends with it.
 struct Worker {
     jobs: Sender<Job>,
@@ -106,15 +110,33 @@ impl Phases<'_> {
             }
         }
         session.state().may_have_data = true;
+        // A server that is still starting, or fails once, must not be taken for a follower.
+        for _ in 1..SURVEYS {
+            if self.survey() || !session.wait(SURVEY_PAUSE, deadline) {
+                return true;
+            }
+        }
+        self.survey();
+        true
+    }
+
+    /// Has each adapter write and read. Returns whether all of these succeeded, except for adapters that have timed out.
+    fn survey(&self) -> bool {
+        let session = self.session;
+        let unanswered = || {
+            let state = session.state();
+            state.journal.recording.operations.len() - state.answered
+        };
         let is_responsive =
             |index: usize| !session.state().timed_out.contains(&session.plan.adapters[index].name);
+        let before = unanswered();
         // Only a second success of each shows that several servers work at the same time.
         for task in [Task::Write, Task::Write, Task::Read] {
             if task == Task::Read || session.plan.read_percent != Some(100) {
                 self.execute(&Job::Probe(task), is_responsive);
             }
         }
-        true
+        unanswered() == before
     }
 
     /// Performs the probes that the recovery rule asks for.

@@ -54,7 +54,7 @@ pub(super) fn no_partial_outage_passes() {
         .replace("model = 'kv'", "workload = 'bank'\ntotal = 100")
         .replace("env.", "env.WORKLOAD = 'bank'\nenv.");
     run(&bench, &bank, "one-key").code(3).stdout("writes of the key 2 keep failing");
-    // These clients leave their server for good when it fails.
+    // These clients leave their server permanently when it fails.
     let with_failover = STORY.replace("{index}}'", "{index}}', '{address of db1}'").replace("'10ms'", "'2s'");
     run(&bench, &with_failover, "one-server+closing").code(3).stdout("fewer servers answer");
     run(&bench, &with_failover, "none").code(0);
