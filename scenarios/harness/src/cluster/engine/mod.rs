@@ -11,6 +11,7 @@ pub mod availability;
 mod driver;
 mod evidence;
 pub mod generator;
+mod idle;
 mod load;
 mod meter;
 mod parts;

@@ -72,7 +72,7 @@ impl Phases {
         self.record(outages);
     }
 
-    fn record(&self, outages: Vec<Outage>) {
+    pub(super) fn record(&self, outages: Vec<Outage>) {
         self.stage.evidence(|evidence| outages.into_iter().for_each(|outage| outage.record(evidence, HINT)));
     }
 
@@ -99,35 +99,5 @@ impl Phases {
             .filter(|it| *it != node)
             .map(|other| self.world.data_messages(other, node))
             .sum()
-    }
-
-    /// Records the servers that took no part in a run in which others did.
-    pub(super) fn record_idle_servers(&self, cast: &Cast) {
-        let world = self.world;
-        let has_talked = |node| {
-            self.received(node) > 0
-                || world.all_nodes().any(|it| it != node && world.data_messages(node, it) > 0)
-        };
-        let (active, idle): (Vec<_>, Vec<_>) = cast.servers.iter().partition(|it| has_talked(it.id()));
-        for server in idle {
-            let has_guest = cast.clients.iter().any(|client| client.host == server.id());
-            if active.is_empty()
-                || has_guest
-                || server.may_be_idle()
-                || server.has_finished()
-                || self.stage.is_damaged(server.id())
-            {
-                continue;
-            }
-            let is_replica = active.iter().any(|other| other.group() == server.group());
-            let has_port = world.has_ever_listened(server.id()) || world.is_listening(server.id());
-            let gap = Gap::IdleServer { name: world.name(server.id()) };
-            // An application often has services that its test does not use, such as a dashboard.
-            if is_replica || has_port && self.answers.is_some() {
-                self.stage.evidence(|evidence| evidence.add_gap(gap));
-            } else if has_port {
-                self.stage.evidence(|evidence| evidence.note(gap.warning()));
-            }
-        }
     }
 }
