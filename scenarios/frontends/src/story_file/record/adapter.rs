@@ -93,6 +93,10 @@ impl<'a> Adapter<'a> {
             }
             Err(error) if error.kind() == io::ErrorKind::TimedOut => Reply::TimedOut,
             Err(_) => {
+                #[cfg_attr(
+                    not(unix),
+                    expect(clippy::drop_non_drop, reason = "only Unix has such processes")
+                )]
                 drop(process.lines);
                 Reply::Exited { stderr: process.stderr.tail() }
             }
