@@ -17,6 +17,9 @@ const IN_MEMORY: [&str; 4] = ["counter", "kvonce", "ray", "snapshots"];
 /// The systems whose stored data another test reads.
 const TESTED_APART: [&str; 2] = ["mapreduce", "vmft"];
 
+/// The systems whose reads may miss stored data while some servers start or are slow.
+const EVENTUALLY_CONSISTENT: [&str; 1] = ["dynamo"];
+
 #[test]
 fn every_system_has_the_contents_that_it_stored() {
     let mut systems: Vec<String> =
@@ -46,7 +49,9 @@ fn repeat_session(system: &str) {
             for server in &mut servers {
                 assert!(server.is_running(), "a server of {system} has ended: {}", server.err());
             }
-            Some(Process::start(folder.path(), line).wait()).filter(|answer| answer.code != Some(3))
+            let answer = Process::start(folder.path(), line).wait();
+            let is_stale = EVENTUALLY_CONSISTENT.contains(&system) && answer.out.lines().ne(expected.lines());
+            (answer.code != Some(3) && !is_stale).then_some(answer)
         });
         // Lambda also prints from which caches the chunks came.
         let contents: Vec<&str> = answer.out.lines().filter(|line| !line.starts_with("chunks: ")).collect();
