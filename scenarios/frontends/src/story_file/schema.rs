@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
+use stormglass_harness::internal::cluster::values::Values;
 use stormglass_harness::internal::duration;
 use stormglass_harness::weather::Kind;
 use stormglass_sim::fs::FileSystem;
@@ -289,6 +290,8 @@ pub(super) struct WorkloadTable {
     /// Whether the rate and mix of operations are constant, instead of varying by seed and phase.
     #[serde(default)]
     pub(super) steady: bool,
+    /// The values that are written: "small" (the default), or "distinctive", which can be found in network and disk bytes.
+    pub(super) values: Option<Values>,
 }
 
 /// What is wrong with a file, and at which of its bytes.

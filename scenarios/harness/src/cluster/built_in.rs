@@ -5,6 +5,7 @@ use stormglass_checker::models::kv::{self, Kv};
 
 use super::engine::availability::Task;
 use super::engine::generator::{Bias, Generator, Mix, Op, Shape};
+use super::engine::values::Values;
 use super::workload::{Generate, Workload};
 
 /// The name of the only list in the history.
@@ -100,6 +101,10 @@ impl<T> Decoded<T> {
 }
 
 impl<T> Generate<T> for Decoded<T> {
+    fn set_values(&mut self, values: Values) {
+        self.generator.values = values;
+    }
+
     fn next(&mut self, random: u64, bias: Bias) -> T {
         self.generator.bias = bias;
         (self.decode)(self.generator.next(0, random))

@@ -8,6 +8,7 @@ use stormglass_checker::Model;
 
 use super::engine::availability::{Access, Task};
 use super::engine::generator::Bias;
+use super::engine::values::{Values, distinctive};
 use super::engine::{Answers, Effect, Ending, Keep, Purpose};
 use crate::story::history::is_blind_write;
 use crate::support::dice::Dice;
@@ -72,7 +73,13 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
     where
         M: Model<Input = Op, Output = Reply> + Clone + 'static,
     {
-        let generator = Own { model: model.clone(), draw: Box::new(draw), drawn: 0, reads: BTreeMap::new() };
+        let generator = Own {
+            model: model.clone(),
+            draw: Box::new(draw),
+            drawn: 0,
+            values: Values::Small,
+            reads: BTreeMap::new(),
+        };
         Workload::translated(model, generator, Op::clone, |_, reply| reply)
     }
 
@@ -80,6 +87,13 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
     pub fn final_reads(self, reads: impl IntoIterator<Item = Op>) -> Self {
         let generator = WithReads { generator: self.generator, reads: Vec::from_iter(reads) };
         Workload { generator: Box::new(generator), ..self }
+    }
+
+    /// Writes numbers of ten digits instead of small ones, so that they can be found in network and disk bytes. They fit
+    /// an `i32`. In a workload of your own, this applies to [`Draw::unique`].
+    pub fn distinctive_values(mut self) -> Self {
+        self.generator.set_values(Values::Distinctive);
+        self
     }
 
     /// Creates a workload whose operations and replies are not those of its model.
@@ -112,6 +126,8 @@ pub(super) struct Started<Op, Reply> {
 pub(super) trait Generate<Op> {
     fn next(&mut self, random: u64, bias: Bias) -> Op;
 
+    fn set_values(&mut self, values: Values);
+
     /// Returns the operation that a probe of the recovery asks for, if the workload has one.
     fn probe(&mut self, task: &Task, random: u64) -> Option<Op>;
 
@@ -126,16 +142,28 @@ struct Own<M: Model> {
     model: M,
     draw: Box<DrawOperation<M::Input>>,
     drawn: u64,
+    values: Values,
     /// The latest read-only operation of each key.
     reads: BTreeMap<Option<String>, M::Input>,
 }
 
 type DrawOperation<Op> = dyn FnMut(&mut Draw) -> Op;
 
-impl<M: Model<Input: Clone>> Generate<M::Input> for Own<M> {
-    fn next(&mut self, random: u64, bias: Bias) -> M::Input {
+impl<M: Model> Own<M> {
+    fn draw(&mut self, random: u64, bias: Bias) -> M::Input {
         self.drawn += 1;
-        let op = (self.draw)(&mut Draw { dice: Dice(random), bias, number: self.drawn });
+        let number = if self.values == Values::Distinctive { distinctive(self.drawn) } else { self.drawn };
+        (self.draw)(&mut Draw { dice: Dice(random), bias, number })
+    }
+}
+
+impl<M: Model<Input: Clone>> Generate<M::Input> for Own<M> {
+    fn set_values(&mut self, values: Values) {
+        self.values = values;
+    }
+
+    fn next(&mut self, random: u64, bias: Bias) -> M::Input {
+        let op = self.draw(random, bias);
         if self.model.read_only(&op, None) {
             self.reads.insert(self.model.key(&op).map(str::to_owned), op.clone());
         }
@@ -148,8 +176,7 @@ impl<M: Model<Input: Clone>> Generate<M::Input> for Own<M> {
         }
         let (mut dice, bias) = (Dice(random), Bias { read_percent: Some(0), ..Bias::default() });
         (0..MAX_DRAWS).find_map(|_| {
-            self.drawn += 1;
-            let op = (self.draw)(&mut Draw { dice: Dice(dice.below(u64::MAX)), bias, number: self.drawn });
+            let op = self.draw(dice.below(u64::MAX), bias);
             let has_other_key = matches!(task, Task::WriteKey(key) if self.model.key(&op) != Some(key));
             (!self.model.read_only(&op, None) && !has_other_key).then_some(op)
         })
@@ -167,6 +194,10 @@ struct WithReads<Op> {
 }
 
 impl<Op: Clone> Generate<Op> for WithReads<Op> {
+    fn set_values(&mut self, values: Values) {
+        self.generator.set_values(values);
+    }
+
     fn next(&mut self, random: u64, bias: Bias) -> Op {
         self.generator.next(random, bias)
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
+use super::weights::Weights;
 use crate::workloads::{Generated, Verbs, WORKLOADS};
 use stormglass_check::CheckSpec;
 use stormglass_harness::internal::cluster::availability::Task;
@@ -29,6 +30,12 @@ impl Generator {
             ));
         };
         Ok(Generator { drawn: generator::Generator::new(Shape::for_adapters(mix)), verbs })
+    }
+
+    /// Applies the `[workload]` table.
+    pub(crate) fn with(mut self, weights: &Weights) -> Generator {
+        self.drawn.values = weights.values;
+        self
     }
 
     pub(crate) fn next(&mut self, random: u64, bias: Bias) -> Value {

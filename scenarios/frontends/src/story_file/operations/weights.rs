@@ -1,5 +1,6 @@
 //! Parses the `[workload]` table, which sets how often reads, writes and custom operations occur.
 
+use stormglass_harness::internal::cluster::values::Values;
 use stormglass_harness::weather::Dice;
 
 use super::Generator;
@@ -18,6 +19,7 @@ pub(crate) struct Weights {
     own: Vec<Own>,
     /// Whether the rate and mix of operations are constant, instead of varying by seed and phase.
     pub(crate) is_steady: bool,
+    pub(crate) values: Values,
 }
 
 /// A custom operation that the story defines. Adapters perform it, but the history omits it.
@@ -57,6 +59,7 @@ impl Weights {
             generated: reads + writes,
             own: own.collect(),
             is_steady: table.steady,
+            values: table.values.unwrap_or_default(),
         })
     }
 

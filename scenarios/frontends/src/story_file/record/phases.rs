@@ -132,7 +132,7 @@ impl Phases<'_> {
         let before = unanswered();
         // Only a second success of each shows that several servers work at the same time.
         for task in [Task::Write, Task::Write, Task::Read] {
-            if task == Task::Read || session.plan.read_percent != Some(100) {
+            if task == Task::Read || session.plan.weights.read_percent != Some(100) {
                 self.execute(&Job::Probe(task), is_responsive);
             }
         }

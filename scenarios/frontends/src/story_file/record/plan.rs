@@ -31,7 +31,7 @@ pub(super) struct Plan {
     /// The options with which `stormglass check` repeats the check.
     pub(super) check_options: String,
     pub(super) mix: Mix,
-    pub(super) read_percent: Option<u64>,
+    pub(super) weights: Weights,
     /// Notes on the parts of the workload that are left out.
     pub(super) omissions: Vec<String>,
 }
@@ -80,7 +80,7 @@ impl Plan {
             adapters,
             check_options: check_options(&file),
             mix: workload.mix,
-            read_percent: Weights::new(&file, Some(&check)).map_err(located)?.read_percent,
+            weights: Weights::new(&file, Some(&check)).map_err(located)?,
             omissions: omissions(&file),
             check: Box::leak(Box::new(check)),
         })

@@ -26,9 +26,9 @@ pub(super) struct Workload {
 impl Workload {
     pub(super) fn new(plan: &Plan, first_key: u64) -> Result<Workload, String> {
         Ok(Workload {
-            generator: Generator::new(plan.check)?,
+            generator: Generator::new(plan.check)?.with(&plan.weights),
             dice: Dice(first_key),
-            bias: Bias { read_percent: plan.read_percent, ..Bias::default() },
+            bias: Bias { read_percent: plan.weights.read_percent, ..Bias::default() },
             first_key,
             elements: matches!(plan.mix, Mix::Set | Mix::Broadcast).then_some(0),
         })

@@ -35,7 +35,7 @@ impl Workload {
     /// Returns `None` for a story without adapters.
     pub(super) fn new(run: &Run) -> Option<Rc<Workload>> {
         run.setup.clients.iter().find_map(|client| client.adapter)?;
-        let generator = Generator::new(run.setup.check.as_ref()?).ok()?.into();
+        let generator = Generator::new(run.setup.check.as_ref()?).ok()?.with(&run.setup.weights).into();
         Some(Rc::new(Workload { driver: Driver::new(&run.phases), generator, own: RefCell::default() }))
     }
 }

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::availability::Task;
+use super::values::{Values, distinctive};
 use crate::support::dice::Dice;
 
 /// An operation that a client is to perform.
@@ -160,6 +161,9 @@ impl Slot {
 pub struct Generator {
     settings: Shape,
     pub bias: Bias,
+    pub values: Values,
+    /// The number of values that were written so far.
+    serial: u64,
     /// The keys currently in use. In register workloads, each group of clients has `LIVE_REGISTERS`
     /// consecutive slots to itself.
     slots: Vec<Slot>,
@@ -185,6 +189,8 @@ impl Generator {
             settings,
             slots: (0..keys).map(Slot::new).collect(),
             bias: Bias::default(),
+            values: Values::Small,
+            serial: 0,
             next_key: keys,
             next_element: 0,
             operations: 0,
@@ -204,7 +210,7 @@ impl Generator {
             Mix::ListAppend => self.transaction("append", dice),
             Mix::RwRegister => self.transaction("w", dice),
             Mix::Kafka => self.kafka(dice),
-            Mix::OnlyAdds => Op::AddElement(self.operations),
+            Mix::OnlyAdds => Op::AddElement(self.value(self.operations)),
             Mix::Bank if self.operations <= OPENING_READS => Op::Read,
             // Maelstrom draws the deltas of pn-counter, and drops the negative ones.
             Mix::GCounter if !self.biased_read(dice).unwrap_or_else(|| dice.below(3) != 0) => {
@@ -255,14 +261,17 @@ impl Generator {
         self.next_key = self.next_key.max(key + 1);
         self.written.insert(key);
         self.operations += 1;
-        // Transactions and logs number the writes of each key.
-        let unique = self.settings.max_writes_per_key + self.operations;
+        let value = self.value(match self.settings.mix {
+            Mix::CasRegisters => random % VALUES,
+            Mix::Registers => self.operations,
+            // Transactions and logs number the writes of each key.
+            _ => self.settings.max_writes_per_key + self.operations,
+        });
         match self.settings.mix {
-            Mix::ListAppend => Op::Txn(json!([["append", key, unique]])),
-            Mix::RwRegister => Op::Txn(json!([["w", key, unique]])),
-            Mix::Kafka => Op::Send { key: key.to_string(), message: unique },
-            Mix::CasRegisters => Op::Write { key, value: random % VALUES },
-            _ => Op::Write { key, value: self.operations },
+            Mix::ListAppend => Op::Txn(json!([["append", key, value]])),
+            Mix::RwRegister => Op::Txn(json!([["w", key, value]])),
+            Mix::Kafka => Op::Send { key: key.to_string(), message: value },
+            _ => Op::Write { key, value },
         }
     }
 
@@ -313,9 +322,15 @@ impl Generator {
         Some(self.next_key - 1)
     }
 
+    /// Returns the next value to write, which is `small` unless values are distinctive.
+    fn value(&mut self, small: u64) -> u64 {
+        self.serial += 1;
+        if self.values == Values::Distinctive { distinctive(self.serial) } else { small }
+    }
+
     fn element(&mut self) -> u64 {
         self.next_element += 1;
-        self.next_element - 1
+        self.value(self.next_element - 1)
     }
 
     /// Counts one use of the key in `slots[slot]`, and returns a copy of that slot. If the key has
@@ -343,7 +358,7 @@ impl Generator {
             return Op::Get { key };
         }
         let has_cas = self.settings.mix == Mix::CasRegisters;
-        let value = if has_cas { dice.below(VALUES) } else { self.operations };
+        let value = self.value(if has_cas { dice.below(VALUES) } else { self.operations });
         if let Some(key) = self.single_write_key() {
             return Op::Write { key, value };
         }
@@ -353,6 +368,9 @@ impl Generator {
         let from = match dice.below(4) {
             _ if !has_cas => None,
             0 => None,
+            1 if self.values == Values::Distinctive => {
+                Some(distinctive(self.serial.saturating_sub(1 + dice.below(VALUES)).max(1)))
+            }
             1 => Some(dice.below(VALUES)),
             _ => expected,
         };
@@ -396,11 +414,11 @@ impl Generator {
             if self.settings.mix == Mix::RwRegister
                 && let Some(key) = self.single_write_key()
             {
-                return json!([write, key, 1]);
+                return json!([write, key, self.value(1)]);
             }
             let Slot { key, used, .. } = self.take(slot, self.settings.max_writes_per_key);
             self.written.insert(key);
-            json!([write, key, used])
+            json!([write, key, self.value(used)])
         };
         Op::Txn((0..length).map(step).collect())
     }
@@ -415,7 +433,7 @@ impl Generator {
             32..144 => Op::Poll,
             _ => {
                 let Slot { key, used, .. } = self.take(self.slot(dice), self.settings.max_writes_per_key);
-                Op::Send { key: key.to_string(), message: used }
+                Op::Send { key: key.to_string(), message: self.value(used) }
             }
         }
     }

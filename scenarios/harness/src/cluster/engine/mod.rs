@@ -19,6 +19,7 @@ mod probing;
 mod progress;
 mod read_back;
 mod recovery;
+pub mod values;
 
 use std::cell::{Cell, RefCell};
 use std::pin::pin;
