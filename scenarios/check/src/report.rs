@@ -5,6 +5,7 @@ use stormglass_checker::format::edn::Value;
 use stormglass_checker::format::jsonl::Reader;
 use stormglass_checker::workloads::{self, Kind, Operation, Workload};
 use stormglass_checker::{ClientNames, Counterexample, Model};
+use stormglass_harness::internal::cluster::final_reads::Anomaly;
 use stormglass_harness::internal::verdict::{Evidence, Gap};
 use stormglass_harness::internal::{Failure, Identified};
 
@@ -24,14 +25,6 @@ pub enum Conclusion {
         identities: Vec<Identified>,
         explanation: String,
     },
-}
-
-/// All cases of one kind of anomaly.
-pub struct Anomaly {
-    pub kind: Kind,
-    pub cases: usize,
-    /// One case in words.
-    pub sentence: String,
 }
 
 /// The result of checking the history of a run.

@@ -5,28 +5,14 @@
 //! recover, so they should be up to date. A write that all of them miss is *lost*. If only some
 //! miss it, the replicas have *diverged*.
 
-mod access;
-mod balances;
-mod ledger;
-
-use std::collections::{BTreeMap, BTreeSet};
-
 use stormglass_checker::ClientNames;
-use stormglass_checker::CollectByInsert;
 use stormglass_checker::workloads::{Kind, Operation, Workload};
-use stormglass_harness::internal::printable;
+pub use stormglass_harness::internal::cluster::final_reads::{
+    Coverage, Ledger, READ_BACK_CLAIM, attempt_of, changes, is_refusal, observes,
+};
+use stormglass_harness::internal::cluster::final_reads::{Data, WriteOrder, find};
 
-use self::access::{Access, Verb, accesses};
-pub use self::access::{Coverage, attempt_of, changes, is_refusal, observes};
-pub use self::ledger::Ledger;
-use self::ledger::{Data, WriteOrder};
-use super::report::Anomaly;
 use super::{Against, AnomalyClass, CheckSpec, Conclusion, Level, Report};
-
-pub const READ_BACK_CLAIM: &str = "the final reads have every acknowledged write";
-
-/// The maximum number of missing writes that a message lists.
-const MAX_LISTED: usize = 8;
 
 /// Whether the replicas must agree by the time of the final reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -127,75 +113,4 @@ impl CheckSpec {
             report.allowed.push(anomaly);
         }
     }
-}
-
-/// One client's final read of a key, and the acknowledged writes that are missing from it.
-struct Shortfall<'a> {
-    client: u64,
-    read: Access<'a>,
-    writes: BTreeSet<usize>,
-}
-
-/// Compares each client's last final read of each key with the acknowledged writes.
-fn find(ledger: &Ledger, history: &[Operation], clients: &ClientNames) -> Option<Anomaly> {
-    let mut reads: BTreeMap<Option<String>, BTreeMap<u64, Access<'_>>> = BTreeMap::new();
-    let mut has_finished = BTreeMap::new();
-    for operation in history.iter().filter(|operation| operation.is_final) {
-        let is_answered = operation.answer().is_some();
-        has_finished.insert(operation.client, is_answered);
-        for read in accesses(operation).into_iter().filter(|it| is_answered && it.verb == Verb::Read) {
-            reads.entry(read.key.clone()).or_default().insert(operation.client, read);
-        }
-    }
-    // Writes count as lost only if every client's last final read got a reply, because a replica
-    // that has not replied may still have them.
-    let have_all_answered = has_finished.into_values().all(|has_finished| has_finished);
-    let mut lost = Vec::new();
-    let mut diverged = Vec::new();
-    for of_key in reads.into_values() {
-        let shortfall = |(client, read)| Shortfall { writes: ledger.missed(history, &read), client, read };
-        let mut shortfalls = Vec::from_iter(of_key.into_iter().map(shortfall));
-        let mut writes = shortfalls[0].writes.clone();
-        writes.retain(|write| have_all_answered && shortfalls.iter().all(|it| it.writes.contains(write)));
-        if writes.is_empty() {
-            diverged.extend(shortfalls.into_iter().filter(|it| !it.writes.is_empty()));
-        } else {
-            lost.push(Shortfall { writes, ..shortfalls.swap_remove(0) });
-        }
-    }
-    let (kind, shortfalls) = if lost.is_empty() { (Kind::Diverged, diverged) } else { (Kind::Lost, lost) };
-    let Shortfall { client, read, writes } = shortfalls.first()?;
-    let missing: BTreeSet<usize> = shortfalls.iter().flat_map(|it| &it.writes).collect_by_insert();
-    let cases = missing.len();
-    let write = &history[*writes.first()?];
-    let reason = match ledger.data {
-        Data::Counters | Data::Balances => {
-            format!("which cannot include all {} acknowledged writes", writes.len())
-        }
-        Data::Registers(_) | Data::Elements => {
-            let listed = missing.iter().take(MAX_LISTED).map(|write| brief(&history[*write].to_string()));
-            let listed =
-                Vec::from_iter(listed.chain((cases > MAX_LISTED).then(|| "…".to_owned()))).join(", ");
-            let total = if cases > 1 {
-                format!("; {cases} acknowledged writes are missing: {listed}")
-            } else {
-                String::new()
-            };
-            format!("although {}'s {write} had been acknowledged{total}", clients.show(write.client))
-        }
-    };
-    let key = read.key.as_ref().map(|key| format!(" of key {}", brief(key))).unwrap_or_default();
-    let sentence = format!(
-        "{}'s final read{key} returned {}, {reason}",
-        clients.show(*client),
-        brief(&read.value.to_json())
-    );
-    Some(Anomaly { kind, cases, sentence })
-}
-
-/// Truncates and escapes text from the history, so that it fits into a one-line message.
-fn brief(text: &str) -> String {
-    const LONGEST: usize = 80;
-    let rest = if text.chars().count() > LONGEST { "…" } else { "" };
-    printable(&format!("{text:.LONGEST$}{rest}").replace('\n', "\\n"))
 }

@@ -10,6 +10,7 @@ mod answers;
 pub mod availability;
 mod driver;
 mod evidence;
+pub mod final_reads;
 pub mod generator;
 mod idle;
 mod load;

@@ -6,7 +6,8 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
-use stormglass_harness::internal::cluster::availability::{self, Attempt, Ending};
+
+use crate::cluster::engine::availability::{self, Attempt, Ending};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verb {

@@ -11,7 +11,7 @@ use super::balances;
 
 /// The data type that is stored under each key of a history.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Data {
+pub enum Data {
     Registers(WriteOrder),
     /// Sets or lists.
     Elements,
@@ -22,7 +22,7 @@ pub(crate) enum Data {
 /// The condition under which a later write to a register must overwrite an earlier one, which
 /// depends on the consistency level. Each variant includes the conditions listed before it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum WriteOrder {
+pub enum WriteOrder {
     /// No order is guaranteed, so the system may keep either write.
     Unknown,
     /// The transaction that made the second write had read the value of the first.
@@ -53,7 +53,7 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    pub(super) fn new(data: Data, history: &[Operation]) -> Ledger {
+    pub fn new(data: Data, history: &[Operation]) -> Ledger {
         let mut changes: BTreeMap<Option<String>, Vec<Change>> = BTreeMap::new();
         for (index, operation) in history.iter().enumerate() {
             if operation.has_failed() || is_refusal(operation) {
