@@ -97,6 +97,9 @@ impl WorldState {
 
     pub(crate) fn put_disk(&mut self, node: NodeId, mut disk: Box<Disk>) {
         disk.drain_events(|event, detail| self.record_disk(node, event, detail));
+        if self.trace.is_some() {
+            self.search_disk(node, &disk);
+        }
         self.nodes[node.index()].disk = Some(disk);
     }
 

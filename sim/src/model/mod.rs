@@ -7,5 +7,6 @@ pub(crate) mod exit;
 pub(crate) mod link;
 pub(crate) mod network;
 pub(crate) mod os_error;
+pub(crate) mod patterns;
 pub(crate) mod random;
 pub(crate) mod timers;

@@ -190,6 +190,13 @@ impl Sim {
         with_world(|world| world.trace.iter_mut().for_each(|trace| trace.has_packets = true));
     }
 
+    /// Adds to the trace, if there is one, which messages and files contain one of these byte strings.
+    #[doc(hidden)]
+    pub fn trace_bytes(&mut self, patterns: &[Vec<u8>]) {
+        let search = || Some(Box::new(crate::engine::trace::Search::new(patterns)));
+        with_world(|world| world.trace.iter_mut().for_each(|trace| trace.search = search()));
+    }
+
     /// Sets how the standard streams of this program show what nodes print.
     pub fn output(&mut self, output: trace::output::Output) {
         with_world(|world| world.printed.shown = output);

@@ -164,6 +164,7 @@ impl WorldState {
                 line.field("from_port", source.into()).field("to_port", target.into()).field("seq", seq);
             }
         });
+        self.search_message(index);
     }
 
     /// Applies the first rule that selects the message. Flips the bit of a corrupted one; other effects are

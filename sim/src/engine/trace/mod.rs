@@ -12,10 +12,12 @@ pub(crate) mod output;
 mod packets;
 mod payload;
 mod readable;
+mod search;
 
 pub use annotate::{is_written, operation, state};
 pub(crate) use line::Line;
 pub(crate) use readable::readable;
+pub(crate) use search::Search;
 
 use crate::NodeId;
 use crate::engine::{CONTEXT, WorldState};
@@ -52,6 +54,7 @@ use code::Code;
 pub(crate) struct Trace {
     pub(crate) lines: Vec<u8>,
     pub(crate) has_packets: bool,
+    pub(crate) search: Option<Box<Search>>,
     memory: annotate::Memory,
 }
 

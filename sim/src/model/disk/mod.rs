@@ -26,6 +26,7 @@ mod platter;
 mod power;
 mod recursive;
 mod request;
+mod search;
 mod survivors;
 mod sync;
 #[cfg(test)]
@@ -48,5 +49,6 @@ pub use options::{DirEntry, Metadata, OpenOptions};
 pub(crate) use overlay::Copied;
 pub use power::PowerLoss;
 pub(crate) use request::Request;
+pub(crate) use search::DiskSearch;
 pub use unfinished::{Change, Done, Ticket};
 pub use view::{DurableEntry, DurableView};

@@ -60,6 +60,8 @@ pub(super) struct Node {
     pub(super) handles: u64,
     /// The number of names on the platter and of pending changes that refer to the node.
     pub(super) pins: u64,
+    /// The value of [`Tree::changes`] when the node may last have changed.
+    pub(super) revision: u64,
     pub(super) kind: Kind,
 }
 
@@ -72,6 +74,7 @@ impl Node {
             xattrs: Xattrs::new(),
             handles: 0,
             pins: 0,
+            revision: 0,
             kind,
         }
     }
@@ -108,7 +111,9 @@ impl Tree {
 
     pub(super) fn node_mut(&mut self, ino: Ino) -> &mut Node {
         self.changes += 1;
-        self.nodes.get_mut(&ino).expect("a node exists as long as something refers to it")
+        let node = self.nodes.get_mut(&ino).expect("a node exists as long as something refers to it");
+        node.revision = self.changes;
+        node
     }
 
     pub(super) fn path(&self, ino: Ino) -> &Rc<str> {
