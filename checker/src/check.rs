@@ -28,7 +28,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// ));
 /// ```
 pub fn check<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>], budget: Budget) -> Verdict {
-    check_detailed(model, history, budget).verdict
+    let verdict = check_detailed(model, history, budget).verdict;
+    crate::export::note_operations(model, history, verdict.is_violation());
+    verdict
 }
 
 /// Returns whether a history is linearizable; `None` if the budget ran out first. Cheaper than [`check`] for

@@ -151,7 +151,20 @@ impl<'a, M: Model> Explainer<'a, M> {
             true => "",
             false => "\nfewer of these operations may already be wrong: to find out would take too long",
         };
-        format!("{what}\n{}{perhaps_fewer}", self.why_nothing_fits(found))
+        let difference = self.difference(found.culprit, &found.operations);
+        format!("{what}{difference}\n{}{perhaps_fewer}", self.why_nothing_fits(found))
+    }
+
+    /// Returns a line, after a line break, that shows where a long value differs from those of other operations.
+    #[doc(hidden)]
+    pub fn difference(&self, read: usize, operations: &[usize]) -> String {
+        let key = |index: usize| self.model.key(&self.history[index].input);
+        let role = |index: usize| self.model.role(&self.history[index].input, self.history[index].output());
+        let is_other = |index: &usize| *index != read && key(*index) == key(read);
+        let others = Vec::from_iter(operations.iter().copied().filter(is_other).map(role));
+        let all = Vec::from_iter((0..self.history.len()).filter(is_other).map(role));
+        let line = crate::difference::describe(role(read), &others, &all);
+        line.map(|line| format!("\n{}", escaped(&line))).unwrap_or_default()
     }
 
     /// Names the end of the longest prefix that can be explained, and the operations of which one had to come

@@ -42,8 +42,12 @@ mod client_names;
 mod client_order;
 mod combine;
 pub mod consistency;
+#[doc(hidden)]
+pub mod difference;
 mod direct;
 mod explain;
+#[doc(hidden)]
+pub mod export;
 mod fault;
 pub mod format;
 mod grouped;

@@ -140,6 +140,15 @@ pub trait Model {
         None
     }
 
+    /// Returns how `stormglass check` reads the operations, if the model is built in.
+    #[doc(hidden)]
+    fn line_format(&self) -> Option<crate::export::LineFormat<Self>>
+    where
+        Self: Sized,
+    {
+        None
+    }
+
     /// Tells a model with external steps that these operations are about to be tried in `state`.
     #[doc(hidden)]
     fn prefetch_steps<'c>(&self, state: &Self::State, operations: &dyn Fn() -> Vec<Seen<'c, Self>>)

@@ -1,6 +1,7 @@
 //! Lists by name that only grow: Jepsen's `list-append` with one operation at a time. A list starts empty.
 
 use super::{Chain, Text, shown, shown_list};
+use crate::export::LineFormat;
 use crate::model::{Model, Next, Phrase, Seen};
 use crate::role::Role;
 use rustc_hash::FxHashSet;
@@ -39,6 +40,10 @@ impl Model for AppendList {
     type State = Chain;
     type Input = Input;
     type Output = Output;
+
+    fn line_format(&self) -> Option<LineFormat<Self>> {
+        Some(LineFormat::new("append-list", None))
+    }
 
     fn init(&self) -> Self::State {
         Chain::default()

@@ -3,6 +3,7 @@
 //! them at one instant.
 
 use super::Text;
+use crate::export::LineFormat;
 use crate::model::{Model, Next, Phrase, Seen};
 use crate::sort::CollectByInsert;
 use std::collections::BTreeMap;
@@ -112,6 +113,14 @@ impl Model for Bank {
     type State = BTreeMap<Text, i128>;
     type Input = Input;
     type Output = Output;
+
+    fn line_format(&self) -> Option<LineFormat<Self>> {
+        let balances = Vec::from_iter(self.0.iter().map(|(account, balance)| format!("{account}={balance}")));
+        Some(LineFormat::new(
+            "bank",
+            (!balances.is_empty()).then(|| format!("--initial={}", balances.join(","))),
+        ))
+    }
 
     fn init(&self) -> Self::State {
         self.0.clone()

@@ -2,6 +2,7 @@
 //! value than the expected one fails and changes nothing.
 
 use super::{Text, shown};
+use crate::export::LineFormat;
 use crate::model::{Model, Next, Phrase, Seen};
 use crate::role::Role;
 use rustc_hash::FxHashSet;
@@ -62,6 +63,10 @@ impl Model for CasRegister {
     type State = Option<Text>;
     type Input = Input;
     type Output = Output;
+
+    fn line_format(&self) -> Option<LineFormat<Self>> {
+        Some(LineFormat::new("cas-register", None))
+    }
 
     fn init(&self) -> Self::State {
         None

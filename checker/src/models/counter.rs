@@ -1,6 +1,7 @@
 //! Counters by name. A counter starts at 0; an increment may be negative.
 
 use super::{Text, shown};
+use crate::export::LineFormat;
 use crate::model::{Model, Next, Phrase, Seen};
 use crate::role::Role;
 
@@ -39,6 +40,10 @@ impl Model for Counter {
     type State = i128;
     type Input = Input;
     type Output = Output;
+
+    fn line_format(&self) -> Option<LineFormat<Self>> {
+        Some(LineFormat::new("counter", None))
+    }
 
     fn init(&self) -> Self::State {
         0

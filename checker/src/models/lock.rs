@@ -1,6 +1,7 @@
 //! Locks by name. A lock starts free, has one holder at a time and is not reentrant.
 
 use super::{Text, shown};
+use crate::export::LineFormat;
 use crate::model::{Model, Next, Phrase, Seen};
 use crate::role::Role;
 use rustc_hash::FxHashSet;
@@ -43,6 +44,10 @@ impl Model for Lock {
     type State = Option<u64>;
     type Input = Input;
     type Output = Output;
+
+    fn line_format(&self) -> Option<LineFormat<Self>> {
+        Some(LineFormat::new("lock", None))
+    }
 
     fn init(&self) -> Self::State {
         None

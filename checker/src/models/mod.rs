@@ -26,11 +26,10 @@ pub type Text = smol_str::SmolStr;
 /// Formats a key or a value: bare if it is a plain word, else quoted and escaped; a long one without its
 /// middle.
 pub(crate) fn shown<T: AsRef<str> + ?Sized>(value: Option<&T>) -> String {
-    const LONGEST: usize = 32;
     const END: usize = 12;
     let Some(value) = value.map(AsRef::as_ref) else { return "null".to_owned() };
     let count = value.chars().count();
-    if count > LONGEST {
+    if count > MAX_CHARACTERS {
         let head: String = value.chars().take(END).collect();
         let tail: String = value.chars().skip(count - END).collect();
         return format!("{head:?}…{tail:?} ({count} characters)");
@@ -39,6 +38,9 @@ pub(crate) fn shown<T: AsRef<str> + ?Sized>(value: Option<&T>) -> String {
         !value.is_empty() && value != "null" && value.chars().all(|c| c.is_ascii_graphic() && c != '"');
     if plain { value.to_string() } else { format!("{value:?}") }
 }
+
+/// The length of the longest text that is shown in full.
+pub(crate) const MAX_CHARACTERS: usize = 32;
 
 /// The length of the longest list that is shown in full.
 pub(crate) const MAX_SHOWN: usize = 8;

@@ -2,6 +2,7 @@
 //! order. A queue starts empty; a pop from an empty queue answers `None` and does not wait.
 
 use super::{Text, container, shown};
+use crate::export::LineFormat;
 use crate::model::{Model, Next, Phrase, Seen};
 use crate::role::Role;
 
@@ -35,6 +36,10 @@ impl Model for PriorityQueue {
     type State = Vec<(i64, Text)>;
     type Input = Input;
     type Output = Output;
+
+    fn line_format(&self) -> Option<LineFormat<Self>> {
+        Some(LineFormat::new("priority-queue", None))
+    }
 
     fn init(&self) -> Self::State {
         Vec::new()

@@ -2,6 +2,7 @@
 //! does not wait.
 
 use super::{Chain, Fifo, Text, container, shown, shown_list};
+use crate::export::LineFormat;
 use crate::model::{Model, Next, Phrase, Seen};
 use crate::role::Role;
 
@@ -32,6 +33,10 @@ impl Model for Queue {
     type State = Fifo;
     type Input = Input;
     type Output = Output;
+
+    fn line_format(&self) -> Option<LineFormat<Self>> {
+        Some(LineFormat::new("queue", None))
+    }
 
     fn init(&self) -> Self::State {
         Fifo::default()

@@ -1,6 +1,7 @@
 //! Registers with reads and writes, by name. A register starts as `null`.
 
 use super::{Text, shown};
+use crate::export::LineFormat;
 use crate::model::{Model, Next, Phrase, Seen};
 use crate::role::Role;
 use rustc_hash::FxHashSet;
@@ -51,6 +52,10 @@ impl Model for Register {
     type State = Option<Text>;
     type Input = Input;
     type Output = Output;
+
+    fn line_format(&self) -> Option<LineFormat<Self>> {
+        Some(LineFormat::new("register", None))
+    }
 
     fn init(&self) -> Self::State {
         None

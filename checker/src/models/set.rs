@@ -1,6 +1,7 @@
 //! Sets by name. A set starts empty. Adding a present element or removing an absent one changes nothing.
 
 use super::{Text, shown, shown_list};
+use crate::export::LineFormat;
 use crate::model::{Model, Next, Phrase, Seen};
 use crate::role::Role;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -57,6 +58,10 @@ impl Model for Set {
     type State = Arc<BTreeSet<Text>>;
     type Input = Input;
     type Output = Output;
+
+    fn line_format(&self) -> Option<LineFormat<Self>> {
+        Some(LineFormat::new("set", None))
+    }
 
     fn init(&self) -> Self::State {
         Arc::default()

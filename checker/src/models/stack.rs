@@ -1,6 +1,7 @@
 //! Stacks by name. A stack starts empty; a pop from an empty stack answers `None` and does not wait.
 
 use super::{Chain, Text, container, shown, shown_list};
+use crate::export::LineFormat;
 use crate::model::{Model, Next, Phrase, Seen};
 use crate::role::Role;
 
@@ -32,6 +33,10 @@ impl Model for Stack {
     type State = Chain;
     type Input = Input;
     type Output = Output;
+
+    fn line_format(&self) -> Option<LineFormat<Self>> {
+        Some(LineFormat::new("stack", None))
+    }
 
     fn init(&self) -> Self::State {
         Chain::default()

@@ -8,6 +8,7 @@
 //! put to a missing key.
 
 use super::{Text, shown};
+use crate::export::LineFormat;
 use crate::model::{Model, Next, Phrase, Seen};
 use crate::role::{Answer, Role};
 
@@ -58,6 +59,10 @@ impl Model for VersionedKv {
     type State = Option<(Text, u64)>;
     type Input = Input;
     type Output = Output;
+
+    fn line_format(&self) -> Option<LineFormat<Self>> {
+        Some(LineFormat::new("versioned-kv", None))
+    }
 
     fn init(&self) -> Self::State {
         None

@@ -96,7 +96,9 @@ pub type Initial = BTreeMap<Scalar, Scalar>;
 /// orders counts as one state of the budget. [`Budget::memo`] limits all memory that is not linear in the
 /// history.
 pub fn check(history: &[Transaction], level: Level, budget: Budget) -> Verdict {
-    check_with(history, level, budget, Fault::None)
+    let verdict = check_with(history, level, budget, Fault::None);
+    crate::export::note_transactions(history, level, !verdict.anomalies().is_empty());
+    verdict
 }
 
 /// Does the same as [`check`] for registers that begin with these values, and at any level.

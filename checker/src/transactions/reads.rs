@@ -2,7 +2,7 @@
 //! transactions.
 
 use super::anomaly::Phenomenon;
-use super::describe::{did, had_done, what};
+use super::describe::{did, had_done, read_unlike, read_with, what};
 use super::facts::{At, Facts, Sight};
 use super::faults::Fault;
 use super::history::{Op, Saw, Scalar, Status};
@@ -98,8 +98,8 @@ fn check_internal(facts: &mut Facts<'_>, key: usize, at: At, saw: &[Scalar], loc
         && (is_list || local.wrote.is_none())
         && saw[..before] != *seen
     {
-        let first = did(history, At::new(at.txn(), read));
-        let second = what(&history[at.txn()].ops[at.op()]);
+        let first = format!("T{} {}", at.txn(), read_unlike(history, At::new(at.txn(), read), saw));
+        let second = read_unlike(history, at, seen);
         let sentence = format!("{first}, and then it {second}, without what could explain the difference");
         // Once it wrote, its own version is what it has to see, at every level.
         let kind = if had_written { Phenomenon::Internal } else { Phenomenon::NonRepeatableRead };
@@ -108,8 +108,10 @@ fn check_internal(facts: &mut Facts<'_>, key: usize, at: At, saw: &[Scalar], loc
 }
 
 fn from_the_future(facts: &mut Facts<'_>, at: At, value: &Scalar) {
-    let sentence =
-        format!("{}, with its own {value}, which it wrote only afterwards", did(facts.history, at));
+    let sentence = format!(
+        "{}, with its own {value}, which it wrote only afterwards",
+        read_with(facts.history, at, value)
+    );
     facts.wrong(Phenomenon::Internal, &[at.txn()], sentence);
 }
 
@@ -118,7 +120,7 @@ fn from_the_future(facts: &mut Facts<'_>, at: At, value: &Scalar) {
 fn writer(facts: &mut Facts<'_>, key: usize, reader: At, value: &Scalar) -> Option<At> {
     let history = facts.history;
     let Some(at) = facts.writers.get(&(key as u32, value)).copied() else {
-        let sentence = format!("{}, but {value} was not written", did(history, reader));
+        let sentence = format!("{}, but {value} was not written", read_with(history, reader, value));
         facts.wrong(Phenomenon::GarbageRead, &[reader.txn()], sentence);
         return None;
     };
@@ -129,7 +131,8 @@ fn writer(facts: &mut Facts<'_>, key: usize, reader: At, value: &Scalar) -> Opti
         Status::Fail if facts.fault == Fault::AbortedTakenAsCommitted => {}
         Status::Fail => {
             let own = what(&history[at.txn()].ops[at.op()]);
-            let sentence = format!("{}, but T{}, which {own}, aborted", did(history, reader), at.txn());
+            let sentence =
+                format!("{}, but T{}, which {own}, aborted", read_with(history, reader, value), at.txn());
             facts.wrong(Phenomenon::G1a, &[at.txn(), reader.txn()], sentence);
             return None;
         }
@@ -202,7 +205,9 @@ fn check_unclear_list<'a>(facts: &mut Facts<'a>, key: usize, reads: &[ListRead<'
 }
 
 fn incompatible<'a>(facts: &mut Facts<'a>, key: usize, read: ListRead<'a>, longest: ListRead<'a>) {
-    let (one, other) = (did(facts.history, read.at), did(facts.history, longest.at));
+    let [one, other] = [[read, longest], [longest, read]].map(|[own, rival]| {
+        format!("T{} {}", own.at.txn(), read_unlike(facts.history, own.at, rival.elements))
+    });
     let sentence = format!("{one} and {other}: neither is a prefix of the other");
     facts.wrong(Phenomenon::IncompatibleOrder, &[read.at.txn(), longest.at.txn()], sentence);
     check_elements(facts, key, read);
@@ -220,7 +225,7 @@ fn check_elements<'a>(facts: &mut Facts<'a>, key: usize, read: ListRead<'a>) {
         }
         if *times > appended.unwrap_or(1) {
             let often = if appended.is_none() { "twice" } else { "more often than it was appended" };
-            let sentence = format!("{}, with {value} {often}", did(facts.history, read.at));
+            let sentence = format!("{}, with {value} {often}", read_with(facts.history, read.at, value));
             facts.wrong(Phenomenon::DuplicateElements, &[read.at.txn()], sentence);
         }
     }
@@ -302,7 +307,7 @@ fn check_own_order(facts: &mut Facts<'_>, reader: At, order: &[At]) {
 fn check_duplicates(facts: &mut Facts<'_>, read: ListRead<'_>) {
     let mut met = FxHashSet::default();
     if let Some(twice) = read.elements.iter().find(|value| !met.insert(*value)) {
-        let sentence = format!("{}, with {twice} twice", did(facts.history, read.at));
+        let sentence = format!("{}, with {twice} twice", read_with(facts.history, read.at, twice));
         facts.wrong(Phenomenon::DuplicateElements, &[read.at.txn()], sentence);
     }
 }

@@ -17,7 +17,9 @@ pub(super) fn check<M: Lines>(model: &M, file: &str, level: Level, imported: &Fi
     match consistency::sessions(model, &imported.history.operations, level.guarantees()) {
         Sessions::Hold => FileResult::holds(file, level, Vec::new()),
         Sessions::Violated(found) => {
-            let sentence = found.describe(|index| explainer.name(index));
+            let mut sentence = found.describe(|index| explainer.name(index));
+            sentence
+                .extend(found.operations.last().map(|read| explainer.difference(*read, &found.operations)));
             contradicts(FileResult::violated(file, level, sentence), imported, found.operations)
         }
         Sessions::Undecided(why) => FileResult::undecided(file, level, undecided(&why, imported)),

@@ -14,6 +14,7 @@ mod traces;
 pub use operations::{Input, Output};
 
 use super::{Chain, Rope, Text, shown};
+use crate::export::LineFormat;
 use crate::model::{Model, Next, Phrase, Seen};
 use crate::role::Role;
 use traces::Traces;
@@ -48,6 +49,10 @@ impl Model for Kv {
     type State = Option<Rope>;
     type Input = Input;
     type Output = Output;
+
+    fn line_format(&self) -> Option<LineFormat<Self>> {
+        Some(LineFormat::new("kv", self.missing_is_empty.then(|| "--missing-is-empty".to_owned())))
+    }
 
     fn init(&self) -> Self::State {
         None
