@@ -17,7 +17,7 @@ async fn client(server: u64, op: KvOp) -> Result<Option<String>, OpError> {
 #[stormglass::story(edition = 2)]
 #[ignore = "another test runs it"]
 async fn clients_see_one_copy(stage: Stage) {
-    stage.cluster().processes("n", 3, store::serve).run(Workload::kv(), client).await;
+    stage.cluster().processes("n", 3, store::serve).run(Workload::kv().distinctive_values(), client).await;
 }
 
 use stormglass::cluster::Invariant;
@@ -27,5 +27,5 @@ use stormglass::cluster::Invariant;
 async fn servers_apply_one_log(stage: Stage) {
     let same_entries = Invariant::one(r"applies entry (?<index>\d+): (?<entry>.*)", "entry").per(["index"]);
     let cluster = stage.cluster().processes("n", 3, store::serve).invariant(same_entries);
-    cluster.run(Workload::kv(), client).await;
+    cluster.run(Workload::kv().distinctive_values(), client).await;
 }

@@ -24,13 +24,20 @@ struct Key {
     unknown: usize,
     /// The time at which the last write was acknowledged.
     last_write: Option<u64>,
-    /// Call, client and answer of each read.
-    reads: Vec<(u64, u64, Vec<String>)>,
+    reads: Vec<Read>,
     lookups: Vec<Lookup>,
+}
+
+struct Read {
+    index: usize,
+    call: u64,
+    client: u64,
+    seen: Vec<String>,
 }
 
 /// An answered `contains`.
 struct Lookup {
+    index: usize,
     call: u64,
     client: u64,
     value: String,
@@ -40,6 +47,8 @@ struct Lookup {
 /// The writes of one value.
 #[derive(Default)]
 struct Writes {
+    /// The position in the history of the last of them.
+    latest: Option<usize>,
     appended: Count,
     added: Count,
     removed: Count,
@@ -56,7 +65,7 @@ struct Count {
 /// Checks the final reads of each key: those called after the last acknowledged write of the key.
 pub(super) fn check<M: Lines>(file: &str, imported: &File<M>) -> FileResult {
     let mut keys: BTreeMap<String, Key> = BTreeMap::new();
-    for operation in &imported.history.operations {
+    for (index, operation) in imported.history.operations.iter().enumerate() {
         let mut fields = Fields::default();
         M::encode(&mut fields, &operation.input, operation.output());
         let key = fields.key.as_deref().unwrap_or_default();
@@ -66,11 +75,11 @@ pub(super) fn check<M: Lines>(file: &str, imported: &File<M>) -> FileResult {
                 Some(Value::List(items)) => items.iter().map(show).collect(),
                 _ => Vec::new(),
             };
-            key.reads.push((operation.call, operation.client, seen));
+            key.reads.push(Read { index, call: operation.call, client: operation.client, seen });
         }
         let value = fields.value.as_ref().map(show).unwrap_or_default();
         if let ("contains", Some(is_in)) = (&*fields.op, fields.ok) {
-            key.lookups.push(Lookup { call: operation.call, client: operation.client, value, is_in });
+            key.lookups.push(Lookup { index, call: operation.call, client: operation.client, value, is_in });
             continue;
         }
         let count: fn(&mut Writes) -> &mut Count = match fields.op.as_str() {
@@ -80,13 +89,19 @@ pub(super) fn check<M: Lines>(file: &str, imported: &File<M>) -> FileResult {
             _ => continue,
         };
         let ret = operation.returned_at();
-        count(key.writes.entry(value).or_default()).add(operation.call, ret);
+        let writes = key.writes.entry(value).or_default();
+        writes.latest = Some(index);
+        count(writes).add(operation.call, ret);
         key.last_write = key.last_write.max(ret);
         key.unknown += usize::from(ret.is_none());
     }
-    let violated = |key: &str, wrong: &Convergence<String>| {
+    let violated = |key: &str, writes: &Key, wrong: &Convergence<String>| {
         let sentence = format!("{key}: {}", wrong.describe(&imported.clients));
-        FileResult::violated(file, Level::Convergence, sentence)
+        super::sessions::contradicts(
+            FileResult::violated(file, Level::Convergence, sentence),
+            imported,
+            writes.operations_of(wrong),
+        )
     };
     let mut undecided = None;
     for (key, writes) in keys {
@@ -98,13 +113,13 @@ pub(super) fn check<M: Lines>(file: &str, imported: &File<M>) -> FileResult {
             }
             diverged @ Convergence::Diverged { .. } if writes.unknown > 0 => {
                 if let Some(wrong) = writes.wrong_alone() {
-                    return violated(&key, &wrong);
+                    return violated(&key, &writes, &wrong);
                 }
                 let diverged = diverged.describe(&imported.clients);
                 let unknown = "writes of unknown outcome may have taken effect between the reads";
                 _ = undecided.get_or_insert(format!("{key}: {diverged}, but {unknown}"));
             }
-            wrong => return violated(&key, &wrong),
+            wrong => return violated(&key, &writes, &wrong),
         }
     }
     match undecided {
@@ -133,7 +148,7 @@ impl Count {
 
 impl Writes {
     fn bound(&self, value: &str) -> Bound<String> {
-        let Self { appended, added, removed } = self;
+        let Self { appended, added, removed, .. } = self;
         let may_be_in = added.acknowledged + added.unknown > 0 && !removed.was_last(added);
         let least = appended.acknowledged + usize::from(added.was_last(removed));
         let most = appended.acknowledged + appended.unknown + usize::from(may_be_in);
@@ -142,10 +157,28 @@ impl Writes {
 }
 
 impl Key {
+    fn final_reads(&self) -> impl Iterator<Item = &Read> {
+        self.reads.iter().filter(|read| self.last_write < Some(read.call))
+    }
+
     fn finals(&self) -> Vec<(u64, &[String])> {
-        let is_final = |call: u64| self.last_write.is_none_or(|last| last < call);
-        let finals = self.reads.iter().filter(|(call, ..)| is_final(*call));
-        finals.map(|(_, client, seen)| (*client, &seen[..])).collect()
+        self.final_reads().map(|read| (read.client, &read.seen[..])).collect()
+    }
+
+    /// Returns the two reads that differ, or else the write of the wrong element and a read that shows it.
+    fn operations_of(&self, wrong: &Convergence<String>) -> Vec<usize> {
+        let (Convergence::Lost { value, counts: [_, seen] }
+        | Convergence::Unfounded { value, counts: [_, seen] }) = wrong
+        else {
+            let first = self.final_reads().next();
+            let other = self.final_reads().find(|read| first.is_some_and(|first| first.seen != read.seen));
+            return first.into_iter().chain(other).map(|read| read.index).collect();
+        };
+        let read =
+            self.final_reads().find(|read| read.seen.iter().filter(|it| *it == value).count() == *seen);
+        let lookup = self.lookups.iter().rfind(|it| it.value == *value && usize::from(it.is_in) == *seen);
+        let write = self.writes.get(value).and_then(|writes| writes.latest);
+        write.into_iter().chain(read.map(|it| it.index).or(lookup.map(|it| it.index))).collect()
     }
 
     fn bounds(&self) -> Vec<Bound<String>> {

@@ -138,11 +138,7 @@ impl Page {
         };
         let cycle = result.anomalies.iter().find(|anomaly| !anomaly.cycle.is_empty());
         let edges = cycle.into_iter().flat_map(|anomaly| &anomaly.cycle);
-        let contradiction: Vec<usize> = match result.anomalies.first() {
-            Some(anomaly) => anomaly.transactions.clone(),
-            None if result.minimal == Some(false) && !result.focus.is_empty() => result.focus.clone(),
-            None => result.contradiction.clone(),
-        };
+        let contradiction = result.named_operations();
         let page = HistoryPage {
             title: &result.file,
             verdict,

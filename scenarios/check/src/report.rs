@@ -4,10 +4,10 @@ use serde_json::Value as Json;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::format::jsonl::Reader;
 use stormglass_checker::workloads::{self, Kind, Operation, Workload};
-use stormglass_checker::{ClientNames, Counterexample, Model};
+use stormglass_checker::{ClientNames, Model};
 use stormglass_harness::internal::cluster::final_reads::Anomaly;
 use stormglass_harness::internal::verdict::{Evidence, Gap};
-use stormglass_harness::internal::{Failure, Identified};
+use stormglass_harness::internal::{Contradiction, Failure, Identified};
 
 use super::{
     AnomalyClass, AnyModel, BuiltIn, CheckError, CheckSpec, FileResult, Level, Outcome, Source, Test, Verdict,
@@ -36,8 +36,8 @@ pub struct Report {
     pub allowed: Vec<Anomaly>,
     /// What might explain a violation.
     pub remarks: Vec<String>,
-    /// The operations that are not linearizable, for the HTML report.
-    pub counterexample: Option<Box<Counterexample>>,
+    /// The operations of the conclusion's first violation.
+    pub contradiction: Contradiction,
 }
 
 impl Report {
@@ -90,6 +90,11 @@ impl CheckSpec {
     }
 
     pub(super) fn report(&self, result: FileResult) -> Report {
+        let contradiction = Contradiction {
+            operations: result.named_operations(),
+            order: result.order,
+            culprit: result.counterexample.map(|found| found.culprit),
+        };
         let sentence = result.sentence.unwrap_or_default();
         let conclusion = match result.outcome {
             Outcome::Checked(Verdict::Holds) => Conclusion::NoViolation,
@@ -107,13 +112,14 @@ impl CheckSpec {
             kind: it.kind,
             cases: it.values.len(),
             sentence: it.sentence,
+            operations: it.operations,
         });
         Report {
             conclusion,
             further: None,
             allowed: allowed.collect(),
             remarks: result.remarks,
-            counterexample: result.counterexample,
+            contradiction,
         }
     }
 

@@ -224,6 +224,18 @@ impl FileResult {
         }
     }
 
+    /// Returns the operations that reports mark as contradicting each other.
+    pub(super) fn named_operations(&self) -> Vec<usize> {
+        match self.anomalies.first() {
+            Some(anomaly) => anomaly.transactions.clone(),
+            None if self.minimal == Some(false) && !self.focus.is_empty() => self.focus.clone(),
+            None if self.contradiction.is_empty() && self.outcome == Outcome::Checked(Verdict::Safety) => {
+                self.focus.clone()
+            }
+            None => self.contradiction.clone(),
+        }
+    }
+
     /// Returns the remarks, followed by the outcomes at each address.
     pub(super) fn all_remarks(&self) -> Vec<String> {
         self.remarks.iter().cloned().chain(self.addresses.iter().map(ToString::to_string)).collect()

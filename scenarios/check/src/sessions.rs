@@ -116,7 +116,11 @@ fn keeps_client_order<I, O>(history: &[Operation<I, O>], view: &[usize]) -> bool
     })
 }
 
-fn contradicts<M: Lines>(result: FileResult, imported: &File<M>, operations: Vec<usize>) -> FileResult {
+pub(super) fn contradicts<M: Lines>(
+    result: FileResult,
+    imported: &File<M>,
+    operations: Vec<usize>,
+) -> FileResult {
     let lines = operations.iter().map(|index| imported.history.lines[*index]).collect();
     FileResult { lines, contradiction: operations, ..result }
 }

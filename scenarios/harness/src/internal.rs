@@ -13,6 +13,7 @@ pub use crate::cli::search::{Search, search};
 pub use crate::cli::second_run::repeats;
 pub use crate::cli::subject::{Inputs, Named, is_bundle, manifest_of};
 pub use crate::cli::{Harness, parse, parse_words, test_command};
+pub use crate::dispute::{Contradiction, Dispute};
 pub use crate::outcome::{COMMAND_SUFFIX, EXEC, Profile, Tested, UNTESTED, names_story_file};
 pub use crate::outcome::{Clue, Failure, RunResult, without_values};
 pub use crate::outcome::{FailedTest, Identified, Identity, Origin, Symptoms, TestReport};

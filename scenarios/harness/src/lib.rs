@@ -7,6 +7,7 @@ mod cli;
 pub mod cluster;
 mod compat;
 mod confirm;
+mod dispute;
 mod explain;
 #[doc(hidden)]
 pub mod internal;

@@ -7,6 +7,7 @@
 
 use stormglass_checker::ClientNames;
 use stormglass_checker::workloads::{Kind, Operation, Workload};
+use stormglass_harness::internal::Contradiction;
 pub use stormglass_harness::internal::cluster::final_reads::{
     Coverage, Ledger, READ_BACK_CLAIM, attempt_of, changes, is_refusal, observes,
 };
@@ -107,6 +108,7 @@ impl CheckSpec {
                 return;
             }
             report.conclusion = violated;
+            report.contradiction = Contradiction::among(anomaly.operations);
             report.allowed.retain(|other| other.kind != anomaly.kind);
             report.remarks.clear();
         } else if report.allowed.iter().all(|other| other.kind != anomaly.kind) {

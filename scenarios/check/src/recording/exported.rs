@@ -20,9 +20,12 @@ struct Ending {
     complete: bool,
     /// The number of lines with operations.
     operations: usize,
+    #[serde(default)]
     may_lag: bool,
     /// The times at which each client called its final reads.
+    #[serde(default)]
     final_reads: BTreeMap<String, BTreeSet<u64>>,
+    #[serde(default)]
     allow: Vec<String>,
 }
 
@@ -78,6 +81,9 @@ impl CheckSpec {
         if !ending.complete {
             let why = "the run ended before its clients had finished, so writes may have been lost";
             return Ok(result.overruled(FileResult::undecided(name, self.level(), why.to_owned())));
+        }
+        if ending.final_reads.is_empty() {
+            return Ok(result);
         }
         let mut clients = ClientNames::default();
         let mut operations = Vec::new();

@@ -8,6 +8,7 @@ use clap::ValueEnum;
 use serde_json::json;
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::{Kind, Operation, Outcome};
+use stormglass_harness::internal::Dispute;
 use stormglass_harness::internal::Failure;
 use stormglass_harness::internal::verdict::{Answers, Evidence, Gap};
 use stormglass_harness::internal::{print_note, printable};
@@ -236,6 +237,9 @@ fn workload(
                 answers.unread_writes = unseen.cases as u64;
             }
         });
+        if matches!(report.conclusion, Conclusion::Violated { .. }) {
+            stage.keep_dispute(Dispute::of_workload(&Vec::from_iter(&history), report.contradiction.clone()));
+        }
         failures(report, settings.workload, level, tolerated)
     };
     // The last level comes first in reports.

@@ -14,7 +14,7 @@ use crate::support::error::CommandError;
 /// The result of one shard, loaded from its result file or, if it is unfinished, its state file.
 pub(crate) struct Part {
     file: String,
-    result: CampaignResult,
+    pub(crate) result: CampaignResult,
     /// The number of completed runs if the shard is running or was interrupted; `None` if it has
     /// finished.
     unfinished: Option<u64>,

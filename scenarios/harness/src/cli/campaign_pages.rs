@@ -5,11 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::html::{Comparison, WITHOUT_FAULTS, page_html, repeat_with_trace, save};
-use crate::campaign::{
-    CampaignResult, FailureReport, Finding, Limits, StoryTally, Unit, Workers, write_atomically,
-};
-use crate::outcome::Tolerance;
+use crate::campaign::{FailureReport, Finding, Limits, Unit, Workers, write_atomically};
+use crate::outcome::{Tolerance, ViolationKind};
 use crate::page::{CampaignPage, Page};
+use crate::report::Overview;
 use crate::shrink::{Effort, Shrunk, shrink};
 use crate::story::Story;
 use crate::support::error::CommandError;
@@ -24,16 +23,16 @@ const RUNS_PER_PAGE: u64 = 500;
 /// Writes `index.html` and the HTML reports of the failures into `folder`, and prints where they are.
 pub(super) fn write_pages(
     folder: &Path,
-    result: &CampaignResult,
+    overview: &Overview<'_>,
     stories: &[Story],
     workers: Workers,
     took: Option<Duration>,
 ) -> Result<(), CommandError> {
     let key = |it: &FailureReport<'_>| [it.replay.clone(), it.failure.identity.key()];
     let mut pages = BTreeMap::new();
-    for failure in result.stories.iter().flat_map(StoryTally::failure_reports).take(MAX_PAGES) {
-        match write_failure(folder, &failure, stories, workers) {
-            Ok(name) => _ = pages.insert(key(&failure), name),
+    for failure in overview.stories.iter().flat_map(|it| &it.failures).map(|it| &it.report).take(MAX_PAGES) {
+        match write_failure(folder, failure, stories, workers) {
+            Ok(name) => _ = pages.insert(key(failure), name),
             Err(
                 CommandError::Usage(why)
                 | CommandError::NoStory { text: why, .. }
@@ -45,7 +44,7 @@ pub(super) fn write_pages(
         }
     }
     let page_of = |failure: &FailureReport<'_>| pages.get(&key(failure)).cloned();
-    let page = CampaignPage { result, stories, took, page_of: &page_of };
+    let page = CampaignPage { overview, stories, took, page_of: &page_of };
     save(&folder.join("index.html"), &page.html())
 }
 
@@ -73,7 +72,10 @@ fn write_failure(
     outcome.failures.sort_by_key(|it| !failure.recurs_as(it, Tolerance::SameBuild));
     let other = comparison.run_if_needed(&unit, Limits::default(), &outcome, trace.as_deref())?;
     let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
-    let trace = trace.ok_or_else(|| CommandError::usage("the run ends its process, so it has no trace"))?;
+    let trace = trace.ok_or_else(|| match outcome.violation() {
+        Some(why) if why.kind() == ViolationKind::Harness => CommandError::usage(why.witness.clone()),
+        _ => CommandError::usage("the run ends its process, so it has no trace"),
+    })?;
     let summary = summary.as_deref();
     let page = Page { outcome: Some(&outcome), summary, other, hides_other: true, ..Page::default() };
     let html = page_html(stories, replay, &trace, page)?;

@@ -99,6 +99,7 @@ impl Fuzz {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let known = self.known.as_deref().map(Known::load).transpose()?.unwrap_or_default();
         let known = stories.iter().fold(known, Known::with_those_of);
+        let earlier = self.publish.earlier()?;
         let mut campaign = self.open(stories)?;
         let mut controls = ControlRuns::new(self.workers);
         if let Err(error) =
@@ -114,13 +115,14 @@ impl Fuzz {
             // Do not report known failures as unseen, because the seeds that did not run might have had them.
             result.unseen_known.clear();
         }
-        let code = self.publish.publish(&result, || {
-            print_line(&report::summary(&result, campaign.folder(), Some(campaign.elapsed())))?;
+        let overview = report::Overview::new(&result, campaign.folder(), earlier.as_ref());
+        let code = self.publish.publish(&overview, || {
+            print_line(&report::summary(&overview, Some(campaign.elapsed())))?;
             findings_text(&result, campaign.folder()).map_or(Ok(()), |text| print_line(&text))
         })?;
         result.stories.iter().for_each(|tally| _ = controls.check(tally));
         controls.warnings().try_for_each(|warning| print_line(warning))?;
-        self.publish.write_pages(&result, stories, self.workers, Some(campaign.elapsed()))?;
+        self.publish.write_pages(&overview, stories, self.workers, Some(campaign.elapsed()))?;
         if let Err(CommandError::Usage(why) | CommandError::Internal(why)) =
             campaign.measure_findings(&mut self.workers.pool())
         {

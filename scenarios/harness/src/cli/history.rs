@@ -13,7 +13,7 @@ use crate::support::file_kind::{FileKind, HISTORY_HEADER};
 
 #[derive(Args)]
 pub(super) struct HistoryExport {
-    /// Write the history of a story file with [check] to FILE, for `stormglass check`; - is stdout
+    /// Write the history that the run checks to FILE, for `stormglass check`; - is stdout
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Prefixed(HISTORY_HEADER)))]
     history: Option<PathBuf>,
 }
@@ -27,7 +27,7 @@ impl HistoryExport {
             trace.and_then(|trace| serde_json::from_str(trace.lines().next_back()?).ok());
         let history = last.as_ref().and_then(|line| line["history"].as_str()).ok_or_else(|| {
             CommandError::usage(
-                "--history: this run has no history to export; it needs a story file with [check]",
+                "--history: this run has no history to export; a story file needs [check], and a story in Rust a history that is checked at its end",
             )
         })?;
         Ok(write_output(path, history.as_bytes())?)

@@ -26,7 +26,7 @@ pub fn run_with_trace(
     limits: Limits,
     path: Option<&Path>,
 ) -> Result<(RunResult, Option<String>), CommandError> {
-    with_trace(unit, path, &|unit| run_one(unit, limits))
+    with_trace(unit, limits, path, run_one)
 }
 
 /// Does the same for a repetition of a run: what its nodes print is not shown.
@@ -35,10 +35,12 @@ pub(super) fn repeat_with_trace(
     limits: Limits,
     path: Option<&Path>,
 ) -> Result<(RunResult, Option<String>), CommandError> {
-    with_trace(unit, path, &|unit| {
-        let outcome = limits.pool(1).run_all(vec![unit])?.pop();
-        outcome.ok_or_else(|| CommandError::Internal("the worker process returned no outcome".into()))
-    })
+    with_trace(unit, limits, path, repeat)
+}
+
+fn repeat(unit: Unit, limits: Limits) -> Result<RunResult, CommandError> {
+    let outcome = limits.pool(1).run_all(vec![unit])?.pop();
+    outcome.ok_or_else(|| CommandError::Internal("the worker process returned no outcome".into()))
 }
 
 /// Does the same for the option `--logs`: shows on stderr all that the nodes print or log.
@@ -76,14 +78,44 @@ pub(super) fn print_cause(
     Ok(())
 }
 
+/// Prints the cause of a failure that is not shrunk. Only for a violated history does it repeat the run to get a trace.
+pub(super) fn print_unshrunk_cause(
+    unit: &Unit,
+    limits: Limits,
+    outcome: &RunResult,
+    trace: Option<&str>,
+) -> Result<(), CommandError> {
+    let is_disputed =
+        outcome.failures.iter().any(|it| it.verdict == Verdict::Safety && it.violation.is_of_history());
+    if trace.is_some() && (is_disputed || outcome.profile == Profile::Cluster) {
+        return print_cause(outcome, None, trace);
+    }
+    if !is_disputed || outcome.is_cut_short() {
+        return Ok(());
+    }
+    let unit = Unit { follows: outcome.disputed_value.clone(), ..unit.clone() };
+    let (again, trace) = repeat_with_trace(unit, limits, None)?;
+    print_cause(outcome, None, trace.as_deref().filter(|_| again.digest == outcome.digest))
+}
+
 fn with_trace(
     unit: Unit,
+    limits: Limits,
     path: Option<&Path>,
-    run: &dyn Fn(Unit) -> Result<RunResult, CommandError>,
+    run: fn(Unit, Limits) -> Result<RunResult, CommandError>,
 ) -> Result<(RunResult, Option<String>), CommandError> {
     let folder = tempfile::tempdir()?;
-    let file = folder.path().join("trace.jsonl");
-    let outcome = run(Unit { trace: Some(file.clone()), ..unit })?;
+    let mut file = folder.path().join("trace.jsonl");
+    let outcome = run(Unit { trace: Some(file.clone()), ..unit.clone() }, limits)?;
+    // Only the end of a run shows which value to search for.
+    if outcome.disputed_value != unit.follows && !unit.traces_history && !outcome.is_cut_short() {
+        let (searched, follows) = (folder.path().join("searched.jsonl"), outcome.disputed_value.clone());
+        let unit =
+            Unit { trace: Some(searched.clone()), follows, shows_logs: false, decisions: None, ..unit };
+        if repeat(unit, limits)?.digest == outcome.digest {
+            file = searched;
+        }
+    }
     let trace = match fs::read_to_string(&file) {
         Ok(trace) => Some(trace),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,

@@ -36,9 +36,10 @@ impl Merge {
         if let Some(path) = &self.known {
             result = result.accepting(&Known::load(path)?);
         }
-        let code =
-            self.publish.publish(&result, || print_line(&report::summary(&result, Path::new(""), None)))?;
-        self.publish.write_pages(&result, stories, Workers::default(), None)?;
+        let earlier = self.publish.earlier()?;
+        let overview = report::Overview::new(&result, Path::new(""), earlier.as_ref());
+        let code = self.publish.publish(&overview, || print_line(&report::summary(&overview, None)))?;
+        self.publish.write_pages(&overview, stories, Workers::default(), None)?;
         Ok(code)
     }
 }

@@ -9,9 +9,9 @@ use clap::Args;
 
 use super::CommandResult;
 use super::campaign_pages::write_pages;
-use crate::campaign::{CampaignResult, Workers};
-use crate::cli::output::{html_folder, output_file, write_output};
-use crate::report;
+use crate::campaign::{CampaignResult, Part, Workers};
+use crate::cli::output::{html_folder, input_file, output_file, write_output};
+use crate::report::{self, Overview};
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
@@ -38,6 +38,9 @@ pub(crate) struct Publish {
     /// shrunk with at most 500 runs each
     #[arg(long, value_name = "DIR", value_parser = html_folder())]
     html: Option<PathBuf>,
+    /// Mark failures as new, ongoing or no longer seen since the campaign whose --json result is in FILE
+    #[arg(long, value_name = "FILE", value_parser = input_file())]
+    compare: Option<PathBuf>,
     /// Exit with 0 whatever the result is, for schedulers that repeat every job that fails. Errors still exit
     /// with 64 or 70
     #[arg(long)]
@@ -45,17 +48,22 @@ pub(crate) struct Publish {
 }
 
 impl Publish {
+    /// Reads the result that `--compare` names.
+    pub(crate) fn earlier(&self) -> Result<Option<CampaignResult>, CommandError> {
+        self.compare.as_deref().map(|path| Ok(Part::load(path)?.result)).transpose()
+    }
+
     /// Writes the HTML reports if `--html` was given. `took` is the campaign's duration in real
     /// time.
     pub(crate) fn write_pages(
         &self,
-        result: &CampaignResult,
+        overview: &Overview<'_>,
         stories: &[Story],
         workers: Workers,
         took: Option<Duration>,
     ) -> Result<(), CommandError> {
         let Some(folder) = &self.html else { return Ok(()) };
-        write_pages(folder, result, stories, workers, took)
+        write_pages(folder, overview, stories, workers, took)
     }
 
     /// Writes the files, then prints the result with `print`. Returns the exit code.
@@ -63,33 +71,33 @@ impl Publish {
     /// The files come first: stdout may be closed. The result is printed even if a file cannot be written.
     pub(crate) fn publish(
         &self,
-        result: &CampaignResult,
+        overview: &Overview<'_>,
         print: impl FnOnce() -> io::Result<()>,
     ) -> CommandResult {
-        let written = self.write(result);
+        let written = self.write(overview);
         print()?;
         if std::env::var_os("GITHUB_ACTIONS").is_some() {
-            for line in report::annotations(result) {
+            for line in report::annotations(overview.result) {
                 print_line(&line)?;
             }
         }
         written?;
-        Ok(if self.exit_zero { 0 } else { result.verdict.exit_code() })
+        Ok(if self.exit_zero { 0 } else { overview.result.verdict.exit_code() })
     }
 
-    fn write(&self, result: &CampaignResult) -> Result<(), CommandError> {
+    fn write(&self, overview: &Overview<'_>) -> Result<(), CommandError> {
         if let Some(path) = &self.json {
-            write("--json", path, &result.text()?)?;
+            write("--json", path, &overview.result.text()?)?;
         }
         if let Some(path) = &self.junit {
-            write("--junit", path, report::junit(result).as_bytes())?;
+            write("--junit", path, report::junit(overview.result).as_bytes())?;
         }
         if let Some(path) = &self.markdown {
-            write("--markdown", path, report::markdown(result, usize::MAX).as_bytes())?;
+            write("--markdown", path, report::markdown(overview, usize::MAX).as_bytes())?;
         }
         if let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY") {
             let path = Path::new(&path);
-            append_summary(path, result)
+            append_summary(path, overview)
                 .map_err(|error| cannot_write("GITHUB_STEP_SUMMARY", path, &error))?;
         }
         Ok(())
@@ -97,10 +105,10 @@ impl Publish {
 }
 
 /// Adds the result to the summary of a step on GitHub, which may have one already.
-fn append_summary(path: &Path, result: &CampaignResult) -> io::Result<()> {
+fn append_summary(path: &Path, overview: &Overview<'_>) -> io::Result<()> {
     let mut file = fs::OpenOptions::new().append(true).create(true).open(path)?;
     let left = GITHUB_SUMMARY.saturating_sub(file.metadata()?.len());
-    file.write_all(report::markdown(result, usize::try_from(left).unwrap_or(usize::MAX)).as_bytes())
+    file.write_all(report::markdown(overview, usize::try_from(left).unwrap_or(usize::MAX)).as_bytes())
 }
 
 fn write(flag: &str, path: &Path, bytes: &[u8]) -> Result<(), CommandError> {

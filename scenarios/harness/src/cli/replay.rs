@@ -7,7 +7,9 @@ use serde::Serialize;
 
 use super::CommandResult;
 use super::fix::{FixSearch, Verification};
-use super::html::{Comparison, WITHOUT_FAULTS, print_cause, run_with_logs, run_with_trace, write_page};
+use super::html::{
+    Comparison, WITHOUT_FAULTS, print_cause, print_unshrunk_cause, run_with_logs, run_with_trace, write_page,
+};
 use super::run::{describe, run_traced};
 use super::second_run::repeats;
 use super::subject::{Named, Source, Subject};
@@ -108,6 +110,8 @@ impl Replay {
             if let Some(summary) = summary {
                 print_line(&format!("  all it takes: {summary}"))?;
                 print_cause(&outcome, Some(summary), text.as_deref())?;
+            } else {
+                print_unshrunk_cause(&unit, limits, &outcome, text.as_deref())?;
             }
             if let Some(manifest) = &source.manifest {
                 print_line(&format!("  inputs:  as recorded, {} files", manifest.contents().count()))?;

@@ -8,7 +8,9 @@ use clap::Args;
 use stormglass_sim::Seed;
 
 use super::args;
-use super::html::{Comparison, WITHOUT_FAULTS, run_with_logs, run_with_trace, write_page};
+use super::html::{
+    Comparison, WITHOUT_FAULTS, print_unshrunk_cause, run_with_logs, run_with_trace, write_page,
+};
 use super::{CommandResult, select};
 use crate::campaign::Limits;
 use crate::campaign::{Schedules, Unit};
@@ -87,6 +89,7 @@ impl Run {
             print_json(&outcome)?;
         } else {
             print_line(&describe(&outcome, &outcome.reference()))?;
+            print_unshrunk_cause(&unit, self.limits, &outcome, trace.as_deref())?;
         }
         self.history.write(&unit, self.limits)?;
         if let Some(path) = &self.html {

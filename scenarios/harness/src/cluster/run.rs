@@ -326,10 +326,12 @@ fn watch_lines(
             std::future::ready(latest.get().filter(|it| world.starts(it.node) == it.start).map(|it| it.node))
         });
     }
+    let stage = stage.clone();
     activity::on_line(Rc::new(move |node, line| {
         if servers.contains(&node) {
             monitors.iter().for_each(|monitor| monitor.observe(node, line.trim_end()));
             if leader_line.is_some_and(|text| line.contains(text)) {
+                stage.show_leader(node);
                 leader.set(Some(Leader { node, start: world.starts(node) }));
             }
         }

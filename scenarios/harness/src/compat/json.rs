@@ -40,6 +40,8 @@ struct Json {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     clues: Vec<Clue>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    disputed_value: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     excuse: Option<String>,
     at_ns: u64,
     #[serde(default, skip_serializing_if = "Option::is_none", with = "hex")]
@@ -138,6 +140,7 @@ impl Serialize for RunResult {
             verdict: run.verdict,
             gaps: run.gaps,
             clues: run.clues,
+            disputed_value: run.disputed_value,
             at_ns: run.at_ns,
             digest: run.digest,
             events: run.events,
@@ -178,6 +181,7 @@ impl<'de> Deserialize<'de> for RunResult {
             verdict: json.verdict,
             gaps: json.gaps,
             clues: json.clues,
+            disputed_value: json.disputed_value,
             at_ns: json.at_ns,
             digest: json.digest,
             events: json.events,

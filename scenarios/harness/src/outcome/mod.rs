@@ -118,6 +118,10 @@ pub struct Violation {
 }
 
 impl Violation {
+    pub(crate) fn is_of_history(&self) -> bool {
+        matches!(self.kind(), ViolationKind::Linearizable | ViolationKind::History)
+    }
+
     /// Creates a violation without a node and a place.
     pub fn new(oracle: &str, claim: impl Into<String>, witness: impl Into<String>) -> Violation {
         let (claim, witness) = (claim.into(), witness.into());

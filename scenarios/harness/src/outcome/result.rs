@@ -37,6 +37,8 @@ pub struct RunResult {
     pub gaps: Vec<Gap>,
     /// The dead connections and uncaught exceptions at the failure, the most telling first.
     pub clues: Vec<Clue>,
+    /// The value that a violated history is about, if a report can search for it.
+    pub disputed_value: Option<String>,
     /// Why the run is inconclusive, if it is.
     pub inconclusive: Option<String>,
     /// The virtual time at the end, in nanoseconds; 0 if the process died.
@@ -84,6 +86,7 @@ impl RunResult {
             failures: vec![Failure::new(verdict, violation)],
             gaps: Vec::new(),
             clues: Vec::new(),
+            disputed_value: None,
             inconclusive: None,
             at_ns: 0,
             digest: None,

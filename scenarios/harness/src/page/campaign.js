@@ -1,4 +1,4 @@
-// The HTML report of a campaign: failures first, then all stories, then how often each event was seen.
+// The HTML report of a campaign: failures first, then all stories, then what they tested.
 
 // Returns a table. Cells are texts or elements; columns of numbers are aligned to the right.
 function table(titles, rows) {
@@ -8,11 +8,29 @@ function table(titles, rows) {
   return element('table', {}, element('thead', {}, head), element('tbody', {}, ...rows.map(row => element('tr', {}, ...row.map(cell)))));
 }
 
-function failureItem(story, failure) {
-  const title = element('b', {}, failure.headline), witness = element('p', { class: 'lines' }, failure.witness);
-  const link = failure.page ? element('a', { href: failure.page }, title) : title;
-  const facts = element('p', { class: 'quiet' }, `${story.name}, ${failure.frequency}. `, element('code', {}, failure.replay));
-  return element('article', {}, link, witness, facts);
+function failureItem(story, { headline, witness, page, status, facts, replay }, isGone = false) {
+  const title = element('b', {}, headline), lines = witness.split('\n'), rest = lines.splice(3);
+  const item = element('article', { class: isGone && 'gone' }, status && element('span', { class: `status ${status === 'new' ? 'bad' : 'quiet'}` }, status),
+    page ? element('a', { href: page }, title) : title, element('p', { class: 'quiet' }, [story.name, ...facts].join(' · ')));
+  if (isGone) return item;
+  item.append(element('p', { class: 'lines' }, lines.join('\n')));
+  if (rest.length) item.append(element('details', { class: 'lines' }, element('summary', { class: 'quiet' }, plural(rest.length, 'more line')), rest.join('\n')));
+  item.append(element('p', {}, element('code', {}, replay)));
+  return item;
+}
+
+function coverageItem({ name, runs, coverage, faults, servers }) {
+  const tables = [
+    [['fault', 'times', 'per run'], Object.entries(faults).sort((a, b) => b[1] - a[1]).map(([kind, times]) => [kind, times, perRun(times, runs)])],
+    [['server', 'ok', 'failed', 'unknown'], Object.entries(servers).map(([server, { ok, failed, unknown }]) => [server, ok, failed, unknown])],
+  ].filter(([, rows]) => rows.length).map(([titles, rows]) => table(titles, rows));
+  return element('details', { open: data.stories.length <= 5 && '' }, element('summary', {}, name),
+    element('div', { class: 'coverage' }, element('ul', {}, ...coverage.map(line => element('li', {}, line))), ...tables));
+}
+
+function perRun(times, runs) {
+  const share = times / Math.max(runs, 1);
+  return !times ? element('b', { class: 'unsure' }, 'never') : share < 0.1 ? `1 in ${count(Math.round(1 / share))}` : share.toFixed(1);
 }
 
 function verdictCell({ verdict, failures }) {
@@ -26,8 +44,7 @@ function storyRow(story) {
 }
 
 function eventRows(story) {
-  const rate = share => share < 0.1 ? `1 in ${count(Math.round(1 / share))}` : share.toFixed(1);
-  return story.seen.map(([event, times]) => [story.name, event, times, times ? rate(times / Math.max(story.runs, 1)) : element('b', { class: 'unsure' }, 'never')]);
+  return story.seen.map(([event, times]) => [story.name, event, times, perRun(times, story.runs)]);
 }
 
 function fill(id, title, ...content) {
@@ -41,9 +58,11 @@ $('title').textContent = data.title;
 $('theme').onclick = otherTheme;
 for (const part of data.open_parts) $('title').after(element('p', { class: 'unsure' }, part));
 fill('failures', 'Failures', ...data.stories.flatMap(story => story.failures.map(failure => failureItem(story, failure))));
+fill('failures', 'Earlier failures', ...data.stories.flatMap(story => story.gone.map(failure => failureItem(story, failure, true))));
 fill('failures', 'Warnings', ...data.stories.flatMap(story => story.warnings.map(warning => element('p', {}, element('b', {}, story.name), ` ${warning}`))));
 fill('stories', 'Stories', table(['story', 'result', 'runs', 'tested something', 'failed', 'rate', 'undecided', 'inconclusive', 'recovered within'], data.stories.map(storyRow)));
+fill('tested', 'What was tested', ...data.stories.filter(story => story.coverage.length).map(coverageItem));
 const events = data.stories.flatMap(eventRows);
-if (events.length) fill('events', 'Events', table(['story', 'event', 'times', 'per run'], events));
+if (events.length) fill('events', 'Assertions and events', table(['story', 'event', 'times', 'per run'], events));
 fill('events', 'Reached by no run', ...data.unreached.map(place => element('p', {}, place)));
 document.documentElement.dataset.ready = 'yes';

@@ -1,20 +1,21 @@
 //! Builds a campaign's HTML report: the result of each story, links to the reports of its distinct
-//! failures, and how often each event was seen.
+//! failures, and what was tested.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::Serialize;
 
 use super::html;
-use crate::campaign::{CampaignResult, FailureReport, StoryTally};
-use crate::outcome::Identity;
-use crate::report;
+use crate::campaign::FailureReport;
+use crate::outcome::{Identity, Operations};
+use crate::report::{self, FailureOverview, Overview, Status, StoryOverview};
 use crate::story::Story;
 use crate::support::units::{pace, span};
 
 /// The input for a campaign's HTML overview, which links to the reports of its failures.
 pub(crate) struct CampaignPage<'a> {
-    pub(crate) result: &'a CampaignResult,
+    pub(crate) overview: &'a Overview<'a>,
     pub(crate) stories: &'a [Story],
     /// Real time of the whole campaign, if it is known.
     pub(crate) took: Option<Duration>,
@@ -45,17 +46,23 @@ struct StoryData<'a> {
     undecided: u64,
     inconclusive: u64,
     recovered: Option<String>,
-    failures: Vec<FailureData>,
+    failures: Vec<FailureData<'a>>,
+    gone: Vec<FailureData<'a>>,
+    /// What the runs have tested, a line for each subject.
+    coverage: &'a [String],
+    faults: &'a BTreeMap<String, u64>,
+    servers: &'a BTreeMap<String, Operations>,
     warnings: &'a [String],
     /// Pairs of an event and the number of times that it occurred.
     seen: Vec<(&'a str, u64)>,
 }
 
 #[derive(Serialize)]
-struct FailureData {
+struct FailureData<'a> {
+    status: Option<Status>,
+    facts: &'a [String],
     headline: String,
     witness: String,
-    frequency: String,
     replay: String,
     page: Option<String>,
 }
@@ -63,7 +70,7 @@ struct FailureData {
 impl CampaignPage<'_> {
     /// Returns the HTML.
     pub(crate) fn html(&self) -> String {
-        let result = self.result;
+        let result = self.overview.result;
         let runs: u64 = result.stories.iter().map(|tally| tally.runs).sum();
         let failures: usize = result.stories.iter().map(|tally| tally.failure_reports().count()).sum();
         let simulated =
@@ -80,6 +87,7 @@ impl CampaignPage<'_> {
         about.push(format!("seeds from {}", result.plan.from));
         about.extend(result.plan.shard.map(|shard| format!("shard {shard} of the campaign")));
         about.extend(result.plan.bug.as_ref().map(|bug| format!("planted bug {bug}")));
+        about.push(format!("Stormglass {}", result.plan.stormglass));
         let named =
             |count: usize, one: &str, many: &str| format!("{count} {}", if count == 1 { one } else { many });
         let failures = named(failures, "distinct failure", "distinct failures");
@@ -90,38 +98,43 @@ impl CampaignPage<'_> {
             title: format!("{failures} in {runs} runs of {stories}"),
             about: about.join(" · "),
             open_parts: report::open_parts(result).into_iter().chain(result.notices()).collect(),
-            stories: result.stories.iter().map(|tally| self.story(tally)).collect(),
+            stories: self.overview.stories.iter().map(|story| self.story(story)).collect(),
             unreached: &result.unreached,
         };
         html::page("Stormglass campaign", &data, html::Kind::Campaign)
     }
 
-    fn story<'a>(&'a self, tally: &'a StoryTally) -> StoryData<'a> {
-        let failure = |failure: FailureReport<'a>| FailureData {
-            headline: match failure.failure.identity {
-                Identity::Check { .. } => report::headline(&failure.outcome.focused_on(failure.failure)),
-                _ => report::title(failure.failure, failure.outcome),
-            },
-            witness: report::witness(&failure.failure.violation).join("\n"),
-            page: (self.page_of)(&failure),
-            replay: report::command(&format!("replay {}", failure.replay)),
-            frequency: match report::acceptance(&failure) {
-                Some(known) => format!("{}; {known}", failure.frequency),
-                None => failure.frequency,
-            },
+    fn story<'a>(&'a self, story: &'a StoryOverview<'a>) -> StoryData<'a> {
+        let tally = story.tally;
+        let failure = |FailureOverview { report: failure, title, status, facts }: &'a FailureOverview<'a>| {
+            FailureData {
+                status: *status,
+                facts,
+                headline: match failure.failure.identity {
+                    Identity::Check { .. } => report::headline(&failure.outcome.focused_on(failure.failure)),
+                    _ => title.clone(),
+                },
+                witness: report::witness(&failure.failure.violation).join("\n"),
+                page: (self.page_of)(failure),
+                replay: report::command(&format!("replay {}", failure.replay)),
+            }
         };
         let slowest = Duration::from_nanos(tally.slowest_convergence_ns);
         StoryData {
             name: &tally.story,
             claim: self.stories.iter().find(|story| story.name() == tally.story).map(Story::claim),
-            verdict: if tally.is_untried() { "not run".into() } else { tally.verdict().to_string() },
+            verdict: story.verdict.clone(),
             runs: tally.runs,
             tested: tally.tested_runs(),
             failed: tally.safety_violated + tally.liveness_violated + tally.broken,
             undecided: tally.undecided,
             inconclusive: tally.inconclusive,
             recovered: (!slowest.is_zero()).then(|| span(slowest)),
-            failures: tally.failure_reports().map(failure).collect(),
+            failures: story.failures.iter().map(failure).collect(),
+            gone: story.gone.iter().map(failure).collect(),
+            coverage: &story.tested,
+            faults: &tally.tested.faults,
+            servers: &tally.tested.servers,
             warnings: &tally.warnings,
             seen: tally.seen.iter().map(|(event, times)| (event.as_str(), *times)).collect(),
         }

@@ -13,6 +13,9 @@ use crate::support::terminal::printable;
 const STEPS: usize = 10;
 const LEAST_SCORE: f64 = 2.5;
 
+/// The number of outages that are listed for a run that is not shrunk.
+const OUTAGES: usize = 3;
+
 /// The most characters of a line.
 const LONGEST: usize = 200;
 
@@ -33,35 +36,69 @@ pub(super) fn cause(run: &Run<'_, '_>, steps: &[Step], waits: &[String]) -> Stri
     lines.join("\n")
 }
 
-/// Returns the outages of a shrunk run that are not shown yet: crashes, pauses, partitions and the like. Shrinking has kept them, so
-/// they matter whatever their scores are.
+/// Returns the text for a run whose messages are readable. Once it is shrunk, they tell more than a trail without copies.
+pub(super) fn of_linked_run(
+    run: &Run<'_, '_>,
+    steps: &[Step],
+    waits: &[String],
+    trail: Option<&Trail>,
+) -> String {
+    let steps = cause(run, steps, waits);
+    match trail {
+        Some(trail) if !run.is_reduced && run.past.explained.is_some() => dispute(run.trace, trail),
+        Some(trail) if trail.has_copies => format!("{steps}\n{}", dispute(run.trace, trail)),
+        Some(Trail { note: Some(note), .. }) => format!("{steps}\n{}", one_line(note)),
+        _ => steps,
+    }
+}
+
+/// Formats the trail of a violated history.
+pub(super) fn dispute(trace: &Trace<'_>, trail: &Trail) -> String {
+    let row = |row: &Row| {
+        let remarks =
+            if row.remarks.is_empty() { String::new() } else { format!(" ({})", row.remarks.join("; ")) };
+        line(
+            trace,
+            row.event,
+            row.node,
+            &format!("{}{remarks}", predicate(&row.text, trace.called(row.node))),
+        )
+    };
+    let mut lines = Vec::from_iter(trail.title.iter().map(|title| one_line(title) + ":"));
+    lines.extend(trail.rows.iter().filter(|row| row.is_shown).map(row));
+    lines.extend(trail.note.as_deref().map(one_line));
+    lines.join("\n")
+}
+
+/// Returns the outages that are not shown yet: crashes, pauses, partitions and the like. Those that shrinking has kept
+/// matter whatever their scores are. Of another run, only the last few are returned.
 fn omitted_outages<'a>(
     run: &Run<'_, '_>,
     steps: &'a [Step],
     is_shown: impl Fn(&Step) -> bool,
 ) -> Vec<&'a Step> {
-    if !run.is_reduced {
-        return Vec::new();
-    }
     let is_outage = |step: &&Step| {
         step.outage.is_some() || step.look == Look::Fault && run.trace.events[step.first].kind == Kind::Node
     };
-    steps.iter().filter(is_outage).filter(|step| step.first <= run.past.end && !is_shown(step)).collect()
+    let outages = steps.iter().rev().filter(is_outage).filter(|step| step.first <= run.past.end);
+    outages.take(if run.is_reduced { usize::MAX } else { OUTAGES }).filter(|step| !is_shown(step)).collect()
+}
+
+/// Returns a sentence without its subject, if that is only `node`.
+fn predicate<'a>(sentence: &'a str, node: &str) -> &'a str {
+    let rest =
+        sentence.strip_prefix(node).and_then(|rest| rest.strip_prefix(": ").or(rest.strip_prefix(' ')));
+    rest.filter(|rest| !rest.starts_with("and ")).unwrap_or(sentence)
 }
 
 fn step_line(trace: &Trace<'_>, step: &Step) -> String {
-    let own = step
-        .text
-        .strip_prefix(trace.called(step.node))
-        .and_then(|rest| rest.strip_prefix(": ").or(rest.strip_prefix(' ')))
-        .filter(|rest| !rest.starts_with("and "));
-    let text = own.unwrap_or(&step.text);
+    let text = predicate(&step.text, trace.called(step.node));
     let text = if step.said.is_empty() { text.to_owned() } else { format!("{text} ({})", step.said) };
     line(trace, step.first, step.node, &cut(&text, LONGEST))
 }
 
 /// Formats a trail (the events that involve a value from the failure) for the terminal. Includes
-/// only the rows that are initially visible in the HTML report, and the outages of a shrunk run.
+/// only the rows that are initially visible in the HTML report, and the outages.
 pub(super) fn trail(run: &Run<'_, '_>, steps: &[Step], trail: &Trail) -> String {
     struct Line {
         event: usize,

@@ -1,4 +1,4 @@
-//! Partitions: links that are cut and restored at the same time are one fault.
+//! Partitions that the injector has not recorded, such as those that a story makes itself: links that are cut and restored at the same time are one fault.
 
 use std::collections::BTreeMap;
 
@@ -79,7 +79,7 @@ impl Cuts {
 }
 
 /// Returns the node with the most of these links; the first on a tie.
-fn most_affected(links: &[(usize, usize)]) -> Option<usize> {
+pub(super) fn most_affected(links: &[(usize, usize)]) -> Option<usize> {
     let mut counts: BTreeMap<usize, usize> = BTreeMap::new();
     for (from, to) in links {
         *counts.entry(*from).or_default() += 1;
@@ -89,7 +89,7 @@ fn most_affected(links: &[(usize, usize)]) -> Option<usize> {
 }
 
 /// Says from whom a node is cut off, in which direction.
-fn losses(trace: &Trace<'_>, node: usize, links: &[(usize, usize)]) -> String {
+pub(super) fn losses(trace: &Trace<'_>, node: usize, links: &[(usize, usize)]) -> String {
     let mut peers: BTreeMap<usize, (bool, bool)> = BTreeMap::new();
     for (from, to) in links {
         if *from == node {
@@ -133,7 +133,7 @@ mod tests {
         ];
         let text = lines.join("\n");
         let trace = Trace::read(&text).unwrap();
-        let spans = super::super::spans::spans(&trace);
+        let spans = super::super::spans::spans(&trace, None);
         let spans: Vec<_> = spans.iter().map(|span| (&*span.text, span.first, span.last)).collect();
         assert_eq!(spans, [("is cut off from a and c", 0, Some(5)), ("does not hear c", 4, None)]);
     }

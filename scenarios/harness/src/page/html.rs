@@ -15,7 +15,7 @@ const HEAD: &str = "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\"
 <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'; \
 script-src 'unsafe-inline'; base-uri 'none'; form-action 'none'\">\n";
 
-const RUN_SCRIPTS: [&str; 10] = [
+const RUN_SCRIPTS: [&str; 11] = [
     include_str!("basics.js"),
     include_str!("rows.js"),
     include_str!("picture.js"),
@@ -24,6 +24,7 @@ const RUN_SCRIPTS: [&str; 10] = [
     include_str!("search.js"),
     include_str!("controls.js"),
     include_str!("cluster/cluster.js"),
+    include_str!("cluster/latency.js"),
     include_str!("trail/trail.js"),
     include_str!("run.js"),
 ];

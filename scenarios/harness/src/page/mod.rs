@@ -9,14 +9,17 @@
 mod campaign;
 mod cause;
 mod cluster;
+mod comparison;
 mod cuts;
 mod data;
 mod disk_steps;
 mod drawn;
 mod exchange_steps;
+mod explained;
 mod failures;
 mod history;
 mod html;
+mod injected;
 mod messages;
 mod past;
 mod relevance;
@@ -32,20 +35,19 @@ mod trace;
 mod trail;
 mod words;
 
-use std::cmp::Ordering;
-
 use serde::Serialize;
 
 pub(crate) use self::campaign::CampaignPage;
 use self::cluster::Cluster;
-use self::data::{MAX_COMPARED_EVENTS, MAX_EVENTS, is_cause, run_data};
+use self::comparison::{first_difference, mark_difference, second_run};
+use self::data::{MAX_EVENTS, run_data};
 use self::drawn::RunData;
 use self::failures::{Failure, failures};
 pub use self::history::{HistoryPage, Operation, circle};
 use self::messages::Messages;
 use self::past::{client_numbers, past};
 use self::spans::{Span, spans};
-use self::steps::{Look, Run, Step, steps};
+use self::steps::{Run, Step, steps};
 use self::trace::Trace;
 use self::words::{cut, time};
 use crate::explain::{DecisiveStep, Explanation, Moment};
@@ -116,6 +118,8 @@ struct Data<'a> {
     decision: Option<&'a DecisiveStep>,
     runs: Vec<RunData>,
     cluster: Option<Cluster>,
+    /// The lanes of a run that has operations but no `cluster`.
+    timeline: Option<Cluster>,
 }
 
 impl Page<'_> {
@@ -132,7 +136,7 @@ impl Page<'_> {
         let difference = other.as_ref().map(|(_, other)| first_difference(&trace, other));
 
         let messages = Messages::of(&trace);
-        let spans = spans(&trace);
+        let spans = spans(&trace, self.outcome);
         let mut past = past(&trace, &spans, violation, messages.usual_delay);
         let silence =
             silence::confirm(&mut past, &trace, &messages, &spans, other.as_ref().map(|(_, other)| other));
@@ -180,6 +184,8 @@ impl Page<'_> {
             clients,
             curve: self.explanation.map_or(&[], |explanation| &explanation.curve),
             decision: self.explanation.and_then(|explanation| explanation.step.as_ref()),
+            timeline: (cluster.is_none() && spans.iter().any(|it| it.client.is_some()))
+                .then(|| Cluster::without_logs(&run, self.outcome)),
             title,
             runs,
             cluster,
@@ -197,13 +203,21 @@ impl Page<'_> {
     pub(crate) fn cause(&self) -> Result<String, String> {
         self.with_run(|run| {
             let mut steps = steps(run);
-            match self.cluster(run, None, &mut steps) {
-                Some(cluster) if cluster.is_explained_by_trail => {
-                    cause::trail(run, &steps, &cluster.trails[0])
-                }
+            let Some(cluster) = self.cluster(run, None, &mut steps) else {
+                let timeline = Cluster::without_logs(run, self.outcome);
+                return cause::of_linked_run(
+                    run,
+                    &steps,
+                    &waits(run.trace, run.witness),
+                    timeline.disputed_trail(),
+                );
+            };
+            match cluster.disputed_trail() {
+                Some(trail) if run.past.explained.is_some() => cause::dispute(run.trace, trail),
+                Some(trail) => [cause::cause(run, &steps, &[]), cause::dispute(run.trace, trail)].join("\n"),
+                None if cluster.is_explained_by_trail => cause::trail(run, &steps, &cluster.trails[0]),
                 // Leave out the waiting threads, because a server has many idle ones that explain nothing.
-                Some(_) => cause::cause(run, &steps, &[]),
-                None => cause::cause(run, &steps, &waits(run.trace, run.witness)),
+                None => cause::cause(run, &steps, &[]),
             }
         })
     }
@@ -213,7 +227,7 @@ impl Page<'_> {
         let trace = Trace::read(self.trace)?;
         let found = finding(&trace);
         let violation = self.outcome.and_then(|outcome| outcome.violation()).or(found.as_ref());
-        let (messages, spans) = (Messages::of(&trace), spans(&trace));
+        let (messages, spans) = (Messages::of(&trace), spans(&trace, self.outcome));
         let past = past(&trace, &spans, violation, messages.usual_delay);
         let witness = violation.map(report::witness).unwrap_or_default();
         let is_reduced = self.summary.is_some();
@@ -232,8 +246,7 @@ impl Page<'_> {
     /// Returns whether the report of this failure should include a passing run for comparison.
     pub(crate) fn needs_comparison(&self) -> bool {
         let Some(outcome) = self.outcome.filter(|outcome| outcome.verdict.is_failure()) else { return false };
-        let is_explained =
-            |run: &Run<'_, '_>| Cluster::of(run, None, &outcome.identities()).is_explained_by_trail;
+        let is_explained = |run: &Run<'_, '_>| Cluster::of(run, None, self.outcome).is_explained_by_trail;
         !outcome.profile.is_explained_by_logs() || self.with_run(is_explained) != Ok(true)
     }
 
@@ -248,9 +261,8 @@ impl Page<'_> {
         let has_many_logs = || run.trace.of_kind(trace::Kind::Log).count() >= MANY_LOG_LINES;
         let is_cluster =
             self.outcome.map_or_else(has_many_logs, |outcome| outcome.profile.is_explained_by_logs());
-        let identities = self.outcome.map(RunResult::identities).unwrap_or_default();
         is_cluster
-            .then(|| Cluster::of(run, passing, &identities))
+            .then(|| Cluster::of(run, passing, self.outcome))
             .inspect(|cluster| cluster.weigh(run.trace, steps))
     }
 
@@ -281,7 +293,7 @@ impl Page<'_> {
 /// Returns the moment of a run's violation. For a history that is the wrong answer, long before the check at the end.
 pub(crate) fn locate(trace: &str, outcome: &RunResult) -> Option<shrink::Moment> {
     let trace = Trace::read(trace).ok()?;
-    let end = past(&trace, &spans(&trace), outcome.violation(), 0).end;
+    let end = past(&trace, &spans(&trace, None), outcome.violation(), 0).end;
     Some(shrink::Moment {
         at_ns: trace.events[end].at,
         event: trace.events[..=end].iter().map(|event| event.id).max()?,
@@ -339,58 +351,4 @@ fn client_names(run: &Run<'_, '_>) -> Option<String> {
     });
     let names: Vec<String> = names.collect();
     (!names.is_empty()).then(|| names.join(", "))
-}
-
-/// Returns the index of the first event in which two runs differ.
-fn first_difference(one: &Trace<'_>, other: &Trace<'_>) -> usize {
-    let events = one.events.len().min(other.events.len());
-    (0..events).find(|index| one.line(*index) != other.line(*index)).unwrap_or(events.saturating_sub(1))
-}
-
-/// Returns the first event from `difference` on that is meaningful to a reader, with its time. Task steps are
-/// skipped.
-fn different_event(trace: &Trace<'_>, difference: usize) -> (String, u64) {
-    let events = difference..trace.events.len();
-    let index = events.clone().find(|index| is_cause(trace.events[*index].kind)).unwrap_or(difference);
-    let line = serde_json::from_str(trace.line(index)).unwrap_or_default();
-    (report::event(&line), trace.events[index].at)
-}
-
-/// Adds a step where the run begins to differ from the other one.
-fn mark_difference(steps: &mut Vec<Step>, trace: &Trace<'_>, other: &Trace<'_>, difference: usize) {
-    let [(own, at), (others, others_at)] = [trace, other].map(|trace| different_event(trace, difference));
-    let apart = time(at.abs_diff(others_at));
-    let text = match at.cmp(&others_at) {
-        _ if own != others => own,
-        Ordering::Less => format!("{own}, {apart} earlier"),
-        Ordering::Equal => format!("{own}, with another content"),
-        Ordering::Greater => format!("{own}, {apart} later"),
-    };
-    let text = format!("both runs are the same until here; next in this one: {text}");
-    let step = Step::new(Look::Difference, difference, trace.events[difference].node, text, 1e6);
-    let place = steps.partition_point(|step| step.first < difference);
-    steps.insert(place, step);
-}
-
-/// Returns the data of the comparison run, from the first difference until shortly after the other run
-/// failed.
-fn second_run(name: &str, trace: &Trace<'_>, first: &Trace<'_>, difference: usize, until: u64) -> RunData {
-    let messages = Messages::of(trace);
-    let spans = spans(trace);
-    let mut past = past(trace, &spans, None, messages.usual_delay);
-    let until = until.max(trace.events[difference].at + 50 * messages.usual_delay);
-    past.end = trace.events.partition_point(|event| event.at <= until).saturating_sub(1);
-    let run = Run {
-        trace,
-        messages: &messages,
-        spans: &spans,
-        past: &past,
-        violation: None,
-        witness: &[],
-        is_reduced: true,
-    };
-    let mut steps = steps(&run);
-    steps.iter_mut().filter(|step| step.first < difference).for_each(|step| step.score = 0.0);
-    mark_difference(&mut steps, trace, first, difference);
-    run_data(name, trace, &messages, &past, steps, MAX_COMPARED_EVENTS)
 }

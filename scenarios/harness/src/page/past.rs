@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 
-use super::spans::{Answer, Span, What};
+use super::explained::Explained;
+use super::spans::Span;
 use super::trace::{Kind, Trace};
 use crate::outcome::Violation;
 
@@ -21,19 +22,8 @@ pub(super) struct Past {
     pub(super) decided_by: usize,
     /// For each node that was active later: its last event in the causal past of the deciding node.
     pub(super) known: BTreeMap<usize, usize>,
-    /// What the checker found out about a history that is not linearizable.
+    /// What the checker found out about a violated history.
     pub(super) explained: Option<Explained>,
-}
-
-/// The result of a check. Operations are indices of spans.
-#[derive(Debug)]
-pub(super) struct Explained {
-    /// An order that explains as many operations as possible.
-    pub(super) order: Vec<usize>,
-    /// Operations that contradict each other.
-    pub(super) contradiction: Vec<usize>,
-    /// The one of them whose result cannot be explained.
-    pub(super) culprit: usize,
 }
 
 /// The most messages in a chain of causes.
@@ -49,7 +39,9 @@ pub(super) fn past(
     let mut past = Past { end: trace.events.len() - 1, ..Past::default() };
     let found = trace.events.iter().position(|event| event.kind == Kind::Finding);
     let Some(violation) = violation else { return past };
-    past.explained = if found.is_none() { explained(trace, spans) } else { None };
+    let is_its_own =
+        |it: &Explained| violation.is_of_history() || found.is_none() && !it.dispute.is_secondary;
+    past.explained = Explained::of(trace, spans).filter(is_its_own);
     let answer = past.explained.as_ref().and_then(|explained| spans[explained.culprit].last);
     past.end = answer.or(found).unwrap_or(past.end);
     let mut start = past.end;
@@ -76,21 +68,6 @@ pub(super) fn past(
     past.decided_by = Some(trace.events[decided].node).filter(|node| *node != 0).unwrap_or(past.node);
     past.known = known(trace, decided, past.decided_by, usual_delay);
     past
-}
-
-/// Returns what the checker found out about the operations, which are named by their numbers.
-fn explained(trace: &Trace<'_>, spans: &[Span]) -> Option<Explained> {
-    let line = trace.events.iter().rposition(|event| event.kind == Kind::Order)?;
-    let detail = trace.detail(line);
-    let operations = spans
-        .iter()
-        .enumerate()
-        .filter(|(_, span)| span.what == What::Operation && span.answer != Answer::Failed);
-    let operations: Vec<usize> = operations.map(|(index, _)| index).collect();
-    let spans =
-        |numbers: &[usize]| numbers.iter().filter_map(|number| operations.get(*number).copied()).collect();
-    let culprit = *operations.get(detail.culprit?)?;
-    Some(Explained { order: spans(&detail.order), contradiction: spans(&detail.operations), culprit })
 }
 
 /// Returns the numbers by which a witness calls the clients. A history of the harness has them itself.
@@ -201,7 +178,7 @@ mod tests {
     fn a_wrong_answer_is_found_by_its_operation() {
         let trace = Trace::read(STALE).unwrap();
         let violation = Violation::new("linearizable", "c", "c0 read x = 1, although c1 had written 2");
-        let past = past(&trace, &spans(&trace), Some(&violation), 1_000_000);
+        let past = past(&trace, &spans(&trace, None), Some(&violation), 1_000_000);
         let name = |node: usize| &*trace.nodes[node];
         assert_eq!((past.end, name(past.node), name(past.decided_by)), (12, "c", "a"));
         assert_eq!(past.chain, [12, 11, 10, 9, 8, 7], "back to the request of the client");

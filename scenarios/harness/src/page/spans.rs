@@ -5,8 +5,12 @@ use std::collections::BTreeMap;
 use stormglass_checker::Sort;
 
 use super::cuts::Cuts;
+use super::injected::Record;
 use super::trace::{Detail, Kind, Trace};
 use super::words::{clock_fault, disk_fault, first_word};
+use crate::outcome::RunResult;
+use crate::report::with_aliases;
+use crate::story::for_reports::LEADER;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum What {
@@ -55,6 +59,8 @@ pub(super) struct Span {
     /// The client and the number of an operation.
     pub(super) client: Option<(u64, u64)>,
     pub(super) answer: Answer,
+    /// Whether it is a state in which the node leads.
+    pub(super) is_leader: bool,
     /// The lane in which it is drawn. States with different names have different lanes.
     pub(super) lane: usize,
 }
@@ -72,13 +78,16 @@ impl Span {
             short: short.to_owned(),
             client: None,
             answer: Answer::Unknown,
+            is_leader: false,
             lane: 0,
         }
     }
 }
 
 /// Returns all spans of a run, in the order in which they began.
-pub(super) fn spans(trace: &Trace<'_>) -> Vec<Span> {
+pub(super) fn spans(trace: &Trace<'_>, outcome: Option<&RunResult>) -> Vec<Span> {
+    let record = Record::of(trace, outcome);
+    let recorded = record.partitions(trace);
     let mut reader = Reader { trace, spans: Vec::new(), open: BTreeMap::new(), names: Vec::new() };
     let mut cuts = Cuts::default();
     for (index, event) in trace.events.iter().enumerate() {
@@ -89,7 +98,7 @@ pub(super) fn spans(trace: &Trace<'_>) -> Vec<Span> {
             Kind::Note => reader.note(index),
             Kind::State => reader.state(index),
             Kind::Client => reader.operation(index),
-            Kind::Link => {
+            Kind::Link if !recorded.events.contains(&index) => {
                 let detail = trace.detail(index);
                 cuts.change(trace, index, trace.node(&detail.to).unwrap_or(0), &detail.what);
             }
@@ -97,6 +106,8 @@ pub(super) fn spans(trace: &Trace<'_>) -> Vec<Span> {
         }
     }
     let mut spans = reader.spans;
+    record.add_ends(trace, &mut spans);
+    spans.extend(recorded.spans);
     spans.extend(cuts.spans(trace));
     spans.order_by_key(|span| span.first);
     spans
@@ -154,6 +165,7 @@ impl Reader<'_, '_> {
             "terminate" => return self.moment(index, "is asked to end".into(), "asked to end"),
             "wipe" => return self.moment(index, "loses its disk".into(), "lost its disk"),
             "exit" => {
+                self.end(index, &Topic::State(LEADER.to_owned()));
                 let exit = Span::new(What::Exit, self.trace.events[index].node, index, "exits".into(), "");
                 return self.spans.push(Span { last: Some(index), ..exit });
             }
@@ -221,7 +233,8 @@ impl Reader<'_, '_> {
             self.names.len() - 1
         });
         self.begin(What::State, index, topic, value.clone().into_owned(), &value);
-        self.spans.last_mut().expect("it was added").lane = lane;
+        let span = self.spans.last_mut().expect("it was added");
+        (span.lane, span.is_leader) = (lane, first_word(&value) == LEADER);
     }
 
     fn operation(&mut self, index: usize) {
@@ -232,12 +245,12 @@ impl Reader<'_, '_> {
         if what == "return" || what == "fail" {
             let node = self.trace.events[index].node;
             if let Some(span) = self.open.get(&(node, topic.clone())) {
-                self.spans[*span].text = message.into_owned();
+                self.spans[*span].text = with_aliases(&message);
                 self.spans[*span].answer = if what == "fail" { Answer::Failed } else { Answer::Returned };
             }
             self.end(index, &topic);
         } else if what == "call" {
-            self.begin(What::Operation, index, topic, message.into_owned(), "");
+            self.begin(What::Operation, index, topic, with_aliases(&message), "");
             self.spans.last_mut().expect("it was added").client = Some(key);
         }
     }
@@ -260,7 +273,7 @@ mod tests {
 {"id":6,"at":8,"node":"a","event":"link","what":"cut","to":"c"}
 {"id":7,"at":9,"node":"a","event":"link","what":"mend","to":"c"}"#;
         let trace = Trace::read(text).unwrap();
-        let spans = spans(&trace);
+        let spans = spans(&trace, None);
         let spans: Vec<_> = spans.iter().map(|span| (&*span.text, span.first, span.last)).collect();
         assert_eq!(
             spans,

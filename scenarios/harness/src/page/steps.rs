@@ -16,6 +16,7 @@ use super::trace::{Kind, Trace};
 use super::words::{cut, join_lines, list, time};
 use crate::outcome::Violation;
 use crate::report::values::{sentence, without_runs};
+use crate::report::with_aliases;
 
 /// The kind of a step, which decides how it is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -120,6 +121,11 @@ pub(super) fn steps(run: &Run<'_, '_>) -> Vec<Step> {
         steps.push(Step::new(Look::Violation, run.past.end, run.past.node, text, f64::MAX));
     }
     steps.order_by_key(|step| (step.first, step.look));
+    if run.past.explained.is_some() {
+        for step in &mut steps {
+            (step.text, step.said) = (with_aliases(&step.text), with_aliases(&step.said));
+        }
+    }
     weigh(run, &mut steps);
     steps
 }
@@ -167,7 +173,12 @@ fn span_steps(run: &Run<'_, '_>) -> Vec<Step> {
                 };
                 let evidence = if is_wrong { 12.0 } else { 0.0 };
                 let score = 0.8 + 3.7 * recency(seen, operations, 1.5) + evidence;
-                (Look::Operation, format!("{name}: {}{result}", cut(&sentence(&span.text), 160)), score)
+                let label = explained.filter(|_| is_wrong).map(|it| it.label(index)).unwrap_or_default();
+                (
+                    Look::Operation,
+                    format!("{name}: {label}{}{result}", cut(&sentence(&span.text), 160)),
+                    score,
+                )
             }
         };
         let mut step = Step::new(look, span.first, span.node, text, if is_before { score } else { 0.1 });
@@ -231,6 +242,8 @@ fn notable(state: &str) -> f64 {
 fn until(trace: &Trace<'_>, span: &Span) -> String {
     let start = trace.events[span.first].at;
     match span.last {
+        // A note states its own duration.
+        _ if trace.events[span.first].kind == Kind::Note => String::new(),
         None => " until the end".into(),
         Some(last) if last == span.first => String::new(),
         Some(last) if trace.events[last].at == start => " and starts again at once".into(),

@@ -20,6 +20,10 @@ pub(super) fn switch_steps(run: &Run<'_, '_>) -> Vec<Step> {
         }
     }
     let are_needed = run.is_reduced && steps.len() <= FEW;
+    // The last preemptions can explain the crash of one program. In a cluster with clients, the cause is usually much earlier.
+    if !are_needed && run.spans.iter().any(|span| span.client.is_some()) {
+        return steps;
+    }
     let before_end = steps.iter_mut().rev().filter(|step| step.first <= run.past.end);
     for step in before_end.take(if are_needed { FEW } else { RECENT }) {
         step.score = if are_needed { 9.0 } else { 4.0 };

@@ -31,6 +31,7 @@ pub(super) enum Kind {
     Error,
     Wait,
     Thread,
+    Found,
     #[serde(other)]
     Other,
 }
@@ -93,9 +94,6 @@ pub(super) struct Detail<'a> {
     pub(super) client: u64,
     pub(super) number: Option<u64>,
     pub(super) bytes: u64,
-    pub(super) order: Vec<usize>,
-    pub(super) operations: Vec<usize>,
-    pub(super) culprit: Option<usize>,
 }
 
 impl Detail<'_> {
@@ -122,10 +120,29 @@ pub(super) struct Event {
     line: (usize, usize),
 }
 
+/// A line `found`: the disputed value is in the preceding message, or its presence in a file has changed.
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Sighting {
+    /// The index of the preceding event.
+    #[serde(skip)]
+    pub(super) event: usize,
+    #[serde(skip)]
+    pub(super) node: usize,
+    /// `None` for a message.
+    pub(super) inode: Option<u64>,
+    pub(super) path: String,
+    pub(super) readable: u8,
+    pub(super) synced: u8,
+    pub(super) durable: u8,
+}
+
 /// A trace that has been read.
 pub(super) struct Trace<'a> {
     text: &'a str,
     pub(super) events: Vec<Event>,
+    /// They are not among the events, so that a run can be compared with one that did not search.
+    pub(super) sightings: Vec<Sighting>,
     /// The names of the nodes, in the order in which they appear.
     pub(super) nodes: Vec<String>,
 }
@@ -136,7 +153,7 @@ const WORLD: &str = "world";
 impl<'a> Trace<'a> {
     /// Parses a trace. The error names the invalid line.
     pub(super) fn read(text: &'a str) -> Result<Trace<'a>, String> {
-        let mut trace = Trace { text, events: Vec::new(), nodes: vec![WORLD.into()] };
+        let mut trace = Trace { text, events: Vec::new(), sightings: Vec::new(), nodes: vec![WORLD.into()] };
         let mut by_id: FxHashMap<u64, usize> = FxHashMap::default();
         let mut nodes = BTreeMap::from([(WORLD.to_owned(), 0)]);
         let mut start = 0;
@@ -154,6 +171,11 @@ impl<'a> Trace<'a> {
                 trace.nodes.len() - 1
             });
             let index = trace.events.len();
+            if head.event == Kind::Found {
+                let sighting = serde_json::from_str(line).unwrap_or_default();
+                trace.sightings.push(Sighting { event: index.saturating_sub(1), node, ..sighting });
+                continue;
+            }
             // Causes can only refer to earlier events, so even a corrupt trace has no cycles.
             let by = if head.sent != 0 { head.sent } else { head.cause };
             let cause = by_id.get(&by).copied();

@@ -1,10 +1,12 @@
 //! The text of results: failures, campaigns, and reports for CI servers.
 
+mod aliases;
 mod event;
 mod file_system;
 mod identity;
 mod invocation;
 mod junit;
+mod overview;
 mod publish;
 mod summary;
 mod tested;
@@ -12,13 +14,15 @@ mod text;
 pub(crate) mod values;
 mod witness;
 
+pub(crate) use aliases::with_aliases;
 pub(crate) use event::{event, event_at};
 pub(crate) use file_system::file_system_line;
 pub use identity::{title, titles};
 pub use invocation::command;
 pub(crate) use junit::junit;
+pub(crate) use overview::{FailureOverview, Overview, Status, StoryOverview};
 pub(crate) use publish::{annotations, markdown};
-pub(crate) use summary::{acceptance, open_parts, standing, summary};
+pub(crate) use summary::{open_parts, standing, summary};
 pub use tested::remark_lines;
 pub(crate) use tested::tested_lines;
 pub use text::{details, failure, headline};

@@ -3,20 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-use super::summary::{Share, acceptance, answer, open_parts, shares};
-use super::{headline, invocation::command, title};
+use super::summary::{Share, acceptance, open_parts, shares};
+use super::{Overview, StoryOverview, headline, invocation::command, title};
 use crate::campaign::{CampaignResult, FailureReport, StoryTally};
 
 /// Returns the text of a failure without colours.
 pub(super) fn plain_failure(report: &FailureReport<'_>) -> String {
-    let FailureReport { failure, outcome, replay, frequency, kept, .. } = report;
-    let outcome = &outcome.focused_on(failure);
+    let known = acceptance(report).map(|line| format!("\n{line}")).unwrap_or_default();
+    let (id, title) =
+        (report.failure.identity.id(), title(report.failure, &report.outcome.focused_on(report.failure)));
+    format!("{}\nid {id}: {title}{known}", example(report))
+}
+
+/// Returns the headline and the witness of one run with a failure, and the commands that replay it.
+fn example(FailureReport { failure, outcome, replay, frequency, kept, .. }: &FailureReport<'_>) -> String {
     let witness = super::witness(&failure.violation).join("\n");
     let replays = std::iter::once(replay.as_str()).chain(kept.iter().copied().filter(|kept| kept != replay));
     let replay = Vec::from_iter(replays.map(|run| command(&format!("replay {run}")))).join("\nreplay: ");
-    let known = acceptance(report).map(|line| format!("\n{line}")).unwrap_or_default();
-    let (id, title) = (failure.identity.id(), title(failure, outcome));
-    format!("{} ({frequency})\n{witness}\nreplay: {replay}\nid {id}: {title}{known}", headline(outcome))
+    format!("{} ({frequency})\n{witness}\nreplay: {replay}", headline(&outcome.focused_on(failure)))
 }
 
 /// The number of annotations that GitHub shows for one step.
@@ -56,22 +60,25 @@ fn annotation(kind: &str, title: &str, text: &str) -> String {
 const ROOM_FOR_NOTE: usize = 100;
 
 /// Returns a Markdown page of at most `limit` bytes: verdicts, failures with the commands that replay them,
-/// and the number of times that each event occurred. It says how many sections were omitted.
-pub(crate) fn markdown(result: &CampaignResult, limit: usize) -> String {
-    let mut sections = vec![table(result)];
-    for tally in &result.stories {
-        for failure in tally.failure_reports() {
-            let (name, block) = (title(failure.failure, failure.outcome), plain_failure(&failure));
-            let (quote, fence) = (ticks(1, &name), ticks(3, &block));
+/// what was tested, and the number of times that each event occurred. It says how many sections were omitted.
+pub(crate) fn markdown(overview: &Overview<'_>, limit: usize) -> String {
+    let Overview { result, stories } = overview;
+    let block = |text: &str| format!("\n{fence}text\n{text}\n{fence}\n", fence = ticks(3, text));
+    let mut sections = vec![table(overview)];
+    for StoryOverview { tally, failures, gone, .. } in stories {
+        let examples = failures.iter().map(|it| (it, example(&it.report)));
+        for (failure, lead) in examples.chain(gone.iter().map(|it| (it, "no longer seen".to_owned()))) {
+            let (name, quote) = (&failure.title, ticks(1, &failure.title));
             let space = if name.starts_with('`') || name.ends_with('`') { " " } else { "" };
-            let title = format!("\n## {}: {quote}{space}{name}{space}{quote}\n", tally.story);
-            sections.push(format!("{title}\n{fence}text\n{block}\n{fence}\n"));
+            let text = block(&format!("{lead}\n{}", failure.facts.join("\n")));
+            sections.push(format!("\n## {}: {quote}{space}{name}{space}{quote}\n{text}", tally.story));
         }
         sections.extend(tally.warnings.iter().map(|warning| format!("\n**{}**: {warning}\n", tally.story)));
     }
-    sections.extend(
-        result.notices().map(|line| format!("\n{fence}text\n{line}\n{fence}\n", fence = ticks(3, &line))),
-    );
+    sections.extend(result.notices().map(|line| block(&line)));
+    for story in stories.iter().filter(|it| !it.tested.is_empty()) {
+        sections.push(format!("\n## What {} tested\n{}", story.tally.story, block(&story.tested.join("\n"))));
+    }
     sections.extend([schedules(result), events(result), unreached(result)]);
     let (mut text, mut left_out) = (String::new(), 0);
     for section in sections {
@@ -91,7 +98,7 @@ pub(crate) fn markdown(result: &CampaignResult, limit: usize) -> String {
 }
 
 /// Returns the head of the page, with one line per story.
-fn table(result: &CampaignResult) -> String {
+fn table(Overview { result, stories }: &Overview<'_>) -> String {
     let runs: u64 = result.stories.iter().map(|tally| tally.runs).sum();
     let mut text = format!("# Stormglass: {}\n\n{runs} runs", result.verdict);
     if let Some(shard) = result.plan.shard {
@@ -101,10 +108,9 @@ fn table(result: &CampaignResult) -> String {
     open_parts(result).iter().for_each(|part| _ = writeln!(text, "\n**{part}**"));
     text.push_str("\n| story | runs | inconclusive | verdict | distinct failures |\n");
     text.push_str("| --- | ---: | ---: | --- | ---: |\n");
-    for tally in &result.stories {
+    for StoryOverview { tally, verdict, failures, .. } in stories {
         let StoryTally { story, runs, inconclusive, .. } = tally;
-        let failures = tally.failure_reports().count();
-        _ = writeln!(text, "| {story} | {runs} | {inconclusive} | {} | {failures} |", answer(tally));
+        _ = writeln!(text, "| {story} | {runs} | {inconclusive} | {verdict} | {} |", failures.len());
     }
     text
 }
@@ -186,6 +192,10 @@ pub(super) mod tests {
     use crate::campaign::{Plan, Schedules};
     use crate::outcome::{RunResult, Verdict, Violation};
     use crate::story::Story;
+
+    fn markdown(result: &CampaignResult, limit: usize) -> String {
+        super::markdown(&Overview::new(result, "".as_ref(), None), limit)
+    }
 
     pub(in crate::report) fn result() -> CampaignResult {
         let story = Story::new("kv/x", "c", |_| async {}).sometimes("a | retry").min_seeds(1);

@@ -1,16 +1,13 @@
 //! The table at the end of a campaign, with one line per story.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::time::Duration;
 
 use owo_colors::OwoColorize;
-use stormglass_checker::Sort;
 use stormglass_sim::Schedule;
 
-use super::tested::{coverage_lines, tested_lines};
-use super::{title, titles};
+use super::tested::tested_lines;
+use super::{FailureOverview, Overview, StoryOverview, titles};
 use crate::campaign::{CampaignResult, FailureReport, Plan, Rate, Rejection, Shard, StoryTally};
 use crate::outcome::{Tested, Verdict};
 use crate::support::terminal::printable;
@@ -19,15 +16,13 @@ use crate::support::units::{pace, span};
 /// The most stories of which each gets its own lines about what it has tested.
 const MAX_DETAILED: usize = 5;
 
-/// Formats a campaign's summary table: stories, runs, distinct failures and warnings. `folder` is
-/// where its findings are saved.
-pub(crate) fn summary(result: &CampaignResult, folder: &Path, took: Option<Duration>) -> String {
+/// Formats a campaign's summary table: stories, runs, distinct failures and warnings.
+pub(crate) fn summary(Overview { result, stories }: &Overview<'_>, took: Option<Duration>) -> String {
     let tallies = &result.stories[..];
     let width = tallies.iter().map(|tally| tally.story.len()).max().unwrap_or(0);
     let mut text = String::new();
     let is_detailed = tallies.len() <= MAX_DETAILED;
-    for tally in tallies {
-        let shown = answer(tally);
+    for StoryOverview { tally, verdict: shown, tested, failures, gone } in stories {
         let shown = match tally.verdict() {
             _ if tally.is_untried() => shown.yellow().to_string(),
             Verdict::Holds => shown.green().to_string(),
@@ -41,16 +36,12 @@ pub(crate) fn summary(result: &CampaignResult, folder: &Path, took: Option<Durat
             tally.runs,
             extras(tally)
         ));
-        if is_detailed && tally.runs > 0 {
-            text.push_str(&coverage_lines(tally));
-            text.push_str(&tested_lines(&tally.tested));
-        }
+        text.extend(tested.iter().filter(|_| is_detailed).map(|line| format!("  {line}\n")));
         for (replay, outcome) in &tally.corpus_failures {
             text.push_str(&format!("  still fails: {}  ({})\n", titles(outcome), printable(replay)));
         }
-        let mut failures = Vec::from_iter(tally.failure_reports());
-        failures.order_by_key(|failure| (failure.known.is_some(), Reverse(failure.runs.map(|it| it.count))));
-        text.extend(failures.iter().map(|failure| failure_lines(failure, tally.runs, folder)));
+        text.extend(failures.iter().map(|it| heading(it) + &fact_lines(it)));
+        text.extend(gone.iter().map(|it| format!("  no longer seen: {}\n{}", it.title, fact_lines(it))));
         for warning in &tally.warnings {
             text.push_str(&format!("  {warning}\n"));
         }
@@ -80,37 +71,19 @@ pub(crate) fn summary(result: &CampaignResult, folder: &Path, took: Option<Durat
     text
 }
 
-/// Returns the lines about one distinct failure: its headline, id, rate and best finding.
-fn failure_lines(failure: &FailureReport<'_>, all_runs: u64, folder: &Path) -> String {
-    let title = title(failure.failure, failure.outcome);
-    let id = failure.failure.identity.id();
-    let mut text = match failure.runs {
-        None => format!("  in the corpus: {title}\n      id {id}\n"),
-        Some(runs) => {
-            let seeds = Vec::from_iter(runs.seeds.iter().take(5).map(u64::to_string)).join(", ");
-            let more = if runs.count > 5 { ", …" } else { "" };
-            let count = runs.count;
-            let best = runs
-                .findings
-                .first()
-                .map(|best| format!(", best finding {}", folder.join(&best.file).display()));
-            let best = printable(&best.unwrap_or_default());
-            format!(
-                "  {count} × {title}  (seeds {seeds}{more})\n      id {id}, {count} of {all_runs} runs{best}\n"
-            )
-        }
-    };
-    if let Some(runs) = failure.runs.filter(|runs| !runs.strategies.is_empty()) {
-        let counts = Vec::from_iter(runs.strategies.iter().map(|(name, count)| format!("{name} ({count})")));
-        text.push_str(&format!("      found by {}\n", printable(&counts.join(", "))));
-    }
-    text.extend(acceptance(failure).map(|line| format!("      {}\n", printable(&line))));
-    text.extend(failure.known_rate.map(|rate| format!("      {}\n", threshold(rate, all_runs))));
-    text
+fn heading(FailureOverview { report, title, .. }: &FailureOverview<'_>) -> String {
+    let Some(runs) = report.runs else { return format!("  in the corpus: {title}\n") };
+    let seeds = Vec::from_iter(runs.seeds.iter().take(5).map(u64::to_string)).join(", ");
+    let more = if runs.count > 5 { ", …" } else { "" };
+    format!("  {} × {title}  (seeds {seeds}{more})\n", runs.count)
+}
+
+fn fact_lines(failure: &FailureOverview<'_>) -> String {
+    failure.facts.iter().map(|fact| format!("      {}\n", printable(fact))).collect()
 }
 
 /// Says how many failures a known rate rejects in a campaign of `runs` runs.
-fn threshold(rate: Rate, runs: u64) -> String {
+pub(super) fn threshold(rate: Rate, runs: u64) -> String {
     match rate.rejected_from(runs) {
         Some(count) => format!("the rate {rate} rejects {count} or more failures in {runs} runs"),
         None if rate.failed == rate.runs => format!("the rate {rate} never rejects"),
@@ -161,15 +134,6 @@ pub(crate) fn open_parts(result: &CampaignResult) -> Vec<String> {
         format!("shard {shard} has not finished: {done}{of} runs")
     }));
     lines
-}
-
-/// Returns the verdict on a story, or "not run".
-pub(super) fn answer(tally: &StoryTally) -> String {
-    match tally.verdict() {
-        _ if tally.is_untried() => "not run".to_owned(),
-        Verdict::Holds if !tally.known.is_empty() => "only known failures".to_owned(),
-        verdict => verdict.to_string(),
-    }
 }
 
 /// Describes the progress of a campaign: virtual time, also per second of real time, and failures.

@@ -24,7 +24,12 @@ pub(crate) fn witness(violation: &Violation) -> Vec<String> {
             | Kind::Linearizable
     );
     let mut lines = Vec::new();
-    for line in violation.witness.lines() {
+    let text = if violation.is_of_history() {
+        super::with_aliases(&violation.witness)
+    } else {
+        violation.witness.clone()
+    };
+    for line in text.lines() {
         // A quoted line is the output of a program.
         if has_values && !line.starts_with("| ") {
             lines.extend(clauses(&sentence(line)));

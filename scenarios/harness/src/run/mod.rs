@@ -10,6 +10,7 @@ mod limits;
 pub(crate) mod mode;
 mod portfolio;
 pub(crate) mod start;
+mod trace_end;
 mod unit;
 pub(crate) mod unsupported;
 pub(crate) mod visit;
@@ -22,8 +23,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::time::Duration;
 
-use serde_json::json;
-use stormglass_checker::Counterexample;
+use stormglass_checker::export;
 use stormglass_sim::activity::SimulatorRules;
 use stormglass_sim::chance::DecisionListener;
 use stormglass_sim::schedule::search::Run;
@@ -34,7 +34,7 @@ use self::mode::{Attempt, ExecutionMode};
 use self::start::Course;
 pub(crate) use self::unit::Fork;
 pub use self::unit::Unit;
-use crate::outcome::{EventCounts, Failure, Profile, RunResult, Verdict, Violation, ViolationKind};
+use crate::outcome::{EventCounts, Failure, Profile, RunResult, Verdict, Violation};
 use crate::story::Story;
 use crate::story::stage::{FinalCheck, Record, Stage};
 use crate::support::streams::SHIFT;
@@ -145,6 +145,7 @@ fn prepare(
     if unit.traces_packets {
         sim.trace_packets();
     }
+    unit.follows.as_deref().inspect(|value| sim.trace_bytes(&crate::dispute::patterns(value)));
     unit.timeout.inspect(|timeout| sim.limit_cpu_time(*timeout));
     unit.loops.iter().for_each(|endless| sim.pause_in(*endless));
     sim.output(Output::Labelled);
@@ -186,7 +187,14 @@ fn perform(
     if let Some((verdict, violation)) = exceeded.filter(|_| record.borrow().reported.ended_by.is_none()) {
         record.borrow_mut().reported.end_with(vec![Failure::new(verdict, violation)]);
     }
-    let failures = failures(&record, &ran.findings);
+    let mut failures = Vec::new();
+    let mut check = || failures = self::failures(&record, &ran.findings);
+    if unit.traces_history && profile.has_code_in_worker() {
+        let checked = export::capture(check);
+        record.borrow_mut().history = checked.map(trace_end::history_file);
+    } else {
+        check();
+    }
     let mut record = record.take();
     record.evidence.ended_at = ran.now;
     let extent = match ran.value {
@@ -212,14 +220,12 @@ fn perform(
     tested.strategies.extend(record.strategies.iter().map(|name| ((*name).to_owned(), 1)));
 
     let history = record.history.take();
-    let counterexample = record.counterexample.take();
+    let dispute = record.dispute.take();
     let mut outcome = RunResult { profile, ..result_of(story, unit, &ran, record, conclusion) };
     if backtrace::is_captured(story, unit) {
         backtrace::append(&mut outcome, &ran.findings);
     }
-    if let Some(trace) = &mut ran.trace {
-        finish_trace(trace, &outcome, counterexample, history);
-    }
+    trace_end::finish(unit, &mut outcome, ran.trace.as_mut(), dispute, history);
     Completed {
         attempt: Attempt { costs: costs::Costs::of(&executables.usage), ..Attempt::new(outcome, mode) },
         trace: ran.trace,
@@ -242,34 +248,6 @@ fn take_weather(record: &mut Record) -> Vec<String> {
         lines.push(format!("{others} more lies"));
     }
     lines
-}
-
-/// Appends to a trace what the checks at the end of the run have kept.
-fn finish_trace(
-    trace: &mut Vec<u8>,
-    outcome: &RunResult,
-    found: Option<Counterexample>,
-    history: Option<String>,
-) {
-    // The trace explains the first failure.
-    let is_of_history =
-        matches!(outcome.violation_kind(), Some(ViolationKind::Linearizable | ViolationKind::History));
-    if let Some(found) = found.filter(|_| is_of_history || outcome.failures.len() == 1) {
-        trace.extend(order_line(&found, outcome.at_ns).bytes());
-    }
-    if let Some(history) = history {
-        trace.extend(format!("{}\n", json!({"history": history})).bytes());
-    }
-}
-
-/// Returns the trace line with the linearization. Operations are numbered in the order of their calls.
-fn order_line(found: &Counterexample, at: u64) -> String {
-    let Counterexample { explained, operations, culprit, .. } = found;
-    let line = json!({
-        "at": at, "node": "world", "event": "order", "cause": 0,
-        "order": explained, "operations": operations, "culprit": culprit,
-    });
-    format!("{line}\n")
 }
 
 fn result_of<T>(
@@ -304,6 +282,7 @@ fn result_of<T>(
         failures,
         gaps,
         clues: record.reported.clues,
+        disputed_value: None,
         inconclusive,
         // The world notices the cut-off only at its next event, which is later.
         at_ns: nanos(ran.now).min(unit.until_ns.unwrap_or(u64::MAX)),

@@ -35,6 +35,9 @@ pub struct Unit {
     /// Whether the trace has the bytes of all packets.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub traces_packets: bool,
+    /// The value whose copies in messages and files the trace shows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follows: Option<String>,
     /// Whether the last line of the trace has the file for `--history`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub traces_history: bool,

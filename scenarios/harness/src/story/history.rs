@@ -18,6 +18,7 @@ use stormglass_checker::{
 use stormglass_sim::activity::{Phase, count_operation};
 use stormglass_sim::{World, guard, trace};
 
+use crate::dispute::{Contradiction, Dispute};
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::units::span;
 use crate::verdict::Answers;
@@ -233,14 +234,14 @@ impl<M: Model> History<M> {
         self.with(|shared| shared.records.is_empty())
     }
 
-    /// Checks whether the history is linearizable. `look` sees the checker's verdict. Reads from
+    /// Checks whether the history is linearizable. `keep` gets what is wrong with it. Reads from
     /// the time `final_from` on show the final state.
-    pub(crate) fn check(&self, final_from: Option<u64>, look: impl FnOnce(&HistoryVerdict)) -> Vec<Failure> {
+    pub(crate) fn check(&self, final_from: Option<u64>, keep: impl FnOnce(Dispute)) -> Vec<Failure> {
         self.with(|shared| shared.records.retain(|operation| operation.call != WITHDRAWN));
         let verdict = self.with(|shared| checker::check(&shared.model, &shared.records, Budget::default()));
-        look(&verdict);
         let lost = match &verdict {
             HistoryVerdict::NotLinearizable(found) => {
+                keep(self.with(|it| Dispute::of_model(&it.model, &it.records, Contradiction::of(found))));
                 self.with(|shared| describe_lost_writes(&shared.model, &shared.records, found.culprit))
             }
             _ => None,

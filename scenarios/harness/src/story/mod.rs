@@ -5,6 +5,7 @@ pub(crate) mod clients;
 pub(crate) mod edition;
 mod failures;
 mod faults;
+pub(crate) mod for_reports;
 pub(crate) mod history;
 pub(crate) mod kv_history;
 pub mod lies;

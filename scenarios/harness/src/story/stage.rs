@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
 use serde::{Deserialize, Serialize};
-use stormglass_checker::{Counterexample, Model};
+use stormglass_checker::Model;
 use stormglass_sim::task::JoinHandle;
 use stormglass_sim::{NodeId, Schedule, Seed, World};
 
+use crate::dispute::Dispute;
 use crate::outcome::{EventCounts, Failure, Rules, Verdict, Violation};
 use crate::story::failures::Reported;
 use crate::story::history::History;
@@ -65,8 +66,9 @@ pub(crate) struct Record {
     /// The first lies, and the number of all.
     pub(crate) lies: (Vec<String>, usize),
     pub(crate) final_checks: Vec<FinalCheck>,
-    /// Why the history is not linearizable, for the trace.
-    pub(crate) counterexample: Option<Counterexample>,
+    pub(crate) dispute: Option<Dispute>,
+    /// The server that the trace shows as the leader.
+    pub(super) shown_leader: Option<NodeId>,
     pub(crate) wants_history: bool,
     /// The file for `--history`.
     pub(crate) history: Option<String>,
@@ -243,23 +245,10 @@ impl Stage {
         let stage = self.clone();
         self.add_final_check(move || {
             stage.record_history(&checked);
-            checked.check(final_from(), |verdict| stage.keep_counterexample(verdict))
+            checked.check(final_from(), |dispute| stage.keep_dispute(dispute))
         });
         self.describe_wait(move |client| waited.describe_wait(client));
         history
-    }
-
-    /// Keeps the file for `--history`, if that is wanted.
-    #[doc(hidden)]
-    pub fn keep_history(&self, file: impl FnOnce() -> String) {
-        let is_wanted = self.record.borrow().wants_history;
-        self.record.borrow_mut().history = is_wanted.then(file);
-    }
-
-    /// Keeps the counterexample of a history, if there is one, for the trace.
-    #[doc(hidden)]
-    pub fn keep_counterexample(&self, verdict: &stormglass_checker::Verdict) {
-        self.record.borrow_mut().counterexample = verdict.counterexample().cloned();
     }
 
     /// Runs `check` when the run is over, however it ended. It returns a violation, if there is one: see

@@ -3,7 +3,8 @@
 
 use stormglass_base::bugs::{Bugs, Known};
 use stormglass_base::probe::{Ghost, Probe};
-use stormglass_checker::{Budget, Verdict as HistoryVerdict, transactions};
+use stormglass_checker::{Budget, Verdict as HistoryVerdict, export, transactions};
+use stormglass_harness::internal::Dispute;
 use stormglass_harness::{Stage, Verdict, Violation};
 
 /// Creates the probe that servers and clients report to. The properties of the system's `spec` are checked after every
@@ -43,10 +44,24 @@ pub fn check_history<G: Ghost>(
 pub fn check_transactions<G: Ghost>(
     stage: &Stage,
     probe: &Probe<G>,
-    check: impl FnOnce(&Probe<G>, Budget) -> transactions::Verdict + 'static,
+    check: impl Fn(&Probe<G>, Budget) -> transactions::Verdict + 'static,
 ) {
-    let probe = probe.clone();
-    stage.check_at_end(move || transactions_violation(check(&probe, Budget::default())));
+    let (probe, checked) = (probe.clone(), stage.clone());
+    let is_traced = stormglass_sim::trace::is_written();
+    stage.check_at_end(move || {
+        let verdict = check(&probe, Budget::default());
+        // The check may leave out operations, so the trace needs the times of those that it has numbered.
+        if let Some(anomaly) = shortest(verdict.anomalies()).filter(|_| is_traced)
+            && let Some(history) = export::capture(|| _ = check(&probe, Budget::default()))
+        {
+            checked.keep_dispute(Dispute::of_transactions(&history.calls, anomaly.transactions.clone()));
+        }
+        transactions_violation(verdict)
+    });
+}
+
+fn shortest(anomalies: &[transactions::Anomaly]) -> Option<&transactions::Anomaly> {
+    anomalies.iter().min_by_key(|anomaly| anomaly.to_string().len())
 }
 
 /// Converts the checker's verdict on a history of transactions.
@@ -55,7 +70,7 @@ fn transactions_violation(verdict: transactions::Verdict) -> Option<(Verdict, Vi
         transactions::Verdict::Holds { .. } => None,
         transactions::Verdict::Violated { anomalies } => {
             // One anomaly proves the violation, with a line for each edge of its cycle.
-            let shortest = anomalies.iter().map(ToString::to_string).min_by_key(String::len);
+            let shortest = shortest(&anomalies).map(ToString::to_string);
             let claim = "transactions look as if executed one by one";
             Some((
                 Verdict::Safety,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use stormglass_checker::workloads::Kind;
-use stormglass_harness::internal::Failure;
+use stormglass_harness::internal::{Dispute, Failure};
 use stormglass_harness::{Stage, Verdict, Violation, ViolationKind};
 
 use super::invalid;
@@ -36,8 +36,13 @@ pub(super) fn check(
         check.read_back(&mut report, &history.operations, &history.clients, replicas);
     }
     stage.evidence(|evidence| report.record(&check.title(), evidence));
-    if let Some(counterexample) = report.counterexample.take() {
-        stage.keep_counterexample(&stormglass_checker::Verdict::NotLinearizable(counterexample));
+    if let Conclusion::Violated { class, .. } = report.conclusion {
+        // Only the comparison with the final reads also sees the operations that have no line.
+        let is_checked =
+            |index: &usize| matches!(class, AnomalyClass::ReadBack(_)) || history.has_line(*index);
+        let checked =
+            (0..history.operations.len()).filter(is_checked).map(|index| &history.operations[index]);
+        stage.keep_dispute(Dispute::of_workload(&Vec::from_iter(checked), report.contradiction));
     }
     let final_from = final_reads_from(stage, history, is_complete);
     let failure = |verdict, mut violation: Violation| {

@@ -115,11 +115,13 @@ impl<T: Timeline> Recorded<T> {
         (0..self.operations.len()).filter_map(|index| self.line_of(index)).map(|line| line + "\n").collect()
     }
 
-    /// Returns the line of an operation. A failed operation has none, unless it is a transaction.
+    /// Returns whether an operation has a line. A failed operation has none, unless it is a transaction.
+    pub(super) fn has_line(&self, index: usize) -> bool {
+        !self.operations[index].has_failed() || self.printed[index].contains_key("txn")
+    }
+
     pub(crate) fn line_of(&self, index: usize) -> Option<String> {
-        let operation = &self.operations[index];
-        let fields = &self.printed[index];
-        (!operation.has_failed() || fields.contains_key("txn")).then(|| self.line(operation, fields))
+        self.has_line(index).then(|| self.line(&self.operations[index], &self.printed[index]))
     }
 
     fn line(&self, operation: &Operation, fields: &Fields) -> String {

@@ -1,10 +1,11 @@
 // The first screen of a cluster: a lane for each node, the log lines that matter, and all logs.
 
+const timeline = data.cluster || data.timeline;
 const LANE = 20, LOG_PAGE = 300;
-const BAR_NAMES = { up: 'up', fault: 'cut off, or another fault', down: 'down', succeeded: 'an operation that succeeded', refused: 'failed', unanswered: 'has no answer', contradicts: 'contradicts others' };
+const BAR_NAMES = { up: 'up', fault: 'cut off, or another fault', down: 'down', leader: 'latest known leader', succeeded: 'an operation that succeeded', refused: 'failed', unanswered: 'has no answer', missing: 'a write that the last read lacks', contradicts: 'contradicts others' };
 
 function drawLanes() {
-  const { bars, logs, key_lines } = data.cluster, [run] = data.runs, width = $('lanes').clientWidth;
+  const { bars, logs, key_lines } = timeline, [run] = data.runs, width = $('cluster').clientWidth;
   const nodes = [...new Set([...bars, ...key_lines.map(index => logs[index])].map(({ node }) => node))].sort((a, b) => a - b);
   const left = 12 + 8 * Math.min(14, Math.max(2, ...nodes.map(node => run.nodes[node].length))), floor = nodes.length * LANE;
   const x = at => left + at / (run.ends_at || 1) * (width - left - 12), y = node => nodes.indexOf(node) * LANE;
@@ -16,11 +17,11 @@ function drawLanes() {
   for (const node of nodes) picture.append(element('text', { y: y(node) + 14 }, run.nodes[node].slice(0, 14)));
   // A client's operations lie on top of its faults.
   for (const look of Object.keys(BAR_NAMES)) for (const bar of bars.filter(bar => bar.look === look)) {
-    const height = { up: 2, down: 16, fault: 16, contradicts: 16 }[look] || 8, long = Math.max(x(bar.until) - x(bar.from) - 1, look === 'contradicts' ? 4 : 2);
+    const height = { up: 2, leader: 4, down: 16, fault: 16, contradicts: 16 }[look] || 8, long = Math.max(x(bar.until) - x(bar.from) - 1, look === 'contradicts' ? 4 : 2);
     const title = element('title', {}, `${clock(bar.from)}, ${run.nodes[bar.node]}: ${bar.text}`);
-    picture.append(element('rect', { class: `bar ${look}`, x: x(bar.from), y: y(bar.node) + (LANE - height) / 2, width: long, height }, title));
+    picture.append(element('rect', { class: `bar ${look}`, x: x(bar.from), y: y(bar.node) + (look === 'leader' ? 0 : (LANE - height) / 2), width: long, height }, title));
     const label = [bar.label, bar.label.replace(/^(cut off|cannot reach|does not hear).*/, 'cut off')].find(label => 7 * label.length < long);
-    if (label && !run.clients.includes(bar.node)) picture.append(element('text', { class: 'inside', x: x(bar.until) - 5, y: y(bar.node) + 14 }, label));
+    if (label && look !== 'leader' && !run.clients.includes(bar.node)) picture.append(element('text', { class: 'inside', x: x(bar.until) - 5, y: y(bar.node) + 14 }, label));
   }
   if (data.failed) picture.append(element('line', { class: 'rule violation', x1: x(run.events.at[run.end]), x2: x(run.events.at[run.end]), y2: floor }));
   for (const { at, node, text } of currentTrail?.rows || []) {
@@ -35,6 +36,7 @@ function drawLanes() {
   const sample = ([look, name]) => element('span', {}, element('i', { class: `sample bar ${look}` }), name);
   $('lanes').replaceChildren(picture, element('p', { class: 'quiet' }, ...Object.entries(BAR_NAMES).filter(([look]) => bars.some(bar => bar.look === look)).map(sample),
     currentTrail?.value ? sample(['mention', currentTrail.value]) : null));
+  drawLatency(x, left, width);
 }
 
 // Returns an entry of a log. It unfolds to its lines as they were printed.
@@ -46,7 +48,7 @@ function logItem({ at, node, level, message, lines }, number) {
 
 // Shows the entries that have all words of the search in their lines, their node or their level.
 function searchLogs(most = LOG_PAGE) {
-  const { logs, left_out } = data.cluster, words = $('log-search').value.toLowerCase().split(' ');
+  const { logs, left_out } = timeline, words = $('log-search').value.toLowerCase().split(' ');
   const text = entry => entry.searched ||= `${data.runs[0].nodes[entry.node]} ${entry.level} ${entry.lines.join(' ')}`.toLowerCase();
   const found = logs.filter(entry => words.every(word => text(entry).includes(word)));
   $('log-hits').textContent = plural(found.length, 'entry', 'entries') + (left_out ? `; the ${count(left_out)} farthest from the failure are only in the trace` : '');
@@ -55,11 +57,16 @@ function searchLogs(most = LOG_PAGE) {
 }
 
 function startCluster() {
-  const { logs, key_lines } = data.cluster;
+  const { logs, key_lines } = timeline;
   $('cluster').hidden = false;
+  // The steps of a shrunk run with readable messages tell more than its lanes, so they keep the first screen.
+  $('cluster').open = $('cluster').firstChild.hidden = Boolean(data.cluster || timeline.trails.length && (!data.summary || timeline.trails[0].has_copies));
+  // Key lines are about the run's first failure, which a trail of copies may not be.
+  if (data.other_failures.length) $('trail').before($('key-lines'));
+  $('logs').hidden = !data.cluster;
   $('key-lines').append(...key_lines.map((index, place) => logItem(logs[index], place + 1)));
   $('logs').ontoggle = $('log-search').oninput = () => searchLogs();
   new ResizeObserver(drawLanes).observe($('overview'));
-  if (data.cluster.trails.length) showTrail(data.cluster.trails[0]);
+  if (timeline.trails.length) showTrail(timeline.trails[0]);
   else drawLanes();
 }

@@ -25,7 +25,8 @@ const ROLES: [&str; 11] = [
 ];
 
 /// Words in lines about data or rights that are given up.
-const LOSSES: [&str; 13] = [
+const LOSSES: [&str; 14] = [
+    "discard",
     "expire",
     "revok",
     "truncat",
@@ -55,9 +56,9 @@ fn template(entry: &Entry) -> Template<'_> {
 
 /// The times between which the cause lies, in nanoseconds.
 #[derive(Clone, Copy)]
-pub(super) struct Window {
-    pub(super) first_fault: u64,
-    pub(super) violation: u64,
+pub(in crate::page) struct Window {
+    pub(in crate::page) first_fault: u64,
+    pub(in crate::page) violation: u64,
 }
 
 struct Candidate<'a> {
@@ -68,7 +69,7 @@ struct Candidate<'a> {
 }
 
 /// Returns the indices of the chosen entries, in order. `passing` are those of a run that holds, if there is one.
-pub(super) fn choose(entries: &[Entry], passing: &[Entry], window: Window) -> Vec<usize> {
+pub(in crate::page) fn choose(entries: &[Entry], passing: &[Entry], window: Window) -> Vec<usize> {
     let is_early = |entry: &&Entry| entry.at < window.first_fault;
     let at_start: BTreeSet<Template<'_>> =
         entries.iter().chain(passing).filter(is_early).map(template).collect();
@@ -113,6 +114,11 @@ pub(super) fn choose(entries: &[Entry], passing: &[Entry], window: Window) -> Ve
     }
     chosen.sort_unstable();
     chosen
+}
+
+/// Returns whether a line speaks of data that is given up, or is a warning about something other than a connection.
+pub(in crate::page) fn tells_of_loss(entry: &Entry) -> bool {
+    says(entry, &LOSSES) || entry.level >= Level::Warning && !says(entry, &CONNECTIONS)
 }
 
 /// Returns whether a word of the message begins with one of these. "expired: 0" and "not expired" say nothing.

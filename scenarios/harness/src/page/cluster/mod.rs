@@ -2,10 +2,10 @@
 //!
 //! Their messages are many and mostly binary, so the story is told by faults, the clients' results and logs.
 
-mod key_lines;
+pub(super) mod key_lines;
 pub(super) mod logs;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use stormglass_checker::Sort;
@@ -15,9 +15,9 @@ use self::logs::Entry;
 use super::spans::{Answer, Outage, Span, What};
 use super::steps::{Look, Run, Step};
 use super::trace::{Kind, Trace};
-use super::trail::{Trail, is_failure_of_client, trails};
+use super::trail::{Trail, disputed_trail, is_failure_of_client, trails};
 use super::words::cut;
-use crate::outcome::Identity;
+use crate::outcome::{Identity, RunResult};
 
 /// The maximum number of log entries in a report.
 const MAX_ENTRIES: usize = 30_000;
@@ -27,7 +27,7 @@ const MAX_OPERATIONS: usize = 4000;
 /// The score of a step that is not shown at first.
 const FOLDED: f64 = 0.5;
 
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 pub(super) struct Cluster {
     bars: Vec<Bar>,
     /// The indices in `logs` of the lines that matter.
@@ -55,16 +55,21 @@ struct Bar {
 
 impl Cluster {
     /// `passing` is a run of the same story that holds.
-    pub(super) fn of(run: &Run<'_, '_>, passing: Option<&Trace<'_>>, identities: &[Identity]) -> Cluster {
+    pub(super) fn of(run: &Run<'_, '_>, passing: Option<&Trace<'_>>, outcome: Option<&RunResult>) -> Cluster {
+        let identities = &outcome.map(RunResult::identities).unwrap_or_default();
         let mut logs = logs::entries(run.trace);
         let at = |event: usize| run.trace.events[event].at;
         let first_fault =
             run.spans.iter().find(|span| span.what == What::Fault && span.first <= run.past.end);
         let window =
             Window { first_fault: first_fault.map_or(0, |span| at(span.first)), violation: at(run.past.end) };
-        let trails = trails(run, &logs, identities);
+        let mut trails = trails(run, &logs, identities);
         let is_explained_by_trail =
             trails.iter().any(|trail| trail.value.is_some()) && is_failure_of_client(run, identities);
+        trails.splice(
+            ..0,
+            disputed_trail(run, &logs, outcome.map(|it| it.profile)).filter(|_| !is_explained_by_trail),
+        );
         if let Some(Identity::Test { .. }) = identities.first() {
             // Exclude the test runner's output from the key lines, because the headline already
             // shows the important part.
@@ -85,11 +90,22 @@ impl Cluster {
         Cluster { bars: bars(run), key_lines, logs, left_out, trails, is_explained_by_trail }
     }
 
+    /// Returns only the lanes and the trail of a violated history, for a run that is explained by its messages.
+    pub(super) fn without_logs(run: &Run<'_, '_>, outcome: Option<&RunResult>) -> Cluster {
+        let trail = disputed_trail(run, &logs::entries(run.trace), outcome.map(|it| it.profile));
+        Cluster { bars: bars(run), trails: Vec::from_iter(trail), ..Cluster::default() }
+    }
+
+    pub(super) fn disputed_trail(&self) -> Option<&Trail> {
+        self.trails.first().filter(|trail| trail.title.is_some())
+    }
+
     /// Puts the chosen lines among the first steps, in place of other lines and of bytes.
     pub(super) fn weigh(&self, trace: &Trace<'_>, steps: &mut Vec<Step>) {
         let entry = |step: &Step| self.logs.binary_search_by_key(&step.first, |entry| entry.event).ok();
         let is_log = |step: &Step| step.look == Look::Note && trace.events[step.first].kind == Kind::Log;
         steps.retain(|step| !is_log(step) || entry(step).is_some());
+        let clients = BTreeSet::from_iter(trace.of_kind(Kind::Client).map(|(_, event)| event.node));
         let mut losses = 0.0;
         for step in steps.iter_mut().rev() {
             if let Some(index) = entry(step).filter(|_| is_log(step)) {
@@ -102,6 +118,11 @@ impl Cluster {
                 Look::Message | Look::Disk if plain != step.text => step.score = step.score.min(FOLDED),
                 Look::Message | Look::Disk => step.score /= 5.0,
                 Look::Operation if !step.is_wrong => step.score /= 3.0,
+                // An adapter is stopped at each timeout, which its unanswered operation already shows.
+                Look::Note if trace.events[step.first].kind == Kind::Node && clients.contains(&step.node) => {
+                    step.score = step.score.min(FOLDED)
+                }
+                Look::State => step.score /= 2.0,
                 Look::Loss if step.score > FOLDED => {
                     losses += 1.0;
                     step.score /= losses;
@@ -146,16 +167,21 @@ fn bars(run: &Run<'_, '_>) -> Vec<Bar> {
     };
     let mut bars = lives(trace);
     let stride = spans.len().div_ceil(MAX_OPERATIONS);
+    let missing =
+        past.explained.iter().flat_map(|it| it.missing.iter().step_by(1 + it.missing.len() / MAX_OPERATIONS));
+    let missing = BTreeSet::from_iter(missing);
     for (index, span) in spans.iter().enumerate() {
         let is_wrong = past.explained.as_ref().is_some_and(|found| found.contradiction.contains(&index));
         let look = match (span.what, span.answer) {
             (What::Fault, _) if span.outage == Some(Outage::Down) => "down",
             (What::Fault, _) => "fault",
             (What::Operation, _) if is_wrong => "contradicts",
+            (What::Operation, _) if missing.contains(&index) => "missing",
             (What::Operation, _) if index % stride != 0 => continue,
             (What::Operation, Answer::Returned) => "succeeded",
             (What::Operation, Answer::Failed) => "refused",
             (What::Operation, Answer::Unknown) => "unanswered",
+            (What::State, _) if span.is_leader => "leader",
             (What::State | What::Exit, _) => continue,
         };
         bars.push(bar(span, look, span.last.unwrap_or(end)));

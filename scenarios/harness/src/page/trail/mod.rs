@@ -1,9 +1,13 @@
 //! Follows the values of a failed assertion through the logs and messages of all nodes.
 //!
 //! A *trail* lists where one value was mentioned, the faults that probably disrupted its processing, and the
-//! last step before each of those faults. It is a heuristic, and never affects a verdict.
+//! last step before each of those faults. It is a heuristic, and never affects a verdict. For a violated history,
+//! [`disputed`] builds a trail from its operations and from the copies of the value that they disagree about.
 
 mod actions;
+mod copies;
+mod disputed;
+mod operations;
 mod rows;
 mod suspects;
 mod values;
@@ -12,6 +16,7 @@ use serde::Serialize;
 use stormglass_checker::Sort;
 
 use self::actions::{Action, Transfer, actions};
+pub(super) use self::disputed::disputed_trail;
 pub(super) use self::rows::Row;
 use self::rows::rows;
 use super::cluster::logs::Entry;
@@ -31,12 +36,18 @@ const MAX_MENTIONS: usize = 500;
 /// its last log entries.
 const LAST_LINES: usize = 3;
 
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 pub(super) struct Trail {
     /// The value being followed. If the failure names no value, this is `None` and the trail shows
     /// only the last faults.
     pub(super) value: Option<String>,
     pub(super) rows: Vec<Row>,
+    /// The heading of the trail of a violated history.
+    pub(super) title: Option<String>,
+    /// Whether the value was found in a message or a file.
+    pub(super) has_copies: bool,
+    /// What the search could not show.
+    pub(super) note: Option<String>,
 }
 
 /// Returns a trail for each value in the failure messages that can be traced through the run, the
@@ -52,7 +63,7 @@ pub(super) fn trails(run: &Run<'_, '_>, logs: &[Entry], identities: &[Identity])
     let mut trails = Vec::from_iter(found.take(MAX_TRAILS));
     if trails.is_empty() && is_of_client {
         let rows = rows(run, &actions, &[], &suspects::latest(run), None);
-        trails.extend((!rows.is_empty()).then_some(Trail { value: None, rows }));
+        trails.extend((!rows.is_empty()).then_some(Trail { rows, ..Trail::default() }));
     }
     trails
 }
@@ -127,5 +138,9 @@ fn follow(run: &Run<'_, '_>, actions: &[Action], value: &str) -> Option<Trail> {
     };
     let work = &mentions[..mentions.len() - mentions.iter().rev().take_while(is_read).count()];
     let suspects = suspects::of_value(run, actions, work, value);
-    Some(Trail { value: Some(value.to_owned()), rows: rows(run, actions, &mentions, &suspects, Some(value)) })
+    Some(Trail {
+        value: Some(value.to_owned()),
+        rows: rows(run, actions, &mentions, &suspects, Some(value)),
+        ..Trail::default()
+    })
 }

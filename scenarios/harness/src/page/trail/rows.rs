@@ -43,14 +43,14 @@ pub(in crate::page) struct Row {
     pub(in crate::page) is_shown: bool,
     #[serde(skip)]
     pub(in crate::page) event: usize,
-    level: Level,
-    rank: Rank,
+    pub(super) level: Level,
+    pub(super) rank: Rank,
 }
 
 /// Why a row is in a trail, from the least important reason to the most important one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-enum Rank {
+pub(super) enum Rank {
     /// The row repeats the text of an earlier row from the same node.
     Repetition,
     /// The row is a reply that repeats the value from its request.
@@ -60,6 +60,11 @@ enum Rank {
     Notable,
     LastStep,
     Fault,
+    /// The last copy of the value on a server, or the last durable one, is removed.
+    Removal,
+    Operation,
+    /// The row is an operation that shows the anomaly.
+    Contradiction,
 }
 
 /// Builds the rows of a trail in chronological order. `mentions` must be in that order too.
@@ -135,6 +140,21 @@ pub(super) fn rows(
 }
 
 impl Row {
+    pub(super) fn new(run: &Run<'_, '_>, event: usize, node: usize, rank: Rank, text: String) -> Row {
+        let at = run.trace.events[event].at;
+        Row {
+            at,
+            event,
+            node,
+            to: None,
+            text,
+            remarks: Vec::new(),
+            is_shown: false,
+            level: Level::Info,
+            rank,
+        }
+    }
+
     fn of(run: &Run<'_, '_>, action: &Action, value: Option<&str>) -> Row {
         let at = run.trace.events[action.event].at;
         let fate = action.transfer.and_then(|transfer| match transfer.arrived {
@@ -146,15 +166,10 @@ impl Row {
             }
         });
         Row {
-            at,
-            event: action.event,
-            node: action.node,
             to: action.transfer.map(|transfer| transfer.to),
-            text: excerpt(&action.text, value),
             remarks: Vec::from_iter(fate),
-            is_shown: false,
             level: action.level,
-            rank: Rank::Mention,
+            ..Row::new(run, action.event, action.node, Rank::Mention, excerpt(&action.text, value))
         }
     }
 }

@@ -20,19 +20,22 @@ function trailItem({ at, node, to, text, remarks, level, rank }) {
 
 function showTrail(trail, showsAll = false) {
   currentTrail = trail;
-  const choice = other => element('button', { 'aria-pressed': String(other === trail), click: () => showTrail(other) }, other.value);
+  const choice = other => element('button', { 'aria-pressed': String(other === trail), click: () => showTrail(other) }, other.value ?? other.title);
   const rows = trail.rows.filter(row => showsAll || row.is_shown);
   const rest = trail.rows.length - rows.length;
   const more = rest ? element('button', { class: 'more', click: () => showTrail(trail, true) }, `Show ${plural(rest, 'more row')}`) : null;
-  const heading = trail.value ? ['What happened to', ...data.cluster.trails.map(choice)] : ['The last faults before the failure'];
+  const others = timeline.trails.filter(other => other !== trail);
+  const heading = trail.title ? [trail.title, ...others.map(choice)] : trail.value ? ['What happened to', ...timeline.trails.map(choice)] : ['The last faults before the failure'];
   $('trail').replaceChildren(element('h2', {}, ...heading, more), ...rows.map(trailItem));
+  $('trail').classList.toggle('dispute', Boolean(trail.title));
+  if (trail.note) $('trail').append(element('small', {}, trail.note));
   drawLanes();
 }
 
 // Puts the failed tests and their assertions into the head, and folds the program's output.
 function showFailures() {
   const MOST = 3;
-  const values = data.cluster.trails.map(trail => trail.value);
+  const values = timeline.trails.map(trail => trail.value);
   const item = ({ title, message }) => element('div', {}, title, message ? element('code', { title: message }, ...underlined(message, values)) : null);
   const rest = data.failures.length - MOST;
   $('title').replaceChildren(...data.failures.slice(0, MOST).map(item));

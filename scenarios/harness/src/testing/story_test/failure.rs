@@ -151,7 +151,8 @@ impl Failure {
         let mut lines = Vec::from_iter(summary.map(|summary| format!("all it takes: {summary}")));
         let folder = tempfile::tempdir()?;
         let file = folder.path().join("trace.jsonl");
-        let traced = Unit { trace: Some(file.clone()), ..self.unit.clone() };
+        let follows = self.outcome.disputed_value.clone();
+        let traced = Unit { trace: Some(file.clone()), follows, ..self.unit.clone() };
         let traced = settings.limits.pool(1).run_all(vec![traced])?.remove(0);
         // Only this run says where threads wait.
         if traced.digest.is_some() && traced.digest == self.outcome.digest {

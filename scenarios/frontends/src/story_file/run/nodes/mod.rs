@@ -287,6 +287,7 @@ impl Node {
         let mut start = self.start.get();
         start.has_printed_ready |= has(&self.member.ready);
         if has(&self.member.leader) {
+            self.run.stage.show_leader(self.id);
             start.printed_leader_at = Some(self.run.world.now());
         }
         self.start.set(start);

@@ -103,14 +103,18 @@ impl Node {
     /// Returns the last time at which the node met its `leader` condition.
     pub(super) async fn leads_since(&self) -> Option<Duration> {
         let runs = matches!(self.run.stage.fault_of(self.id), None | Some(Kind::Stalls | Kind::SlowNodes));
+        let leads_now = || {
+            self.run.stage.show_leader(self.id);
+            self.run.world.now()
+        };
         match self.member.leader.as_ref().filter(|_| runs)? {
             Condition::Text(text) => {
                 match Endpoint::parse(text, self.name()).filter(|it| it.path.is_some()) {
-                    Some(url) if self.probe(&url, LEADER_TIMEOUT).await.is_ok() => Some(self.run.world.now()),
+                    Some(url) if self.probe(&url, LEADER_TIMEOUT).await.is_ok() => Some(leads_now()),
                     _ => self.start.get().printed_leader_at,
                 }
             }
-            test => self.passes(test, LEADER_TIMEOUT).await.then(|| self.run.world.now()),
+            test => self.passes(test, LEADER_TIMEOUT).await.then(leads_now),
         }
     }
 

@@ -10,7 +10,7 @@ use stormglass_checker::workloads::{Operation, Outcome};
 use crate::cluster::engine::availability::{self, Attempt, Ending};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verb {
+pub(crate) enum Verb {
     /// Returns the whole value of its key.
     Read,
     /// Returns or consumes part of the state without storing data, like `contains` or `dequeue`.
@@ -42,14 +42,14 @@ impl Verb {
 }
 
 /// An operation on one key, or one step of a transaction.
-pub(super) struct Access<'a> {
-    pub(super) key: Option<String>,
-    pub(super) verb: Verb,
+pub(crate) struct Access<'a> {
+    pub(crate) key: Option<String>,
+    pub(crate) verb: Verb,
     /// The argument, or the result of a read.
-    pub(super) value: &'a Value,
+    pub(crate) value: &'a Value,
 }
 
-pub(super) fn accesses(operation: &Operation) -> Vec<Access<'_>> {
+pub(crate) fn accesses(operation: &Operation) -> Vec<Access<'_>> {
     fn step(step: &Value) -> Option<Access<'_>> {
         let [verb, key, rest @ ..] = step.items()? else { return None };
         Some(Access {
@@ -68,7 +68,7 @@ pub(super) fn accesses(operation: &Operation) -> Vec<Access<'_>> {
 }
 
 /// Converts a value to a string for loose comparison: 4 and "4" give the same string.
-pub(super) fn canonical(value: &Value) -> String {
+pub(crate) fn canonical(value: &Value) -> String {
     match value {
         Value::List(_) | Value::Set(_) | Value::Map(_) => value.to_json(),
         _ => value.text().unwrap_or_default(),

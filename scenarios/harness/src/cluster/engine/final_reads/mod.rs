@@ -1,7 +1,7 @@
 //! Finds the acknowledged writes that the final reads miss, for the consistency levels that allow stale reads.
 #![expect(missing_docs, reason = "only the front ends use it")]
 
-mod access;
+pub(crate) mod access;
 mod balances;
 mod ledger;
 
@@ -26,6 +26,8 @@ pub struct Anomaly {
     pub cases: usize,
     /// One case in words.
     pub sentence: String,
+    /// The operations of that case, as indices into the history.
+    pub operations: Vec<usize>,
 }
 
 /// One client's final read of a key, and the acknowledged writes that are missing from it.
@@ -89,7 +91,9 @@ pub fn find(ledger: &Ledger, history: &[Operation], clients: &ClientNames) -> Op
         clients.show(*client),
         brief(&read.value.to_json())
     );
-    Some(Anomaly { kind, cases, sentence })
+    let has_read = |it: &Operation| accesses(it).iter().any(|access| std::ptr::eq(access.value, read.value));
+    let operations = writes.first().copied().into_iter().chain(history.iter().rposition(has_read)).collect();
+    Some(Anomaly { kind, cases, sentence, operations })
 }
 
 /// Truncates and escapes text from the history, so that it fits into a one-line message.

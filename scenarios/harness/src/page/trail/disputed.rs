@@ -1,0 +1,276 @@
+//! The trail of a violated history: its contradicting operations, the copies of the disputed value, and the faults,
+//! elections and log lines between them.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
+use stormglass_checker::Sort;
+
+use super::Trail;
+use super::copies::Copies;
+use super::operations::{Operation, operations, servers};
+use super::rows::{Rank, Row};
+use crate::dispute::{Dispute, Disputed};
+use crate::outcome::Profile;
+use crate::page::cluster::key_lines::{self, Window};
+use crate::page::cluster::logs::Entry;
+use crate::page::explained::Explained;
+use crate::page::spans::{Outage, Span, What};
+use crate::page::steps::{Run, describe_fault};
+use crate::page::trace::Kind;
+use crate::page::words::cut;
+use crate::report::with_aliases;
+
+/// The maximum number of rows that are shown at first, and of all rows.
+const SHOWN: usize = 15;
+const MAX_ROWS: usize = 200;
+
+/// The steps of a server within this many nanoseconds share a row, up to this many bytes of text.
+const TOGETHER: u64 = 50_000_000;
+const MAX_JOINED: usize = 130;
+
+/// A warning within this many nanoseconds of a removal is quoted with it.
+const NEAR: u64 = 200_000_000;
+
+/// The part of a run in which the anomaly arose.
+struct Scene<'a> {
+    run: &'a Run<'a, 'a>,
+    /// The events from the write to the first wrong read.
+    events: RangeInclusive<usize>,
+    /// The servers that answered these two operations, or that lost a copy.
+    suspects: BTreeSet<usize>,
+    /// The times at which they did.
+    moments: Vec<u64>,
+}
+
+/// Rows of one kind, the most telling first. The first `reserved` are preferred to the further rows of other kinds.
+struct Group {
+    rows: Vec<Row>,
+    reserved: usize,
+}
+
+pub(in crate::page) fn disputed_trail(
+    run: &Run<'_, '_>,
+    logs: &[Entry],
+    profile: Option<Profile>,
+) -> Option<Trail> {
+    // The history may be wrong besides the failure that the report is about.
+    let explained = &Explained::of(run.trace, run.spans)?;
+    let disputed = explained.dispute.disputed.as_ref();
+    let name = disputed.map(|it| cut(&with_aliases(&it.value), 40)).unwrap_or_default();
+    let copies = Copies::of(run, &name, disputed.map_or(0, |it| it.since));
+    let operations = operations(run, explained, &copies, &name);
+    let servers = servers(run);
+    let mut steps = copies.transfers(&servers);
+    steps.extend(copies.changes());
+    let scene = Scene::of(run, &operations, &steps)?;
+    let mut repeats = Vec::from_iter(steps.extract_if(.., |row| row.rank == Rank::Repetition));
+    let mut steps = joined(steps, &operations);
+    let mut removals = Vec::from_iter(steps.extract_if(.., |row| row.rank == Rank::Removal));
+    removals.iter_mut().for_each(|row| row.remarks.extend(warning_near(logs, row)));
+    steps.sort_by_key(|row| (row.rank == Rank::Mention, !scene.events.contains(&row.event)));
+    let mut faults = scene.faults(&servers);
+    // The row of a removal already names the power loss or the wipe that caused it.
+    repeats.extend(
+        faults.extract_if(.., |fault| removals.iter().any(|it| (it.node, it.at) == (fault.node, fault.at))),
+    );
+    let mut lines = scene.log_lines(logs);
+    lines.retain(|line| !removals.iter().flat_map(|it| &it.remarks).any(|it| *it == line.text));
+    for row in removals.iter_mut().chain(&mut lines) {
+        row.remarks.extend(scene.other_leader(row));
+    }
+    let is_central = |it: &Operation<'_>| {
+        it.is_write || it.row.rank == Rank::Contradiction && (it.is_reading || disputed.is_none())
+    };
+    let (central, others): (Vec<_>, Vec<_>) = operations.into_iter().partition(is_central);
+    let [central, others] = [central, others].map(|it| Vec::from_iter(it.into_iter().map(|it| it.row)));
+    let mut rows = choose([
+        Group { rows: central, reserved: SHOWN },
+        Group { rows: removals, reserved: 3 },
+        Group { rows: steps, reserved: 3 },
+        Group { rows: faults, reserved: 2 },
+        Group { rows: scene.elections(), reserved: 1 },
+        Group { rows: lines, reserved: 2 },
+        Group { rows: others, reserved: 1 },
+    ]);
+    rows.extend(repeats);
+    rows.truncate(MAX_ROWS);
+    rows.order_by_key(|row| row.event);
+    let title = match disputed {
+        Some(it) if it.value != name && it.is_distinctive => {
+            format!("What happened to {name}, short for {}", it.value)
+        }
+        Some(Disputed { key: Some(key), .. }) => {
+            format!("What happened to the value {name} of key {}", cut(key, 40))
+        }
+        Some(_) => format!("What happened to the value {name}"),
+        None => "The operations that contradict each other".to_owned(),
+    };
+    let note = note(&explained.dispute, &copies, &name, profile);
+    Some(Trail {
+        value: disputed.map(|_| name.clone()),
+        rows,
+        title: Some(title),
+        has_copies: !run.trace.sightings.is_empty(),
+        note,
+    })
+}
+
+/// Returns all rows, beginning with those that are shown. After their reserved rows, the groups take turns.
+fn choose<const N: usize>(groups: [Group; N]) -> Vec<Row> {
+    let mut ranked = Vec::new();
+    for Group { rows, reserved } in groups {
+        ranked.extend((1_usize..).map(|place| place.saturating_sub(reserved)).zip(rows));
+    }
+    ranked.sort_by_key(|(turn, _)| *turn);
+    ranked.into_iter().enumerate().map(|(place, (_, row))| Row { is_shown: place < SHOWN, ..row }).collect()
+}
+
+/// Joins the consecutive steps of each server, unless an operation ends between them.
+fn joined(mut steps: Vec<Row>, operations: &[Operation<'_>]) -> Vec<Row> {
+    steps.sort_by_key(|row| row.event);
+    let mut rows: Vec<Row> = Vec::new();
+    for step in steps {
+        let continues = |row: &&mut Row| {
+            row.rank.max(step.rank) != Rank::Removal
+                && step.at.abs_diff(row.at) <= TOGETHER
+                && row.text.len() + step.text.len() <= MAX_JOINED
+                && !operations.iter().any(|it| (row.event..=step.event).contains(&it.row.event))
+        };
+        match rows.iter_mut().rfind(|row| row.node == step.node).filter(continues) {
+            Some(row) => {
+                row.text.push_str(&format!("; {}", step.text));
+                row.rank = row.rank.max(step.rank);
+            }
+            None => rows.push(step),
+        }
+    }
+    rows
+}
+
+fn warning_near(logs: &[Entry], row: &Row) -> Option<String> {
+    let near = logs.iter().filter(|it| it.node == row.node && it.at.abs_diff(row.at) <= NEAR);
+    near.filter(|it| key_lines::tells_of_loss(it)).min_by_key(|it| it.at.abs_diff(row.at)).map(quoted)
+}
+
+fn quoted(entry: &Entry) -> String {
+    format!("logs: {}", cut(&entry.message, 140))
+}
+
+impl<'a> Scene<'a> {
+    fn of(run: &'a Run<'a, 'a>, operations: &[Operation<'_>], steps: &[Row]) -> Option<Scene<'a>> {
+        let has_wrong_read = operations.iter().any(|it| it.is_first_wrong);
+        let central = operations.iter().filter(|it| it.is_write || it.is_first_wrong || !has_wrong_read);
+        let removals = steps.iter().filter(|row| row.rank == Rank::Removal);
+        // What makes a single operation wrong may lie anywhere before it.
+        let start = central.clone().map(|it| it.span.first).min().filter(|_| central.clone().count() > 1);
+        Some(Scene {
+            run,
+            events: start.unwrap_or(0)..=central.clone().map(|it| it.row.event).max()?,
+            suspects: central
+                .clone()
+                .filter_map(|it| it.server)
+                .chain(removals.clone().map(|it| it.node))
+                .collect(),
+            moments: central.map(|it| it.row.at).chain(removals.map(|it| it.at)).collect(),
+        })
+    }
+
+    fn at(&self, event: usize) -> u64 {
+        self.run.trace.events[event].at
+    }
+
+    /// Returns the time between a span and the nearest moment.
+    fn distance(&self, span: &Span) -> Option<u64> {
+        let (from, until) = (self.at(span.first), span.last.map_or(u64::MAX, |last| self.at(last)));
+        self.moments.iter().map(|at| from.saturating_sub(*at).max(at.saturating_sub(until))).min()
+    }
+
+    fn faults(&self, servers: &BTreeSet<usize>) -> Vec<Row> {
+        let run = self.run;
+        let earlier = run.spans.iter().filter(|it| it.what == What::Fault && it.first <= *self.events.end());
+        let is_over = |it: &Span| it.last.is_some_and(|last| last < *self.events.start());
+        let is_outage = |it: &Span| match run.trace.events[it.first].kind {
+            Kind::Node => true,
+            Kind::Note => it.last != Some(it.first),
+            _ => it.outage.is_some(),
+        };
+        // The state of a server at the write may stem from its last outage before it.
+        let last_outages = Vec::from_iter(self.suspects.iter().filter_map(|node| {
+            earlier.clone().rfind(|it| it.node == *node && is_over(it) && is_outage(it)).map(|it| it.first)
+        }));
+        let mut faults = Vec::from_iter(
+            earlier.filter(|it| run.is_reduced || !is_over(it) || last_outages.contains(&it.first)),
+        );
+        faults.order_by_key(|it| {
+            let is_related = self.suspects.contains(&it.node) || it.outage == Some(Outage::CutOff);
+            (!servers.contains(&it.node), is_over(it), !is_outage(it), !is_related, self.distance(it))
+        });
+        let rows = faults
+            .into_iter()
+            .map(|it| Row::new(run, it.first, it.node, Rank::Fault, describe_fault(run, it)));
+        let mut seen = BTreeSet::new();
+        rows.filter(|row| seen.insert(row.text.clone())).collect()
+    }
+
+    /// Names the leader at the time of a row, if that is another server, which may have given the order.
+    fn other_leader(&self, row: &Row) -> Option<String> {
+        let leader = self.run.spans.iter().rfind(|it| it.is_leader && it.first < row.event)?;
+        let is_news = leader.node != row.node && leader.last.is_none_or(|last| last > row.event);
+        is_news.then(|| format!("{} is the latest leader", self.run.trace.called(leader.node)))
+    }
+
+    /// Returns the changes of the leader, beginning with the last one before the scene if it deposed a suspect.
+    fn elections(&self) -> Vec<Row> {
+        let mut leaders =
+            Vec::from_iter(self.run.spans.iter().filter(|it| it.is_leader && it.first <= *self.events.end()));
+        leaders.dedup_by_key(|it| it.node);
+        let earlier = leaders.partition_point(|it| it.first < *self.events.start());
+        let deposes_suspect = earlier > 1 && self.suspects.contains(&leaders[earlier - 2].node);
+        leaders.drain(..earlier - usize::from(deposes_suspect));
+        leaders.order_by_key(|it| self.distance(it));
+        let row = |it: &Span| {
+            Row::new(self.run, it.first, it.node, Rank::Mention, format!("is now the {}", it.text))
+        };
+        leaders.into_iter().map(row).collect()
+    }
+
+    fn log_lines(&self, logs: &[Entry]) -> Vec<Row> {
+        let window =
+            Window { first_fault: self.at(*self.events.start()), violation: self.at(*self.events.end()) };
+        let logs = &logs[..logs.partition_point(|it| it.event <= *self.events.end())];
+        let mut lines =
+            Vec::from_iter(key_lines::choose(logs, &[], window).into_iter().map(|index| &logs[index]));
+        lines.order_by_key(|it| Reverse((key_lines::tells_of_loss(it), self.suspects.contains(&it.node))));
+        let row = |it: &Entry| Row {
+            level: it.level,
+            ..Row::new(self.run, it.event, it.node, Rank::Mention, quoted(it))
+        };
+        lines.into_iter().map(row).collect()
+    }
+}
+
+/// Says which half of the trail is missing, and why.
+fn note(dispute: &Dispute, copies: &Copies<'_>, name: &str, profile: Option<Profile>) -> Option<String> {
+    if !dispute.disputed.as_ref()?.is_distinctive {
+        let setting = match profile? {
+            Profile::Cluster => "values = \"distinctive\" in [workload]",
+            Profile::Linked | Profile::Executables => "Workload::distinctive_values()",
+            Profile::Command | Profile::Maelstrom => return None,
+        };
+        return Some(format!(
+            "To follow a value through messages and files, write long, unique values: {setting}"
+        ));
+    }
+    let (place, reason) = match (copies.messages.is_empty(), copies.files.is_empty()) {
+        _ if !dispute.is_searched => return None,
+        (false, false) => return None,
+        (true, true) => ("message or file", ""),
+        (true, false) => ("message", ""),
+        (false, true) => ("file", "kept only in memory, "),
+    };
+    Some(format!(
+        "{name} was found in no {place}: it may be {reason}encrypted, compressed or encoded otherwise"
+    ))
+}

@@ -1,0 +1,31 @@
+//! Short names for distinctive values: `v12` is the twelfth value that a run has generated.
+
+use crate::cluster::engine::values::serial_of;
+
+/// Every number in the range of distinctive values has a serial number. A high one is taken for some other number.
+const MAX_SERIAL: u64 = 50_000;
+
+pub(crate) fn with_aliases(text: &str) -> String {
+    let is_separator = |c: char| !c.is_ascii_alphanumeric();
+    let mut shorter = String::with_capacity(text.len());
+    for part in text.split_inclusive(is_separator) {
+        let word = part.trim_end_matches(is_separator);
+        match word.parse().ok().and_then(serial_of).filter(|serial| (1..MAX_SERIAL).contains(serial)) {
+            Some(serial) => shorter.push_str(&format!("v{serial}{}", &part[word.len()..])),
+            None => shorter.push_str(part),
+        }
+    }
+    shorter
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::engine::values::distinctive;
+
+    #[test]
+    fn other_numbers_keep_their_digits() {
+        let text = format!("[{},{}…] at 1577836800 of 1073741824", distinctive(1), distinctive(12));
+        assert_eq!(with_aliases(&text), "[v1,v12…] at 1577836800 of 1073741824");
+    }
+}

@@ -1,0 +1,55 @@
+//! The last lines of a trace, which have what the checks at the end of the run have kept.
+
+use serde::Serialize;
+use serde_json::json;
+use stormglass_checker::export::Export;
+
+use super::Unit;
+use crate::dispute::Dispute;
+use crate::outcome::{RunResult, Violation};
+use crate::support::file_kind::HISTORY_HEADER;
+use crate::support::shell::shell_word;
+use crate::support::terminal::printable;
+
+#[derive(Serialize)]
+struct OrderLine {
+    at: u64,
+    node: &'static str,
+    event: &'static str,
+    cause: u64,
+    #[serde(flatten)]
+    dispute: Dispute,
+}
+
+pub(super) fn finish(
+    unit: &Unit,
+    outcome: &mut RunResult,
+    trace: Option<&mut Vec<u8>>,
+    dispute: Option<Dispute>,
+    history: Option<String>,
+) {
+    let dispute = dispute.filter(|_| !outcome.failures.is_empty());
+    let is_secondary =
+        outcome.failures.len() > 1 && !outcome.violation().is_some_and(Violation::is_of_history);
+    outcome.disputed_value = dispute.as_ref().and_then(Dispute::searchable_value);
+    let Some(trace) = trace else { return };
+    let is_searched = unit.follows.is_some() && unit.follows == outcome.disputed_value;
+    let dispute = dispute.map(|dispute| Dispute { is_secondary, is_searched, ..dispute });
+    let order = dispute.map(|dispute| {
+        json!(OrderLine { at: outcome.at_ns, node: "world", event: "order", cause: 0, dispute })
+    });
+    for line in order.into_iter().chain(history.map(|history| json!({"history": history}))) {
+        trace.extend(format!("{line}\n").bytes());
+    }
+}
+
+/// Returns the file for `--history` of a story in Rust.
+pub(super) fn history_file(Export { arguments, lines, calls, .. }: Export) -> String {
+    let arguments = arguments.unwrap_or_else(|| vec!["--model-program".into(), "PROGRAM".into()]);
+    let arguments = Vec::from_iter(arguments.iter().map(|it| shell_word(it))).join(" ");
+    let arguments = printable(&arguments).replace('\n', " ");
+    let ending = json!({"complete": true, "operations": calls.len()});
+    format!(
+        "{HISTORY_HEADER}1, virtual nanoseconds\n#: {ending}\n# stormglass check FILE {arguments}\n{lines}"
+    )
+}
