@@ -26,7 +26,7 @@ pub struct GeneratedWorkload {
 
 /// Lists the generated workloads.
 pub fn generated_workloads() -> Vec<GeneratedWorkload> {
-    let describe = |&Generated { checker, mix, verbs }: &Generated| {
+    let describe = |&Generated { checker, mix, .. }: &Generated| {
         let mut levels = checker.levels();
         // Offer the levels with session guarantees only for `Mix::Registers`, because checking them
         // needs registers in which each written value is unique.
@@ -37,7 +37,7 @@ pub fn generated_workloads() -> Vec<GeneratedWorkload> {
             levels: levels.into_iter().map(|level| level.name()).collect(),
             has_keys: mix.has_keys(),
             has_state: mix.has_state(),
-            in_story_files: verbs.is_some(),
+            in_story_files: true,
             in_maelstrom: crate::maelstrom::has_workload(checker),
         }
     };

@@ -12,9 +12,8 @@ pub(crate) struct Generated {
     pub(crate) checker: BuiltIn,
     /// Which kinds of operation are generated, both during the run and for the final reads.
     pub(crate) mix: Mix,
-    /// The operation names that are sent to a story file's adapter, or `None` if only
-    /// `stormglass maelstrom` supports the workload.
-    pub(crate) verbs: Option<Verbs>,
+    /// The operation names that are sent to a story file's adapter.
+    pub(crate) verbs: Verbs,
 }
 
 /// The names of a workload's read and write operations, such as `get` and `put`.
@@ -25,11 +24,11 @@ pub(crate) struct Verbs {
 }
 
 const fn model(model: Against, mix: Mix, read: &'static str, write: &'static str) -> Generated {
-    Generated { checker: BuiltIn::Model(model), mix, verbs: Some(Verbs { read, write }) }
+    Generated { checker: BuiltIn::Model(model), mix, verbs: Verbs { read, write } }
 }
 
 const fn workload(workload: Workload, mix: Mix, read: &'static str, write: &'static str) -> Generated {
-    Generated { checker: BuiltIn::Workload(workload), mix, verbs: Some(Verbs { read, write }) }
+    Generated { checker: BuiltIn::Workload(workload), mix, verbs: Verbs { read, write } }
 }
 
 pub(crate) const WORKLOADS: &[Generated] = &[
@@ -56,7 +55,7 @@ pub(crate) const WORKLOADS: &[Generated] = &[
     workload(Workload::TxnRwRegister, Mix::RwRegister, "txn", "txn"),
     workload(Workload::UniqueIds, Mix::UniqueIds, "generate", "generate"),
     workload(Workload::Echo, Mix::Echo, "echo", "echo"),
-    Generated { checker: BuiltIn::Workload(Workload::Kafka), mix: Mix::Kafka, verbs: None },
+    workload(Workload::Kafka, Mix::Kafka, "poll", "send"),
 ];
 
 impl Generated {

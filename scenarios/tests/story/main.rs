@@ -3,7 +3,9 @@
 #![cfg(all(target_os = "linux", not(target_feature = "crt-static")))]
 
 mod budgets;
+mod cluster_inputs;
 mod cluster_sabotage;
+mod cluster_workloads;
 mod clusters;
 mod commands;
 mod editions;

@@ -12,6 +12,7 @@ pub use stormglass_harness::internal::cluster::final_reads::{
     Coverage, Ledger, READ_BACK_CLAIM, attempt_of, changes, is_refusal, observes,
 };
 use stormglass_harness::internal::cluster::final_reads::{Data, WriteOrder, find};
+use stormglass_harness::internal::cluster::logs;
 
 use super::{Against, AnomalyClass, CheckSpec, Conclusion, Level, Report};
 
@@ -27,7 +28,9 @@ impl CheckSpec {
     /// notices every lost write, or if the kind is unknown.
     pub(super) fn read_back_data(&self) -> Option<Data> {
         match self.own_workload() {
-            Some(Workload::Set | Workload::SetFull | Workload::GSet | Workload::Broadcast) => {
+            Some(
+                Workload::Set | Workload::SetFull | Workload::GSet | Workload::Broadcast | Workload::Kafka,
+            ) => {
                 return Some(Data::Elements);
             }
             Some(Workload::Bank) => return Some(Data::Balances),
@@ -83,6 +86,8 @@ impl CheckSpec {
         clients: &ClientNames,
         replicas: Replicas,
     ) {
+        let sets = (self.own_workload() == Some(Workload::Kafka)).then(|| logs::as_sets(history));
+        let history = sets.as_deref().unwrap_or(history);
         let Some(anomaly) = self.ledger(history).and_then(|ledger| find(&ledger, history, clients)) else {
             return;
         };

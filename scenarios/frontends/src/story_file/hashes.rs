@@ -15,7 +15,7 @@ const BLOCK: u64 = 4096;
 
 pub(super) fn of(setup: &Setup) -> Hashes {
     let mut hashes = Hashes::from([("story".to_owned(), hash_text(&setup.text[..]))]);
-    for member in setup.nodes.iter().chain(&setup.clients) {
+    for member in setup.variants().flat_map(|it| it.nodes.iter().chain(&it.clients)) {
         hashes.extend(member.base.iter().map(|base| (format!("image {}", base.image), base.digests.clone())));
         let sources = member.base.iter().flat_map(|base| &base.sources);
         for source in sources.filter(|it| !recording::is_installed(&it.path)) {

@@ -16,6 +16,7 @@ mod record;
 mod run;
 mod schema;
 mod services;
+mod settings;
 mod setup;
 mod spelling;
 mod templates;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
+use stormglass_harness::cluster::Feature;
 use stormglass_harness::internal::cluster::values::Values;
 use stormglass_harness::internal::duration;
 use stormglass_harness::weather::Kind;
@@ -14,6 +15,7 @@ use stormglass_sim::fs::FileSystem;
 use toml::Spanned;
 
 use super::failover::FailoverTable;
+use super::settings::{Reading, Settings};
 use crate::base::Base;
 
 /// The version of the format.
@@ -64,6 +66,11 @@ pub(super) struct File {
     /// The nodes that run your own code. Most seeds then strike only the other servers, and `restart`
     /// does not cover programming errors.
     pub(super) application: Option<Spanned<Vec<String>>>,
+    /// Lists of values from which each run draws one, for the placeholder `{setting NAME}`.
+    #[serde(default, rename = "settings")]
+    _settings: BTreeMap<String, Vec<toml::Value>>,
+    #[serde(skip)]
+    pub(super) drawn: Settings,
     /// The servers under test, into which faults are injected.
     #[serde(default)]
     pub(super) node: Vec<Group>,
@@ -129,6 +136,8 @@ pub(super) struct Group {
     pub(super) ready: Option<Spanned<Condition>>,
     /// The port, URL, log text or command that shows that a node is the leader.
     pub(super) leader: Option<Spanned<Condition>>,
+    /// A command that prints the data of this node. All copies must come to print the same after the storm.
+    pub(super) state: Option<Words>,
     /// The command that replaces `run` after an `upgrades` fault.
     pub(super) upgrade: Option<Words>,
     /// The named commands that a `commands` fault can run on this node.
@@ -292,6 +301,8 @@ pub(super) struct WorkloadTable {
     pub(super) steady: bool,
     /// The values that are written: "small" (the default), or "distinctive", which can be found in network and disk bytes.
     pub(super) values: Option<Values>,
+    /// What the adapters of the model `kv` support besides get and put.
+    pub(super) supports: Option<Spanned<Vec<Feature>>>,
 }
 
 /// What is wrong with a file, and at which of its bytes.
@@ -355,6 +366,10 @@ impl<'de> Deserialize<'de> for Time {
 
 /// Parses a story file. An error begins with `name` and, if it is known, the line.
 pub(super) fn parse(name: &str, bytes: &[u8]) -> Result<File, String> {
+    parse_for(name, bytes, Reading::FirstValues)
+}
+
+pub(super) fn parse_for(name: &str, bytes: &[u8], reading: Reading<'_>) -> Result<File, String> {
     if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") || bytes.contains(&0) {
         return Err(format!("{name}: it is UTF-16, or no text; save it as UTF-8"));
     }
@@ -372,9 +387,11 @@ pub(super) fn parse(name: &str, bytes: &[u8]) -> Result<File, String> {
     };
     let mut document = toml::de::DeTable::parse(&text).map_err(located)?;
     super::spelling::normalize(document.get_mut(), &text).map_err(|mistake| mistake.message(name, bytes))?;
+    let drawn = Settings::apply(document.get_mut(), &text, reading)
+        .map_err(|mistake| mistake.message(name, bytes))?;
     let file = File::deserialize(toml::Deserializer::from(document)).map_err(located)?;
     match file.format {
-        None | Some(FORMAT) => Ok(file),
+        None | Some(FORMAT) => Ok(File { drawn, ..file }),
         Some(format) => Err(format!("{name}: format {format}, this version reads format {FORMAT}")),
     }
 }

@@ -8,6 +8,7 @@ use toml::Spanned;
 
 use super::member::value;
 use super::schema::{self, File, Group, Mistake, Phase, forbid};
+use super::settings::{Reading, Sizes};
 use super::setup::{MAX_COUNT, text_of};
 use super::templates;
 use crate::base::{Milestone, Selection, Services};
@@ -21,9 +22,13 @@ const SUBNET: Ipv4Addr = Ipv4Addr::new(172, 18, 0, 0);
 const WORLD: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
 
 /// Parses a story file or a Compose file, and reads what it names.
-pub(super) fn parse(name: &str, text: &[u8], folder: &Path) -> Result<File, String> {
+pub(super) fn parse(name: &str, text: &[u8], folder: &Path, sizes: &Sizes) -> Result<File, String> {
     let is_compose = !name.to_lowercase().ends_with(".toml");
-    let mut file = schema::parse(name, if is_compose { DEFAULT_STORY.as_bytes() } else { text })?;
+    let mut file = schema::parse_for(
+        name,
+        if is_compose { DEFAULT_STORY.as_bytes() } else { text },
+        Reading::Runs(sizes),
+    )?;
     let places = file.images.iter().map(|(name, place)| (name.clone(), place.get_ref().clone()));
     let mut images = Images::new(folder, places.collect());
     let path = file.compose.as_ref().map(|given| Path::new(name).with_file_name(given.get_ref()));

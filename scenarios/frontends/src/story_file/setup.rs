@@ -15,10 +15,11 @@ use super::failover::validate_failover;
 use super::faults::{Storm, positions_of};
 use super::invariants;
 use super::member::{Announces, Member, value};
-use super::operations::Generator;
 use super::operations::weights::Weights;
+use super::operations::workload_of;
 use super::placeholders::Host;
 use super::schema::{self, File, Group, Mistake, forbid};
+use super::settings::{Settings, Sizes};
 use super::templates::Templates;
 use stormglass_check::{CheckSpec, CheckTable, Spelling};
 use stormglass_harness::cluster::PartialOutages;
@@ -54,6 +55,9 @@ pub(super) struct Setup {
     pub(super) check: Option<CheckSpec>,
     pub(super) invariants: Vec<CompiledInvariant>,
     pub(super) weights: Weights,
+    pub(super) settings: Settings,
+    /// The same file with each other combination of the settings that are used as a `count`.
+    other_sizes: Vec<Setup>,
     /// The time in which a connected majority must acknowledge a write.
     pub(super) progress: Option<Duration>,
     pub(super) partial_outages: PartialOutages,
@@ -68,11 +72,23 @@ impl Setup {
         let text = inputs::read(name).map_err(|error| format!("{name}: {error}"))?;
         let path = inputs::canonicalize(name).map_err(|error| format!("{name}: {error}"))?;
         let folder = path.parent().unwrap_or(Path::new("/"));
-        let file = super::services::parse(name, &text, folder)?;
+        let first = Setup::with_sizes(name, &text, folder, &Sizes::new())?;
+        let sizes = first.settings.all_sizes();
+        let others = sizes[1..].iter().map(|sizes| Setup::with_sizes(name, &text, folder, sizes));
+        Ok(Setup { other_sizes: others.collect::<Result<_, _>>()?, ..first })
+    }
+
+    /// Returns the file with each combination of sizes.
+    pub(super) fn variants(&self) -> impl Iterator<Item = &Setup> {
+        std::iter::once(self).chain(&self.other_sizes)
+    }
+
+    fn with_sizes(name: &str, text: &[u8], folder: &Path, sizes: &Sizes) -> Result<Setup, String> {
+        let file = super::services::parse(name, text, folder, sizes)?;
         if file.node.is_empty() && file.client.is_empty() {
             return Err(format!("{name}: a story needs a [[node]] or a [[client]], with `name` and `run`"));
         }
-        Setup::new(name, &text, &file, folder).map_err(|mistake| mistake.message(name, &text))
+        Setup::new(name, text, &file, folder).map_err(|mistake| mistake.message(name, text))
     }
 
     fn new(name: &str, text: &[u8], file: &File, folder: &Path) -> Result<Setup, Mistake> {
@@ -124,6 +140,8 @@ impl Setup {
             invariants: file.invariant.iter().map(invariants::parse).collect::<Result<_, _>>()?,
             weights: Weights::new(file, check.as_ref())?,
             check,
+            settings: file.drawn.clone(),
+            other_sizes: Vec::new(),
             progress: progress.map(|given| parsed(given, duration)).transpose()?,
             partial_outages: partial_outages(file)?,
             date: file.date.as_ref().map(|given| parsed(given, date)).transpose()?,
@@ -203,7 +221,7 @@ pub(super) fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, Mis
     if file.client.is_empty() {
         return Err(Mistake::at(table, "[check] needs a [[client]] that prints its operations"));
     }
-    if let Err(why) = Generator::new(&check) {
+    if let Err(why) = workload_of(&check) {
         forbid(adapter, &why)?;
     }
     Ok(Some(check))
@@ -268,11 +286,16 @@ fn validate_node(node: &Group) -> Result<(), Mistake> {
     forbid(node.adapter.as_ref(), "`adapter` is a key of [[client]]")?;
     forbid(node.workload.as_ref(), "`workload` is a key of [[client]]")?;
     forbid(node.stdin_from.as_ref(), "`stdin-from` is a key of [[client]]")?;
+    forbid(
+        node.state.as_ref().filter(|_| node.count.is_none()),
+        "`state` compares the copies of one [[node]], so it needs `count`",
+    )?;
     validate_pace(node)
 }
 
 pub(super) fn validate_client(client: &Group) -> Result<(), Mistake> {
     forbid(client.failover.as_ref().map(|it| &it.name), "`failover` is a key of [[node]]")?;
+    forbid(client.state.as_ref(), "`state` is a key of [[node]]")?;
     forbid(client.idle.as_ref(), "`idle` is a key of [[node]]")?;
     forbid(client.stop_code.as_ref(), "`stop-code` is a key of [[node]]")?;
     forbid(client.job.as_ref(), "`job` is a key of [[node]]: every client must finish")?;

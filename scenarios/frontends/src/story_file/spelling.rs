@@ -43,7 +43,7 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
                     }
                 }
             }
-            ("run" | "setup" | "started" | "upgrade" | "adapter" | "promote" | "demote", _) => {
+            ("run" | "setup" | "started" | "state" | "upgrade" | "adapter" | "promote" | "demote", _) => {
                 normalize_command(value, text)?
             }
             ("commands", DeValue::Table(commands)) => {

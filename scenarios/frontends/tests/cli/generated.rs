@@ -33,6 +33,7 @@ fn the_schema_is_up_to_date() {
     types.read(&root.join("src/story_file"));
     types.read(&root.join("../harness/src/support/fault_table.rs"));
     types.read(&root.join("../harness/src/cluster/engine/values.rs"));
+    types.read(&root.join("../harness/src/cluster/engine/store.rs"));
     types.read(&root.join("../../sim/src/model/disk/file_system.rs"));
     let mut schema = types.define("File");
     schema["properties"]["check"]["properties"] = check_options();
@@ -40,6 +41,7 @@ fn the_schema_is_up_to_date() {
     schema["$schema"] = json!("http://json-schema.org/draft-07/schema#");
     schema["title"] = json!("Stormglass story file");
     schema["definitions"] = json!(types.definitions);
+    schema["definitions"]["Group"]["properties"]["count"]["type"] = json!(["integer", "string"]);
     schema.sort_all_objects();
 
     let path = root.join("src/story_file/story.schema.json");

@@ -8,6 +8,9 @@ use super::engine::generator::{Bias, Generator, Mix, Op, Shape};
 use super::engine::values::Values;
 use super::workload::{Generate, Workload};
 
+/// The most keys that one transaction of the final reads has.
+const FINAL_TXN_LENGTH: usize = 4;
+
 /// The name of the only list in the history.
 const LIST: &str = "list";
 
@@ -26,6 +29,22 @@ pub enum KvOp {
         /// A value that no other operation writes.
         value: String,
     },
+}
+
+impl KvOp {
+    pub(super) fn input(&self) -> kv::Input {
+        match self {
+            KvOp::Get { key } => kv::Input::get(key),
+            KvOp::Put { key, value } => kv::Input::put(key, value),
+        }
+    }
+
+    pub(super) fn output(&self, value: Option<String>) -> kv::Output {
+        match self {
+            KvOp::Get { .. } => kv::Output::value(value.as_deref()),
+            KvOp::Put { .. } => kv::Output::Done,
+        }
+    }
 }
 
 /// An operation of [`Workload::list`].
@@ -51,15 +70,7 @@ impl Workload<KvOp, Option<String>> {
             Op::Write { key, value } => KvOp::Put { key: format!("k{key}"), value: value.to_string() },
             other => unreachable!("registers have no {other:?}"),
         };
-        let input = |op: &KvOp| match op {
-            KvOp::Get { key } => kv::Input::get(key),
-            KvOp::Put { key, value } => kv::Input::put(key, value),
-        };
-        let output = |op: &KvOp, value: Option<String>| match op {
-            KvOp::Get { .. } => kv::Output::value(value.as_deref()),
-            KvOp::Put { .. } => kv::Output::Done,
-        };
-        Workload::translated(Kv::default(), Decoded::new(Mix::Registers, decode), input, output)
+        Workload::translated(Kv::default(), Decoded::new(Mix::Registers, decode), KvOp::input, KvOp::output)
     }
 }
 
@@ -89,23 +100,23 @@ impl Workload<ListOp, Vec<u64>> {
 }
 
 /// The shared generator, with its operations converted to those of one workload.
-struct Decoded<T> {
+pub(super) struct Decoded<T> {
     generator: Generator,
     decode: fn(Op) -> T,
 }
 
 impl<T> Decoded<T> {
-    fn new(mix: Mix, decode: fn(Op) -> T) -> Self {
+    pub(super) fn new(mix: Mix, decode: fn(Op) -> T) -> Self {
         Decoded { generator: Generator::new(Shape::for_adapters(mix)), decode }
     }
 }
 
-impl<T> Generate<T> for Decoded<T> {
+impl<T, Reply> Generate<T, Reply> for Decoded<T> {
     fn set_values(&mut self, values: Values) {
         self.generator.values = values;
     }
 
-    fn next(&mut self, random: u64, bias: Bias) -> T {
+    fn next(&mut self, _: &str, random: u64, bias: Bias) -> T {
         self.generator.bias = bias;
         (self.decode)(self.generator.next(0, random))
     }
@@ -123,6 +134,6 @@ impl<T> Generate<T> for Decoded<T> {
     }
 
     fn final_reads(&self) -> Vec<T> {
-        self.generator.final_reads(1).into_iter().map(self.decode).collect()
+        self.generator.final_reads(FINAL_TXN_LENGTH).into_iter().map(self.decode).collect()
     }
 }

@@ -1,6 +1,7 @@
 //! Runs the user's functions for one client. They get a task of their own, because a timeout cannot interrupt a
 //! call that blocks its thread. Such a call is abandoned with its task.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
@@ -18,12 +19,26 @@ use crate::support::units::span;
 /// The time that a task has after the timeout to show that it is not blocked.
 const GRACE: Duration = Duration::from_millis(1);
 
-pub(super) type Connect<C> = Box<dyn Fn(u64) -> LocalBoxFuture<'static, Result<C, OpError>>>;
 pub(super) type Call<C, Op, Reply> = Box<dyn Fn(&mut C, Op) -> LocalBoxFuture<'_, Result<Reply, OpError>>>;
 
+/// A function of the user's that acts on the server with the given number.
+pub(super) type OnServer<T> = Rc<dyn Fn(u64) -> LocalBoxFuture<'static, Result<T, OpError>>>;
+
+pub(super) fn on_server<T>(function: impl AsyncFn(u64) -> Result<T, OpError> + 'static) -> OnServer<T> {
+    let function = Rc::new(function);
+    Rc::new(move |server| {
+        let function = function.clone();
+        Box::pin(async move { function(server).await })
+    })
+}
+
 pub(super) struct Functions<C, Op, Reply> {
-    pub(super) connect: Connect<C>,
+    pub(super) connect: OnServer<C>,
     pub(super) call: Call<C, Op, Reply>,
+    /// Whether a connection is used again after an error.
+    pub(super) keeps_sessions: bool,
+    /// The number of connections that all clients have tried to open.
+    pub(super) sessions: Cell<u64>,
 }
 
 /// Why a request has no reply.
@@ -35,50 +50,86 @@ pub(super) struct NoReply {
 
 pub(super) struct Caller<C, Op, Reply> {
     functions: Rc<Functions<C, Op, Reply>>,
-    /// The connections whose latest operation has succeeded, by server. In any other, a late reply could be taken for
-    /// that of a later operation.
-    connections: BTreeMap<u64, C>,
-    /// The queue of the task. It serves many calls, since each task may cost a thread.
-    jobs: Option<mpsc::UnboundedSender<LocalBoxFuture<'static, ()>>>,
+    /// The open connections, by server.
+    sessions: BTreeMap<u64, Session<C>>,
+    /// The number of the session of the latest call.
+    pub(super) latest_session: u64,
+    worker: Worker,
+}
+
+struct Session<C> {
+    connection: C,
+    number: u64,
+}
+
+impl NoReply {
+    /// Describes an error, or with `None` the timeout `limit`.
+    pub(super) fn new(error: Option<OpError>, limit: Duration) -> NoReply {
+        let unknown = |what| NoReply { ending: Ending::Unknown, what };
+        match error {
+            Some(OpError::Refused) => {
+                NoReply { ending: Ending::Failed, what: "refused the operation".into() }
+            }
+            Some(OpError::Unknown) => unknown("left the outcome unknown".to_owned()),
+            Some(OpError::Other(why)) => unknown(format!("failed: {why}")),
+            None => unknown(format!("did not reply within {}", span(limit))),
+        }
+    }
 }
 
 impl<C: 'static, Op: 'static, Reply: 'static> Caller<C, Op, Reply> {
     pub(super) fn new(functions: Rc<Functions<C, Op, Reply>>) -> Self {
-        Caller { functions, connections: BTreeMap::new(), jobs: None }
+        Caller { functions, sessions: BTreeMap::new(), latest_session: 0, worker: Worker::default() }
     }
 
     /// Tries an operation on one server.
     pub(super) async fn call(&mut self, server: u64, op: Op, limit: Duration) -> Result<Reply, NoReply> {
-        let mut connection = match self.connections.remove(&server) {
-            Some(connection) => connection,
-            None => self.connect(server, limit).await?,
-        };
         let functions = self.functions.clone();
-        let call = async move {
-            let result = (functions.call)(&mut connection, op).await;
-            result.map(|reply| (reply, connection))
+        let mut session = match self.sessions.remove(&server) {
+            Some(session) => session,
+            None => {
+                self.latest_session = functions.sessions.replace(functions.sessions.get() + 1);
+                Session { connection: self.connect(server, limit).await?, number: self.latest_session }
+            }
         };
-        let unknown = |what| NoReply { ending: Ending::Unknown, what };
-        Err(match self.within(limit, call).await {
-            Some(Ok((reply, connection))) => {
-                self.connections.insert(server, connection);
-                return Ok(reply);
-            }
-            Some(Err(OpError::Refused)) => {
-                NoReply { ending: Ending::Failed, what: "refused the operation".into() }
-            }
-            Some(Err(OpError::Unknown)) => unknown("left the outcome unknown".to_owned()),
-            Some(Err(OpError::Other(why))) => unknown(format!("failed: {why}")),
-            None => unknown(format!("did not reply within {}", span(limit))),
-        })
+        self.latest_session = session.number;
+        let call = async move {
+            let result = (functions.call)(&mut session.connection, op).await;
+            // After an error, a late reply could be taken for that of a later operation.
+            let kept = (result.is_ok() || functions.keeps_sessions).then_some(session);
+            (result, kept)
+        };
+        let (result, kept) =
+            self.worker.within(limit, call).await.ok_or_else(|| NoReply::new(None, limit))?;
+        self.sessions.extend(kept.map(|session| (server, session)));
+        result.map_err(|error| NoReply::new(Some(error), limit))
     }
 
     async fn connect(&mut self, server: u64, limit: Duration) -> Result<C, NoReply> {
-        let connected = self.within(limit, (self.functions.connect)(server)).await;
+        let connected = self.worker.within(limit, (self.functions.connect)(server)).await;
         connected.unwrap_or_else(|| Err("timed out".into())).map_err(|error| {
             let why = if let OpError::Other(why) = error { format!(": {why}") } else { String::new() };
             NoReply { ending: Ending::Failed, what: format!("accepted no connection{why}") }
         })
+    }
+}
+
+/// The task on which the user's functions run. It serves many calls, since each task may cost a thread.
+#[derive(Default)]
+pub(super) struct Worker {
+    jobs: Option<mpsc::UnboundedSender<LocalBoxFuture<'static, ()>>>,
+}
+
+impl Worker {
+    /// Calls a function of the user's for one server. An error is the predicate of a sentence about that server.
+    pub(super) async fn ask<T: 'static>(
+        &mut self,
+        function: &OnServer<T>,
+        server: u64,
+        limit: Duration,
+    ) -> Result<T, String> {
+        let result = self.within(limit, function(server)).await.ok_or(None).and_then(|it| it.map_err(Some));
+        result.map_err(|error| NoReply::new(error, limit).what)
     }
 
     /// Runs `work` on the task. Returns `None` after the time `limit`.

@@ -11,7 +11,7 @@ use stormglass_sim::time::sleep;
 use super::caller::{Caller, Functions};
 use super::engine::availability::{Attempt, Probe, Task};
 use super::engine::generator::Bias;
-use super::engine::{Adapter, Ending, Keep, Meter, Purpose};
+use super::engine::{Adapter, CatchUp, Ending, Keep, Meter, Purpose};
 use super::workload::Started;
 use crate::Stage;
 use crate::support::dice::Dice;
@@ -54,6 +54,8 @@ pub(super) struct Shared<C, Op, Reply> {
     pub(super) functions: Rc<Functions<C, Op, Reply>>,
     /// The servers that clients talk to.
     pub(super) servers: Vec<NodeId>,
+    pub(super) catch_up: CatchUp,
+    pub(super) deadline: Duration,
 }
 
 pub(super) struct Client<C, Op, Reply> {
@@ -149,9 +151,14 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
             let (server, sent_at) = (only.unwrap_or(self.server), world.now());
             let count =
                 |ending| shared.meter.add_request(host, shared.servers[server], &attempt(sent_at, ending));
-            let error = match self.caller.call(server as u64 + 1, op.clone(), limit).await {
+            let result = self.caller.call(server as u64 + 1, op.clone(), limit).await;
+            journal.set_session(&call, self.caller.latest_session, purpose);
+            let error = match result {
                 Ok(reply) => {
                     self.last_error.replace(None);
+                    if purpose != Purpose::Probe(Keep::InTrace) {
+                        shared.workload.generator.borrow_mut().note_reply(&self.name, op, &reply);
+                    }
                     let ending = journal.answer(call, op, reply, purpose);
                     count(ending);
                     break ending;
@@ -186,7 +193,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for Client<C, Op, 
         if Dice(!random).percent(SWITCH_PERCENT) {
             self.move_on();
         }
-        self.shared.workload.generator.borrow_mut().next(random, bias)
+        self.shared.workload.generator.borrow_mut().next(&self.name, random, bias)
     }
 
     fn note_unknown(&mut self, _: &Op) {
@@ -194,7 +201,27 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for Client<C, Op, 
     }
 
     fn final_reads(&self) -> Vec<Op> {
-        self.shared.workload.generator.borrow().final_reads()
+        let workload = &self.shared.workload;
+        workload.final_reads.clone().unwrap_or_else(|| workload.generator.borrow().final_reads())
+    }
+
+    fn continuation(&self, read: &Op) -> Option<Op> {
+        self.shared.workload.generator.borrow().continuation(&self.name, read)
+    }
+
+    fn should_read_again(&self, read: &Op) -> bool {
+        let Shared { workload, catch_up, stage, deadline, .. } = &*self.shared;
+        if !workload.generator.borrow().is_behind(&self.name, read) && !workload.journal.is_behind(&self.name)
+        {
+            return false;
+        }
+        // An unfair schedule may be what keeps the replica behind.
+        stage.use_fair_schedule();
+        let has_time = catch_up.has_time(stage.world().now(), *deadline);
+        if !has_time {
+            workload.journal.note_overdue();
+        }
+        has_time
     }
 
     async fn perform(&mut self, op: &Op, limit: Duration) -> Ending {

@@ -9,11 +9,17 @@
 mod built_in;
 mod caller;
 mod client;
+mod embedded;
 pub(crate) mod engine;
 mod invariant;
+mod member;
+mod records;
 mod run;
 mod workload;
+mod workloads;
 
+use std::cell::RefCell;
+use std::fmt::Debug;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -21,16 +27,28 @@ use stormglass_sim::process::{Main, Program};
 use stormglass_sim::{IntoExit, NodeId};
 
 pub use self::built_in::{KvOp, ListOp};
-use self::caller::{Call, Connect};
+use self::caller::{Call, OnServer, on_server};
 pub use self::client::OpError;
+pub use self::embedded::Embedded;
 pub use self::engine::availability::PartialOutages;
+pub use self::engine::logs::{LogOp, Message};
+pub use self::engine::store::{Feature, StoreOp};
 use self::engine::{DEADLINE, Pace};
 pub use self::invariant::Invariant;
+pub use self::records::Record;
 pub use self::workload::{Draw, Workload};
+pub use self::workloads::{Consistency, StoreReply, TxnOp};
 use crate::{Stage, Weather};
 
 /// The default time between the storm and the final reads. It is shorter than in a story file, because Rust nodes start at once.
 const RECOVERY: Duration = Duration::from_secs(1);
+
+/// The claim that a mistake in a test violates.
+const VALID: &str = "the cluster test is valid";
+
+/// Marks a [`Cluster`] whose functions get the number of a server, and reach it over the network.
+#[derive(Debug)]
+pub struct Remote;
 
 /// A cluster test that is being set up. [`Stage::cluster`] creates it, and [`run`](Cluster::run) performs it.
 ///
@@ -38,7 +56,8 @@ const RECOVERY: Duration = Duration::from_secs(1);
 /// [`servers`](Cluster::servers) adds a *group* of servers that replicate the same data. All groups get faults, and the clients
 /// talk to the first.
 #[must_use = "`run` performs the test"]
-pub struct Cluster {
+pub struct Cluster<A = Remote> {
+    access: A,
     stage: Stage,
     groups: Vec<Group>,
     weather: Weather,
@@ -51,6 +70,9 @@ pub struct Cluster {
     invariants: Vec<Invariant>,
     partial_outages: PartialOutages,
     idle: Vec<String>,
+    keeps_sessions: bool,
+    setup: Vec<OnServer<()>>,
+    state: Option<OnServer<String>>,
 }
 
 struct Group {
@@ -74,11 +96,15 @@ impl Stage {
             invariants: Vec::new(),
             partial_outages: PartialOutages::Auto,
             idle: Vec::new(),
+            access: Remote,
+            keeps_sessions: false,
+            setup: Vec::new(),
+            state: None,
         }
     }
 }
 
-impl Cluster {
+impl<A> Cluster<A> {
     /// Starts `count` linked processes, which run unmodified Rust code. With the `name` `"n"`, their host names are `n1`, `n2`
     /// and so on. `main` gets that number at every start, and may be async or not.
     #[track_caller]
@@ -87,7 +113,7 @@ impl Cluster {
         name: &str,
         count: u64,
         main: impl Fn(u64) -> T + Send + Sync + Clone + 'static,
-    ) -> Cluster
+    ) -> Self
     where
         Box<dyn Fn() -> T + Send + Sync>: Main<Kind>,
     {
@@ -101,7 +127,7 @@ impl Cluster {
 
     /// Does the same as [`processes`](Cluster::processes) with native nodes, which are written for the simulator's API.
     #[track_caller]
-    pub fn nodes<F>(self, name: &str, count: u64, main: impl Fn(u64) -> F + 'static) -> Cluster
+    pub fn nodes<F>(self, name: &str, count: u64, main: impl Fn(u64) -> F + 'static) -> Self
     where
         F: Future<Output: IntoExit> + 'static,
     {
@@ -114,78 +140,169 @@ impl Cluster {
 
     /// Does the same as [`processes`](Cluster::processes) with executables.
     #[track_caller]
-    pub fn executables(self, name: &str, count: u64, program: impl Fn(u64) -> Program) -> Cluster {
+    pub fn executables(self, name: &str, count: u64, program: impl Fn(u64) -> Program) -> Self {
         let world = self.stage.world();
         self.numbered(name, count, &|name, number| world.exec(name, program(number)))
     }
 
     /// Adds a group of nodes that the story has started itself. They are numbered from 1 in this order.
-    pub fn servers(mut self, name: &str, nodes: impl IntoIterator<Item = NodeId>) -> Cluster {
+    pub fn servers(mut self, name: &str, nodes: impl IntoIterator<Item = NodeId>) -> Self {
         self.groups.push(Group { name: name.to_owned(), nodes: Vec::from_iter(nodes) });
         self
     }
 
-    fn numbered(self, name: &str, count: u64, start: &dyn Fn(&str, u64) -> NodeId) -> Cluster {
+    fn numbered(self, name: &str, count: u64, start: &dyn Fn(&str, u64) -> NodeId) -> Self {
         self.servers(name, (1..=count).map(|number| start(&format!("{name}{number}"), number)))
     }
 
     /// Sets the faults. The [default](Weather::default) has message faults, partitions, crashes and power losses.
-    pub fn weather(self, weather: Weather) -> Cluster {
+    pub fn weather(self, weather: Weather) -> Self {
         Cluster { weather, ..self }
     }
 
     /// Adds a rule for the lines that the servers print or log.
-    pub fn invariant(mut self, invariant: Invariant) -> Cluster {
+    pub fn invariant(mut self, invariant: Invariant) -> Self {
         self.invariants.push(invariant);
         self
     }
 
     /// Sets the text that a server prints or logs when it becomes the leader, so that faults can strike it at that moment.
     /// Without it, the server that sends the most counts as the leader.
-    pub fn leader_line(self, text: &'static str) -> Cluster {
+    pub fn leader_line(self, text: &'static str) -> Self {
         Cluster { leader_line: Some(text), ..self }
     }
 
     /// Adds a liveness check: while a majority of each group is up and connected, a write must be acknowledged within `limit`.
-    pub fn progress(self, limit: Duration) -> Cluster {
+    pub fn progress(self, limit: Duration) -> Self {
         Cluster { progress: Some(limit), ..self }
     }
 
     /// Sets what happens if a key, a server or a client works before the faults and not after them.
-    pub fn partial_outages(self, partial_outages: PartialOutages) -> Cluster {
+    pub fn partial_outages(self, partial_outages: PartialOutages) -> Self {
         Cluster { partial_outages, ..self }
     }
 
     /// Declares that the server or the group with this name may exchange no message in a whole run, as a spare does.
-    pub fn idle(mut self, name: &str) -> Cluster {
+    pub fn idle(mut self, name: &str) -> Self {
         self.idle.push(name.to_owned());
         self
     }
 
     /// Sets the number of clients. By default there is one for each server of the first group, and at least three.
-    pub fn clients(self, count: u64) -> Cluster {
+    pub fn clients(self, count: u64) -> Self {
         Cluster { clients: Some(count), ..self }
     }
 
     /// Sets the mean pause between two operations of a client. The default is 200 ms.
-    pub fn pause(self, pause: Duration) -> Cluster {
+    pub fn pause(self, pause: Duration) -> Self {
         Cluster { pace: Pace { pause, ..self.pace }, ..self }
     }
 
     /// Sets the time after which an operation is cancelled, and its outcome is unknown. A call that blocks its
     /// thread is abandoned then. The default is 2 s.
-    pub fn timeout(self, timeout: Duration) -> Cluster {
+    pub fn timeout(self, timeout: Duration) -> Self {
         Cluster { pace: Pace { timeout, ..self.pace }, ..self }
     }
 
     /// Sets the time between the storm and the final reads. The default is 1 s.
-    pub fn recovery(self, recovery: Duration) -> Cluster {
+    pub fn recovery(self, recovery: Duration) -> Self {
         Cluster { recovery, ..self }
     }
 
-    /// Sets how long the cluster may take for its first answer, and for each final read. The default is two minutes.
-    pub fn deadline(self, deadline: Duration) -> Cluster {
+    /// Sets how long the cluster may take for its setup, its first answer, each final read, and to converge.
+    /// The default is two minutes.
+    pub fn deadline(self, deadline: Duration) -> Self {
         Cluster { deadline, ..self }
+    }
+
+    fn with_access<B>(self, access: B) -> Cluster<B> {
+        let Cluster {
+            stage,
+            groups,
+            weather,
+            clients,
+            pace,
+            recovery,
+            deadline,
+            progress,
+            leader_line,
+            invariants,
+            partial_outages,
+            idle,
+            keeps_sessions,
+            setup,
+            state,
+            ..
+        } = self;
+        Cluster {
+            access,
+            stage,
+            groups,
+            weather,
+            clients,
+            pace,
+            recovery,
+            deadline,
+            progress,
+            leader_line,
+            invariants,
+            partial_outages,
+            idle,
+            keeps_sessions,
+            setup,
+            state,
+        }
+    }
+
+    fn with_setup(mut self, step: impl AsyncFn(u64) -> Result<(), OpError> + 'static) -> Self {
+        self.setup.push(on_server(step));
+        self
+    }
+
+    fn with_state<T: PartialEq + Debug + 'static>(
+        self,
+        state: impl AsyncFn(u64) -> Result<T, OpError> + 'static,
+    ) -> Self {
+        // The texts must be equal exactly if the states are, although equal hash maps print differently.
+        let seen = RefCell::new(Vec::new());
+        let describe = on_server(async move |server| {
+            let state = state(server).await?;
+            Ok(stormglass_sim::guard::suspend(|| {
+                let mut seen = seen.borrow_mut();
+                let index = seen.iter().position(|other| *other == state).unwrap_or(seen.len());
+                if index == seen.len() {
+                    seen.push(state);
+                }
+                format!("{:?} (state {})", seen[index], index + 1)
+            }))
+        });
+        // A further call adds to the state.
+        let Some(earlier) = self.state.clone() else { return Cluster { state: Some(describe), ..self } };
+        let both = async move |server| Ok(format!("{}, {}", earlier(server).await?, describe(server).await?));
+        Cluster { state: Some(on_server(both)), ..self }
+    }
+}
+
+impl Cluster {
+    /// Prepares the system before the first operation, for example by creating a table. `step` gets the number of one
+    /// server after the other, until it succeeds. An attempt that has failed may still have had its effect.
+    pub fn setup(self, step: impl AsyncFn(u64) -> Result<(), OpError> + 'static) -> Self {
+        self.with_setup(step)
+    }
+
+    /// Adds a check that `state` comes to return the same for all servers of the first group after the final reads. It gets
+    /// the number of a server, and should return that server's own copy of the data, or a hash of it.
+    pub fn converges<T: PartialEq + Debug + 'static>(
+        self,
+        state: impl AsyncFn(u64) -> Result<T, OpError> + 'static,
+    ) -> Self {
+        self.with_state(state)
+    }
+
+    /// Keeps a connection after `call` has returned an error, which tests how a client library recovers. It is still
+    /// dropped if a call is cancelled at the [`timeout`](Cluster::timeout).
+    pub fn keep_sessions(self) -> Self {
+        Cluster { keeps_sessions: true, ..self }
     }
 
     /// Runs the test. `call` performs one operation on the server with the given number, and runs on a client's node.
@@ -202,22 +319,19 @@ impl Cluster {
     }
 
     /// Does the same as [`run`](Cluster::run), for clients that keep a connection or a session. `connect` opens one to the
-    /// server with the given number. A client has at most one for each server, and drops it after any error.
+    /// server with the given number. A client has at most one for each server, and drops it after any error,
+    /// unless you call [`keep_sessions`](Cluster::keep_sessions).
     pub async fn run_with<C: 'static, Op: Clone + 'static, Reply: 'static>(
         self,
         workload: Workload<Op, Reply>,
         connect: impl AsyncFn(u64) -> Result<C, OpError> + 'static,
         call: impl AsyncFn(&mut C, Op) -> Result<Reply, OpError> + 'static,
     ) {
-        let (connect, call) = (Rc::new(connect), Rc::new(call));
-        let connect: Connect<C> = Box::new(move |server| {
-            let connect = connect.clone();
-            Box::pin(async move { connect(server).await })
-        });
+        let call = Rc::new(call);
         let call: Call<C, Op, Reply> = Box::new(move |connection, op| {
             let call = call.clone();
             Box::pin(async move { call(connection, op).await })
         });
-        run::run(self, workload, connect, call).await;
+        run::run(self, workload, on_server(connect), call).await;
     }
 }

@@ -12,9 +12,13 @@ use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World, activity, task};
 
 use super::Cluster;
-use super::caller::{Call, Connect, Functions};
+use super::caller::{Call, Functions, OnServer, Worker};
 use super::client::{Client, Shared};
-use super::engine::{self, Cast, Driver, FrontEnd, Meter, Monitor, Pace, Phases, Plan, Server, Work};
+use super::engine::{
+    self, Cast, CatchUp, Driver, FINAL_TIMEOUT, FrontEnd, Meter, Monitor, Pace, Phases, Plan, RESTART,
+    Server, Work,
+};
+use super::member::members;
 use super::workload::{Tally, Workload};
 use crate::outcome::{Verdict, Violation};
 use crate::support::terminal::printable;
@@ -28,16 +32,27 @@ const SUPERVISOR_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     cluster: Cluster,
     workload: Workload<Op, Reply>,
-    connect: Connect<C>,
+    connect: OnServer<C>,
     call: Call<C, Op, Reply>,
 ) {
-    let mut test = Test::start(cluster).await;
-    let workload = workload.start(&test.stage, test.tally.clone());
+    let mut test = or_end(&cluster.stage, Test::new(&cluster)).await;
+    let workload = or_end(&cluster.stage, workload.start(&test.stage, test.tally.clone())).await;
+    cluster.stage.mark_administrators();
+    for step in &cluster.setup {
+        test.set_up(step).await;
+    }
     let shared = Rc::new(Shared {
         stage: test.stage.clone(),
         meter: test.meter.clone(),
         workload,
-        functions: Rc::new(Functions { connect, call }),
+        functions: Rc::new(Functions {
+            connect,
+            call,
+            keeps_sessions: cluster.keeps_sessions,
+            sessions: Cell::new(0),
+        }),
+        catch_up: CatchUp::default(),
+        deadline: cluster.deadline,
         servers: test.reachable_servers.clone(),
     });
     for number in 1..=test.client_count {
@@ -64,27 +79,23 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     }
     let checked = shared.clone();
     test.is_history_valid = Box::new(move || checked.workload.journal.is_valid());
+    let reopened = shared.clone();
+    test.reopen_history = Box::new(move || {
+        reopened.workload.journal.reopen();
+        reopened.catch_up.reset();
+    });
     test.run().await;
     shared.workload.journal.record_end();
 }
 
-struct Member {
-    id: NodeId,
-    group: String,
-    may_be_idle: bool,
-}
-
-impl Server for Member {
-    fn id(&self) -> NodeId {
-        self.id
-    }
-
-    fn group(&self) -> &str {
-        &self.group
-    }
-
-    fn may_be_idle(&self) -> bool {
-        self.may_be_idle
+/// Ends the run instead of returning if the test is set up wrongly.
+async fn or_end<T>(stage: &Stage, result: Result<T, String>) -> T {
+    match result {
+        Ok(value) => value,
+        Err(mistake) => {
+            stage.end(Verdict::Broken, Violation::new("harness", super::VALID, mistake));
+            pending().await
+        }
     }
 }
 
@@ -112,24 +123,12 @@ struct Test {
     last_errors: Rc<RefCell<Vec<LastError>>>,
     monitors: Rc<[Monitor]>,
     is_history_valid: Box<dyn Fn() -> bool>,
+    reopen_history: Box<dyn Fn()>,
 }
 
 impl Test {
-    /// Ends the run instead of returning if the test is set up wrongly.
-    async fn start(cluster: Cluster) -> Test {
-        let stage = cluster.stage.clone();
-        match Test::new(cluster) {
-            Ok(test) => test,
-            Err(mistake) => {
-                stage.end(Verdict::Broken, Violation::new("harness", "the cluster test is valid", mistake));
-                pending().await
-            }
-        }
-    }
-
-    fn new(cluster: Cluster) -> Result<Test, String> {
-        let Cluster { stage, groups, weather, pace, recovery, deadline, progress, leader_line, .. } =
-            &cluster;
+    fn new(cluster: &Cluster) -> Result<Test, String> {
+        let Cluster { stage, groups, weather, pace, recovery, deadline, progress, leader_line, .. } = cluster;
         if !stage.is_strict() {
             return Err(
                 "a cluster test needs `edition = 2`, without which panics and errors of servers pass".into(),
@@ -148,7 +147,7 @@ impl Test {
             Err(flaw) => Err(printable(&format!("{flaw}\nin {invariant:?}"))),
         };
         let monitors: Rc<[Monitor]> = cluster.invariants.iter().map(monitor).collect::<Result<_, _>>()?;
-        let servers = members(&cluster)?;
+        let servers = members(cluster)?;
         if !monitors.is_empty() || leader_line.is_some() {
             watch_lines(stage, servers.iter().map(|it| it.id()).collect(), monitors.clone(), *leader_line);
         }
@@ -181,7 +180,25 @@ impl Test {
             last_errors,
             monitors,
             is_history_valid: Box::new(|| false),
+            reopen_history: Box::new(|| ()),
         })
+    }
+
+    /// Tries a step of the setup on one server after the other, until it succeeds.
+    async fn set_up(&self, step: &OnServer<()>) {
+        self.stage.assign_roles(&self.server_nodes(), &[]);
+        let errors = RefCell::new(vec![String::new(); self.reachable_servers.len()]);
+        let attempts = async {
+            let (mut worker, limit) = (Worker::default(), self.pace.timeout.max(FINAL_TIMEOUT));
+            for server in (1..=self.reachable_servers.len()).cycle() {
+                let Err(what) = worker.ask(step, server as u64, limit).await else { return };
+                errors.borrow_mut()[server - 1] = printable(&format!("\nserver {server} {what:.300}"));
+                sleep(RESTART).await;
+            }
+        };
+        let describe =
+            || format!("every attempt has failed (`deadline` gives more time){}", errors.borrow().concat());
+        self.phases.within_deadline("the setup succeeds", attempts, describe, Vec::new).await;
     }
 
     fn add_client(
@@ -247,6 +264,10 @@ impl FrontEnd for Test {
             || self.server_nodes().into_iter().any(was_stopped)
     }
 
+    fn reopen_history(&self) {
+        (self.reopen_history)();
+    }
+
     fn is_history_valid(&self) -> bool {
         (self.is_history_valid)()
     }
@@ -256,22 +277,6 @@ impl FrontEnd for Test {
         let errors = describe_errors(&self.last_errors.borrow());
         self.stage.evidence(|evidence| evidence.last_output = errors);
     }
-}
-
-/// Returns the servers of all groups.
-fn members(cluster: &Cluster) -> Result<Vec<Rc<dyn Server>>, String> {
-    let (mut members, mut unknown) = (Vec::<Rc<dyn Server>>::new(), cluster.idle.clone());
-    for group in &cluster.groups {
-        for &id in &group.nodes {
-            let names = [cluster.stage.world().name(id), group.name.clone()];
-            unknown.retain(|name| !names.contains(name));
-            let may_be_idle = names.iter().any(|name| cluster.idle.contains(name));
-            members.push(Rc::new(Member { id, group: group.name.clone(), may_be_idle }));
-        }
-    }
-    unknown
-        .first()
-        .map_or(Ok(members), |name| Err(format!("`idle` names {name:?}, which is no server or group")))
 }
 
 /// Returns how the program of a node has ended by itself, unless it was started again.
@@ -286,13 +291,17 @@ async fn supervise(stage: Stage, servers: Vec<NodeId>) {
         sleep(SUPERVISOR_INTERVAL).await;
         for &server in servers.iter().filter(|it| stage.fault_of(**it).is_none()) {
             if ending_of(world, server).is_some_and(|ending| ending.had_disk_fault) {
-                // A native node stays up when its main function returns.
-                world.stop(server);
-                world.activity(|activity| activity.restarts += 1);
-                world.restart(server);
+                restart(world, server);
             }
         }
     }
+}
+
+/// Restarts a server, which may still be up: a native node stays up when its main function returns.
+pub(super) fn restart(world: World, server: NodeId) {
+    world.stop(server);
+    world.activity(|activity| activity.restarts += 1);
+    world.restart(server);
 }
 
 /// Returns a line for each client whose latest operation had no reply. Each follows a line break.

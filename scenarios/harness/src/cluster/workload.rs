@@ -1,4 +1,4 @@
-//! Typed workloads: a generator of operations, and the model against which their history is checked.
+//! Typed workloads: a generator of operations, and the check of their history.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -10,6 +10,7 @@ use super::engine::availability::{Access, Task};
 use super::engine::generator::Bias;
 use super::engine::values::{Values, distinctive};
 use super::engine::{Answers, Effect, Ending, Keep, Purpose};
+use super::records::{Check, Records};
 use crate::story::history::is_blind_write;
 use crate::support::dice::Dice;
 use crate::{Call, History, Stage};
@@ -17,16 +18,34 @@ use crate::{Call, History, Stage};
 /// How often the user's generator is asked for an operation that suits a probe.
 const MAX_DRAWS: usize = 200;
 
-/// The operations of a cluster test, and the model against which their history must be linearizable.
+/// The default budget for a model of the user's. It is below the checker's own, because tests are rarely optimised.
+const OWN_BUDGET: u64 = 200_000;
+
+/// The operations of a cluster test, and the check of their history.
 ///
-/// [`Workload::kv`] and [`Workload::list`] are built in, and [`Workload::new`] takes your own model and generator.
+/// Most are built in. [`Workload::new`] takes your own model and generator, and [`Workload::custom`] needs no model.
 #[must_use = "pass it to `Cluster::run`"]
 pub struct Workload<Op, Reply> {
-    generator: Box<dyn Generate<Op>>,
-    open_journal: OpenJournal<Op, Reply>,
+    pub(super) generator: Box<dyn Generate<Op, Reply>>,
+    /// The final reads, if they are not those of the generator.
+    pub(super) final_reads: Option<Vec<Op>>,
+    pub(super) accesses: Accesses<Op>,
+    pub(super) checking: Checking<Op, Reply>,
+    /// The number of states that the check of a model may explore, if it is not the checker's default.
+    pub(super) budget: Option<u64>,
 }
 
-type OpenJournal<Op, Reply> = Box<dyn FnOnce(&Stage, Tally) -> Box<dyn Journal<Op, Reply>>>;
+/// Says what each operation does to the data.
+pub(super) type Accesses<Op> = Rc<dyn Fn(&Op) -> Access>;
+
+/// How a history is recorded and checked.
+pub(super) enum Checking<Op, Reply> {
+    Model(OpenJournal<Op, Reply>),
+    Records(Box<dyn Check<Op, Reply>>),
+    Missing,
+}
+
+type OpenJournal<Op, Reply> = Box<dyn FnOnce(&Stage, Tally, Option<u64>) -> Box<dyn Journal<Op, Reply>>>;
 
 /// The random choices for one operation. `shrink` can leave out an operation without changing the others.
 #[derive(Debug)]
@@ -80,13 +99,17 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
             values: Values::Small,
             reads: BTreeMap::new(),
         };
-        Workload::translated(model, generator, Op::clone, |_, reply| reply)
+        Workload::translated(model, generator, Op::clone, |_, reply| reply).budget(OWN_BUDGET)
+    }
+
+    /// Sets how many states the check of your own model may explore before the run is undecided. The default is 200,000.
+    pub fn budget(self, states: u64) -> Self {
+        Workload { budget: Some(states), ..self }
     }
 
     /// Sets the operations that each client performs after the recovery. They should read everything that was written.
     pub fn final_reads(self, reads: impl IntoIterator<Item = Op>) -> Self {
-        let generator = WithReads { generator: self.generator, reads: Vec::from_iter(reads) };
-        Workload { generator: Box::new(generator), ..self }
+        Workload { final_reads: Some(Vec::from_iter(reads)), ..self }
     }
 
     /// Writes numbers of ten digits instead of small ones, so that they can be found in network and disk bytes. They fit
@@ -99,34 +122,76 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
     /// Creates a workload whose operations and replies are not those of its model.
     pub(super) fn translated<M: Model + Clone + 'static>(
         model: M,
-        generator: impl Generate<Op> + 'static,
+        generator: impl Generate<Op, Reply> + 'static,
         input: fn(&Op) -> M::Input,
         output: fn(&Op, Reply) -> M::Output,
     ) -> Self {
-        let open_journal = move |stage: &Stage, tally: Tally| -> Box<dyn Journal<Op, Reply>> {
+        let of_accesses = model.clone();
+        let accesses = Rc::new(move |op: &Op| access_of(&of_accesses, &input(op)));
+        let open_journal = move |stage: &Stage, tally: Tally, budget| -> Box<dyn Journal<Op, Reply>> {
             let (answers, unchecked) = (tally.clone(), History::new(model.clone()));
             let final_from = move || answers.borrow().final_from.map(|time| time.as_nanos() as u64);
             let history = stage.history_with_final_reads(model, final_from);
+            history.set_budget(budget);
             Box::new(Typed { stage: stage.clone(), history, unchecked, tally, input, output })
         };
-        Workload { generator: Box::new(generator), open_journal: Box::new(open_journal) }
+        Workload {
+            generator: Box::new(generator),
+            final_reads: None,
+            accesses,
+            checking: Checking::Model(Box::new(open_journal)),
+            budget: None,
+        }
     }
 
-    pub(super) fn start(self, stage: &Stage, tally: Tally) -> Started<Op, Reply> {
-        Started { generator: RefCell::new(self.generator), journal: (self.open_journal)(stage, tally) }
+    /// Creates a workload whose history is a list of records.
+    pub(super) fn recorded(
+        generator: impl Generate<Op, Reply> + 'static,
+        access: fn(&Op) -> Access,
+        check: impl Check<Op, Reply> + 'static,
+    ) -> Self {
+        Workload {
+            generator: Box::new(generator),
+            final_reads: None,
+            accesses: Rc::new(access),
+            checking: Checking::Records(Box::new(check)),
+            budget: None,
+        }
+    }
+
+    /// Fails if the workload has no check, or a budget that its check cannot use.
+    pub(super) fn start(self, stage: &Stage, tally: Tally) -> Result<Started<Op, Reply>, String> {
+        let journal = match self.checking {
+            Checking::Model(open) => open(stage, tally, self.budget),
+            Checking::Records(_) if self.budget.is_some() => {
+                return Err("`budget` is for the model of `Workload::new`".to_owned());
+            }
+            Checking::Records(check) => Box::new(Records::open(stage, tally, self.accesses, check)),
+            Checking::Missing => return Err("`Workload::custom` needs `checked_by`".to_owned()),
+        };
+        Ok(Started { generator: RefCell::new(self.generator), final_reads: self.final_reads, journal })
+    }
+}
+
+fn access_of<M: Model>(model: &M, input: &M::Input) -> Access {
+    match model.read_only(input, None) {
+        true => Access::Read,
+        false => Access::Write(Vec::from_iter(model.key(input).map(str::to_owned))),
     }
 }
 
 /// A workload during a run.
 pub(super) struct Started<Op, Reply> {
-    pub(super) generator: RefCell<Box<dyn Generate<Op>>>,
+    pub(super) generator: RefCell<Box<dyn Generate<Op, Reply>>>,
+    pub(super) final_reads: Option<Vec<Op>>,
     pub(super) journal: Box<dyn Journal<Op, Reply>>,
 }
 
-pub(super) trait Generate<Op> {
-    fn next(&mut self, random: u64, bias: Bias) -> Op;
+pub(super) trait Generate<Op, Reply> {
+    fn next(&mut self, client: &str, random: u64, bias: Bias) -> Op;
 
-    fn set_values(&mut self, values: Values);
+    /// Does nothing if the values are always distinctive.
+    fn set_values(&mut self, _: Values) {}
 
     /// Returns the operation that a probe of the recovery asks for, if the workload has one.
     fn probe(&mut self, task: &Task, random: u64) -> Option<Op>;
@@ -134,7 +199,19 @@ pub(super) trait Generate<Op> {
     /// Notes that an operation has an unknown outcome, which makes the check of its key more expensive.
     fn note_unknown(&mut self) {}
 
+    fn note_reply(&mut self, _client: &str, _: &Op, _: &Reply) {}
+
     fn final_reads(&self) -> Vec<Op>;
+
+    /// Returns the read that continues a final one, if that has returned only a part of the data.
+    fn continuation(&self, _client: &str, _read: &Op) -> Option<Op> {
+        None
+    }
+
+    /// Returns whether a final read and its continuations lack an acknowledged write.
+    fn is_behind(&self, _client: &str, _read: &Op) -> bool {
+        false
+    }
 }
 
 /// The user's generator.
@@ -157,12 +234,12 @@ impl<M: Model> Own<M> {
     }
 }
 
-impl<M: Model<Input: Clone>> Generate<M::Input> for Own<M> {
+impl<M: Model<Input: Clone>> Generate<M::Input, M::Output> for Own<M> {
     fn set_values(&mut self, values: Values) {
         self.values = values;
     }
 
-    fn next(&mut self, random: u64, bias: Bias) -> M::Input {
+    fn next(&mut self, _: &str, random: u64, bias: Bias) -> M::Input {
         let op = self.draw(random, bias);
         if self.model.read_only(&op, None) {
             self.reads.insert(self.model.key(&op).map(str::to_owned), op.clone());
@@ -187,34 +264,6 @@ impl<M: Model<Input: Clone>> Generate<M::Input> for Own<M> {
     }
 }
 
-/// A generator whose final reads are replaced.
-struct WithReads<Op> {
-    generator: Box<dyn Generate<Op>>,
-    reads: Vec<Op>,
-}
-
-impl<Op: Clone> Generate<Op> for WithReads<Op> {
-    fn set_values(&mut self, values: Values) {
-        self.generator.set_values(values);
-    }
-
-    fn next(&mut self, random: u64, bias: Bias) -> Op {
-        self.generator.next(random, bias)
-    }
-
-    fn probe(&mut self, task: &Task, random: u64) -> Option<Op> {
-        self.generator.probe(task, random)
-    }
-
-    fn note_unknown(&mut self) {
-        self.generator.note_unknown();
-    }
-
-    fn final_reads(&self) -> Vec<Op> {
-        self.reads.clone()
-    }
-}
-
 /// What the phases and the check need to know about a history.
 pub(super) type Tally = Rc<RefCell<Answers>>;
 
@@ -225,7 +274,17 @@ pub(super) trait Journal<Op, Reply> {
     fn answer(&self, call: Call, op: &Op, reply: Reply, purpose: Purpose) -> Ending;
     /// Records that a call has certainly had no effect.
     fn fail(&self, call: Call, purpose: Purpose);
-    /// Returns whether the history so far is linearizable. No operation may be in flight.
+    /// Records the connection that has carried a call.
+    fn set_session(&self, _: &Call, _session: u64, _: Purpose) {}
+    /// Returns whether the latest final read of a client lacks a write that its replica may still get.
+    fn is_behind(&self, _client: &str) -> bool {
+        false
+    }
+    /// Records that a replica has not caught up in time.
+    fn note_overdue(&self) {}
+    /// Turns the final reads so far into ordinary ones.
+    fn reopen(&self) {}
+    /// Returns whether the history so far passes its check. No operation may be in flight.
     fn is_valid(&self) -> bool;
     /// Adds the summary of the history to the evidence.
     fn record_end(&self);
@@ -250,10 +309,7 @@ impl<M: Model, Op, Reply> Typed<M, Op, Reply> {
 impl<M: Model, Op, Reply> Journal<Op, Reply> for Typed<M, Op, Reply> {
     fn access(&self, op: &Op) -> Access {
         let input = (self.input)(op);
-        self.history.with_model(|model| match model.read_only(&input, None) {
-            true => Access::Read,
-            false => Access::Write(Vec::from_iter(model.key(&input).map(str::to_owned))),
-        })
+        self.history.with_model(|model| access_of(model, &input))
     }
 
     fn call(&self, client: &str, op: &Op, purpose: Purpose) -> Call {

@@ -64,6 +64,8 @@ struct Json {
     weather: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     converged_ns: Option<u64>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    settings: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     file: Option<String>,
 }
@@ -151,6 +153,7 @@ impl Serialize for RunResult {
             steps: run.steps,
             weather: run.weather,
             converged_ns: run.converged_ns,
+            settings: run.settings,
             file: run.file,
         }
         .serialize(to)
@@ -192,6 +195,7 @@ impl<'de> Deserialize<'de> for RunResult {
             steps: json.steps,
             weather: json.weather,
             converged_ns: json.converged_ns,
+            settings: json.settings,
             file: json.file,
         })
     }

@@ -59,6 +59,7 @@ pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &Trace) -> 
         RandomStream::Weather(property) => format!("the weather chose its {property}"),
         RandomStream::Clients => format!("client number {} {took_part}", index + 1),
         RandomStream::Servers => format!("extra server number {} {took_part}", index + 1),
+        RandomStream::Setting(name) => format!("the story chose its setting `{name}`"),
         RandomStream::Step(step) | RandomStream::StoryFault(step) => {
             format!("step {index} of `{step}` {happened}")
         }

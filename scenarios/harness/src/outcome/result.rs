@@ -61,6 +61,8 @@ pub struct RunResult {
     pub weather: Vec<String>,
     /// The virtual time from the end of the faults until the recovery, in nanoseconds.
     pub converged_ns: Option<u64>,
+    /// The values of the settings that the run has drawn.
+    pub settings: BTreeMap<String, String>,
     /// The finding to replay, if story, seed, bug and schedule do not determine the run.
     pub file: Option<String>,
 }
@@ -98,6 +100,7 @@ impl RunResult {
             steps: Vec::new(),
             weather: Vec::new(),
             converged_ns: None,
+            settings: BTreeMap::new(),
             file: None,
         }
     }

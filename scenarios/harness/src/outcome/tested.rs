@@ -45,6 +45,9 @@ pub struct Tested {
     /// The number of runs that produced each note, such as a warning about an allowed anomaly.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, u64>,
+    /// The number of runs that lacked each event which some run of a campaign must have.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub missed: BTreeMap<String, u64>,
     /// The number of runs under each fault strategy.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub strategies: BTreeMap<String, u64>,
@@ -131,6 +134,7 @@ impl Tested {
             ("exits", &self.exits),
             ("file systems", &self.file_systems),
             ("notes", &self.notes),
+            ("missed", &self.missed),
             ("strategies", &self.strategies),
         ] {
             counts.iter().for_each(|(name, count)| visit(group, name, *count));
@@ -169,6 +173,7 @@ impl Tested {
             "checks" => self.checks.entry(name.to_owned()).or_default(),
             "file systems" => self.file_systems.entry(name.to_owned()).or_default(),
             "exits" => self.exits.entry(name.to_owned()).or_default(),
+            "missed" => self.missed.entry(name.to_owned()).or_default(),
             "notes" => self.notes.entry(name.to_owned()).or_default(),
             "strategies" => self.strategies.entry(name.to_owned()).or_default(),
             "server ok" => &mut self.servers.entry(name.to_owned()).or_default().ok,

@@ -52,7 +52,7 @@ pub fn details(outcome: &RunResult) -> String {
     let clues =
         clues.flat_map(|clue| [format!("clue:    {}", clue.what), format!("         {}", clue.since)]);
     let lines = lines.chain(clues).chain(others).chain(super::file_system_line(outcome));
-    lines.map(|line| format!("\n  {}", printable(&line))).collect()
+    lines.chain(settings(outcome)).map(|line| format!("\n  {}", printable(&line))).collect()
 }
 
 /// Returns the title of each failure that the first violation does not describe.
@@ -95,6 +95,7 @@ pub fn headline(outcome: &RunResult) -> String {
         }
         (Kind::OutOfTime | Kind::OutOfMemory, _) => violation.oracle.to_uppercase(),
         (Kind::Linearizable, Verdict::Safety) => "NOT LINEARIZABLE".to_owned(),
+        (Kind::History, Verdict::Safety) => labelled_claim(violation),
         (Kind::Panic, _) => "PANIC".to_owned(),
         (
             Kind::Always
@@ -127,6 +128,12 @@ fn labelled_claim(violation: &Violation) -> String {
     format!("{label} {}", cut(&without_runs(&violation.claim), 200))
 }
 
+/// Returns the line with the settings that a run has drawn, if it has any.
+fn settings(outcome: &RunResult) -> Option<String> {
+    let settings = Vec::from_iter(outcome.settings.iter().map(|(name, value)| format!("{name} = {value}")));
+    (!settings.is_empty()).then(|| format!("settings: {}", settings.join(", ")))
+}
+
 /// Returns the line for a run that did not fail.
 pub(crate) fn verdict_line(outcome: &RunResult) -> String {
     let verdict = match outcome.verdict {
@@ -142,6 +149,7 @@ pub(crate) fn verdict_line(outcome: &RunResult) -> String {
         line.push_str(&format!("  under {}", outcome.schedule));
     }
     line.push_str(&format!("  {verdict} after {} (simulated), digest {digest}", span(outcome.at())));
+    line.extend(settings(outcome).map(|settings| format!("\n  {}", printable(&settings))));
     if let Some(reason) = &outcome.inconclusive {
         line.push_str(&format!("\n  inconclusive: {reason}"));
     }

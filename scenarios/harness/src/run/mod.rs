@@ -295,6 +295,11 @@ fn result_of<T>(
         steps,
         weather,
         converged_ns: record.converged.map(nanos),
+        settings: record
+            .settings
+            .iter()
+            .map(|(name, drawn)| (name.clone(), drawn.value().to_owned()))
+            .collect(),
         file: None,
     }
 }

@@ -35,6 +35,7 @@ impl Part {
         match RandomStream::from(stream) {
             RandomStream::Clients
             | RandomStream::Servers
+            | RandomStream::Setting(_)
             | RandomStream::StoryFault(_)
             | RandomStream::Step(_) => Part::Story,
             RandomStream::Kind(_)
@@ -142,6 +143,7 @@ impl Size {
         match RandomStream::from(decision.stream.as_str()) {
             RandomStream::Clients => self.clients += 1,
             RandomStream::Servers => self.extra_servers += 1,
+            RandomStream::Setting(_) => {}
             RandomStream::Step(_) => self.operations += 1,
             RandomStream::StoryFault(fault) => self.add_fault(fault),
             RandomStream::Happens(fault) => self.add_fault(fault.noun),

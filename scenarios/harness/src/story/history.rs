@@ -26,6 +26,11 @@ use crate::verdict::Answers;
 /// The time of a call that is left out of the check.
 const WITHDRAWN: u64 = u64::MAX;
 
+/// The end of the witness of a cluster test whose check has no verdict.
+const BUDGET_ADVICE: &str = "\nto shorten the search, partition the model: implement `Model::key`, and move on to new keys \
+    during the run. Also return `OpError::Refused` if an operation has certainly had no effect. `Workload::budget` \
+    allows more states";
+
 /// A history that is being recorded. Clones record into the same one, also in processes. Created by
 /// [`Stage::history`](crate::Stage::history).
 pub struct History<M: Model>(Arc<Mutex<Shared<M>>>);
@@ -39,6 +44,8 @@ struct Shared<M: Model> {
     latest: u64,
     /// Whether a read was answered after a fault, or after a storm.
     has_read_after_fault: bool,
+    /// The budget of a cluster test, in states.
+    budget: Option<u64>,
 }
 
 impl<M: Model> Shared<M> {
@@ -81,7 +88,7 @@ impl<M: Model> Clone for History<M> {
 /// A call that has not returned.
 #[derive(Debug)]
 #[must_use = "pass it to `returned` to record the answer"]
-pub struct Call(usize);
+pub struct Call(pub(crate) usize);
 
 impl<M: Model> History<M> {
     pub(crate) fn new(model: M) -> Self {
@@ -91,7 +98,19 @@ impl<M: Model> History<M> {
             names: Vec::new(),
             latest: 0,
             has_read_after_fault: false,
+            budget: None,
         })))
+    }
+
+    /// Creates a history of operations that were recorded elsewhere.
+    pub(crate) fn of(model: M, records: Vec<Operation<M::Input, M::Output>>) -> Self {
+        let history = History::new(model);
+        history.with(|shared| shared.records = records);
+        history
+    }
+
+    pub(crate) fn set_budget(&self, states: Option<u64>) {
+        self.with(|shared| shared.budget = states);
     }
 
     /// Calls `f` as code of the simulator, so that a thread is neither preempted nor crashed while it has the lock.
@@ -238,7 +257,9 @@ impl<M: Model> History<M> {
     /// the time `final_from` on show the final state.
     pub(crate) fn check(&self, final_from: Option<u64>, keep: impl FnOnce(Dispute)) -> Vec<Failure> {
         self.with(|shared| shared.records.retain(|operation| operation.call != WITHDRAWN));
-        let verdict = self.with(|shared| checker::check(&shared.model, &shared.records, Budget::default()));
+        let states = self.with(|shared| shared.budget);
+        let budget = states.map_or_else(Budget::default, |states| Budget { states, ..Budget::default() });
+        let verdict = self.with(|shared| checker::check(&shared.model, &shared.records, budget));
         let lost = match &verdict {
             HistoryVerdict::NotLinearizable(found) => {
                 keep(self.with(|it| Dispute::of_model(&it.model, &it.records, Contradiction::of(found))));
@@ -247,6 +268,9 @@ impl<M: Model> History<M> {
             _ => None,
         };
         let Some((verdict, mut violation)) = violation(verdict) else { return Vec::new() };
+        if verdict == Verdict::Undecided && states.is_some() {
+            violation.witness.push_str(BUDGET_ADVICE);
+        }
         if let Some(lost) = lost {
             violation.witness.insert_str(0, &format!("{lost}\n"));
         }

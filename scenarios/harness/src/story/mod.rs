@@ -12,6 +12,7 @@ pub mod lies;
 pub(crate) mod processes;
 mod programs;
 pub(crate) mod servers;
+mod settings;
 pub(crate) mod stage;
 mod stalls;
 pub(crate) mod starts;

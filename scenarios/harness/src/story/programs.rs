@@ -11,6 +11,7 @@ use stormglass_sim::{NodeId, time};
 use super::edition::Rules;
 use super::history::History;
 use super::stage::{POLL_INTERVAL, Stage};
+use crate::outcome::{Verdict, Violation};
 use crate::verdict::{Answers, End, Expectation, NodeRecord, Panic, Process, Start, State, Subject, Touch};
 
 /// The timeout, in virtual time, for clients to finish and for servers to recover after the story's
@@ -33,6 +34,8 @@ pub(crate) struct Roles {
     clients: Vec<NodeId>,
     pub(super) indefinite: Vec<NodeId>,
     supervised: Vec<NodeId>,
+    /// The clients that the story has started next to a cluster test.
+    administrators: Vec<NodeId>,
     /// The nodes created by [`Stage::client`] whose client task has completed.
     finished: Vec<NodeId>,
     /// In edition 2, the number of answers that clients had received when the latest storm ended.
@@ -64,6 +67,32 @@ impl Stage {
             roles.servers.extend(servers);
             roles.clients.extend(clients);
         });
+    }
+
+    /// Notes that the clients so far accompany a cluster test.
+    pub(crate) fn mark_administrators(&self) {
+        let nodes = self.world().all_nodes().filter(|node| self.has_client_task(*node)).collect();
+        self.roles(|roles| roles.administrators = nodes);
+    }
+
+    /// Waits for the clients that accompany a cluster test. One that repeats its work indefinitely looks like one that is
+    /// stuck, so the run is undecided unless the story says which is meant.
+    async fn administrators_finish(&self, limit: Duration) {
+        let administrators = self.roles(|roles| roles.administrators.clone());
+        let is_busy = |node: &NodeId| {
+            self.expectation(*node) == Expectation::Job && self.state(*node) == State::Running
+        };
+        self.run_while(DEADLINE, limit, &|| administrators.iter().any(is_busy)).await;
+        for node in administrators.into_iter().filter(is_busy) {
+            self.runs_indefinitely(node);
+            let witness = format!(
+                "{} still runs after the cluster test\nif it is not meant to finish, call `stage.runs_indefinitely` \
+                 for it; if it must, await `stage.clients_finish` after `run`",
+                self.world().name(node)
+            );
+            let violation = Violation::new("unfinished client", "every client finishes", witness);
+            self.check_at_end(|| Some((Verdict::Undecided, violation)));
+        }
     }
 
     /// Wraps the work of a client so that its return is recorded, which distinguishes finishing from a crash
@@ -185,6 +214,7 @@ impl Stage {
         // reach their assertions.
         let is_undetermined = |node| !self.is_native(node) && !self.has_listened(node);
         self.run_while(DEADLINE, limit, &|| self.running(Expectation::Unknown).any(is_undetermined)).await;
+        self.administrators_finish(limit).await;
         self.clients_finish(DEADLINE).await;
         let is_starting = |node| self.has_listened(node) && !self.world().is_listening(node);
         let is_recovering = || self.awaits_answer() || self.running(Expectation::Server).any(is_starting);

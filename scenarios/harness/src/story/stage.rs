@@ -1,6 +1,7 @@
 //! The handle that a story gets: its world, and what a story adds to it.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::future::{Future, pending};
 use std::rc::Rc;
 use std::time::Duration;
@@ -57,6 +58,7 @@ pub(crate) struct Record {
     pub(super) storm_ended_at: Option<Duration>,
     /// Why the run is inconclusive, if it is.
     pub(crate) inconclusive: Option<String>,
+    pub(crate) settings: BTreeMap<String, super::settings::Drawn>,
     pub(crate) seen: EventCounts,
     pub(crate) weather: Vec<String>,
     pub(crate) storm: Rc<RefCell<Shared>>,

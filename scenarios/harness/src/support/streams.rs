@@ -51,6 +51,8 @@ pub(crate) enum RandomStream<'a> {
     Clients,
     /// `story/servers`: whether each extra server takes part.
     Servers,
+    /// `story/settings/NAME`: whether a setting moves on to each further value.
+    Setting(&'a str),
     /// `story/faults/NAME`: whether each fault takes place that the story itself injects.
     StoryFault(&'a str),
     /// `story/NAME`: whether each other step of the story takes place.
@@ -76,6 +78,9 @@ impl<'a> From<&'a str> for RandomStream<'a> {
     fn from(name: &'a str) -> RandomStream<'a> {
         // A step may have any name, also one that ends like a stream of the simulator. So the prefixes come
         // first.
+        if let Some(setting) = name.strip_prefix("story/settings/") {
+            return RandomStream::Setting(setting);
+        }
         if let Some(step) = name.strip_prefix("story/") {
             return match step {
                 "clients" => RandomStream::Clients,
@@ -104,6 +109,7 @@ impl fmt::Display for RandomStream<'_> {
         match self {
             RandomStream::Clients => f.write_str("story/clients"),
             RandomStream::Servers => f.write_str("story/servers"),
+            RandomStream::Setting(name) => write!(f, "story/settings/{name}"),
             RandomStream::StoryFault(fault) => write!(f, "story/faults/{fault}"),
             RandomStream::Step(step) => write!(f, "story/{step}"),
             RandomStream::Kind(fault) => write!(f, "weather/{}", fault.stream),

@@ -43,6 +43,7 @@ pub(super) fn fails_test(outcome: &RunResult) -> bool {
 pub(super) fn why_undecided(mut tally: StoryTally) -> Option<String> {
     show_warnings(&tally);
     tally.add_warnings(false);
+    tally.warn_of_missed_assertions();
     (!tally.warnings.is_empty()).then(|| tally.warnings.join("; "))
 }
 

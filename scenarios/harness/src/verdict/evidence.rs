@@ -32,6 +32,8 @@ pub struct Evidence {
     checks: BTreeMap<String, bool>,
     gaps: Vec<Gap>,
     notes: BTreeSet<String>,
+    /// The events that this run has lacked, and that some run of a campaign must have.
+    pub(crate) missed: BTreeSet<String>,
     /// The summary of the clients' operations, if the story records them.
     pub answers: Option<Answers>,
     /// The outcomes of the requests to each server, if the front end knows them.
@@ -98,6 +100,7 @@ impl Evidence {
             .checks
             .extend(self.checks.iter().filter(|(_, ran)| **ran).map(|(check, _)| (check.clone(), 1)));
         tested.notes.extend(self.notes.iter().map(|note| (note.clone(), 1)));
+        tested.missed.extend(self.missed.iter().map(|event| (event.clone(), 1)));
         tested.servers.clone_from(&self.servers);
         tested.longest_stall_ns = self.longest_stall.as_nanos() as u64;
         tested.notes.extend(self.processes.iter().filter_map(exits::hidden_failure).map(|note| (note, 1)));

@@ -22,6 +22,7 @@ pub(super) use self::announces::Announces;
 use super::failover::FailoverTable;
 use super::placeholders::{Host, fill};
 use super::schema::{Condition, File, Group, Mistake, Phase, Words};
+use super::settings::Settings;
 use crate::base::Base;
 
 /// The working directory of the programs, on their own disks.
@@ -60,6 +61,7 @@ pub(super) struct Member {
     pub(super) started: Option<Command>,
     pub(super) ready: Option<Condition<Command>>,
     pub(super) leader: Option<Condition<Command>>,
+    pub(super) state: Option<Command>,
     pub(super) upgrade: Option<Command>,
     pub(super) commands: BTreeMap<String, Command>,
     pub(super) failover: Option<Failover>,
@@ -222,6 +224,7 @@ impl Member {
             setup: reader.optional("setup", first.setup.as_ref().or(group.setup.as_ref()))?,
             started: reader.optional("started", first.started.as_ref().or(group.started.as_ref()))?,
             upgrade: reader.optional("upgrade", group.upgrade.as_ref())?,
+            state: reader.optional("state", group.state.as_ref())?,
             ready: reader.condition("ready", group.ready.as_ref())?,
             leader: reader.condition("leader", group.leader.as_ref())?,
             commands: group
@@ -266,15 +269,17 @@ impl Member {
             _ => None,
         });
         let of_failover = self.failover.iter().flat_map(|it| [&it.promote, &it.demote]);
-        let optional = [&self.setup, &self.started, &self.upgrade].into_iter().chain(of_failover).flatten();
+        let optional =
+            [&self.setup, &self.started, &self.upgrade, &self.state].into_iter().chain(of_failover).flatten();
         [&self.run].into_iter().chain(optional).chain(tests).chain(self.commands.values())
     }
 
     /// Builds the program for `command`, with this member's environment variables and files.
-    pub(super) fn program(&self, command: &Command, stage: &Stage) -> Program {
+    pub(super) fn program(&self, command: &Command, stage: &Stage, settings: &Settings) -> Program {
+        let fill = |text: &String| settings.fill(text, stage);
         let path = command.executable.as_deref().unwrap_or(Path::new(&command.name));
         let mut program = Program::new(path)
-            .args(&command.arguments)
+            .args(command.arguments.iter().map(fill))
             .current_dir(WORKING_DIRECTORY)
             .locate_with(crate::stack::locate)
             .processors(self.processors);
@@ -282,7 +287,8 @@ impl Member {
         program = program.env("PYTHONDONTWRITEBYTECODE", "1");
         program = self.host.address.into_iter().map(Into::into).fold(program, Program::address);
         program = self.user.into_iter().fold(program, Program::user);
-        program = self.environment.iter().fold(program, |program, (name, value)| program.env(name, value));
+        program =
+            self.environment.iter().fold(program, |program, (name, value)| program.env(name, fill(value)));
         if let Some(base) = &self.base {
             return self.contain(base, command, program);
         }

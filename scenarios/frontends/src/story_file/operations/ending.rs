@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 
 use stormglass_checker::workloads::Kind;
+use stormglass_harness::internal::cluster::store::{SCAN_CLAIM, remark_on_parts};
 use stormglass_harness::internal::{Dispute, Failure};
 use stormglass_harness::{Stage, Verdict, Violation, ViolationKind};
 
 use super::invalid;
 use super::recorded::Recorded;
+use super::weights::Form;
 use stormglass_check::{
     AnomalyClass, CheckError, CheckSpec, Conclusion, Level, READ_BACK_CLAIM, Replicas, changes,
 };
@@ -33,16 +35,19 @@ pub(super) fn check(
         Err(error) => return vec![Failure::new(Verdict::Broken, invalid(&quote(&error, &lines)))],
     };
     if is_complete {
-        check.read_back(&mut report, &history.operations, &history.clients, replicas);
+        check.read_back(&mut report, &history.checked(), &history.clients, replicas);
     }
     stage.evidence(|evidence| report.record(&check.title(), evidence));
     if let Conclusion::Violated { class, .. } = report.conclusion {
         // Only the comparison with the final reads also sees the operations that have no line.
-        let is_checked =
-            |index: &usize| matches!(class, AnomalyClass::ReadBack(_)) || history.has_line(*index);
-        let checked =
-            (0..history.operations.len()).filter(is_checked).map(|index| &history.operations[index]);
-        stage.keep_dispute(Dispute::of_workload(&Vec::from_iter(checked), report.contradiction));
+        let checked = history.as_seen(matches!(class, AnomalyClass::ReadBack(_)));
+        if history.form == Form::Store {
+            let calls = Vec::from_iter(checked.iter().map(|operation| operation.call));
+            report
+                .remarks
+                .extend(remark_on_parts(&report.contradiction.operations, &calls).map(str::to_owned));
+        }
+        stage.keep_dispute(Dispute::of_workload(&Vec::from_iter(&checked), report.contradiction));
     }
     let final_from = final_reads_from(stage, history, is_complete);
     let failure = |verdict, mut violation: Violation| {
@@ -66,7 +71,10 @@ pub(super) fn check(
         }
         Conclusion::NoViolation | Conclusion::Undecided { .. } => Vec::new(),
     };
-    [report.conclusion].into_iter().chain(report.further).flat_map(failures).collect()
+    let of_scan = history.extra_entry().map(|witness| {
+        Failure::new(Verdict::Safety, Violation::new(ViolationKind::Claim.name(), SCAN_CLAIM, witness))
+    });
+    [report.conclusion].into_iter().chain(report.further).flat_map(failures).chain(of_scan).collect()
 }
 
 /// Returns the time from which reads show the final state. There is none while a client still waits

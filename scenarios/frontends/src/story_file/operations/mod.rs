@@ -14,7 +14,9 @@
 mod ending;
 mod generator;
 pub(super) mod line;
+mod logs;
 pub(super) mod recorded;
+mod store;
 pub(super) mod weights;
 
 use std::cell::{Cell, OnceCell, RefCell};
@@ -23,26 +25,24 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_harness::internal::cluster::availability::Attempt;
-use stormglass_harness::internal::cluster::{Answers, Effect, Keep, Meter, Purpose};
+use stormglass_harness::internal::cluster::store::RARE;
+use stormglass_harness::internal::cluster::{Answers, CatchUp, Effect, Keep, Meter, Purpose};
 use stormglass_harness::internal::{printable, verdict};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::guard;
 use stormglass_sim::process::{Program, Stream};
 
-pub(super) use generator::Generator;
+pub(super) use generator::{Generator, workload_of};
 pub(super) use line::{Fields, Line, Role, object_of};
 use line::{as_checked, with_answer};
 use recorded::Recorded;
+use weights::Form;
 
 use crate::output::shown;
 use stormglass_check::{CheckSpec, Coverage, Ledger, Replicas, attempt_of, changes, is_refusal, observes};
 
 /// The most bytes of a line that a message shows.
 const SHOWN: usize = 300;
-
-/// The maximum time that lagging replicas get to catch up. During this time, adapters retry any
-/// final read whose answer is missing acknowledged writes.
-const CATCH_UP: Duration = Duration::from_secs(30);
 
 /// The history of a run. It is checked when the run is over.
 pub(super) struct Log {
@@ -56,8 +56,7 @@ pub(super) struct Log {
     /// A lookup table of the writes in the history, used to tell whether a final read misses any.
     /// It is built when the first final read is answered.
     ledger: RefCell<OnceCell<Option<Ledger>>>,
-    /// The time at which a final read first lacked an acknowledged write.
-    behind_since: Cell<Option<Duration>>,
+    catch_up: CatchUp,
     /// The number of operations with which the history has already passed its check.
     valid_length: Rc<Cell<Option<usize>>>,
     /// Whether replicas may still lag. Becomes `MustAgree` when their time to catch up has run out.
@@ -83,9 +82,12 @@ pub(super) struct Open {
 }
 
 impl Log {
-    pub(super) fn new(stage: &Stage, check: &'static CheckSpec, meter: Rc<Meter>) -> Log {
+    pub(super) fn new(stage: &Stage, check: &'static CheckSpec, form: Form, meter: Rc<Meter>) -> Log {
         let answers = Rc::<RefCell<Answers>>::default();
-        let history = Rc::new(RefCell::new(Recorded::new(stage.world(), check)));
+        if form == Form::Store {
+            answers.borrow_mut().rare = RARE;
+        }
+        let history = Rc::new(RefCell::new(Recorded::new(stage.world(), check, form)));
         let replicas = Rc::new(Cell::new(Replicas::MayLag));
         stage.evidence(|evidence| evidence.request_check(&check.title()));
         let valid_length = Rc::new(Cell::new(None));
@@ -107,12 +109,12 @@ impl Log {
         Log {
             stage: stage.clone(),
             history,
-            unchecked: Recorded::new(stage.world(), check).into(),
+            unchecked: Recorded::new(stage.world(), check, form).into(),
             meter,
             clients: RefCell::default(),
             answers,
             ledger: RefCell::default(),
-            behind_since: Cell::default(),
+            catch_up: CatchUp::default(),
             valid_length,
             replicas,
         }
@@ -139,25 +141,22 @@ impl Log {
     pub(super) fn reopen(&self) {
         self.history.borrow_mut().unmark_final_reads();
         self.ledger.take();
-        self.behind_since.set(None);
+        self.catch_up.reset();
     }
 
-    /// Returns whether an adapter should repeat its latest final read, because the answer lacks
-    /// acknowledged writes and the check lets replicas lag. Replicas get at most half of `deadline`
-    /// to catch up.
-    pub(super) fn should_read_again(&self, client: &str, deadline: Duration) -> bool {
+    /// Returns whether the latest final read of an adapter lacks acknowledged writes, although the check lets replicas lag.
+    pub(super) fn is_behind(&self, client: &str) -> bool {
         let history = self.history.borrow();
         let operations = &history.operations;
         let ledger = self.ledger.borrow();
         let ledger = ledger.get_or_init(|| history.check.ledger(operations)).as_ref();
         let read = history.latest_of(client).map(|index| &operations[index]);
-        if !ledger.zip(read).is_some_and(|(ledger, read)| ledger.is_behind(operations, read)) {
-            return false;
-        }
-        let now = self.stage.world().now();
-        let since = self.behind_since.get().unwrap_or(now);
-        self.behind_since.set(Some(since));
-        let has_time = now < since + CATCH_UP.min(deadline / 2);
+        ledger.zip(read).is_some_and(|(ledger, read)| ledger.is_behind(operations, read))
+    }
+
+    /// Returns whether a replica that is behind has time left to catch up.
+    pub(super) fn may_catch_up(&self, deadline: Duration) -> bool {
+        let has_time = self.catch_up.has_time(self.stage.world().now(), deadline);
         if !has_time {
             self.replicas.set(Replicas::MustAgree);
         }

@@ -1,14 +1,19 @@
 //! Records a run's operations and their times in both the history and the trace.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use stormglass_checker::ClientNames;
 use stormglass_checker::workloads::{Operation, Outcome};
+use stormglass_harness::internal::cluster::logs::{as_sets, for_checker};
 use stormglass_harness::internal::span;
 use stormglass_sim::World;
 
 use super::line::{Fields, is_empty, is_read, name_of, without_answer};
+use super::logs;
+use super::store::{self, Scan};
+use super::weights::Form;
 use stormglass_check::{CheckSpec, edn};
 
 /// The clock and the trace of a history.
@@ -29,6 +34,7 @@ impl Timeline for World {
 
 pub(crate) struct Recorded<T = World> {
     timeline: T,
+    pub(super) form: Form,
     pub(super) check: &'static CheckSpec,
     pub(crate) operations: Vec<Operation>,
     /// The fields of each operation as its client has printed them.
@@ -40,9 +46,10 @@ pub(crate) struct Recorded<T = World> {
 }
 
 impl<T: Timeline> Recorded<T> {
-    pub(crate) fn new(timeline: T, check: &'static CheckSpec) -> Self {
+    pub(crate) fn new(timeline: T, check: &'static CheckSpec, form: Form) -> Self {
         Recorded {
             timeline,
+            form,
             check,
             operations: Vec::new(),
             printed: Vec::new(),
@@ -72,9 +79,15 @@ impl<T: Timeline> Recorded<T> {
     /// call.
     pub(crate) fn answer(&mut self, index: usize, fields: Fields) -> Result<(), String> {
         let Operation { client, call, .. } = self.operations[index];
-        let answered = operation(client, &fields, call).ok(self.timestamp(), edn(&answer_of(&fields)));
-        let described =
-            self.check.describe_line(|| self.line(&answered, &fields)).map_err(|error| error.to_string())?;
+        let answer = if self.form == Form::Logs { json!(fields.get("output")) } else { answer_of(&fields) };
+        let answered = operation(client, &fields, call).ok(self.timestamp(), edn(&answer));
+        let described = match self.spans_keys(&fields) {
+            true => Scan::of(&fields).map(|_| None)?,
+            false => self
+                .check
+                .describe_line(|| self.line(&answered, &fields))
+                .map_err(|error| error.to_string())?,
+        };
         if answered.f == "read" && !fields.contains_key("output") {
             return Err("expected \"output\", what the read has returned".to_owned());
         }
@@ -112,11 +125,77 @@ impl<T: Timeline> Recorded<T> {
 
     /// Returns the history as JSON lines.
     pub(super) fn lines(&self) -> String {
-        (0..self.operations.len()).filter_map(|index| self.line_of(index)).map(|line| line + "\n").collect()
+        let lines = match self.form {
+            Form::Logs => self
+                .checked()
+                .iter()
+                .filter(|it| !it.has_failed())
+                .map(|it| logs::line(it, &self.clients))
+                .collect(),
+            _ => Vec::from_iter((0..self.operations.len()).flat_map(|index| self.lines_of(index))),
+        };
+        lines.into_iter().map(|line| line + "\n").collect()
+    }
+
+    /// Returns the operations in the form that their check reads.
+    pub(super) fn checked(&self) -> Cow<'_, [Operation]> {
+        if self.form == Form::Logs {
+            for_checker(&self.operations).into()
+        } else {
+            self.operations.as_slice().into()
+        }
+    }
+
+    fn spans_keys(&self, fields: &Fields) -> bool {
+        self.form == Form::Store && store::spans_keys(fields)
+    }
+
+    fn lines_of(&self, index: usize) -> Vec<String> {
+        let (operation, fields) = (&self.operations[index], &self.printed[index]);
+        if operation.has_failed() || !self.spans_keys(fields) {
+            return Vec::from_iter(self.line_of(index));
+        }
+        store::per_key(fields, &self.printed).iter().map(|part| self.line(operation, part)).collect()
+    }
+
+    /// Returns an operation for each line, and `with_failed` also those that have none.
+    pub(super) fn as_seen(&self, with_failed: bool) -> Vec<Operation> {
+        if self.form == Form::Logs {
+            return as_sets(&self.checked())
+                .into_iter()
+                .filter(|it| with_failed || !it.has_failed())
+                .collect();
+        }
+        let parts = |index: usize| {
+            let (whole, fields) = (&self.operations[index], &self.printed[index]);
+            if whole.has_failed() || !self.spans_keys(fields) {
+                return vec![whole.clone()];
+            }
+            let part = |fields: &Fields| {
+                let part = operation(whole.client, fields, whole.call);
+                match whole.returned_at() {
+                    Some(at) => part.ok(at, edn(&answer_of(fields))),
+                    None => part,
+                }
+            };
+            store::per_key(fields, &self.printed).iter().map(part).collect()
+        };
+        (0..self.operations.len())
+            .filter(|index| with_failed || self.has_line(*index))
+            .flat_map(parts)
+            .collect()
+    }
+
+    /// Describes the first scan that has returned an entry too many.
+    pub(super) fn extra_entry(&self) -> Option<String> {
+        self.printed
+            .iter()
+            .filter(|it| self.spans_keys(it))
+            .find_map(|fields| Scan::of(fields).ok()??.extra_entry())
     }
 
     /// Returns whether an operation has a line. A failed operation has none, unless it is a transaction.
-    pub(super) fn has_line(&self, index: usize) -> bool {
+    fn has_line(&self, index: usize) -> bool {
         !self.operations[index].has_failed() || self.printed[index].contains_key("txn")
     }
 

@@ -1,11 +1,14 @@
 //! Parses the `[workload]` table, which sets how often reads, writes and custom operations occur.
 
+use stormglass_harness::cluster::Feature;
+use stormglass_harness::internal::cluster::generator::Mix;
 use stormglass_harness::internal::cluster::values::Values;
 use stormglass_harness::weather::Dice;
+use toml::Spanned;
 
-use super::Generator;
+use super::workload_of;
 use crate::story_file::schema::{File, Mistake, forbid};
-use stormglass_check::CheckSpec;
+use stormglass_check::{Against, BuiltIn, CheckSpec};
 
 /// The default for both the read weight and the write weight.
 const DEFAULT_WEIGHT: u32 = 10;
@@ -19,7 +22,21 @@ pub(crate) struct Weights {
     own: Vec<Own>,
     /// Whether the rate and mix of operations are constant, instead of varying by seed and phase.
     pub(crate) is_steady: bool,
-    pub(crate) values: Values,
+    pub(crate) values: Option<Values>,
+    pub(crate) supports: Vec<Feature>,
+    pub(crate) form: Form,
+}
+
+/// How the operations of adapters differ from those that the check reads.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Form {
+    /// They do not differ.
+    #[default]
+    Plain,
+    /// They may have large values and several keys.
+    Store,
+    /// They are sends and polls with a key.
+    Logs,
 }
 
 /// A custom operation that the story defines. Adapters perform it, but the history omits it.
@@ -35,13 +52,18 @@ impl Weights {
             file.workload.as_ref().filter(|_| !has_adapter),
             "[workload] needs a [[client]] with `adapter`",
         )?;
+        let workload = check.filter(|_| has_adapter).and_then(|check| workload_of(check).ok());
+        let form = if workload.is_some_and(|it| it.mix == Mix::Kafka) { Form::Logs } else { Form::Plain };
         let Some(table) = file.workload.as_ref().map(|table| table.get_ref()) else {
-            return Ok(Weights::default());
+            return Ok(Weights { form, ..Weights::default() });
         };
-        let generator = check.and_then(|check| Generator::new(check).ok());
-        if let Some((name, weight)) =
-            table.operations.iter().find(|(name, _)| generator.as_ref().is_some_and(|it| it.has_verb(name)))
-        {
+        let supports =
+            table.supports.as_ref().map_or(Ok(Vec::new()), |given| supported(given, file, check))?;
+        let is_generated = |name: &str| {
+            workload.is_some_and(|it| [it.verbs.read, it.verbs.write, "cas"].contains(&name))
+                || serde_json::from_value(name.into()).is_ok_and(|feature| supports.contains(&feature))
+        };
+        if let Some((name, weight)) = table.operations.iter().find(|(name, _)| is_generated(name)) {
             return Err(Mistake::at(
                 weight,
                 format!("`{name}` is a generated operation; `reads` and `writes` set the weights of those"),
@@ -59,7 +81,9 @@ impl Weights {
             generated: reads + writes,
             own: own.collect(),
             is_steady: table.steady,
-            values: table.values.unwrap_or_default(),
+            values: table.values,
+            supports,
+            form: if table.supports.is_some() { Form::Store } else { form },
         })
     }
 
@@ -76,4 +100,22 @@ impl Weights {
         }
         None
     }
+}
+
+/// Returns the features of `supports`, if the check can decide about their operations.
+fn supported(
+    given: &Spanned<Vec<Feature>>,
+    file: &File,
+    check: Option<&CheckSpec>,
+) -> Result<Vec<Feature>, Mistake> {
+    if check.and_then(CheckSpec::built_in) != Some(BuiltIn::Model(Against::Kv)) {
+        return Err(Mistake::at(given, "`supports` needs model = \"kv\" in [check]"));
+    }
+    let level = file.check.as_ref().and_then(|table| table.get_ref().get("level"));
+    let has_operations = given.get_ref().iter().any(|feature| *feature != Feature::LargeValues);
+    forbid(
+        level.filter(|level| has_operations && level.get_ref().as_str() != Some("linearizable")),
+        "the operations of `supports` are only checked at the level linearizable",
+    )?;
+    Ok(given.get_ref().clone())
 }

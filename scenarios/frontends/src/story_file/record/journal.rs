@@ -16,6 +16,7 @@ use stormglass_harness::internal::Stopwatch;
 
 use crate::story_file::operations::line::{Fields, as_checked, with_answer};
 use crate::story_file::operations::recorded::{Recorded, Timeline};
+use crate::story_file::operations::weights::Form;
 
 /// A clock that never returns the same time twice, because equal times would count as concurrent.
 #[derive(Clone)]
@@ -84,7 +85,7 @@ impl Journal {
     }
 
     pub(super) fn call(&mut self, client: &str, fields: Fields) -> Result<Open, String> {
-        let mut history = Recorded::new(self.clock.clone(), self.check);
+        let mut history = Recorded::new(self.clock.clone(), self.check, Form::Plain);
         history.call(client, &as_checked(&fields), None);
         let index = self.recording.operations.len();
         let offset = self.length;

@@ -13,7 +13,7 @@ use stormglass_harness::internal::shell_word;
 use super::adapter::Launch;
 use super::addresses::{Address, Rewriter};
 use crate::story_file::member::{find_program, pace};
-use crate::story_file::operations::weights::Weights;
+use crate::story_file::operations::weights::{Form, Weights};
 use crate::story_file::placeholders::{Host, fill};
 use crate::story_file::schema::{self, File, Group, Mistake, Words, forbid};
 use crate::story_file::setup::{self, hosts, text_of};
@@ -68,6 +68,10 @@ impl Plan {
                 workload.checker.name()
             ));
         }
+        let weights = Weights::new(&file, Some(&check)).map_err(located)?;
+        if weights.form != Form::Plain {
+            return Err(format!("{name}: `record` runs neither kafka nor the operations of `supports`"));
+        }
         let is_unused = |address: &String| adapters.iter().all(|it| !it.targets.contains(address));
         Ok(Plan {
             setup: Setup {
@@ -80,7 +84,7 @@ impl Plan {
             adapters,
             check_options: check_options(&file),
             mix: workload.mix,
-            weights: Weights::new(&file, Some(&check)).map_err(located)?,
+            weights,
             omissions: omissions(&file),
             check: Box::leak(Box::new(check)),
         })

@@ -26,7 +26,7 @@ pub(super) struct Workload {
 impl Workload {
     pub(super) fn new(plan: &Plan, first_key: u64) -> Result<Workload, String> {
         Ok(Workload {
-            generator: Generator::new(plan.check)?.with(&plan.weights),
+            generator: Generator::new(plan.check, &plan.weights)?,
             dice: Dice(first_key),
             bias: Bias { read_percent: plan.weights.read_percent, ..Bias::default() },
             first_key,
@@ -40,7 +40,7 @@ impl Workload {
 
     /// Returns the next operation, or `None` for a read that is skipped.
     pub(super) fn draw(&mut self) -> Option<Value> {
-        let operation = self.generator.next(self.dice.below(u64::MAX), self.bias);
+        let operation = self.generator.next("", self.dice.below(u64::MAX), self.bias);
         match &mut self.elements {
             Some(elements) if operation.get("value").is_some() => *elements += 1,
             Some(elements) if self.dice.below(*elements + 1) > SMALL_SET => return None,

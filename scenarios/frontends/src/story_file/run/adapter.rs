@@ -35,7 +35,7 @@ impl Workload {
     /// Returns `None` for a story without adapters.
     pub(super) fn new(run: &Run) -> Option<Rc<Workload>> {
         run.setup.clients.iter().find_map(|client| client.adapter)?;
-        let generator = Generator::new(run.setup.check.as_ref()?).ok()?.with(&run.setup.weights).into();
+        let generator = Generator::new(run.setup.check.as_ref()?, &run.setup.weights).ok()?.into();
         Some(Rc::new(Workload { driver: Driver::new(&run.phases), generator, own: RefCell::default() }))
     }
 }
@@ -65,7 +65,11 @@ impl cluster::Adapter for Adapter {
     fn next(&mut self, random: u64, bias: Bias) -> Operation {
         match self.run.setup.weights.draw_own(random) {
             Some(name) => Operation::Own(name),
-            None => Operation::Generated(self.workload.generator.borrow_mut().next(random, bias)),
+            None => Operation::Generated(self.workload.generator.borrow_mut().next(
+                &self.member.host.name,
+                random,
+                bias,
+            )),
         }
     }
 
@@ -76,9 +80,7 @@ impl cluster::Adapter for Adapter {
     }
 
     fn final_reads(&self) -> Vec<Operation> {
-        let mut reads = self.workload.generator.borrow().final_reads();
-        reads.iter_mut().for_each(|read| read["final"] = true.into());
-        reads.into_iter().map(Operation::Generated).collect()
+        self.workload.generator.borrow().final_reads().into_iter().map(final_read).collect()
     }
 
     async fn perform(&mut self, operation: &Operation, limit: Duration) -> Ending {
@@ -107,10 +109,22 @@ impl cluster::Adapter for Adapter {
         self.has_ended
     }
 
-    fn should_read_again(&self) -> bool {
-        let name = &self.member.host.name;
-        self.run.log.as_ref().is_some_and(|log| log.should_read_again(name, self.run.setup.deadline))
+    fn continuation(&self, read: &Operation) -> Option<Operation> {
+        let Operation::Generated(read) = read else { return None };
+        self.workload.generator.borrow().continuation(&self.member.host.name, read).map(final_read)
     }
+
+    fn should_read_again(&self, read: &Operation) -> bool {
+        let (Operation::Generated(read), Some(log)) = (read, &self.run.log) else { return false };
+        let name = &self.member.host.name;
+        (self.workload.generator.borrow().is_behind(name, read) || log.is_behind(name))
+            && log.may_catch_up(self.run.setup.deadline)
+    }
+}
+
+fn final_read(mut read: Value) -> Operation {
+    read["final"] = true.into();
+    Operation::Generated(read)
 }
 
 impl Adapter {
@@ -161,16 +175,8 @@ impl Adapter {
     pub(super) async fn work(mut self, pace: Pace) {
         let workload = self.workload.clone();
         let orders = workload.driver.operate(&self.member.host.name, &mut self, pace).await;
-        // Require each custom operation to succeed once per campaign rather than once per run,
-        // because all of its few attempts in one run may time out.
         for (name, is_answered) in workload.own.take() {
-            let event = format!("the operation `{name}` is answered");
-            self.run.stage.expect_event(&event);
-            if is_answered {
-                self.run.stage.sometimes(&event);
-            } else {
-                self.run.stage.evidence(|evidence| evidence.note(format!("no `{name}` was ever answered")));
-            }
+            self.run.phases.record_rare_operation(name, is_answered);
         }
         workload.driver.finish(&self.member.host.name, &mut self, pace, orders).await;
     }
@@ -183,13 +189,16 @@ impl Adapter {
             return Ending::Failed;
         }
         // On the client's node, so that the trace shows the operation there.
-        let (fields, line) = (operation.as_object().cloned().unwrap_or_default(), format!("{operation}\n"));
+        let (fields, line) =
+            (self.workload.generator.borrow().recorded_call(operation), format!("{operation}\n"));
         let open = world.as_node(self.host, || log.call(name, fields, None, purpose));
         self.send(&line);
         let attempt = match self.receive(limit).await {
             None => log.abandon(&open),
             Some(line) => {
-                let ended = Line::answer(name, &line, operation).and_then(|Line { role, fields, .. }| {
+                let ended = Line::answer(name, &line, operation).and_then(|line| {
+                    let role = line.role;
+                    let fields = self.workload.generator.borrow_mut().recorded_end(name, operation, line)?;
                     world.as_node(self.host, || log.end(open, role, fields))
                 });
                 let Ok(attempt) = ended.inspect_err(|why| log.reject(name, &line, why)) else {

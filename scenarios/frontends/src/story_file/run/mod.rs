@@ -76,9 +76,14 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
     };
     let Unit { shows_logs, memory, omits_faults, .. } = *unit;
     let run = move |stage: Stage| {
+        let setup =
+            setup.variants().find(|it| it.settings.fit(&stage)).expect("the file was read with all sizes");
         stage.world().set_file_system(setup.file_system);
         let meter = Rc::new(Meter::new(&stage, setup.partial_outages));
-        let log = setup.check.as_ref().map(|check| Rc::new(Log::new(&stage, check, meter.clone())));
+        let log = setup
+            .check
+            .as_ref()
+            .map(|check| Rc::new(Log::new(&stage, check, setup.weights.form, meter.clone())));
         let output = Rc::new(Output::new(&setup.nodes));
         let quoted = output.clone();
         let answers = log.as_ref().map(|log| log.answers.clone());
@@ -103,7 +108,8 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
     let storm =
         setup.storm.as_ref().map_or(DEFAULT_STORM, |storm| storm.after + storm.lasts + storm.recovery);
     // The deadlines of the phases end a run earlier, with a better message.
-    let recoveries = plan(setup).recovery * (setup.nodes.len() as u32 + 2);
+    let most_nodes = setup.variants().map(|it| it.nodes.len()).max().unwrap_or(0);
+    let recoveries = plan(setup).recovery * (most_nodes as u32 + 2);
     let limit = 2 * storm + 12 * setup.deadline + recoveries + Duration::from_secs(3600);
     let story = Story::new("file", claim, run)
         .named(&setup.name)
@@ -171,7 +177,8 @@ impl Run {
 
     /// Returns the program of one of a member's commands.
     fn program(&self, member: &'static Member, command: &Command) -> Program {
-        let mut program = member.program(command, &self.stage).strict(self.setup.is_strict);
+        let mut program =
+            member.program(command, &self.stage, &self.setup.settings).strict(self.setup.is_strict);
         if self.can_stop_faults() {
             program = quiet::with_script(program);
         }

@@ -15,6 +15,9 @@ use crate::story_file::setup::Setup;
 /// A campaign needs several, because servers seed their own random generators when they start.
 const STARTS: SharedStarts = SharedStarts { seeds: 32, interleaved: 8 };
 
+/// Servers get their settings when they start, so a story with settings needs more startups.
+const STARTS_WITH_SETTINGS: SharedStarts = SharedStarts { seeds: 4, interleaved: 8 };
+
 /// The time in which adapters load their runtime, before the storm and their operations begin.
 const WARM_UP: Duration = Duration::from_millis(100);
 
@@ -32,6 +35,7 @@ pub(super) fn seeds(setup: &Setup) -> SharedStarts {
     };
     let waits = setup.nodes.iter().any(is_awaited) || setup.clients.iter().any(|it| it.phase == Phase::Setup);
     match setup.seeds_per_start {
+        None if waits && !setup.settings.is_empty() => STARTS_WITH_SETTINGS,
         None if waits => STARTS,
         seeds => SharedStarts { seeds: seeds.unwrap_or(1), interleaved: 1 },
     }

@@ -151,15 +151,21 @@ static void transact(void) {
     close_with("]");
 }
 
+static void say_log(long key, long from) {
+    say("[");
+    for (long i = 1, offset = 0; i < count; i++)
+        if (has_key(i, key) && offset++ >= from) say("[%ld,%ld],", offset - 1, entries[i].value);
+    close_with("]");
+}
+
 static void poll_logs(void) {
     long key, from;
     int used;
     say("\"msgs\":{");
     for (char *at = field("offsets"); sscanf(at, "%*[{,]\"%ld\":%ld%n", &key, &from, &used) == 2; at += used) {
-        say("\"%ld\":[", key);
-        for (long i = 1, offset = 0; i < count; i++)
-            if (has_key(i, key) && offset++ >= from) say("[%ld,%ld],", offset - 1, entries[i].value);
-        close_with("],");
+        say("\"%ld\":", key);
+        say_log(key, from);
+        say(",");
     }
     close_with("}");
 }
@@ -195,7 +201,8 @@ static int perform(void) {
     if (is_op("txn")) {
         transact();
     } else if (is_op("poll")) {
-        poll_logs();
+        if (is_maelstrom) poll_logs();
+        else say("\"output\":"), say_log(key, number("offset"));
     } else if (is_op("commit_offsets") || is_op("list_committed_offsets")) {
         if (*field("keys")) say("\"offsets\":{}");
     } else if (is_op("echo")) {
@@ -216,7 +223,7 @@ static int perform(void) {
         say("\"ok\":%s", is_covered ? "true" : "false");
     } else {
         if (is_op("generate")) say("\"%s\":%d", is_maelstrom ? "id" : "output", count);
-        if (is_op("send")) say("\"offset\":%ld", length(key));
+        if (is_op("send")) say("\"%s\":%ld", is_maelstrom ? "offset" : "output", length(key));
         add(key, number("value") + number("element") + number("delta") + number("message") + number("msg"));
     }
     if (count != before) save();

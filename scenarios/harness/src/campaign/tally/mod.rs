@@ -320,12 +320,12 @@ impl StoryTally {
         }
     }
 
-    /// Warns of the events that the programs of a story file have declared and never reached.
+    /// Warns of the events that a cluster test or the programs of a story file have declared and never reached.
     pub(crate) fn warn_of_missed_assertions(&mut self) {
-        if !self.profile.unwrap_or_else(|| Profile::of_stored_name(&self.story)).is_loaded_from_file() {
-            return;
-        }
-        for (event, _) in self.seen.iter().filter(|(_, times)| **times == 0) {
+        let is_file =
+            self.profile.unwrap_or_else(|| Profile::of_stored_name(&self.story)).is_loaded_from_file();
+        let is_required = |event| is_file || self.tested.missed.contains_key(event);
+        for (event, _) in self.seen.iter().filter(|(event, times)| **times == 0 && is_required(*event)) {
             self.warnings.push(format!("never seen in {} runs: {}", self.runs, printable(event)));
         }
     }

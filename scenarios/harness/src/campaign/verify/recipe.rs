@@ -32,6 +32,7 @@ impl Keeps {
             Kind(_) | Weather(_) | Other(StreamName::Named(WORKLOAD_PHASES)) => self != Keeps::Nothing,
             Happens(_) | StoryFault(_) | Servers => matches!(self, Keeps::Everything | Keeps::Faults),
             Timing(_) | Clients | Step(_) => self == Keeps::Everything,
+            Setting(_) => self != Keeps::Nothing,
             // Node speeds are never copied: like scheduling choices, they come from the new seed.
             Other(StreamName::Named(name)) if name.starts_with("speed/") => false,
             Other(StreamName::Named(name)) => {

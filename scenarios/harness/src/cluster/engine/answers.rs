@@ -34,7 +34,9 @@ pub struct Answers {
     /// The number of writes issued since a write was last acknowledged.
     pub(super) failed_writes: usize,
     /// For the name of each operation that was called, whether one was answered.
-    was_answered: BTreeMap<String, bool>,
+    pub(super) was_answered: BTreeMap<String, bool>,
+    /// The operations that are so rare that they need an answer only in some run of a campaign.
+    pub rare: &'static [&'static str],
     /// The time at which the final reads began.
     pub(crate) final_from: Option<Duration>,
     pub(super) is_complete: bool,
@@ -76,7 +78,10 @@ impl Answers {
 
     /// Returns the name of an operation that was called and never answered.
     pub(super) fn unanswered_operation(&self) -> Option<String> {
-        self.was_answered.iter().find(|(_, was_answered)| !**was_answered).map(|(name, _)| name.clone())
+        self.was_answered
+            .iter()
+            .find(|(name, was_answered)| !**was_answered && !self.rare.contains(&name.as_str()))
+            .map(|(name, _)| name.clone())
     }
 
     /// Returns the evidence for the verdict, given how many writes were acknowledged, and how many of

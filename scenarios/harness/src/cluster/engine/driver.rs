@@ -92,10 +92,11 @@ pub trait Adapter {
         false
     }
 
+    /// Returns the read that continues a final one, if that has returned only a part of the data.
+    fn continuation(&self, read: &Self::Op) -> Option<Self::Op>;
+
     /// Returns whether its latest final read reached a replica that may still catch up.
-    fn should_read_again(&self) -> bool {
-        false
-    }
+    fn should_read_again(&self, read: &Self::Op) -> bool;
 }
 
 /// How many servers of one group have lost data to faults.
@@ -215,11 +216,15 @@ impl Driver {
         if let Some(answers) = &self.answers {
             answers.borrow_mut().final_from.get_or_insert(world.now());
         }
-        for read in adapter.final_reads() {
+        for mut read in adapter.final_reads() {
             let give_up_at = world.now() + DAMAGED_TIMEOUT.min(self.plan.deadline / 4);
             loop {
                 let is_answered = adapter.perform(&read, pace.timeout.max(FINAL_TIMEOUT)).await.is_answer();
-                if is_answered && !adapter.should_read_again() {
+                if is_answered && let Some(next) = adapter.continuation(&read) {
+                    read = next;
+                    continue;
+                }
+                if is_answered && !adapter.should_read_again(&read) {
                     break;
                 }
                 sleep(RETRY).await;

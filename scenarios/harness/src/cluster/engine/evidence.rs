@@ -26,6 +26,23 @@ impl Phases {
         });
     }
 
+    /// Requires a rare operation to succeed once per campaign rather than once per run, because all of its few attempts in
+    /// one run may time out.
+    pub fn record_rare_operation(&self, name: &str, is_answered: bool) {
+        let event = format!("the operation `{name}` is answered");
+        self.require_once(event, (!is_answered).then(|| format!("no `{name}` was ever answered")));
+    }
+
+    /// Records an event that some run of a campaign must have. If this run lacks it, `note` says so.
+    pub(super) fn require_once(&self, event: String, note: Option<String>) {
+        self.stage.expect_event(&event);
+        let Some(note) = note else { return self.stage.sometimes(&event) };
+        self.stage.evidence(|evidence| {
+            evidence.missed.insert(event);
+            evidence.note(note);
+        });
+    }
+
     pub(super) fn record_end(&self, cast: &Cast, front_end: &dyn FrontEnd) {
         front_end.record_end();
         self.record_idle_servers(cast);
@@ -33,6 +50,10 @@ impl Phases {
         if cast.driver.is_none() {
             self.record_unprobed_outages(cast);
             gaps.extend(self.have_last_writes_failed(cast).then_some(Gap::LastWritesFailed));
+        }
+        if let Some(answers) = self.answers.as_ref().map(|answers| answers.borrow()) {
+            let rare = answers.was_answered.iter().filter(|(name, _)| answers.rare.contains(&name.as_str()));
+            rare.for_each(|(name, is_answered)| self.record_rare_operation(name, *is_answered));
         }
         let is_generated = cast.driver.is_some() && cast.clients.iter().all(|it| it.work == Work::Generated);
         if let Some(answers) = self.answers.as_ref().filter(|_| is_generated) {

@@ -426,15 +426,19 @@ impl Generator {
     fn kafka(&mut self, dice: &mut Dice) -> Op {
         match dice.below(256) {
             0 => Op::Crash,
-            1..32 => {
-                let keys: BTreeSet<u64> = (0..4).map(|_| self.slots[self.slot(dice)].key).collect();
-                Op::Assign(keys.iter().map(u64::to_string).collect())
-            }
+            1..32 => Op::Assign(self.assignment(dice).iter().map(u64::to_string).collect()),
             32..144 => Op::Poll,
-            _ => {
-                let Slot { key, used, .. } = self.take(self.slot(dice), self.settings.max_writes_per_key);
-                Op::Send { key: key.to_string(), message: self.value(used) }
-            }
+            _ => self.send(dice),
         }
+    }
+
+    /// Draws the logs that a client polls.
+    pub(super) fn assignment(&self, dice: &mut Dice) -> BTreeSet<u64> {
+        (0..4).map(|_| self.slots[self.slot(dice)].key).collect()
+    }
+
+    pub(super) fn send(&mut self, dice: &mut Dice) -> Op {
+        let Slot { key, used, .. } = self.take(self.slot(dice), self.settings.max_writes_per_key);
+        Op::Send { key: key.to_string(), message: self.value(used) }
     }
 }

@@ -8,18 +8,24 @@
 
 mod answers;
 pub mod availability;
+mod catch_up;
+mod convergence;
 mod driver;
 mod evidence;
 pub mod final_reads;
 pub mod generator;
 mod idle;
+pub mod large_values;
 mod load;
+pub mod logs;
 mod meter;
 mod parts;
 mod probing;
 mod progress;
 mod read_back;
 mod recovery;
+pub mod side_effects;
+pub mod store;
 pub mod values;
 
 use std::cell::{Cell, RefCell};
@@ -34,6 +40,7 @@ use stormglass_sim::{World, activity, task};
 
 pub use self::answers::{Answers, Effect};
 pub use self::availability::Ending;
+pub use self::catch_up::CatchUp;
 pub use self::driver::{Adapter, Driver, FINAL_TIMEOUT, Keep, Orders, Pace, Purpose, RESTART, RETRY};
 pub use self::load::Weights;
 pub use self::meter::Meter;
@@ -134,11 +141,13 @@ impl Phases {
         } else if cast.clients.is_empty() {
             self.storm(cast, front_end).await;
             self.recover_without_clients(cast).await;
+            self.converge(cast).await;
             self.set_complete(true);
         } else {
             self.storm_until_clients_finish(cast, front_end).await;
             self.set_complete(true);
             self.recover_after_clients(cast).await;
+            self.converge(cast).await;
         }
         self.settle(cast).await;
         self.record_end(cast, front_end);

@@ -53,6 +53,17 @@ pub trait Server {
     /// Returns whether the test expects that it may exchange no message.
     fn may_be_idle(&self) -> bool;
 
+    /// Returns whether the test says that it need not hold the data of its group.
+    fn is_spare(&self) -> bool {
+        self.may_be_idle()
+    }
+
+    /// Returns whether the test has a way to get its [`state`](Server::state).
+    fn describes_state(&self) -> bool;
+
+    /// Returns a text that is equal on replicas with the same data. An error is the predicate of a sentence about the server.
+    fn state(&self) -> LocalBoxFuture<'_, Result<String, String>>;
+
     /// Brings the evidence about its processes up to date.
     fn observe(&self) {}
 }

@@ -18,7 +18,11 @@ impl Phases {
     /// Lets the servers recover, and makes the final reads. Returns whether everything was read, or `None` if a
     /// node has failed.
     pub(super) async fn read_back(&self, cast: &Cast, front_end: &dyn FrontEnd) -> Option<bool> {
-        let Some(driver) = &cast.driver else { return self.recover(cast).await.map(|()| true) };
+        let Some(driver) = &cast.driver else {
+            self.recover(cast).await?;
+            self.converge(cast).await;
+            return Some(true);
+        };
         // Final checks would see a write that the history lacks, and may shut the servers down.
         let probes_first = front_end.has_final_checks();
         let mut has_recovered = true;
@@ -30,7 +34,8 @@ impl Phases {
             }
             self.recover(cast).await?;
             self.expect_recovery();
-            if !self.read(cast, driver).await || !has_recovered {
+            // Some systems repair a replica only when it is read, so the comparison follows the reads.
+            if !self.read(cast, driver).await || !self.converge(cast).await || !has_recovered {
                 break;
             }
             // A restart could repair what the reads have just shown, and the checks look at each client's last reads.

@@ -65,6 +65,7 @@ async fn generic(stage: Stage) {
         0 => cluster.run_with(Workload::kv(), connect, on_keys).await,
         _ => cluster.run_with(Workload::list(), connect, on_list).await,
     }
+    stage.clients_finish(Duration::from_secs(60)).await;
 }
 
 /// Keeps shards moving: adds both replica groups, and then removes and re-adds each in turn.

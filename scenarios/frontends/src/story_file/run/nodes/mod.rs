@@ -91,6 +91,18 @@ impl Server for Node {
         self.member.may_be_idle || self.member.failover.is_some()
     }
 
+    fn is_spare(&self) -> bool {
+        self.member.may_be_idle
+    }
+
+    fn describes_state(&self) -> bool {
+        self.member.state.is_some()
+    }
+
+    fn state(&self) -> LocalBoxFuture<'_, Result<String, String>> {
+        Box::pin(self.read_state())
+    }
+
     /// Updates the recorded uptime of the node's running processes.
     fn observe(&self) {
         if self.run.world.is_up(self.id) && self.run.world.exit_of(self.id).is_none() {
@@ -345,11 +357,11 @@ fn main_program(
         .clients
         .iter()
         .filter(|client| client.on == Some(position))
-        .map(|client| client.program(&client.run, &run.stage));
+        .map(|client| client.program(&client.run, &run.stage, &run.setup.settings));
     let others = member
         .all_commands()
         .filter(|other| !std::ptr::eq(*other, command))
-        .map(|other| member.program(other, &run.stage));
+        .map(|other| member.program(other, &run.stage, &run.setup.settings));
     let program = others
         .chain(guests)
         .fold(run.program(member, command), |program, other| program.with_files_of(&other));

@@ -1,12 +1,14 @@
-//! Evaluates a node's `ready` and `leader` conditions.
+//! Evaluates a node's `ready` and `leader` conditions, and runs its `state`.
 
+use std::cell::RefCell;
 use std::net::SocketAddr;
+use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_harness::internal::cluster::Server;
+use stormglass_harness::internal::cluster::{FINAL_TIMEOUT, Server};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::net::TcpStream;
-use stormglass_sim::process::Exit;
+use stormglass_sim::process::{Exit, Stream};
 use stormglass_sim::time::{sleep, timeout};
 
 use super::{Node, POLL, RETRY};
@@ -116,6 +118,33 @@ impl Node {
             }
             test => self.passes(test, LEADER_TIMEOUT).await.then(leads_now),
         }
+    }
+
+    /// Returns what the command `state` prints.
+    pub(super) async fn read_state(&self) -> Result<String, String> {
+        let command = self.member.state.as_ref().expect("the node describes its state");
+        if !self.run.world.is_up(self.id) {
+            return Err("is down".to_owned());
+        }
+        let [output, errors]: [Rc<RefCell<Vec<u8>>>; 2] = Default::default();
+        let (stdout, stderr) = (output.clone(), errors.clone());
+        let program = self.run.program(self.member, command).on_output(move |stream, bytes| {
+            let buffer = if stream == Stream::Stdout { &stdout } else { &stderr };
+            buffer.borrow_mut().extend_from_slice(bytes);
+        });
+        let job = self.run.world.run_on(self.id, program);
+        let exit = timeout(FINAL_TIMEOUT, job.wait()).await.inspect_err(|_| job.kill());
+        let exit = exit.map_err(|_| "has not finished `state` in time")?;
+        if !exit.is_success() {
+            let errors = String::from_utf8_lossy(&errors.take()).into_owned();
+            return Err(format!(
+                "has ended `state` with {exit}: {}",
+                errors.trim().lines().next_back().unwrap_or_default()
+            ));
+        }
+        let output = output.take();
+        let output = output.strip_suffix(b"\n").unwrap_or(&output);
+        Ok(str::from_utf8(output).map_or_else(|_| output.escape_ascii().to_string(), str::to_owned))
     }
 
     async fn probe(&self, endpoint: &Endpoint<'_>, limit: Duration) -> std::io::Result<()> {

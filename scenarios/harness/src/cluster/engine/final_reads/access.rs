@@ -30,7 +30,7 @@ impl Verb {
     fn of(name: &str) -> Verb {
         match name {
             "r" | "read" | "get" => Verb::Read,
-            "contains" | "poll" | "assign" | "dequeue" | "pop" | "drain" => Verb::Lookup,
+            "contains" | "scan" | "poll" | "assign" | "dequeue" | "pop" | "drain" => Verb::Lookup,
             "w" | "write" | "put" | "set" => Verb::Write,
             "cas" => Verb::CompareAndSet,
             "add" | "append" | "inc" | "broadcast" | "enqueue" | "push" | "deposit" | "send" => Verb::Add,

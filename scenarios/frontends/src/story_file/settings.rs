@@ -1,0 +1,217 @@
+//! The `[settings]` table, and the placeholder `{setting NAME}`.
+//!
+//! Arguments and environment variables are filled in during a run. A `count` changes what the file describes, so the file
+//! is read once for each combination of such settings.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use stormglass_harness::Stage;
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+use super::schema::{Mistake, unknown_name};
+
+const OPENING: &str = "{setting ";
+
+/// The most combinations of the settings that are used as a `count`.
+const MAX_VARIANTS: usize = 16;
+
+/// The keys whose values are commands, or tables of them.
+const COMMANDS: [&str; 11] = [
+    "run", "setup", "started", "state", "upgrade", "adapter", "promote", "demote", "ready", "leader",
+    "commands",
+];
+
+/// For each setting that is used as a `count`, the position of its value. A missing one has its first value.
+pub(super) type Sizes = BTreeMap<String, usize>;
+
+/// What a file is read for.
+#[derive(Clone, Copy)]
+pub(super) enum Reading<'a> {
+    /// Simulated runs with these sizes, which draw the other settings.
+    Runs(&'a Sizes),
+    /// A command without seeds, for which each setting has its first value.
+    FirstValues,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Settings {
+    values: BTreeMap<String, Vec<String>>,
+    /// The sizes with which the file was read.
+    sizes: Sizes,
+}
+
+impl Settings {
+    /// Reads the table of a normalized document, checks its placeholders, and replaces those that `reading` decides.
+    pub(super) fn apply<'a>(
+        document: &mut DeTable<'a>,
+        text: &'a str,
+        reading: Reading<'_>,
+    ) -> Result<Settings, Mistake> {
+        let table =
+            document.get("settings").and_then(|it| it.get_ref().as_table()).cloned().unwrap_or_default();
+        let mut walk =
+            Walk { table: &table, text, reading, settings: Settings::default(), used: BTreeSet::new() };
+        for (name, list) in &table {
+            if !is_name(name.get_ref()) {
+                return Err(Mistake::at(
+                    name,
+                    "the name of a setting consists of letters, digits, `-` and `_`",
+                ));
+            }
+            let items = list.get_ref().as_array().filter(|items| !items.is_empty());
+            let values = items.and_then(|items| items.iter().map(|item| spelled(item, text)).collect());
+            let why = "a setting is a list of numbers, booleans or texts, such as [1000, 10]";
+            walk.settings
+                .values
+                .insert(name.get_ref().to_string(), values.ok_or_else(|| Mistake::at(list, why))?);
+        }
+        document.iter_mut().try_for_each(|(_, value)| walk.visit(value, Place::Other))?;
+        match table.keys().find(|name| !walk.used.contains(name.get_ref().as_ref())) {
+            Some(name) => Err(Mistake::at(name, format!("nothing uses {OPENING}{}}}", name.get_ref()))),
+            None => Ok(walk.settings),
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.values.is_empty()
+    }
+
+    /// Returns all combinations of sizes, beginning with that of the first values.
+    pub(super) fn all_sizes(&self) -> Vec<Sizes> {
+        self.sizes.keys().fold(vec![Sizes::new()], |all, name| {
+            let with =
+                |sizes: &Sizes, index| sizes.clone().into_iter().chain([(name.clone(), index)]).collect();
+            all.iter()
+                .flat_map(|sizes| (0..self.values[name].len()).map(move |index| with(sizes, index)))
+                .collect()
+        })
+    }
+
+    /// Draws the settings of a run, and returns whether it has the sizes with which the file was read.
+    pub(super) fn fit(&self, stage: &Stage) -> bool {
+        self.values.iter().all(|(name, values)| {
+            let index = stage.setting_index(name, values);
+            self.sizes.get(name).is_none_or(|own| *own == index)
+        })
+    }
+
+    /// Replaces the placeholders in an argument or an environment variable.
+    pub(super) fn fill(&self, text: &str, stage: &Stage) -> String {
+        self.fill_with(text, |name, values| stage.setting_index(name, values))
+    }
+
+    fn fill_with(&self, text: &str, index: impl Fn(&str, &[String]) -> usize) -> String {
+        self.values.iter().fold(text.to_owned(), |text, (name, values)| {
+            text.replace(&format!("{OPENING}{name}}}"), &values[index(name, values)])
+        })
+    }
+}
+
+fn is_name(name: &str) -> bool {
+    !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '_')
+}
+
+/// Returns a value as a program gets it.
+fn spelled(value: &Spanned<DeValue<'_>>, text: &str) -> Option<String> {
+    match value.get_ref() {
+        DeValue::String(own) if !own.contains('\0') => Some(own.to_string()),
+        DeValue::Integer(_) | DeValue::Float(_) | DeValue::Boolean(_) => {
+            Some(text[value.span()].replace('_', ""))
+        }
+        _ => None,
+    }
+}
+
+/// Where in a file a value stands.
+#[derive(Clone, Copy, PartialEq)]
+enum Place {
+    Command,
+    /// An argument or an environment variable.
+    Argument,
+    Count,
+    Other,
+}
+
+/// A visit of all values of a file.
+struct Walk<'w, 'a> {
+    table: &'w DeTable<'a>,
+    text: &'a str,
+    reading: Reading<'w>,
+    settings: Settings,
+    used: BTreeSet<String>,
+}
+
+impl<'a> Walk<'_, 'a> {
+    fn visit(&mut self, value: &mut Spanned<DeValue<'a>>, place: Place) -> Result<(), Mistake> {
+        match value.get_mut() {
+            DeValue::Table(table) => table.iter_mut().try_for_each(|(key, inner)| {
+                let place = match key.get_ref().as_ref() {
+                    _ if place != Place::Other => place,
+                    "count" => Place::Count,
+                    "env" => Place::Argument,
+                    key if COMMANDS.contains(&key) => Place::Command,
+                    _ => Place::Other,
+                };
+                self.visit(inner, place)
+            }),
+            DeValue::Array(items) => items.iter_mut().enumerate().try_for_each(|(index, item)| {
+                self.visit(item, if place == Place::Command && index > 0 { Place::Argument } else { place })
+            }),
+            DeValue::String(text) => {
+                let text = text.to_string();
+                self.replace(value, &text, place)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn replace(&mut self, value: &mut Spanned<DeValue<'a>>, text: &str, place: Place) -> Result<(), Mistake> {
+        // A command in one string has been split at the space of the placeholder.
+        if text.ends_with(OPENING.trim_end()) && self.text[value.span()].contains(OPENING) {
+            return Err(Mistake::at(
+                value,
+                "write a command with a setting as a list: [\"program\", \"argument\"]",
+            ));
+        }
+        let names = text.split(OPENING).skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
+        for name in names.filter(|name| is_name(name)) {
+            let Some(list) = self.table.get(name).and_then(|list| list.get_ref().as_array()) else {
+                let known = Vec::from_iter(self.settings.values.keys().map(String::as_str));
+                let why = match known.is_empty() {
+                    true => format!("the setting `{name}` needs a list of values in [settings]"),
+                    false => unknown_name("setting", name, &known),
+                };
+                return Err(Mistake::at(value, why));
+            };
+            self.used.insert(name.to_owned());
+            match (place, self.reading) {
+                (Place::Argument, Reading::Runs(_)) => {}
+                (Place::Argument, Reading::FirstValues) => {
+                    *value.get_mut() = DeValue::String(self.settings.fill_with(text, |_, _| 0).into());
+                }
+                (Place::Count, reading) if text == format!("{OPENING}{name}}}") => {
+                    let index = match reading {
+                        Reading::Runs(sizes) => sizes.get(name).copied().unwrap_or(0),
+                        Reading::FirstValues => 0,
+                    };
+                    self.settings.sizes.insert(name.to_owned(), index);
+                    if self.settings.all_sizes().len() > MAX_VARIANTS {
+                        return Err(Mistake::at(
+                            value,
+                            format!("the counts have more than {MAX_VARIANTS} combinations"),
+                        ));
+                    }
+                    *value = list[index].clone();
+                }
+                _ => {
+                    return Err(Mistake::at(
+                        value,
+                        "a setting can only be in an argument, in `env`, or be a whole `count`",
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,121 @@
+//! Checks that the replicas of each group come to describe their states alike.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use stormglass_sim::time::sleep;
+
+use super::{Cast, Phases, RETRY, Server};
+use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
+use crate::support::terminal::printable;
+use crate::support::units::span;
+
+/// The longest pause between two comparisons.
+const MAX_PAUSE: Duration = Duration::from_secs(5);
+
+/// The characters that a witness shows before the first difference, and in all.
+const CONTEXT: usize = 40;
+const SHOWN: usize = 160;
+
+/// What a server has said about its state.
+struct Description {
+    server: String,
+    state: Result<String, String>,
+}
+
+impl Phases {
+    /// Waits until the replicas of each group agree. Returns whether they do.
+    pub(super) async fn converge(&self, cast: &Cast) -> bool {
+        let mut failures = Vec::new();
+        for group in Cast::groups(&cast.servers).filter(|group| group[0].describes_state()) {
+            failures.extend(self.compare(group).await);
+        }
+        let agree = failures.is_empty();
+        // The run continues, so that the history is checked with its final reads.
+        self.stage.add_final_check(|| failures);
+        agree
+    }
+
+    /// Returns whether a server must have the state of its group.
+    fn must_agree(&self, server: &dyn Server) -> bool {
+        !(server.is_spare() || server.has_finished() || self.stage.is_damaged(server.id()))
+    }
+
+    async fn compare(&self, group: &[Rc<dyn Server>]) -> Option<Failure> {
+        let name = group[0].group();
+        let (mut since, mut pause) = (self.world.now(), RETRY);
+        loop {
+            let describe = async |server: &Rc<dyn Server>| Description {
+                server: self.world.name(server.id()),
+                state: server.state().await,
+            };
+            let all = join_all(group.iter().filter(|it| self.must_agree(it.as_ref())).map(describe)).await;
+            let states = Vec::from_iter(all.iter().filter_map(|it| it.state.as_deref().ok()));
+            let differ = states.iter().any(|state| *state != states[0]);
+            if !differ && states.len() == all.len() {
+                self.record_agreement(name, &states);
+                return None;
+            }
+            if self.stage.use_fair_schedule() {
+                since = self.world.now();
+            } else if self.world.now() - since >= self.plan.deadline {
+                let (verdict, check, claim) = match differ {
+                    true => (
+                        Verdict::Liveness,
+                        ViolationKind::Converges.name(),
+                        format!("the replicas of `{name}` have the same state"),
+                    ),
+                    false => (
+                        Verdict::Undecided,
+                        "convergence",
+                        format!("every replica of `{name}` describes its state"),
+                    ),
+                };
+                let waited = span(self.plan.deadline);
+                let witness = format!(
+                    "the replicas' answers after {waited} (`deadline` gives more time):{}",
+                    witness(&all, &states)
+                );
+                return Some(Failure::new(verdict, Violation::new(check, claim, witness)));
+            }
+            sleep(pause).await;
+            pause = MAX_PAUSE.min(2 * pause);
+        }
+    }
+
+    /// A single run may have one replica or no data, but a campaign in which all do has not tested convergence.
+    fn record_agreement(&self, group: &str, states: &[&str]) {
+        let event = format!("two replicas of `{group}` describe a state that is not empty");
+        if states.len() > 1 && !states[0].trim().is_empty() {
+            self.require_once(event, None);
+            self.stage.evidence(|evidence| evidence.check_ran(&format!("the convergence of `{group}`")));
+        } else {
+            let note =
+                format!("the convergence of `{group}` was not checked: no two replicas described a state");
+            self.require_once(event, Some(note));
+        }
+    }
+}
+
+/// Returns a line for each server, which shows its state around the first difference. Each follows a line break.
+fn witness(all: &[Description], states: &[&str]) -> String {
+    let common =
+        |state: &&str| state.chars().zip(states[0].chars()).take_while(|(one, other)| one == other).count();
+    let skipped =
+        states.iter().filter(|it| **it != states[0]).map(common).min().unwrap_or(0).saturating_sub(CONTEXT);
+    let line = |Description { server, state }: &Description| {
+        let text = match state {
+            Ok(state) => {
+                let mut rest = state.chars().skip(skipped);
+                let shown = String::from_iter(rest.by_ref().take(SHOWN));
+                let [before, after] =
+                    [skipped > 0, rest.next().is_some()].map(|is_cut| if is_cut { "…" } else { "" });
+                format!("{server} has {before}{shown}{after}")
+            }
+            Err(why) => format!("{server} {why:.SHOWN$}"),
+        };
+        format!("\n{}", printable(&text.replace('\n', "\\n")))
+    };
+    all.iter().map(line).collect()
+}

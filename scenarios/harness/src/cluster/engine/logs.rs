@@ -1,0 +1,209 @@
+//! Sends and polls on append-only logs, with the generator and the checker of the workload `kafka`.
+//!
+//! A client needs no state: this module keeps its assignment and its positions, and each poll names its offset.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use stormglass_checker::format::edn::Value;
+use stormglass_checker::workloads::{Operation, Outcome};
+
+use super::availability::Task;
+use super::generator::{Bias, Generator, Mix, Op, Shape};
+use super::values::Values;
+use crate::support::dice::Dice;
+
+/// An operation of [`Workload::logs`](crate::cluster::Workload::logs).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum LogOp {
+    /// Adds a message to a log. The reply is that message with its offset.
+    Send {
+        /// The number of the log.
+        key: u64,
+        /// A number that no other operation sends.
+        value: u64,
+    },
+    /// Reads a log. The reply is any number of its next messages, the oldest first.
+    Poll {
+        /// The number of the log, which may not exist yet.
+        key: u64,
+        /// The least offset to return.
+        offset: u64,
+    },
+}
+
+/// A message in a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Message {
+    /// Its position, such as an index or a revision. Offsets grow, and may have gaps.
+    pub offset: u64,
+    /// What was sent.
+    pub value: u64,
+}
+
+/// The generator of a run.
+pub struct Logs {
+    generator: Generator,
+    /// For each log to which a send was generated, the offsets that were acknowledged.
+    acknowledged: BTreeMap<u64, BTreeSet<u64>>,
+    consumers: BTreeMap<String, Consumer>,
+}
+
+#[derive(Default)]
+struct Consumer {
+    assigned: Vec<u64>,
+    /// For each log, the offsets that were polled since the latest poll from its beginning.
+    polled: BTreeMap<u64, BTreeSet<u64>>,
+}
+
+impl Consumer {
+    fn position(&self, key: u64) -> u64 {
+        self.polled.get(&key).and_then(BTreeSet::last).map_or(0, |last| last.saturating_add(1))
+    }
+}
+
+impl Logs {
+    /// Creates the generator for logs that are empty.
+    pub fn new(values: Values) -> Logs {
+        let mut generator = Generator::new(Shape::for_adapters(Mix::Kafka));
+        generator.values = values;
+        Logs { generator, acknowledged: [(0, BTreeSet::new())].into(), consumers: BTreeMap::new() }
+    }
+
+    /// Draws an operation of a client.
+    pub fn next(&mut self, client: &str, random: u64, bias: Bias) -> LogOp {
+        self.generator.bias = bias;
+        let dice = &mut Dice(random);
+        if !dice.percent(bias.read_percent.unwrap_or(50)) {
+            let send = self.generator.send(dice);
+            return self.send(send);
+        }
+        let consumer = self.consumers.entry(client.to_owned()).or_default();
+        if consumer.assigned.is_empty() || dice.percent(20) {
+            consumer.assigned = Vec::from_iter(self.generator.assignment(dice));
+            consumer.polled.retain(|key, _| consumer.assigned.contains(key));
+        }
+        let key = dice.pick(&consumer.assigned).expect("an assignment has a key");
+        LogOp::Poll { key, offset: consumer.position(key) }
+    }
+
+    fn send(&mut self, op: Op) -> LogOp {
+        let Op::Send { key, message } = op else { unreachable!("{op:?} is no write of a log") };
+        let key = key.parse().expect("generated keys are numbers");
+        self.acknowledged.entry(key).or_default();
+        LogOp::Send { key, value: message }
+    }
+
+    /// Returns the operation that a probe of the recovery asks for.
+    pub fn probe(&mut self, task: &Task, random: u64) -> Option<LogOp> {
+        match task {
+            Task::Read => Some(LogOp::Poll { key: 0, offset: 0 }),
+            _ => self.generator.probe(task, random).map(|send| self.send(send)),
+        }
+    }
+
+    /// Notes the offsets in a reply.
+    pub fn note_reply(&mut self, client: &str, op: LogOp, offsets: impl Iterator<Item = u64>) {
+        match op {
+            LogOp::Send { key, .. } => self.acknowledged.entry(key).or_default().extend(offsets),
+            LogOp::Poll { key, offset } => {
+                let polled =
+                    self.consumers.entry(client.to_owned()).or_default().polled.entry(key).or_default();
+                polled.retain(|earlier| *earlier < offset);
+                polled.extend(offsets);
+            }
+        }
+    }
+
+    /// Returns a poll from the beginning of each log.
+    pub fn final_reads(&self) -> Vec<LogOp> {
+        self.acknowledged.keys().map(|key| LogOp::Poll { key: *key, offset: 0 }).collect()
+    }
+
+    /// Returns the poll that follows a final one which has returned only a part of its log.
+    pub fn continuation(&self, client: &str, poll: LogOp) -> Option<LogOp> {
+        let LogOp::Poll { key, offset } = poll else { return None };
+        let (next, last) = (self.consumers.get(client)?.position(key), *self.acknowledged.get(&key)?.last()?);
+        (offset < next && next <= last).then_some(LogOp::Poll { key, offset: next })
+    }
+
+    /// Returns whether a client still lacks an acknowledged message of the log that it has just polled.
+    pub fn is_behind(&self, client: &str, poll: LogOp) -> bool {
+        let LogOp::Poll { key, .. } = poll else { return false };
+        let polled = self.consumers.get(client).and_then(|consumer| consumer.polled.get(&key));
+        polled.zip(self.acknowledged.get(&key)).is_some_and(|(polled, due)| !due.is_subset(polled))
+    }
+}
+
+/// Converts a history to the form that the checker of `kafka` reads. An operation without a key has that form already.
+///
+/// A `send` has its message as its value, and the offset as its answer. A `poll` has its offset as its value, and pairs
+/// `[offset, message]` as its answer.
+pub fn for_checker(history: &[Operation]) -> Vec<Operation> {
+    let name = |operation: &Operation| operation.key.as_ref().map(Value::to_json).unwrap_or_default();
+    let names = BTreeSet::from_iter(history.iter().map(name));
+    let mut positions = BTreeMap::<u64, BTreeMap<String, Value>>::new();
+    let mut converted = Vec::new();
+    for operation in history {
+        if operation.key.is_none() {
+            converted.push(operation.clone());
+            continue;
+        }
+        let (Operation { client, f, value, call, .. }, log) = (operation, name(operation));
+        let step = |arguments: &[Value]| {
+            Value::List(vec![Value::List([&[Value::Text(f.clone())], arguments].concat())])
+        };
+        let (key, mut next) = (Value::Text(log.clone()), operation.clone());
+        (next.key, next.value) = (None, step(&[key.clone(), value.clone()]));
+        match &mut next.outcome {
+            Outcome::Ok { answer, .. } if f == "send" => {
+                *answer = step(&[key, Value::List(vec![answer.clone(), value.clone()])]);
+            }
+            Outcome::Ok { answer, .. } => {
+                let positions = positions.entry(*client).or_default();
+                // An assignment without this log tells the checker that the client has moved on purpose.
+                if positions.get(&log).is_some_and(|position| position != value) {
+                    positions.remove(&log);
+                    let others = names.iter().filter(|other| **other != log).cloned().map(Value::Text);
+                    let assign = Operation::new(*client, "assign", Value::List(others.collect()), call - 1);
+                    converted.push(assign.ok(call - 1, Value::Nil));
+                }
+                if let Some([Value::Int(last), _]) = answer.items().and_then(|pairs| pairs.last()?.items()) {
+                    positions.insert(log, Value::Int(last.saturating_add(1)));
+                }
+                *answer = step(&[Value::Map(vec![(key, answer.clone())])]);
+            }
+            Outcome::Failed { .. } | Outcome::Unknown => {}
+        }
+        converted.push(next);
+    }
+    converted
+}
+
+/// Converts the result of [`for_checker`] to a history of sets, in which each final poll reads all that its client has
+/// polled since the beginning of the log. The checker of `kafka` does not miss a message that is lost after a poll has
+/// returned it. Polls that do not name their offsets, as those of Maelstrom, stay as they are.
+pub fn as_sets(history: &[Operation]) -> Vec<Operation> {
+    fn step(value: &Value) -> Option<&[Value]> {
+        value.items()?.first()?.items()
+    }
+    let mut polled = BTreeMap::<u64, Vec<Value>>::new();
+    let convert = |operation: &Operation| {
+        let mut next = operation.clone();
+        let Some([_, key, argument]) = step(&operation.value) else { return next };
+        (next.key, next.value) = (Some(key.clone()), argument.clone());
+        if let Outcome::Ok { answer, .. } = &mut next.outcome {
+            if let Some([_, Value::Map(logs)]) = step(answer).filter(|_| operation.is_final) {
+                let messages = polled.entry(operation.client).or_default();
+                messages.retain(|_| *argument != Value::Int(0));
+                let pairs = logs.iter().filter_map(|(_, pairs)| pairs.items()).flatten();
+                messages.extend(pairs.filter_map(|pair| pair.items()?.last().cloned()));
+                (next.f, next.value) = ("read".to_owned(), Value::Nil);
+                *answer = Value::List(messages.clone());
+            } else {
+                *answer = Value::Nil;
+            }
+        }
+        next
+    };
+    history.iter().map(convert).collect()
+}

@@ -1,0 +1,69 @@
+//! The servers of a cluster test in Rust, as the phases see them.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures::future::LocalBoxFuture;
+use stormglass_sim::NodeId;
+
+use super::Cluster;
+use super::caller::{OnServer, Worker};
+use super::engine::{FINAL_TIMEOUT, Server};
+
+struct Member {
+    id: NodeId,
+    group: String,
+    may_be_idle: bool,
+    /// Its number in its group, from 1.
+    number: u64,
+    state: Option<OnServer<String>>,
+    timeout: Duration,
+}
+
+impl Server for Member {
+    fn id(&self) -> NodeId {
+        self.id
+    }
+
+    fn group(&self) -> &str {
+        &self.group
+    }
+
+    fn may_be_idle(&self) -> bool {
+        self.may_be_idle
+    }
+
+    fn describes_state(&self) -> bool {
+        self.state.is_some()
+    }
+
+    fn state(&self) -> LocalBoxFuture<'_, Result<String, String>> {
+        let state = self.state.as_ref().expect("the server describes its state");
+        Box::pin(async { Worker::default().ask(state, self.number, self.timeout).await })
+    }
+}
+
+/// Returns the servers of all groups.
+pub(super) fn members(cluster: &Cluster) -> Result<Vec<Rc<dyn Server>>, String> {
+    let (mut members, mut unknown) = (Vec::<Rc<dyn Server>>::new(), cluster.idle.clone());
+    let timeout = cluster.pace.timeout.max(FINAL_TIMEOUT);
+    for (index, group) in cluster.groups.iter().enumerate() {
+        for (number, &id) in (1..).zip(&group.nodes) {
+            let names = [cluster.stage.world().name(id), group.name.clone()];
+            unknown.retain(|name| !names.contains(name));
+            let may_be_idle = names.iter().any(|name| cluster.idle.contains(name));
+            let state = cluster.state.clone().filter(|_| index == 0);
+            members.push(Rc::new(Member {
+                id,
+                group: group.name.clone(),
+                may_be_idle,
+                number,
+                state,
+                timeout,
+            }));
+        }
+    }
+    unknown
+        .first()
+        .map_or(Ok(members), |name| Err(format!("`idle` names {name:?}, which is no server or group")))
+}
