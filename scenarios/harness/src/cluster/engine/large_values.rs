@@ -42,7 +42,7 @@ pub fn abbreviate(value: &str) -> String {
         (found == letters(number.parse().ok()?, found.len()))
             .then(|| format!("{number}.{length}.…{appended}"))
     };
-    intact().unwrap_or_else(|| format!("damaged, {} bytes: {value:.SHOWN$}", value.len()))
+    intact().unwrap_or_else(|| format!("damaged: {value:.SHOWN$}…, {} bytes", value.len()))
 }
 
 #[cfg(test)]

@@ -179,31 +179,35 @@ pub fn for_checker(history: &[Operation]) -> Vec<Operation> {
     converted
 }
 
-/// Converts the result of [`for_checker`] to a history of sets, in which each final poll reads all that its client has
-/// polled since the beginning of the log. The checker of `kafka` does not miss a message that is lost after a poll has
-/// returned it. Polls that do not name their offsets, as those of Maelstrom, stay as they are.
+/// Converts the result of [`for_checker`] to a history of sets, because the checker of `kafka` overlooks the loss of a
+/// message that some poll has returned. The last of a client's final polls of a log reads all that these have returned.
+/// Polls that do not name their offsets, as those of Maelstrom, stay as they are.
 pub fn as_sets(history: &[Operation]) -> Vec<Operation> {
     fn step(value: &Value) -> Option<&[Value]> {
         value.items()?.first()?.items()
     }
-    let mut polled = BTreeMap::<u64, Vec<Value>>::new();
-    let convert = |operation: &Operation| {
-        let mut next = operation.clone();
-        let Some([_, key, argument]) = step(&operation.value) else { return next };
-        (next.key, next.value) = (Some(key.clone()), argument.clone());
-        if let Outcome::Ok { answer, .. } = &mut next.outcome {
-            if let Some([_, Value::Map(logs)]) = step(answer).filter(|_| operation.is_final) {
-                let messages = polled.entry(operation.client).or_default();
-                messages.retain(|_| *argument != Value::Int(0));
-                let pairs = logs.iter().filter_map(|(_, pairs)| pairs.items()).flatten();
-                messages.extend(pairs.filter_map(|pair| pair.items()?.last().cloned()));
-                (next.f, next.value) = ("read".to_owned(), Value::Nil);
-                *answer = Value::List(messages.clone());
-            } else {
-                *answer = Value::Nil;
+    let mut sets = history.to_vec();
+    // The position of each client's latest final poll that was answered.
+    let mut latest = BTreeMap::new();
+    for (index, operation) in history.iter().enumerate() {
+        let Some([_, key, argument]) = step(&operation.value) else { continue };
+        (sets[index].key, sets[index].value) = (Some(key.clone()), argument.clone());
+        let Outcome::Ok { at, answer } = &operation.outcome else { continue };
+        let mut read = Value::Nil;
+        if let Some([_, Value::Map(logs)]) = step(answer).filter(|_| operation.is_final) {
+            let mut messages = Vec::new();
+            if let Some(earlier) =
+                latest.insert(operation.client, index).filter(|_| *argument != Value::Int(0))
+            {
+                messages.extend_from_slice(sets[earlier].answer().and_then(Value::items).unwrap_or_default());
+                sets[earlier].f.clone_from(&operation.f);
             }
+            let pairs = logs.iter().filter_map(|(_, pairs)| pairs.items()).flatten();
+            messages.extend(pairs.filter_map(|pair| pair.items()?.last().cloned()));
+            (sets[index].f, sets[index].value) = ("read".to_owned(), Value::Nil);
+            read = Value::List(messages);
         }
-        next
-    };
-    history.iter().map(convert).collect()
+        sets[index].outcome = Outcome::Ok { at: *at, answer: read };
+    }
+    sets
 }
