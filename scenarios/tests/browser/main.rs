@@ -225,3 +225,27 @@ fn the_logs_of_a_cluster_are_searchable_and_stay_text() {
     assert_eq!(browser.evaluate("document.querySelectorAll('script, img').length"), 2);
     assert_eq!(browser.complaints(), Vec::<&serde_json::Value>::new());
 }
+
+#[test]
+fn a_disputed_value_and_its_files_stay_text() {
+    let Some(mut browser) = Browser::start() else { return };
+    let folder = tempfile::tempdir().expect("a folder");
+    let bad = "<img src=x onerror=alert(1)>(";
+    let trace = format!(
+        r#"{{"at":1,"node":"c","event":"client","what":"call","message":"put {bad}"}}
+{{"id":1,"at":2,"node":"{bad}","event":"disk","op":"write","path":"{bad}"}}
+{{"at":2,"node":"{bad}","event":"found","inode":1,"path":"{bad}","readable":1}}
+{{"at":3,"node":"c","event":"client","what":"return","message":"put {bad}"}}
+{{"at":4,"node":"world","event":"order","operations":[0],"disputed":{{"value":"{bad}","is_distinctive":true,"write":0,"since":0,"reads":[]}}}}
+"#
+    );
+    std::fs::write(folder.path().join("trace.jsonl"), trace).expect("written");
+    stormglass(folder.path(), &["explain", "trace.jsonl", "--html", "page.html"]);
+    browser.open(&folder.path().join("page.html"));
+    for place in ["#trail h2", "#trail .notable span", "#trail em", "#latency title"] {
+        let text = browser.evaluate(&format!("document.querySelector('{place}').textContent"));
+        assert!(text.as_str().is_some_and(|text| text.contains(bad)), "{place}: {text}");
+    }
+    assert_eq!(browser.evaluate("document.querySelectorAll('script, img').length"), 2);
+    assert_eq!(browser.complaints(), Vec::<&serde_json::Value>::new());
+}

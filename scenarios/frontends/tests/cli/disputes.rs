@@ -128,7 +128,7 @@ fn lanes_have_the_injected_faults() {
     let drawn = Vec::from_iter(bars(&page, "fault").iter().map(|bar| json!([bar["label"], millis(bar)])));
     assert_eq!(
         json!(drawn),
-        json!([["cut off from c1 and c2", 400], ["cut off from db and c2", 500], ["fault", 300]])
+        json!([["cut off from c1 and c2", 400], ["cut off from db and c2", 500], ["stalled disk", 300]])
     );
     assert_eq!(bars(&page, "leader").len(), 1);
 }

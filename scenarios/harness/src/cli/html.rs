@@ -105,6 +105,7 @@ fn with_trace(
     run: fn(Unit, Limits) -> Result<RunResult, CommandError>,
 ) -> Result<(RunResult, Option<String>), CommandError> {
     let folder = tempfile::tempdir()?;
+    let unit = Unit { lists_faults: true, ..unit };
     let mut file = folder.path().join("trace.jsonl");
     let outcome = run(Unit { trace: Some(file.clone()), ..unit.clone() }, limits)?;
     // Only the end of a run shows which value to search for.

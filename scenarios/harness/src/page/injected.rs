@@ -58,7 +58,7 @@ impl Record {
             .unwrap_or_default()
     }
 
-    /// Gives an end to the faults of which the trace has only a note.
+    /// Gives a name and an end to the faults of which the trace has only a note.
     pub(super) fn add_ends(&self, trace: &Trace<'_>, spans: &mut [Span]) {
         for span in spans.iter_mut().filter(|it| trace.events[it.first].kind == Kind::Note) {
             let at = trace.events[span.first].at;
@@ -71,6 +71,7 @@ impl Record {
                 && fault.lasts_ns > 0
                 && !fault.kind.is_instant()
             {
+                fault.kind.name().noun.clone_into(&mut span.short);
                 span.last = event_at(trace, at.saturating_add(fault.lasts_ns));
             }
         }

@@ -247,7 +247,9 @@ impl Page<'_> {
     pub(crate) fn needs_comparison(&self) -> bool {
         let Some(outcome) = self.outcome.filter(|outcome| outcome.verdict.is_failure()) else { return false };
         let is_explained = |run: &Run<'_, '_>| Cluster::of(run, None, self.outcome).is_explained_by_trail;
-        !outcome.profile.is_explained_by_logs() || self.with_run(is_explained) != Ok(true)
+        !outcome.profile.is_explained_by_logs()
+            || outcome.violation().is_some_and(Violation::is_of_history)
+            || self.with_run(is_explained) != Ok(true)
     }
 
     /// Returns the overview of a run of real servers, and weighs its steps accordingly.

@@ -54,7 +54,7 @@ function head() {
   if (data.clues.length) clues();
   faults(view);
   const losses = run.steps.filter(step => step.look === 'loss' && step.first <= run.end).slice(-3);
-  if (losses.length && !data.cluster?.is_explained_by_trail && !data.cluster?.trails[0]?.has_copies) fact('Lost', ...losses.map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text.replace(' power loss:', ''))));
+  if (losses.length && !data.cluster?.is_explained_by_trail && !timeline?.trails[0]?.has_copies) fact('Lost', ...losses.map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text.replace(' power loss:', ''))));
   if (data.waits.length && !data.cluster) fact('Waiting', longList(data.waits.map(wait => element('li', {}, wait)), 3, 'more task'));
   if (data.silence && !data.cluster) fact('Out of touch', element('span', { class: 'unheard' }, data.silence, '. In a run where it hears from them, all holds. What it could not know is shaded.'));
   if (data.clients) fact('Clients', data.clients);
@@ -90,7 +90,7 @@ function faults(view) {
   const more = all.size > MOST ? `and ${count(all.size - MOST)} more ` : '';
   const rest = chips.length && data.summary?.startsWith('no faults') ? '(the story itself injects these)' : chips.length ? `(${data.summary})` : data.summary;
   if (data.summary) fact('All it takes', ...chips, element('span', { class: 'quiet' }, `${more}${rest}`));
-  else if (chips.length && !data.cluster?.trails[0]?.title) fact('Faults', ...chips, element('span', { class: 'quiet' }, `${more}${data.failed && !data.is_history ? '(stormglass shrink finds out which of them are needed)' : ''}`));
+  else if (chips.length && !timeline?.trails[0]?.title) fact('Faults', ...chips, element('span', { class: 'quiet' }, `${more}${data.failed && !data.is_history ? '(stormglass shrink finds out which of them are needed)' : ''}`));
 }
 
 function decision(view) {

@@ -163,7 +163,8 @@ fn perform(
     let own = Course::of(story, unit);
     let start = Course::shared(story, unit);
     let record = Rc::new(RefCell::new(Record::new(own, unit.rules.clone(), start.is_some())));
-    record.borrow().storm.borrow_mut().injected = (story.profile() == Profile::Cluster).then(Vec::new);
+    record.borrow().storm.borrow_mut().injected =
+        (story.profile() == Profile::Cluster || unit.lists_faults).then(Vec::new);
     record.borrow_mut().wants_history = unit.traces_history;
     let shift = SHIFT.to_string();
     record.borrow_mut().shifts_faults =

@@ -35,6 +35,9 @@ pub struct Unit {
     /// Whether the trace has the bytes of all packets.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub traces_packets: bool,
+    /// Whether the result lists its faults for a report, as that of a story file always does.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lists_faults: bool,
     /// The value whose copies in messages and files the trace shows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows: Option<String>,

@@ -13,6 +13,8 @@ use crate::page::steps::Run;
 use crate::page::trace::{Kind, Sighting};
 use crate::page::words::list;
 
+const NO_OTHER: &str = "it is found in no other file there";
+
 /// The files of one server that have the value, by inode.
 type Files<'a> = BTreeMap<u64, &'a Sighting>;
 
@@ -134,6 +136,10 @@ impl<'a> Copies<'a> {
             }
             if let Some(arrived) = message.arrived {
                 let rank = match is_request {
+                    // Another process of the same node, such as a gateway, has passed it on.
+                    _ if from == to && rows.iter().any(|row: &Row| row.node == message.to) => {
+                        Rank::Repetition
+                    }
                     // A server that does nothing else with a request has probably redirected it.
                     true => Rank::Mention,
                     false if !is_stored && reached.insert((to, removed_at)) => Rank::Notable,
@@ -174,9 +180,38 @@ impl<'a> Copies<'a> {
             let files = disks.entry(together[0].node).or_default();
             let before = files.clone();
             together.iter().for_each(|file| apply(files, file));
-            rows.extend(together.iter().filter_map(|file| self.change(file, &before, files)));
+            match self.cause(together[0]) {
+                Cause::PowerLoss => rows.extend(self.power_loss(together[0], &before, files)),
+                _ => rows.extend(together.iter().filter_map(|file| self.change(file, &before, files))),
+            }
         }
         rows
+    }
+
+    /// Tells in one row what a power loss has done to all copies on a server.
+    fn power_loss(&self, first: &Sighting, before: &Files<'_>, after: &Files<'_>) -> Option<Row> {
+        let names =
+            |files: &[&Sighting]| Vec::from_iter(files.iter().take(3).map(|it| file_name(it))).join(" and ");
+        let dropped =
+            Vec::from_iter(before.iter().filter(|(inode, _)| !after.contains_key(inode)).map(|(_, it)| *it));
+        let (name, lost, kept) =
+            (self.name, names(&dropped), names(&Vec::from_iter(after.values().copied())));
+        let row = |rank, text| Row::new(self.run, first.event, first.node, rank, text);
+        if dropped.is_empty() {
+            let text = format!("the bytes of {name} in {kept} survive the power loss");
+            return (!after.is_empty() && !is_durable(before)).then(|| row(Rank::Notable, text));
+        }
+        let text = if dropped.iter().all(|it| it.synced == 0) {
+            format!("the power loss drops the unsynced {name} from {lost}")
+        } else if dropped.iter().all(|it| it.synced != 0 && it.durable == 0) {
+            format!("the power loss drops {lost}, which had {name} but no durable directory entry")
+        } else {
+            format!("the power loss drops {name} from {lost}")
+        };
+        let rest =
+            if after.is_empty() { NO_OTHER.to_owned() } else { format!("its bytes survive in {kept}") };
+        let rank = if is_durable(before) && is_durable(after) { Rank::Repetition } else { Rank::Removal };
+        Some(Row { remarks: vec![rest], ..row(rank, text) })
     }
 
     fn change(&self, file: &Sighting, before: &Files<'_>, after: &Files<'_>) -> Option<Row> {
@@ -191,17 +226,13 @@ impl<'a> Copies<'a> {
             )
         };
         let Some(old) = before.get(&file.inode?) else {
-            let text = match cause {
-                Cause::PowerLoss => format!("has {name} in {path} after the power loss"),
-                _ if file.durable != 0 => format!("writes {name} to {path} durably"),
-                _ => format!("writes {name} to {path}"),
-            };
+            let text = format!("writes {name} to {path}{}", if file.durable == 0 { "" } else { " durably" });
             return (file.readable != 0).then(|| row(before.is_empty(), text));
         };
         if file.readable == 0 {
             let is_last = after.is_empty() || is_durable(before) && !is_durable(after);
             let rest = match after.values().next() {
-                None => "it is found in no other file there".to_owned(),
+                None => NO_OTHER.to_owned(),
                 Some(other) if is_durable(after) => format!("it is still in {}", file_name(other)),
                 Some(other) => format!("the remaining copy, in {}, is not durable", file_name(other)),
             };
@@ -210,7 +241,7 @@ impl<'a> Copies<'a> {
         }
         let text = match cause {
             _ if file.synced <= old.synced && file.durable <= old.durable => return None,
-            Cause::PowerLoss => format!("the unsynced copy in {path} survives the power loss"),
+
             _ if file.durable == 0 => format!("syncs {path}, whose directory entry is not durable yet"),
             _ if old.synced != 0 => format!("the directory entry of {path} becomes durable"),
             Cause::Sync if after.len() > 1 => format!("syncs the copy in {path}"),
@@ -251,18 +282,11 @@ fn removal(cause: Cause, name: &str, file: &Sighting) -> String {
     let path = file_name(file);
     match cause {
         Cause::Wipe => format!("loses {path}, which had {name}, with its disk"),
-        Cause::PowerLoss if file.synced == 0 => {
-            format!("the power loss drops the unsynced {name} from {path}")
-        }
-        Cause::PowerLoss if file.durable == 0 => {
-            format!("the power loss drops {path}, which had {name} but no durable directory entry")
-        }
-        Cause::PowerLoss => format!("the power loss drops {name} from {path}"),
         Cause::Rename => format!("replaces {path}, which had {name}, by a rename"),
         Cause::Deletion => format!("deletes {path}, which had {name}"),
         Cause::Truncation => format!("truncates {path}, which removes {name}"),
         Cause::Write => format!("overwrites {name} in {path}"),
-        Cause::Sync | Cause::Unknown => format!("{name} is no longer found in {path}"),
+        Cause::PowerLoss | Cause::Sync | Cause::Unknown => format!("{name} is no longer found in {path}"),
     }
 }
 

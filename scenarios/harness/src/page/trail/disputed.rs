@@ -87,11 +87,11 @@ pub(in crate::page) fn disputed_trail(
     let [central, others] = [central, others].map(|it| Vec::from_iter(it.into_iter().map(|it| it.row)));
     let mut rows = choose([
         Group { rows: central, reserved: SHOWN },
-        Group { rows: removals, reserved: 3 },
+        Group { rows: removals, reserved: 5 },
         Group { rows: steps, reserved: 3 },
         Group { rows: faults, reserved: 2 },
         Group { rows: scene.elections(), reserved: 1 },
-        Group { rows: lines, reserved: 2 },
+        Group { rows: lines, reserved: 1 },
         Group { rows: others, reserved: 1 },
     ]);
     rows.extend(repeats);

@@ -152,7 +152,7 @@ impl Failure {
         let folder = tempfile::tempdir()?;
         let file = folder.path().join("trace.jsonl");
         let follows = self.outcome.disputed_value.clone();
-        let traced = Unit { trace: Some(file.clone()), follows, ..self.unit.clone() };
+        let traced = Unit { trace: Some(file.clone()), follows, lists_faults: true, ..self.unit.clone() };
         let traced = settings.limits.pool(1).run_all(vec![traced])?.remove(0);
         // Only this run says where threads wait.
         if traced.digest.is_some() && traced.digest == self.outcome.digest {
