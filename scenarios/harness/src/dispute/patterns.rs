@@ -7,12 +7,19 @@ const MIN_NUMBER: u64 = 1 << 28;
 /// The longest text that is searched for. A longer one is often stored in pieces.
 const MAX_LENGTH: usize = 512;
 
+/// Returns the part of a value that was really written. A history abbreviates the rest of a large one.
+fn literal(value: &str) -> &str {
+    value.split('…').next().unwrap_or_default()
+}
+
 pub(super) fn is_recognisable(value: &str) -> bool {
+    let value = literal(value);
     (MIN_LENGTH..=MAX_LENGTH).contains(&value.len()) && !value.parse().is_ok_and(|it: u64| it < MIN_NUMBER)
 }
 
 /// Returns a value as text and in Base64, and a number also as an integer, a varint and a double.
 pub(crate) fn patterns(value: &str) -> Vec<Vec<u8>> {
+    let value = literal(value);
     let mut patterns = vec![value.as_bytes().to_vec()];
     patterns.extend([0, 2, 4].map(|skipped| base64(value.as_bytes(), skipped)));
     if let Ok(number) = value.parse::<u64>() {

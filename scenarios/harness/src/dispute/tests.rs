@@ -59,5 +59,6 @@ fn a_number_is_found_in_each_encoding() {
         assert!(is_found(text.as_bytes()), "{text}");
     }
     assert!(is_found(&1_234_567_890_u64.to_be_bytes()) && is_found(&1_234_567_890_u32.to_le_bytes()));
+    assert_eq!(patterns("1234567890.300.…")[0], b"1234567890.300.");
     assert!(is_found(&[0xd2, 0x85, 0xd8, 0xcc, 0x04]) && !is_found(b"1234567891"));
 }

@@ -64,7 +64,9 @@ pub(super) fn dispute(trace: &Trace<'_>, trail: &Trail) -> String {
             &format!("{}{remarks}", predicate(&row.text, trace.called(row.node))),
         )
     };
-    let mut lines = Vec::from_iter(trail.title.iter().map(|title| one_line(title) + ":"));
+    let mut lines = Vec::from_iter(
+        trail.title.iter().filter(|_| trail.value.is_some()).map(|title| one_line(title) + ":"),
+    );
     lines.extend(trail.rows.iter().filter(|row| row.is_shown).map(row));
     lines.extend(trail.note.as_deref().map(one_line));
     lines.join("\n")

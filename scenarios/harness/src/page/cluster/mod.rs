@@ -122,7 +122,12 @@ impl Cluster {
                 Look::Note if trace.events[step.first].kind == Kind::Node && clients.contains(&step.node) => {
                     step.score = step.score.min(FOLDED)
                 }
-                Look::State => step.score /= 2.0,
+                Look::State => step.score /= 1.25,
+                Look::Fault
+                    if trace.events[step.first].kind == Kind::Clock && clients.contains(&step.node) =>
+                {
+                    step.score /= 2.0
+                }
                 Look::Loss if step.score > FOLDED => {
                     losses += 1.0;
                     step.score /= losses;

@@ -9,7 +9,7 @@ use stormglass_checker::Sort;
 
 use super::Trail;
 use super::copies::Copies;
-use super::operations::{Operation, operations, servers};
+use super::operations::{Operation, has_content, operations, servers};
 use super::rows::{Rank, Row};
 use crate::dispute::{Dispute, Disputed};
 use crate::outcome::Profile;
@@ -77,8 +77,8 @@ pub(in crate::page) fn disputed_trail(
     );
     let mut lines = scene.log_lines(logs);
     lines.retain(|line| !removals.iter().flat_map(|it| &it.remarks).any(|it| *it == line.text));
-    for row in removals.iter_mut().chain(&mut lines) {
-        row.remarks.extend(scene.other_leader(row));
+    for row in removals.iter_mut().chain(lines.iter_mut().filter(|it| it.rank == Rank::Notable)) {
+        row.remarks.extend(scene.last_sender(row, &servers));
     }
     let is_central = |it: &Operation<'_>| {
         it.is_write || it.row.rank == Rank::Contradiction && (it.is_reading || disputed.is_none())
@@ -90,7 +90,7 @@ pub(in crate::page) fn disputed_trail(
         Group { rows: removals, reserved: 5 },
         Group { rows: steps, reserved: 3 },
         Group { rows: faults, reserved: 2 },
-        Group { rows: scene.elections(), reserved: 1 },
+        Group { rows: scene.elections(), reserved: 2 },
         Group { rows: lines, reserved: 1 },
         Group { rows: others, reserved: 1 },
     ]);
@@ -163,11 +163,12 @@ impl<'a> Scene<'a> {
         let has_wrong_read = operations.iter().any(|it| it.is_first_wrong);
         let central = operations.iter().filter(|it| it.is_write || it.is_first_wrong || !has_wrong_read);
         let removals = steps.iter().filter(|row| row.rank == Rank::Removal);
-        // What makes a single operation wrong may lie anywhere before it.
+        // What makes a single operation wrong may go back to the first fault.
         let start = central.clone().map(|it| it.span.first).min().filter(|_| central.clone().count() > 1);
+        let first_fault = run.spans.iter().find(|it| it.what == What::Fault).map(|it| it.first);
         Some(Scene {
             run,
-            events: start.unwrap_or(0)..=central.clone().map(|it| it.row.event).max()?,
+            events: start.or(first_fault).unwrap_or(0)..=central.clone().map(|it| it.row.event).max()?,
             suspects: central
                 .clone()
                 .filter_map(|it| it.server)
@@ -214,18 +215,24 @@ impl<'a> Scene<'a> {
         rows.filter(|row| seen.insert(row.text.clone())).collect()
     }
 
-    /// Names the leader at the time of a row, if that is another server, which may have given the order.
-    fn other_leader(&self, row: &Row) -> Option<String> {
-        let leader = self.run.spans.iter().rfind(|it| it.is_leader && it.first < row.event)?;
-        let is_news = leader.node != row.node && leader.last.is_none_or(|last| last > row.event);
-        is_news.then(|| format!("{} is the latest leader", self.run.trace.called(leader.node)))
+    /// Names the server whose message came right before a row, since it may have given the order.
+    fn last_sender(&self, row: &Row, servers: &BTreeSet<usize>) -> Option<String> {
+        let Run { trace, messages, .. } = self.run;
+        let of_peers = messages.all.iter().filter(|it| {
+            it.to == row.node && it.from != it.to && servers.contains(&it.from) && has_content(it)
+        });
+        let last = of_peers.filter(|it| it.arrived < Some(row.event)).max_by_key(|it| it.arrived)?;
+        let arrived = last.arrived.filter(|it| self.at(*it).abs_diff(row.at) <= TOGETHER)?;
+        let mut since = trace.events[arrived..].iter().take_while(|it| it.at <= row.at);
+        let was_stopped = since.any(|it| it.kind == Kind::Node && it.node == row.node);
+        (!was_stopped).then(|| format!("right after a message from {}", trace.called(last.from)))
     }
 
     /// Returns the changes of the leader, beginning with the last one before the scene if it deposed a suspect.
     fn elections(&self) -> Vec<Row> {
         let mut leaders =
             Vec::from_iter(self.run.spans.iter().filter(|it| it.is_leader && it.first <= *self.events.end()));
-        leaders.dedup_by_key(|it| it.node);
+        leaders.dedup_by(|later, first| later.node == first.node && later.first < *self.events.start());
         let earlier = leaders.partition_point(|it| it.first < *self.events.start());
         let deposes_suspect = earlier > 1 && self.suspects.contains(&leaders[earlier - 2].node);
         leaders.drain(..earlier - usize::from(deposes_suspect));
@@ -245,7 +252,13 @@ impl<'a> Scene<'a> {
         lines.order_by_key(|it| Reverse((key_lines::tells_of_loss(it), self.suspects.contains(&it.node))));
         let row = |it: &Entry| Row {
             level: it.level,
-            ..Row::new(self.run, it.event, it.node, Rank::Mention, quoted(it))
+            ..Row::new(
+                self.run,
+                it.event,
+                it.node,
+                if key_lines::tells_of_loss(it) { Rank::Notable } else { Rank::Mention },
+                quoted(it),
+            )
         };
         lines.into_iter().map(row).collect()
     }

@@ -162,7 +162,7 @@ fn consulted(run: &Run<'_, '_>, span: &Span, reply: &Message, servers: &BTreeSet
     (servers.len() > 1).then(|| format!("since the request it had heard from {peers}"))
 }
 
-fn has_content(message: &Message) -> bool {
+pub(super) fn has_content(message: &Message) -> bool {
     matches!(message.role, Role::Call | Role::Data | Role::Resent)
 }
 
