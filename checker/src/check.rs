@@ -29,7 +29,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// ```
 pub fn check<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>], budget: Budget) -> Verdict {
     let verdict = check_detailed(model, history, budget).verdict;
-    crate::export::note_operations(model, history, verdict.is_violation());
+    crate::format::export::note_operations(model, history, verdict.is_violation());
     verdict
 }
 

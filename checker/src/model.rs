@@ -1,6 +1,7 @@
 //! Sequential objects that histories are checked against.
 
 use crate::role::Role;
+use std::any::{Any, TypeId};
 use std::fmt::{Debug, Display, Formatter};
 use std::hash::Hash;
 
@@ -142,7 +143,7 @@ pub trait Model {
 
     /// Returns how `stormglass check` reads the operations, if the model is built in.
     #[doc(hidden)]
-    fn line_format(&self) -> Option<crate::export::LineFormat<Self>>
+    fn line_format(&self) -> Option<LineFormat<Self>>
     where
         Self: Sized,
     {
@@ -208,5 +209,21 @@ pub struct Phrase {
 impl Display for Phrase {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} {}", self.verb, self.rest)
+    }
+}
+
+/// Identifies a built-in model to code that is generic over all models, so that it can write the operations as lines.
+pub struct LineFormat<M: Model> {
+    /// The arguments of `stormglass check` that select the model.
+    pub(crate) arguments: Vec<String>,
+    pub(crate) model: TypeId,
+    pub(crate) input: fn(&M::Input) -> &dyn Any,
+    pub(crate) output: fn(&M::Output) -> &dyn Any,
+}
+
+impl<M: Model + 'static> LineFormat<M> {
+    pub(crate) fn new(name: &str, option: Option<String>) -> Self {
+        let arguments = ["--model".to_owned(), name.to_owned()].into_iter().chain(option).collect();
+        Self { arguments, model: TypeId::of::<M>(), input: |it| it, output: |it| it }
     }
 }

@@ -4,6 +4,7 @@ mod detect;
 pub mod edn;
 mod error;
 pub mod events;
+pub(crate) mod export;
 mod fast_line;
 pub mod fields;
 mod import;

@@ -1,8 +1,7 @@
 //! Lists by name that only grow: Jepsen's `list-append` with one operation at a time. A list starts empty.
 
 use super::{Chain, Text, shown, shown_list};
-use crate::export::LineFormat;
-use crate::model::{Model, Next, Phrase, Seen};
+use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 use rustc_hash::FxHashSet;
 

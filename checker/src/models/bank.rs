@@ -3,8 +3,7 @@
 //! them at one instant.
 
 use super::Text;
-use crate::export::LineFormat;
-use crate::model::{Model, Next, Phrase, Seen};
+use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::sort::CollectByInsert;
 use std::collections::BTreeMap;
 

@@ -2,8 +2,7 @@
 //! value than the expected one fails and changes nothing.
 
 use super::{Text, shown};
-use crate::export::LineFormat;
-use crate::model::{Model, Next, Phrase, Seen};
+use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 use rustc_hash::FxHashSet;
 

@@ -1,8 +1,7 @@
 //! Counters by name. A counter starts at 0; an increment may be negative.
 
 use super::{Text, shown};
-use crate::export::LineFormat;
-use crate::model::{Model, Next, Phrase, Seen};
+use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 
 /// A request to a counter.

@@ -1,8 +1,7 @@
 //! Locks by name. A lock starts free, has one holder at a time and is not reentrant.
 
 use super::{Text, shown};
-use crate::export::LineFormat;
-use crate::model::{Model, Next, Phrase, Seen};
+use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 use rustc_hash::FxHashSet;
 

@@ -2,8 +2,7 @@
 //! order. A queue starts empty; a pop from an empty queue answers `None` and does not wait.
 
 use super::{Text, container, shown};
-use crate::export::LineFormat;
-use crate::model::{Model, Next, Phrase, Seen};
+use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 
 pub use super::container::Output;

@@ -2,8 +2,7 @@
 //! does not wait.
 
 use super::{Chain, Fifo, Text, container, shown, shown_list};
-use crate::export::LineFormat;
-use crate::model::{Model, Next, Phrase, Seen};
+use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 
 pub use super::container::Output;

@@ -1,8 +1,7 @@
 //! Registers with reads and writes, by name. A register starts as `null`.
 
 use super::{Text, shown};
-use crate::export::LineFormat;
-use crate::model::{Model, Next, Phrase, Seen};
+use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 use rustc_hash::FxHashSet;
 

@@ -1,8 +1,7 @@
 //! Sets by name. A set starts empty. Adding a present element or removing an absent one changes nothing.
 
 use super::{Text, shown, shown_list};
-use crate::export::LineFormat;
-use crate::model::{Model, Next, Phrase, Seen};
+use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeSet;

@@ -1,8 +1,7 @@
 //! Stacks by name. A stack starts empty; a pop from an empty stack answers `None` and does not wait.
 
 use super::{Chain, Text, container, shown, shown_list};
-use crate::export::LineFormat;
-use crate::model::{Model, Next, Phrase, Seen};
+use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 
 pub use super::container::Output;

@@ -8,8 +8,7 @@
 //! put to a missing key.
 
 use super::{Text, shown};
-use crate::export::LineFormat;
-use crate::model::{Model, Next, Phrase, Seen};
+use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::{Answer, Role};
 
 /// A request to the map.

@@ -56,6 +56,7 @@ mod conflicts;
 mod cycles;
 mod describe;
 mod events;
+mod export;
 mod facts;
 mod faults;
 mod graph;
@@ -97,7 +98,7 @@ pub type Initial = BTreeMap<Scalar, Scalar>;
 /// history.
 pub fn check(history: &[Transaction], level: Level, budget: Budget) -> Verdict {
     let verdict = check_with(history, level, budget, Fault::None);
-    crate::export::note_transactions(history, level, !verdict.anomalies().is_empty());
+    export::note_transactions(history, level, !verdict.anomalies().is_empty());
     verdict
 }
 

@@ -14,8 +14,7 @@ mod traces;
 pub use operations::{Input, Output};
 
 use super::{Chain, Rope, Text, shown};
-use crate::export::LineFormat;
-use crate::model::{Model, Next, Phrase, Seen};
+use crate::model::{LineFormat, Model, Next, Phrase, Seen};
 use crate::role::Role;
 use traces::Traces;
 

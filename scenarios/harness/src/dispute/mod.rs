@@ -1,7 +1,7 @@
 //! What a report needs to know about a violated history: the operations that contradict each other, and the value
 //! that they disagree about. Nothing here affects a verdict.
 
-mod entry;
+pub(crate) mod entry;
 mod patterns;
 #[cfg(test)]
 mod tests;
@@ -10,7 +10,7 @@ mod value;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use stormglass_checker::{Counterexample, Model, Operation, workloads};
+use stormglass_checker::{Counterexample, Model, Operation};
 
 use self::entry::Entry;
 pub(crate) use self::patterns::patterns;
@@ -83,12 +83,6 @@ impl Dispute {
         Dispute::new(&Vec::from_iter(history.iter().map(|it| Entry::of_model(model, it))), named)
     }
 
-    /// Examines a history of untyped operations.
-    pub fn of_workload(history: &[&workloads::Operation], named: Contradiction) -> Dispute {
-        let entries = Vec::from_iter(history.iter().map(|it| Entry::of_workload(it)));
-        Dispute { has_transactions: history.iter().all(|it| it.f == "txn"), ..Dispute::new(&entries, named) }
-    }
-
     /// Names transactions of which only the times of the calls are known.
     pub fn of_transactions(calls: &[u64], transactions: Vec<usize>) -> Dispute {
         let stamp = |&operation: &usize| {
@@ -103,7 +97,7 @@ impl Dispute {
         }
     }
 
-    fn new(history: &[Entry<'_>], mut named: Contradiction) -> Dispute {
+    pub(crate) fn new(history: &[Entry<'_>], mut named: Contradiction) -> Dispute {
         named.operations.retain(|index| *index < history.len());
         let latest = named.operations.iter().copied().max_by_key(|index| history[*index].end);
         named.culprit = named.culprit.or(latest);

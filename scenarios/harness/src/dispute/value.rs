@@ -10,7 +10,7 @@ use stormglass_checker::difference::{first_difference, list_around};
 use super::Contradiction;
 use super::entry::{Effect, Entry, Seen};
 use super::patterns::is_recognisable;
-use crate::report::values::cut;
+use crate::support::terminal::cut;
 
 const NEVER: u64 = u64::MAX;
 

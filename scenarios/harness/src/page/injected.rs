@@ -22,6 +22,8 @@ struct Recorded {
     /// The other side, unless `nodes` is a role.
     #[serde(default)]
     from: Vec<String>,
+    #[serde(default)]
+    one_way: bool,
 }
 
 /// The events between which one direction of a link was cut.
@@ -92,11 +94,10 @@ impl Record {
                 let new = Vec::from_iter(lasting.clone().filter(|it| at(it.first) == from).map(|it| it.ends));
                 sides = [Vec::from_iter(most_affected(&new)), Vec::from_iter(0..trace.nodes.len())];
             }
-            sides.sort_by_key(Vec::len);
             let crosses = |one, other| sides[0].contains(&one) && sides[1].contains(&other);
-            let own = Vec::from_iter(
-                lasting.filter(|it| crosses(it.ends.0, it.ends.1) || crosses(it.ends.1, it.ends.0)),
-            );
+            let own = Vec::from_iter(lasting.filter(|it| {
+                crosses(it.ends.0, it.ends.1) || !fault.one_way && crosses(it.ends.1, it.ends.0)
+            }));
             found.events.extend(own.iter().flat_map(|it| [it.first].into_iter().chain(it.last)));
             let Some(first) =
                 own.iter().map(|it| it.first).find(|it| at(*it) == from).or(event_at(trace, from))
@@ -104,7 +105,7 @@ impl Record {
                 continue;
             };
             let ends = Vec::from_iter(own.iter().map(|it| it.ends));
-            for &node in &sides[0] {
+            for &node in &sides[usize::from(sides[1].len() < sides[0].len())] {
                 let span = Span::new(What::Fault, node, first, losses(trace, node, &ends), "cut off");
                 if !span.text.is_empty() && until > from {
                     found.spans.push(Span {

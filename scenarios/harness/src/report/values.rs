@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use stormglass_sim::{Config, text};
 
+pub(crate) use crate::support::terminal::cut;
+
 /// The number of characters that a value may take.
 const ROOM: usize = 110;
 
@@ -67,14 +69,6 @@ pub(crate) fn payload(text: &str, most: usize) -> String {
     let styles = [(DEEPEST, Form::Payload), (DEEPEST, Form::BarePayload), (4, Form::BarePayload)];
     let fitting = styles.into_iter().map(shown).find(|text| text.chars().count() <= most);
     fitting.unwrap_or_else(|| cut(&shown((3, Form::BarePayload)), most))
-}
-
-/// Truncates a long text.
-pub(crate) fn cut(text: &str, most: usize) -> String {
-    match text.char_indices().nth(most) {
-        Some((at, _)) => format!("{}…", &text[..at]),
-        None => text.to_owned(),
-    }
 }
 
 /// Replaces each long run of one character by its beginning and its length.

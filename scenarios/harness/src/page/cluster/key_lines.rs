@@ -116,9 +116,13 @@ pub(in crate::page) fn choose(entries: &[Entry], passing: &[Entry], window: Wind
     chosen
 }
 
+pub(in crate::page) fn names_loss(entry: &Entry) -> bool {
+    says(entry, &LOSSES)
+}
+
 /// Returns whether a line speaks of data that is given up, or is a warning about something other than a connection.
 pub(in crate::page) fn tells_of_loss(entry: &Entry) -> bool {
-    says(entry, &LOSSES) || entry.level >= Level::Warning && !says(entry, &CONNECTIONS)
+    names_loss(entry) || entry.level >= Level::Warning && !says(entry, &CONNECTIONS)
 }
 
 /// Returns whether a word of the message begins with one of these. "expired: 0" and "not expired" say nothing.

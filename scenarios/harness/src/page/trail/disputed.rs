@@ -249,7 +249,14 @@ impl<'a> Scene<'a> {
         let logs = &logs[..logs.partition_point(|it| it.event <= *self.events.end())];
         let mut lines =
             Vec::from_iter(key_lines::choose(logs, &[], window).into_iter().map(|index| &logs[index]));
-        lines.order_by_key(|it| Reverse((key_lines::tells_of_loss(it), self.suspects.contains(&it.node))));
+        // Of equal lines only one is chosen, but a loss matters on each suspect.
+        for node in &self.suspects {
+            let loss = logs
+                .iter()
+                .rfind(|it| it.node == *node && self.events.contains(&it.event) && key_lines::names_loss(it));
+            lines.extend(loss.filter(|loss| lines.iter().all(|it| it.event != loss.event)));
+        }
+        lines.order_by_key(|it| Reverse((key_lines::names_loss(it), self.suspects.contains(&it.node))));
         let row = |it: &Entry| Row {
             level: it.level,
             ..Row::new(

@@ -3,6 +3,7 @@
 
 pub(crate) mod access;
 mod balances;
+mod dispute;
 mod ledger;
 
 use std::collections::{BTreeMap, BTreeSet};
