@@ -15,7 +15,7 @@ use crate::outcome::{RunResult, Tolerance};
 use crate::run::mode::ExecutionMode;
 use crate::support::error::CommandError;
 use crate::support::fault_table::{FaultName, Kind};
-use crate::support::streams::{REACTIONS, RandomStream};
+use crate::support::streams::{RandomStream, of_steps};
 use crate::support::{prefix, test_program};
 use crate::{Story, recording, run};
 
@@ -118,7 +118,8 @@ impl Confirmation {
         // Findings up to format 5 store no steps, but their replay has them.
         let stored = finding.expected.as_ref().filter(|it| !it.steps.is_empty());
         let mut steps = stored.unwrap_or(&outcome).steps.clone();
-        let has_steps = !steps.is_empty();
+        let has_steps =
+            !steps.is_empty() || !outcome.tested.strategies.is_empty() && outcome.verdict.is_failure();
         steps.retain(|step| can_inject(step.kind.name()));
         let taken = Vec::from_iter(decisions.into_iter().filter(|it| it.value != it.calm));
         let has_jitter = taken.iter().any(|it| it.decision_kind() == Some(DecisionKind::Latency));
@@ -128,7 +129,10 @@ impl Confirmation {
             fault: format!("{} at a certain disk operation or message", kind.name().noun),
             instead: Some("it comes at the same time of the storm instead"),
         }));
-        let unit = if has_steps { unit.with_steps(steps) } else { unit };
+        if has_steps {
+            unit = unit.with_scripts(&outcome.scripts).with_steps(steps);
+        }
+        FaultName::all().filter(|it| !can_inject(*it)).for_each(|it| unit.overrides.calm(of_steps(it)));
         Ok(Confirmation { run: RealRun { unit, has_jitter, libraries }, missing, has_replayed, finding })
     }
 
@@ -168,7 +172,6 @@ fn is_library(path: &Path) -> bool {
 fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
     use RandomStream::{Happens, Timing, Weather};
     overrides.redraws.clear();
-    overrides.calm(REACTIONS.to_string());
     FaultName::all().for_each(|fault| overrides.calm(Happens(fault).to_string()));
     for decision in decisions {
         if let RandomStream::Kind(_) | Happens(_) | Timing(_) | Weather(_) = decision.stream.as_str().into() {
@@ -176,10 +179,9 @@ fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
         }
     }
     overrides.points.retain(|stream, _| match stream.as_str().into() {
-        // Drop event-triggered faults, recognisable by a suffix on the stream name, because
-        // the steps already include them.
+        // The faults of a strategy have a suffix on the name of their stream. They come from the record.
         plain @ Happens(fault) => can_inject(fault) && *stream == plain.to_string(),
-        other => other != REACTIONS,
+        _ => true,
     });
 }
 

@@ -14,6 +14,7 @@ pub use crate::cli::second_run::repeats;
 pub use crate::cli::subject::{Inputs, Named, is_bundle, manifest_of};
 pub use crate::cli::{Harness, parse, parse_words, test_command};
 pub use crate::dispute::{Contradiction, Dispute};
+pub use crate::faults::shared::Failover;
 pub use crate::outcome::{COMMAND_SUFFIX, EXEC, Profile, Tested, UNTESTED, names_story_file};
 pub use crate::outcome::{Clue, Failure, RunResult, without_values};
 pub use crate::outcome::{FailedTest, Identified, Identity, Origin, Symptoms, TestReport};
@@ -40,8 +41,6 @@ pub use crate::support::test_program::TestProgram;
 pub use crate::support::units::{bytes, date, duration, span};
 pub use crate::support::wall::Stopwatch;
 pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest};
-pub use crate::weather::application::Deployment;
-pub use crate::weather::inject::failover::Failover;
 
 /// The evidence that front ends record about a run, and the rule for judging a whole campaign.
 pub mod verdict {

@@ -9,6 +9,7 @@ mod compat;
 mod confirm;
 mod dispute;
 mod explain;
+mod faults;
 #[doc(hidden)]
 pub mod internal;
 mod mutants;

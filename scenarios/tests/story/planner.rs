@@ -116,3 +116,18 @@ fn the_flag_of_the_short_ending_has_no_effect() {
     assert!(!failures(&with).is_empty());
     assert_eq!(with["tested"], without["tested"]);
 }
+
+/// With the bug, the store stops while one server is paused. No planned pause lasts as long as the limit.
+#[story(edition = 2, seeds = 20, native = true, catches = ["needs-all"])]
+async fn faults_stay_until_progress_decides(stage: Stage) {
+    let (world, data) = (stage.world(), RefCell::new(BTreeMap::new()));
+    let nodes = ["n1", "n2", "n3"].map(|name| world.node(name, std::future::pending::<()>));
+    let storm = Duration::from_secs(2);
+    let cluster = stage.cluster().servers("n", nodes).weather(Weather::lasting(storm, storm).pauses());
+    let call = async move |_, op| match op {
+        _ if stage.bug().is_some() && world.is_paused(nodes[0]) => std::future::pending().await,
+        KvOp::Get { key } => Ok(data.borrow().get(&key).cloned()),
+        KvOp::Put { key, value } => Ok(data.borrow_mut().insert(key, value).and(None)),
+    };
+    cluster.progress(2 * storm).run(Workload::kv(), call).await;
+}

@@ -10,7 +10,7 @@ use crate::NodeId;
 
 /// A point in the execution of a node at which a crash is likely to reveal a bug: the node has done something
 /// that no other node knows of yet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub enum CrashPoint {
     /// An fsync has succeeded, and the code that waits for it has not continued yet.
     Synced,

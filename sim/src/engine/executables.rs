@@ -153,6 +153,8 @@ pub(crate) struct Accounts {
     pub(crate) is_branch: bool,
     pub(crate) has_read_empty_stdin: bool,
     pub(crate) timing: Timing,
+    /// The nanoseconds that reading the clock takes at least.
+    pub(crate) min_clock_read_ns: u64,
     /// Whether the short sleeps of Go's monitor thread end late in this phase of the run.
     pub(crate) prolongs_naps: bool,
     pub(crate) reached_breakpoints: u64,
@@ -190,6 +192,7 @@ impl Accounts {
             has_read_empty_stdin: false,
             timing: Timing::DEFAULT,
             prolongs_naps: false,
+            min_clock_read_ns: 0,
             reached_breakpoints: 0,
             clock_watchers: BTreeMap::new(),
             next_schedule: None,

@@ -15,6 +15,11 @@ impl World {
         (1..with_world(|world| world.nodes.len())).map(NodeId::at)
     }
 
+    /// Makes each reading of the clock by an executable take at least this long.
+    pub fn slow_down_clock_reads(self, time: Duration) {
+        with_world(|world| world.executables.min_clock_read_ns = time.as_nanos() as u64);
+    }
+
     /// Returns whether this node was created by [`process`](World::process).
     pub fn is_linked(self, node: NodeId) -> bool {
         with_world(|world| world.nodes[node.index()].observed.is_linked)

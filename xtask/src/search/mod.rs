@@ -17,8 +17,8 @@ use self::statistics::{Estimate, Pair, Sample};
 use crate::bench::target_directory;
 use crate::ci::Step;
 
-/// The strategies and endings of version 0.2.1.
-const EARLIER_MIX: &str = "walk=0,episodes=20,events=10,elections=10,rotation=30,catch-up=30,final-restart=0";
+/// Faults at random times only, as most other tools inject them.
+const PLAIN_MIX: &str = "episodes";
 
 /// Compare two mixes of fault strategies, or two builds, by their failures per CPU second
 #[derive(clap::Args)]
@@ -29,7 +29,7 @@ pub(crate) struct Search {
     /// The bugs to use. Make decisions with `tuning`, and keep `held-out` for the final figure
     #[arg(long, default_value = "tuning")]
     set: Set,
-    /// The --strategy of the baseline [default: the mix of version 0.2.1, or that of --baseline-program]
+    /// The --strategy of the baseline [default: episodes, or the mix of --baseline-program]
     #[arg(long, value_name = "NAMES")]
     baseline: Option<String>,
     /// Another program for the baseline. The ordinary command runs only the bugs of `raft` and `zab`
@@ -44,6 +44,9 @@ pub(crate) struct Search {
     /// CPU seconds for each bug and configuration. Native nodes get a fifth of that
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
     cpu: u32,
+    /// Use the default kinds of faults and `max-down`, instead of all that the servers tolerate
+    #[arg(long)]
+    default_faults: bool,
     /// A text from which the seeds are derived
     #[arg(long, value_name = "TEXT", default_value = "search")]
     from: String,
@@ -85,7 +88,7 @@ impl Search {
         let mut pairs = Vec::new();
         for bug in &bugs {
             let folder = target_directory().join("search").join(bug.name().replace([':', '/'], "-"));
-            let story = bug.prepare(&folder)?;
+            let story = bug.prepare(&folder, self.default_faults)?;
             let measure = |configuration| self.measure(configuration, bug, &story, &folder);
             let pair = Pair { baseline: measure(&baseline)?, candidate: measure(&candidate)? };
             let ratio = pair.ratio().map(|ratio| ratio.to_string()).unwrap_or_default();
@@ -112,12 +115,12 @@ impl Search {
             Step::new("build --package stormglass-search --profile command").run()?;
         }
         let program = self.program.as_ref().unwrap_or(&built);
-        let earlier = self.baseline_program.is_none().then_some(EARLIER_MIX);
+        let plain = self.baseline_program.is_none().then_some(PLAIN_MIX);
         Ok([
             Configuration {
                 name: "baseline",
                 program: find(self.baseline_program.as_ref().unwrap_or(program))?,
-                strategy: self.baseline.as_deref().or(earlier),
+                strategy: self.baseline.as_deref().or(plain),
             },
             Configuration { name: "candidate", program: find(program)?, strategy: self.candidate.as_deref() },
         ])

@@ -4,6 +4,7 @@
 //! with files that break it.
 
 mod descriptions;
+mod faults;
 mod layers;
 mod links;
 mod modules;
@@ -25,7 +26,8 @@ use crate::root;
 #[derive(clap::Args)]
 pub(crate) struct Tidy {}
 
-const RULES: [fn(&Tree) -> Vec<Violation>; 16] = [
+const RULES: [fn(&Tree) -> Vec<Violation>; 17] = [
+    faults::faults_pass_the_injector,
     layers::dependencies_point_down,
     layers::every_test_is_built,
     layers::only_specs_use_the_checker,

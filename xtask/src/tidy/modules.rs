@@ -35,14 +35,32 @@ const HALVES: [(&str, &str, &str); 4] = [
 type Imports = BTreeMap<String, BTreeSet<String>>;
 
 pub(super) fn no_import_cycles(tree: &Tree) -> Vec<Violation> {
-    CRATES.iter().flat_map(|name| cycle(tree, name)).collect()
+    let crates = CRATES.iter().flat_map(|name| cycle(name, &imports(tree, &format!("{name}/src/"))));
+    crates.chain(cycle("scenarios/harness", &imports_of_faults(tree))).collect()
 }
 
-fn cycle(tree: &Tree, name: &str) -> Option<Violation> {
+/// Returns the imports among the modules of `faults`, which has layers of its own.
+fn imports_of_faults(tree: &Tree) -> Imports {
+    let mut imports = Imports::new();
+    for file in tree.rust().filter(|file| !file.path.ends_with("tests.rs")) {
+        let Some(path) = file.path.strip_prefix("scenarios/harness/src/faults/") else { continue };
+        let (module, text) = (path.split(['/', '.']).next().unwrap_or(path), code(&file.text));
+        let is_top = !path.trim_end_matches("/mod.rs").contains('/');
+        for prefix in ["crate::faults::"].into_iter().chain(is_top.then_some("super::")) {
+            let names = text.match_indices(prefix).flat_map(|(at, _)| heads(&text, at + prefix.len()));
+            imports
+                .entry(module.into())
+                .or_default()
+                .extend(names.filter(|it| *it != module).map(String::from));
+        }
+    }
+    imports
+}
+
+fn cycle(name: &str, imports: &Imports) -> Option<Violation> {
     let accepted = |a: &str, b: &str| {
         ACCEPTED.iter().any(|(of, modules)| *of == name && modules.contains(&a) && modules.contains(&b))
     };
-    let imports = imports(tree, &format!("{name}/src/"));
     let reach = |start: &str| {
         let (mut seen, mut open) = (BTreeSet::new(), vec![start.to_owned()]);
         while let Some(module) = open.pop() {

@@ -1,19 +1,13 @@
 //! Injects the faults selected by `--nemesis`. Each kind is switched on and off independently,
 //! except that pauses and crashes never overlap.
-//!
-//! Partitions, pauses and crashes are passed to the harness's fault injector as `Strike` values.
-//! Message loss, duplication and clock faults are applied to the world directly, because a `Strike`
-//! cannot express their rates.
 
 use std::time::Duration;
 
 use clap::ValueEnum;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
-use stormglass_harness::internal::span;
-use stormglass_harness::weather::{Kind, Strike, Target};
+use stormglass_harness::weather::{Kind, Setting, Strike, Target};
 use stormglass_sim::chance::{Ratio, Stream};
-use stormglass_sim::net::LinkConfig;
 use stormglass_sim::time::{ClockFault, sleep};
 
 use super::node::Node;
@@ -119,7 +113,7 @@ impl<'a> Fault<'a> {
 
     /// Injects the fault, and returns when it has ended.
     async fn inject(&self, lasts: Duration) {
-        let (world, node) = (self.test.stage.world(), self.nodes[0]);
+        let node = self.nodes[0];
         let outage = |kind| vec![Strike::new(kind, Duration::ZERO, lasts, [Target::Node(node.id)])];
         match self.kind {
             Nemesis::Partition => self.partition(lasts).await,
@@ -132,19 +126,21 @@ impl<'a> Fault<'a> {
             }
             Nemesis::Loss | Nemesis::Duplicate => {
                 let percent = 5 + self.variant % 46;
-                self.set_links(Ratio::percent(percent));
-                self.keep(lasts, format!("{percent} % of the messages between nodes")).await;
-                self.set_links(Ratio::ZERO);
+                let setting = if self.kind == Nemesis::Loss { Setting::Loss } else { Setting::Copies };
+                let nodes = self.nodes.iter().map(|node| Target::Node(node.id)).collect();
+                let strike = Strike::of_setting(setting(Ratio::percent(percent)), lasts, nodes);
+                self.strike(vec![strike], format!("{percent} % of the messages between nodes")).await;
             }
             Nemesis::Clock => {
                 let sign = if self.variant.is_multiple_of(2) { 1 } else { -1 };
                 let (millis, drift) =
                     (sign * (1 << (self.variant / 2 % 17)), (self.variant as i64 - 500) * 200);
-                world.skew(node.id, ClockFault::Offset(millis * 1_000_000));
-                world.skew(node.id, ClockFault::Drift(drift));
-                self.keep(lasts, format!("{} by {millis} ms, with a drift of {drift} ppm", node.name)).await;
-                world.skew(node.id, ClockFault::Offset(0));
-                world.skew(node.id, ClockFault::Drift(0));
+                let strikes =
+                    [ClockFault::Offset(millis * 1_000_000), ClockFault::Drift(drift)].map(|fault| {
+                        Strike::of_setting(Setting::Clock(fault), lasts, vec![Target::Node(node.id)])
+                    });
+                let what = format!("{} by {millis} ms, with a drift of {drift} ppm", node.name);
+                self.strike(strikes.into(), what).await;
             }
         }
     }
@@ -155,30 +151,6 @@ impl<'a> Fault<'a> {
         record(self.test, "start", self.kind, what);
         self.test.stage.strike_now(strikes, &Vec::from_iter(self.nodes.iter().map(|node| node.id))).await;
         record(self.test, "stop", self.kind, String::new());
-    }
-
-    /// Waits for `lasts` while a link or clock fault is active, and records its start and end in
-    /// the history. The caller applies the fault and undoes it.
-    async fn keep(&self, lasts: Duration, what: String) {
-        let stage = &self.test.stage;
-        stage.add_weather(format!("at {}: {}: {what}", span(stage.world().now()), self.kind.name()));
-        record(self.test, "start", self.kind, what);
-        sleep(lasts).await;
-        record(self.test, "stop", self.kind, String::new());
-    }
-
-    fn set_links(&self, share: Ratio) {
-        let world = self.test.stage.world();
-        for from in &self.nodes {
-            for to in self.nodes.iter().filter(|to| to.id != from.id) {
-                let link = world.link_config(from.id, to.id);
-                let link = match self.kind {
-                    Nemesis::Loss => LinkConfig { loss: share, ..link },
-                    _ => LinkConfig { duplicate: share, ..link },
-                };
-                world.link(from.id, to.id, link);
-            }
-        }
     }
 
     /// Cuts off one node, a third or a half; or leaves each node a different majority, its neighbours in a ring.

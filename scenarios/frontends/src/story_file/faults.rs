@@ -36,6 +36,8 @@ pub(super) struct Fault {
     command: Option<String>,
     on: Option<String>,
     delay: Duration,
+    is_one_way: bool,
+    variant: Option<u64>,
 }
 
 enum Named {
@@ -138,6 +140,8 @@ impl Fault {
             self.nodes.iter().filter_map(target),
         );
         let strike = self.on.iter().fold(strike, |strike, text| strike.after_line(text, self.delay));
+        let strike = if self.is_one_way { strike.one_way() } else { strike };
+        let strike = self.variant.into_iter().fold(strike, Strike::variant);
         let strike = strike.from(self.from.iter().filter_map(target));
         Some(self.command.as_deref().into_iter().fold(strike, Strike::command))
     }
@@ -238,10 +242,21 @@ impl Cast<'_> {
             step.command.as_ref().filter(|name| !is_known(name.get_ref())),
             "`command` names one of the node's `commands`, for the kind `commands`",
         )?;
+        forbid(step.one_way.as_ref().filter(|_| kind != Kind::Partitions), "only a partition has `one-way`")?;
+        forbid(
+            step.variant.as_ref().filter(|_| !kind.has_variants()),
+            "this kind of fault has no `variant`",
+        )?;
+        let variant = |given: &Spanned<String>| {
+            u64::from_str_radix(given.get_ref(), 16)
+                .map_err(|_| Mistake::at(given, "`variant` has up to 16 hexadecimal digits"))
+        };
         let mut followers = 0..self.servers.len().saturating_sub(1);
         Ok(Fault {
             kind,
             at: step.at.0,
+            is_one_way: value(&step.one_way).unwrap_or(false),
+            variant: step.variant.as_ref().map(variant).transpose()?,
             on: step.on.as_ref().map(|text| text.get_ref().clone()),
             delay: value(&step.delay).map_or(Duration::ZERO, |time| time.0),
             lasts: step.lasts.map_or(Duration::ZERO, |time| time.0),

@@ -13,6 +13,7 @@ mod member;
 mod operations;
 mod placeholders;
 mod record;
+mod replicas;
 mod run;
 mod schema;
 mod services;

@@ -71,6 +71,9 @@ pub(super) struct File {
     _settings: BTreeMap<String, Vec<toml::Value>>,
     #[serde(skip)]
     pub(super) drawn: Settings,
+    /// Lists of nodes or tables that replicate the same data. By default each table is such a group, and so are
+    /// three or more numbered nodes with one program.
+    pub(super) replicas: Option<Vec<Spanned<Vec<String>>>>,
     /// The servers under test, into which faults are injected.
     #[serde(default)]
     pub(super) node: Vec<Group>,
@@ -248,6 +251,11 @@ pub(super) struct Step {
     pub(super) lasts: Option<Time>,
     /// The nodes or clients on the other side of a partition, or whose messages are delayed.
     pub(super) from: Option<Spanned<Vec<String>>>,
+    /// Whether a partition blocks only the messages that `nodes` send.
+    #[serde(alias = "one_way")]
+    pub(super) one_way: Option<Spanned<bool>>,
+    /// The details of the fault, such as how slow a node is, as `shrink --sequence` prints them.
+    pub(super) variant: Option<Spanned<String>>,
     /// For a `commands` fault, the name of the entry in the node's `commands` to run.
     pub(super) command: Option<Spanned<String>>,
     /// A text that a node must print before this fault is injected.

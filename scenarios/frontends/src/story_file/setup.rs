@@ -38,6 +38,8 @@ pub(super) struct Setup {
     pub(super) text: Vec<u8>,
     pub(super) nodes: Vec<Member>,
     pub(super) clients: Vec<Member>,
+    /// The name of the group of replicas of each node.
+    pub(super) groups: Vec<String>,
     /// The positions of the nodes that `application` names.
     pub(super) application: Vec<usize>,
     /// Whether a program may ask for a period without faults.
@@ -153,6 +155,7 @@ impl Setup {
             timing: file.timing.switches(),
             is_strict: file.strict,
             templates: Templates::new(file, &mut nodes, &clients)?,
+            groups: super::replicas::groups(file, &nodes, storm.as_ref())?,
             application: file.application.as_ref().map_or(Ok(Vec::new()), |it| positions_of(it, &nodes))?,
             may_stop_faults: nodes
                 .iter()

@@ -69,7 +69,13 @@ fn a_longer_timeout_is_no_fix() {
     let toml = format!("{SCRIPTED}count = 3\n[faults]\nkinds = ['pauses']\nstorm = '10m'");
     let Some(folder) = story(&toml, script) else { return };
     let folder = folder.path();
-    call(folder, "shrink s.toml:1 --strategy rotation -o min.json").code(1).stdout("one pause");
+    let fails = |seed: &u32| {
+        !call(folder, &format!("run s.toml --seed {seed} --strategy rotation")).out.contains("holds")
+    };
+    let seed = (1..20).find(fails).unwrap();
+    call(folder, &format!("shrink s.toml:{seed} --strategy rotation -o min.json"))
+        .code(1)
+        .stdout("one pause");
     std::fs::write(folder.join("c.sh"), script.replace("60", "300")).unwrap();
     call(folder, "fuzz s.toml --from 0 --seeds 4 --strategy rotation").code(0);
     call(folder, "replay min.json").code(1).stdout("still fails");
@@ -85,8 +91,13 @@ fn faults_respect_their_kinds_and_max_down() {
         return;
     };
     let mut strategies = BTreeSet::new();
-    for seed in 0..24 {
-        let ran = call(folder.path(), &format!("run s.toml --seed {seed} --json --trace t.jsonl")).code(0);
+    let all = ["catch-up", "elections", "episodes", "events", "rotation", "walk"];
+    for (seed, strategy) in (0..18).zip(all.iter().cycle()) {
+        let ran = call(
+            folder.path(),
+            &format!("run s.toml --seed {seed} --strategy {strategy} --json --trace t.jsonl"),
+        )
+        .code(0);
         let outcome: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
         let keys = |name: &str| outcome["tested"][name].as_object().unwrap().keys().cloned();
         assert!(keys("faults").all(|it| it == "crash" || it == "partition"), "{outcome}");
@@ -98,7 +109,7 @@ fn faults_respect_their_kinds_and_max_down() {
             assert!((0..=1).contains(&down), "seed {seed}: {line}");
         }
     }
-    assert_eq!(Vec::from_iter(strategies), ["catch-up", "elections", "episodes", "events", "rotation"]);
+    assert_eq!(Vec::from_iter(strategies), all);
 }
 
 fn a_sequence_waits_for_a_line() {
@@ -150,10 +161,8 @@ fn reads_dominate_while_leaders_are_paused() {
     let script = r#"while read -r line; do echo "$line" >&2; echo '{"type":"fail"}'; done"#;
     let toml = format!("deadline = '1s'\n{NODE}count = 3\n{client}\n[faults]\nkinds = ['pauses']");
     let Some(folder) = story(&toml, script) else { return };
-    let runs = (0..20).map(|seed| call(folder.path(), &format!("run s.toml --seed {seed} --logs --json")));
-    let rotations = Vec::from_iter(runs.filter(|ran| ran.out.contains("\"rotation\"")).take(3));
-    assert_eq!(rotations.len(), 3);
-    for ran in rotations {
+    for seed in 0..3 {
+        let ran = call(folder.path(), &format!("run s.toml --seed {seed} --logs --strategy rotation"));
         let operations = ran.err.lines().filter(|line| line.contains("\"op\"")).take(90);
         assert!(operations.filter(|line| line.contains("\"get\"")).count() > 52, "{}", ran.err);
     }
@@ -219,7 +228,7 @@ fn a_majority_must_work_while_a_minority_stays_down() {
         "{NODE}count = 3\n{ADAPTER}progress = '3s'\n[faults]\nkinds = ['pauses']\nstorm = '1s'\nminority-stays-down = '8s'"
     );
     run(&toml, SET).map(|ran| ran.code(0).stdout("1 crash"));
-    let stuck = format!("[ $(date +%S) -ge 9 ] || exit\n{SET}");
+    let stuck = SET.replace("*add*)", "*add*) case $(date +%S) in 0[1-8]) exit;; esac;");
     run(&toml, &stuck).map(|ran| ran.code(2).stdout("for 8 s: crash: db"));
     run(&toml.replace("progress = '3s'", ""), SET).map(|ran| ran.code(64).stderr("needs `progress`"));
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::{Answer, Attachments, Finding, Known, Pool, Shard, TimeBudget, verify};
 use crate::outcome::{Failure, names_story_file};
+use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::claims::resolve;
 use crate::support::error::CommandError;
@@ -102,6 +103,7 @@ impl Corpus {
     /// `done` with the finding of the corpus and that of each run that fails, and returns a summary.
     pub(super) fn run(
         &mut self,
+        stories: &Catalog,
         pool: &mut Pool,
         known: &Known,
         done: &mut dyn FnMut(&Finding, Finding) -> Result<(), CommandError>,
@@ -135,10 +137,16 @@ impl Corpus {
                 }
             }
             if may_be_stale(finding) {
-                let answer =
-                    verify(finding, &Attachments::read(path).reproduction, None, pool, SEARCH_TIME, &drop)?;
+                let Attachments { reproduction, programs, .. } = Attachments::read(path);
+                let mut answer = verify(finding, &reproduction, None, pool, SEARCH_TIME, &drop)?;
+                if finding.is_planned_anew()
+                    && programs.is_some()
+                    && programs.as_ref() == stories.hashes(&finding.story)
+                {
+                    answer = answer.without_change();
+                }
                 print_note(format!("{}: {answer}", path.display()));
-                if let Answer::Undecided { .. } = answer {
+                if let Answer::Undecided { .. } | Answer::Unchanged { .. } = answer {
                     undecided += 1;
                     self.skipped.insert(path.display().to_string(), answer.to_string());
                 }
@@ -228,7 +236,7 @@ pub(crate) fn unused_streams(finding: &Finding, pool: &mut Pool) -> Result<Vec<S
     }
     let (_, decisions) = pool.record(finding.unit())?;
     let used: BTreeSet<&str> = decisions.iter().map(|decision| decision.stream.as_str()).collect();
-    let replaced = finding.overrides.points.keys();
+    let replaced = finding.unit().overrides.points.into_keys();
     Ok(replaced
         .filter(|stream| !used.contains(stream.as_str()))
         .map(|stream| format!("`{stream}`"))

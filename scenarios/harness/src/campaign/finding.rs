@@ -91,7 +91,11 @@ impl Attachments {
 
 impl Finding {
     /// Creates the finding of a run.
-    pub fn new(outcome: RunResult, overrides: Overrides) -> Finding {
+    pub fn new(mut outcome: RunResult, overrides: Overrides) -> Finding {
+        if !outcome.scripts.is_empty() && !overrides.is_empty() && overrides.redraws.is_empty() {
+            // The recorded scripts replace these.
+            outcome.rules.scripts.clear();
+        }
         Finding {
             format: outcome.rules.format,
             stormglass: build().into(),
@@ -118,6 +122,11 @@ impl Finding {
 
     /// Returns the run for a worker.
     pub(crate) fn unit(&self) -> Unit {
+        self.original_unit().with_scripts(self.expected.as_ref().map_or(&[], |it| &it.scripts))
+    }
+
+    /// Returns the run as it was first made, which another version may plan differently.
+    pub(crate) fn original_unit(&self) -> Unit {
         let mut unit = Unit {
             overrides: self.overrides.clone(),
             until_ns: self.until_ns,
@@ -136,6 +145,13 @@ impl Finding {
     /// Returns whether this finding records a misbehaviour of the system under test.
     pub(crate) fn is_of_bug(&self) -> bool {
         self.failures().into_iter().any(Failure::is_of_system)
+    }
+
+    /// Returns whether its faults were random, and its format has no scripts that would repeat them.
+    pub(crate) fn is_planned_anew(&self) -> bool {
+        self.format < 7
+            && self.is_of_bug()
+            && self.expected.as_ref().is_some_and(|it| it.scripts.is_empty() && !it.weather.is_empty())
     }
 
     /// Returns whether this program saved the finding, and contains all code that it ran.

@@ -245,7 +245,7 @@ impl Campaign {
         let Some(mut corpus) = self.corpus.take() else { return Ok(None) };
         let clock = CpuClock::start(pool, self.state.cpu_ms);
         let has_fixed_bugs = corpus.has_fixed_bugs(&self.folder);
-        let summary = corpus.run(pool, known, &mut |old, new| {
+        let summary = corpus.run(&self.stories.clone(), pool, known, &mut |old, new| {
             self.count_corpus_run(has_fixed_bugs.then_some(old), &new, known, report)
         })?;
         self.state.tallies.iter_mut().for_each(|tally| tally.corpus_orphaned = corpus.is_orphaned);
@@ -350,7 +350,7 @@ impl Campaign {
         let path = self.save(new)?;
         let tally = self.state.tallies.iter_mut().find(|tally| tally.story == new.story);
         let Some((tally, mut outcome)) = tally.zip(new.expected.clone()) else { return Ok(()) };
-        outcome.file = (!new.unit().is_plain()).then(|| path.display().to_string());
+        outcome.file = (!new.original_unit().is_plain()).then(|| path.display().to_string());
         let fixed = fixed.map(Finding::failures).unwrap_or_default();
         let back =
             Vec::from_iter(fixed.iter().flat_map(|old| outcome.recurrences(old, Tolerance::OtherBuild)));

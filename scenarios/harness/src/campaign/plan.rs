@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Schedules, Shard, StoryTally};
+use crate::faults::Mix;
 use crate::outcome::is_default;
-use crate::weather::Mix;
 
 /// The plan of a campaign. Two campaigns with the same plan have the same result, on any machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -13,6 +13,7 @@ use super::subject::Named;
 use super::trace_diff::{DifferenceReport, Recording, trace_diff};
 use super::{CommandResult, select};
 use crate::campaign::{Schedules, Unit, Workers};
+use crate::faults::Mix;
 use crate::outcome::{RunResult, Verdict, names_story_file};
 use crate::run::catalog::Catalog;
 use crate::run::mode;
@@ -20,7 +21,6 @@ use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_json, print_line};
 use crate::support::unguarded::LIKELY_CAUSE;
-use crate::weather::Mix;
 
 #[derive(Args)]
 pub(crate) struct Determinism {

@@ -86,6 +86,9 @@ impl FixSearch {
             let rest = meter.left(self.time.map_or(PLAIN_SEEDS_UNTIL, TimeBudget::Real));
             answer = answer.after_plain_seeds(finding, pool, rest, &show)?;
         }
+        if is_unchanged(finding, source) {
+            answer = answer.without_change();
+        }
         let failure = finding.expected.as_ref().map(report::titles).unwrap_or_default();
         let Some(fresh) = answer.finding() else { return Ok(Verification { failure, answer, file: None }) };
         // Skip the measurement if the finding records its programs, because it can then be measured later.
@@ -101,6 +104,11 @@ impl FixSearch {
             saved.inspect_err(|error| print_note(format!("{} is not saved: {error}", file.display())));
         Ok(Verification { failure, answer, file: saved.ok().map(|()| file) })
     }
+}
+
+/// Returns whether a replay has the finding's own programs, so that only other faults can explain a pass.
+pub(super) fn is_unchanged(finding: &Finding, source: &Source) -> bool {
+    finding.is_planned_anew() && finding.profile().is_loaded_from_file() && !source.differs
 }
 
 /// Measures a finding's reproduction rate using the programs recorded with it. Returns `None` if
@@ -126,7 +134,9 @@ impl Verification {
                 finding.expected.as_ref().map_or(Verdict::Safety, |it| it.verdict)
             }
             Answer::NotSeen { .. } => Verdict::Holds,
-            Answer::FailsDifferently { .. } | Answer::Undecided { .. } => Verdict::Undecided,
+            Answer::FailsDifferently { .. } | Answer::Undecided { .. } | Answer::Unchanged { .. } => {
+                Verdict::Undecided
+            }
         };
         let others =
             replayed.failures.iter().filter(|it| it.verdict.is_failure() && !replayed.rules.knows(it));

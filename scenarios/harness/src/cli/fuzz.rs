@@ -17,6 +17,7 @@ use crate::campaign::{
     Campaign, CampaignResult, Event, FILES_PER_FAILURE, Known, Plan, Pool, Schedules, Shard, Workers, build,
     shard_of_environment,
 };
+use crate::faults::Mix;
 use crate::outcome::{RunResult, Verdict};
 use crate::recording::changes::hash_of_variables;
 use crate::report;
@@ -24,7 +25,6 @@ use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_line, print_note};
 use crate::support::units::span;
-use crate::weather::Mix;
 
 /// The number of seeds per story without `--seeds` and `--time`.
 const SEEDS: u64 = 1000;

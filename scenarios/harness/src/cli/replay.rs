@@ -6,7 +6,7 @@ use clap::Args;
 use serde::Serialize;
 
 use super::CommandResult;
-use super::fix::{FixSearch, Verification};
+use super::fix::{FixSearch, Verification, is_unchanged};
 use super::html::{
     Comparison, WITHOUT_FAULTS, print_cause, print_unshrunk_cause, run_with_logs, run_with_trace, write_page,
 };
@@ -175,6 +175,12 @@ fn compare(
     }
     if let Some(why) = finding.why_unexplained(path, outcome).filter(|_| is_fixed(finding, outcome)) {
         print_note(format!("undecided: {why}"));
+        return Ok(Verdict::Undecided.exit_code());
+    }
+    if is_fixed(finding, outcome) && is_unchanged(finding, source) {
+        print_note(
+            "undecided: it no longer fails, but its programs are unchanged; this version plans other faults",
+        );
         return Ok(Verdict::Undecided.exit_code());
     }
     let unused = unused_streams(finding, &mut limits.pool(1))?;

@@ -15,6 +15,7 @@ use super::{CommandResult, select};
 use crate::campaign::Limits;
 use crate::campaign::{Schedules, Unit};
 use crate::cli::output::{descriptor, output_file, write_output};
+use crate::faults::Mix;
 use crate::outcome::{RunResult, names_story_file};
 use crate::page::Page;
 use crate::report;
@@ -22,7 +23,6 @@ use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
 use crate::support::terminal::{print_json, print_line, printable};
-use crate::weather::Mix;
 
 #[derive(Args)]
 pub(crate) struct Run {

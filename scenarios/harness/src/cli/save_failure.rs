@@ -11,7 +11,7 @@ use crate::campaign::{Baseline, Finding, TimeBudget, Unit, Workers, write_atomic
 use crate::outcome::RunResult;
 use crate::page::Page;
 use crate::run::catalog::Catalog;
-use crate::shrink::{Effort, shrink};
+use crate::shrink::{Effort, Minimal, shrink};
 use crate::support::error::CommandError;
 use crate::support::link::link;
 use crate::support::shell::shell_word;
@@ -73,7 +73,7 @@ pub fn save_failure(
         }
         shrunk => shrunk?,
     };
-    let is_minimal = shrunk.environment_finished;
+    let is_minimal = shrunk.minimal >= Minimal::Operations;
     let finding = Finding { summary: shrunk.summary(), ..shrunk.finding };
     let (html, path) = (path.with_extension("html"), path.with_extension("min.json"));
     write(&path, &finding, shrunk.baseline)?;

@@ -14,7 +14,7 @@ use crate::campaign::{Finding, OnExt4, TimeBudget, Workers, build};
 use crate::cli::output::{is_stdout, output_file, output_or, write_output};
 use crate::outcome::{Failure, Profile, RunResult, Tolerance};
 use crate::run::catalog::Catalog;
-use crate::shrink::{Effort, Limit, shrink};
+use crate::shrink::{Effort, Limit, Minimal, shrink};
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
 use crate::support::terminal::{print_json, print_line};
@@ -174,8 +174,8 @@ impl Shrink {
                 faults: shrunk.after.faults(),
                 operations: shrunk.after.operations,
                 runs: shrunk.runs,
-                finished: shrunk.finished,
-                finished_outside: shrunk.environment_finished,
+                finished: shrunk.minimal == Minimal::Everything,
+                finished_outside: shrunk.minimal >= Minimal::Operations,
                 signature: finding.signature.as_deref(),
                 ended_by: shrunk.ended_by,
                 on_ext4,
@@ -193,9 +193,12 @@ impl Shrink {
             if let Some(on_ext4) = on_ext4 {
                 print_line(&format!("  {on_ext4}"))?;
             }
-            let remaining = match (shrunk.finished, shrunk.environment_finished) {
+            let remaining = match (
+                shrunk.minimal == Minimal::Everything,
+                shrunk.minimal >= Minimal::Operations,
+            ) {
                 (true, _) => "none of these can be removed",
-                (false, _) if effort.is_costly && shrunk.faults_finished => {
+                (false, _) if effort.is_costly && shrunk.minimal >= Minimal::Faults => {
                     "the failure did not recur in any run that lacked one of these faults"
                 }
                 (false, _) if effort.time != TimeBudget::UNLIMITED => {

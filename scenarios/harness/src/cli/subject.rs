@@ -10,6 +10,7 @@ use stormglass_sim::World;
 
 use super::{args, select};
 use crate::campaign::{Attachments, Finding, Limits, Schedules, Unit, story_near};
+use crate::faults::Mix;
 use crate::outcome::{Profile, RunResult, names_story_file};
 use crate::recording::changes::{Changes, listed};
 use crate::recording::{self, FOLDER, Manifest, Store, Trust};
@@ -19,7 +20,6 @@ use crate::story::Threads;
 use crate::support::error::CommandError;
 use crate::support::inputs::changes;
 use crate::support::terminal::{print_note, printable};
-use crate::weather::Mix;
 
 /// The arguments that name a run.
 #[derive(Args, Default)]

@@ -9,8 +9,7 @@ use stormglass_sim::chance::Overrides;
 
 use super::Outcome;
 use crate::campaign::{self, Unit, build, write_atomically};
-use crate::outcome::{FINDING_FORMAT, Profile, is_default};
-use crate::support::streams::{EARLY_FAULTS, STYLE};
+use crate::outcome::{FINDING_FORMAT, is_default};
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -90,11 +89,9 @@ impl campaign::Finding {
     /// Makes `unit` behave like the version that first saved this run.
     pub(crate) fn apply_format(&self, unit: &mut Unit) {
         unit.rules.format = self.format;
-        if self.format == 1 {
-            unit.overrides.calm(STYLE.to_string());
-        }
-        if self.format < 4 && self.profile() == Profile::Cluster {
-            unit.overrides.calm(EARLY_FAULTS.to_string());
+        // Format 6 has no scripts, but the faults that took effect.
+        if let Some(run) = self.expected.as_ref().filter(|it| it.scripts.is_empty() && !it.steps.is_empty()) {
+            *unit = unit.clone().with_steps(run.steps.clone());
         }
         // Up to format 5, a finding that was shrunk from an older one marked the older format with
         // the names of streams that do not exist.

@@ -7,11 +7,11 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use stormglass_sim::Schedule;
 
+use crate::faults::{Applied, Injected, Script};
 use crate::outcome::{
     Clue, EventCounts, Failure, Gap, Identified, Identity, Profile, Rules, RunResult, Tested, Verdict,
     Violation, hex, is_default,
 };
-use crate::weather::{Injected, Step};
 
 #[derive(Serialize, Deserialize)]
 struct Json {
@@ -59,7 +59,9 @@ struct Json {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     longest_faults_ns: BTreeMap<String, u64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    steps: Vec<Step>,
+    steps: Vec<Applied>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    scripts: Vec<Script>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     weather: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -151,6 +153,7 @@ impl Serialize for RunResult {
             faults: run.faults,
             longest_faults_ns: run.longest_faults_ns,
             steps: run.steps,
+            scripts: run.scripts,
             weather: run.weather,
             converged_ns: run.converged_ns,
             settings: run.settings,
@@ -193,6 +196,7 @@ impl<'de> Deserialize<'de> for RunResult {
             faults: json.faults,
             longest_faults_ns: json.longest_faults_ns,
             steps: json.steps,
+            scripts: json.scripts,
             weather: json.weather,
             converged_ns: json.converged_ns,
             settings: json.settings,

@@ -19,6 +19,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use crate::support::json::is_default;
 pub use clue::Clue;
 pub use failure::Failure;
 pub(crate) use failure::Tolerance;
@@ -187,11 +188,6 @@ fn without_ids(text: &str) -> String {
         rest = &more[between..];
     }
     shorter
-}
-
-/// Returns whether a field has its default value, which JSON leaves out.
-pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
 }
 
 /// Serializes a digest as a hexadecimal string: many JSON readers lose the low bits of numbers above 2^53.

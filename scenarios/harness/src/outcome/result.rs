@@ -9,7 +9,7 @@ use super::{
     Clue, EventCounts, Failure, Gap, Identity, Profile, Rules, Tested, Tolerance, Verdict, Violation,
     ViolationKind, is_default,
 };
-use crate::weather::{Injected, Step};
+use crate::faults::{Applied, Injected, Script};
 
 /// Everything that one run has shown. Workers send it, findings store it, and reports are rendered
 /// from it. The module `compat` defines its JSON.
@@ -55,8 +55,10 @@ pub struct RunResult {
     pub faults: Vec<Injected>,
     /// The duration of the longest fault of each kind, in nanoseconds.
     pub longest_faults_ns: BTreeMap<String, u64>,
-    /// The faults of the strategy as steps, unless the run holds.
-    pub steps: Vec<Step>,
+    /// The faults of the strategy that took effect, unless the run holds.
+    pub steps: Vec<Applied>,
+    /// What the injector was told in each storm with a strategy, unless the run holds.
+    pub scripts: Vec<Script>,
     /// The faults in words, for people.
     pub weather: Vec<String>,
     /// The virtual time from the end of the faults until the recovery, in nanoseconds.
@@ -98,6 +100,7 @@ impl RunResult {
             faults: Vec::new(),
             longest_faults_ns: BTreeMap::new(),
             steps: Vec::new(),
+            scripts: Vec::new(),
             weather: Vec::new(),
             converged_ns: None,
             settings: BTreeMap::new(),

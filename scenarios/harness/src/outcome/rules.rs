@@ -5,23 +5,21 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::{Failure, is_default};
-use crate::weather::{Mix, Step};
+use crate::faults::plan::repeat::Stretch;
+use crate::faults::{Applied, Mix, Script};
 
-/// The format of the findings that this version writes. An older finding replays with the behaviour
-/// of its format:
-/// - 1: faults are not grouped into episodes.
+/// The format of the findings that this version writes. Planners do not know it. The programs of an older finding see
+/// what they saw then:
 /// - Up to 2: seeds do not share a startup phase.
 /// - 3: the seeds that share a startup phase are consecutive.
-/// - Up to 3: the first fault of a long storm may come late.
-/// - Up to 4: all disks use the POSIX model, and there are no fault strategies.
-/// - Up to 5: network faults spare the links to exempt nodes, and Python buffers its output even
-///   in a story with invariants. There is no walk or final restart, faults grow with the
-///   storm only up to 40 s, and threads do not stall at lock functions.
+/// - Up to 4: all disks use the POSIX model.
+/// - Up to 5: Python buffers its output even in a story with invariants, and threads do not stall at lock functions.
 ///   Copied Python files lose their bytecode, and programs cannot stop faults.
-pub(crate) const FINDING_FORMAT: u32 = 6;
+/// - Up to 6: reading the clock is always fast.
+pub(crate) const FINDING_FORMAT: u32 = 7;
 
 /// The switches of a run. Shrinking and verification keep them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Rules {
     /// The format of the findings whose behaviour the run has.
@@ -35,9 +33,15 @@ pub struct Rules {
     /// The fault strategies from which the seed chooses.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) strategy: Mix,
-    /// The steps that replace the faults of the seed's strategy.
+    /// The scripts that replace the planners of the first storms.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) scripts: Vec<Script>,
+    /// The faults of another run that replace those of the strategy or of the scripts. Rates and rhythms stay.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) steps: Option<Vec<Step>>,
+    pub(crate) steps: Option<Vec<Applied>>,
+    /// How these faults are moved in time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) stretch: Option<Stretch>,
 }
 
 impl Default for Rules {
@@ -47,7 +51,9 @@ impl Default for Rules {
             forces_ext4: false,
             known: BTreeSet::new(),
             strategy: Mix::default(),
+            scripts: Vec::new(),
             steps: None,
+            stretch: None,
         }
     }
 }

@@ -18,7 +18,6 @@ pub(crate) mod waits;
 
 use std::any::Any;
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::time::Duration;
@@ -34,10 +33,10 @@ use self::mode::{Attempt, ExecutionMode};
 use self::start::Course;
 pub(crate) use self::unit::Fork;
 pub use self::unit::Unit;
+use crate::faults::record::Entry;
 use crate::outcome::{EventCounts, Failure, Profile, RunResult, Verdict, Violation};
 use crate::story::Story;
 use crate::story::stage::{FinalCheck, Record, Stage};
-use crate::support::streams::SHIFT;
 use crate::verdict::{self, Conclusion, Extent, RunRecord};
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
@@ -163,12 +162,7 @@ fn perform(
     let own = Course::of(story, unit);
     let start = Course::shared(story, unit);
     let record = Rc::new(RefCell::new(Record::new(own, unit.rules.clone(), start.is_some())));
-    record.borrow().storm.borrow_mut().injected =
-        (story.profile() == Profile::Cluster || unit.lists_faults).then(Vec::new);
     record.borrow_mut().wants_history = unit.traces_history;
-    let shift = SHIFT.to_string();
-    record.borrow_mut().shifts_faults =
-        unit.overrides.points.contains_key(&shift) || unit.overrides.calms(&shift);
     let mut sim = prepare(story, unit, mode, start.unwrap_or(own).schedule, new_sim);
     let mut stage = None;
     let mut ran = mode.run(&mut sim, |world| {
@@ -218,7 +212,9 @@ fn perform(
     tested.file_systems.extend(file_system.map(|model| (model.name().to_owned(), 1)));
     tested.notes.extend(executables.throttled.iter().map(|node| (limits::throttle_note(node), 1)));
     tested.shared_starts.extend(start.map(|start| start.seed.to_string()));
-    tested.strategies.extend(record.strategies.iter().map(|name| ((*name).to_owned(), 1)));
+    for script in &record.storm.borrow().record.scripts {
+        tested.strategies.extend(script.strategies.iter().map(|name| (name.clone(), 1)));
+    }
 
     let history = record.history.take();
     let dispute = record.dispute.take();
@@ -235,9 +231,8 @@ fn perform(
 }
 
 /// Takes the descriptions of the injected faults out of `record`, for `RunResult::weather`.
-fn take_weather(record: &mut Record) -> Vec<String> {
+fn take_weather(record: &mut Record, struck: &[Entry]) -> Vec<String> {
     let mut lines = std::mem::take(&mut record.weather);
-    let struck = std::mem::take(&mut record.storm.borrow_mut().struck);
     lines.extend(struck.iter().take(MAX_LISTED_FAULTS).map(ToString::to_string));
     if struck.len() > MAX_LISTED_FAULTS {
         lines.push(format!("{} more faults", struck.len() - MAX_LISTED_FAULTS));
@@ -259,14 +254,13 @@ fn result_of<T>(
     conclusion: Conclusion,
 ) -> RunResult {
     let Conclusion { verdict, failures, gaps, inconclusive, tested } = conclusion;
-    let mut longest_faults_ns = BTreeMap::new();
-    for fault in record.storm.borrow().struck.iter().filter(|it| !it.lasts.is_zero()) {
-        let longest = longest_faults_ns.entry(fault.noun.to_owned()).or_default();
-        *longest = nanos(fault.lasts).max(*longest);
-    }
-    let weather = take_weather(&mut record);
-    let storm = record.storm.take();
-    let steps = if verdict == Verdict::Holds { Vec::new() } else { storm.steps };
+    let mut injected = record.storm.take().record;
+    injected.close(ran.now);
+    let weather = take_weather(&mut record, &injected.entries);
+    let longest_faults_ns = injected.longest_faults_ns();
+    let listed = injected.entries.iter().filter(|_| story.profile() == Profile::Cluster || unit.lists_faults);
+    let faults = listed.flat_map(|entry| entry.parts.clone()).collect();
+    let kept = if verdict == Verdict::Holds { Default::default() } else { injected };
     let mut seen: EventCounts = record.seen;
     for (name, counts) in &ran.properties {
         *seen.entry(name.clone()).or_default() += counts.held;
@@ -291,9 +285,10 @@ fn result_of<T>(
         events: ran.events,
         seen,
         tested,
-        faults: storm.injected.unwrap_or_default(),
+        faults,
         longest_faults_ns,
-        steps,
+        steps: kept.entries.into_iter().filter_map(|entry| entry.applied).collect(),
+        scripts: kept.scripts,
         weather,
         converged_ns: record.converged.map(nanos),
         settings: record

@@ -4,6 +4,9 @@
 //! seed and schedule take over when the story calls `end_shared_start`. The result is the same
 //! whether the run begins at time 0 or is a [branch](super::branch) of a snapshot.
 
+use std::time::Duration;
+
+use stormglass_sim::chance::Ratio;
 use stormglass_sim::process::branch::reseed;
 use stormglass_sim::{Schedule, Seed, guard};
 
@@ -38,6 +41,18 @@ impl Stage {
     #[doc(hidden)]
     pub fn shares_start(&self) -> bool {
         self.record.borrow().shares_start
+    }
+
+    /// Makes reading the clock take microseconds in some seeds. Computing takes no virtual time, so a program that
+    /// measures its own work would otherwise always get zero.
+    #[doc(hidden)]
+    pub fn vary_clock_reads(&self) {
+        let world = self.world();
+        if self.record.borrow().rules.format >= 7
+            && let Some(extra) = world.stream("clock reads").rarely_below(Ratio::percent(40), 2000)
+        {
+            world.slow_down_clock_reads(Duration::from_nanos(1000 + extra));
+        }
     }
 
     /// Continues with the run's own seed and schedule.

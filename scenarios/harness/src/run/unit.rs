@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::chance::Overrides;
 use stormglass_sim::{Schedule, process};
 
+use crate::faults::{Applied, Script};
 use crate::outcome::{Rules, RunResult, Verdict, Violation};
 use crate::support::fault_table::FaultName;
-use crate::support::streams::{SHIFT, STRETCH, of_stored_steps};
-use crate::weather::Step;
+use crate::support::streams::of_steps;
 
 /// One run that a worker is to do.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -129,14 +129,31 @@ impl Unit {
         Unit { schedule, ..self }
     }
 
-    /// Returns the unit with exactly these steps in place of the faults of its strategy.
-    pub(crate) fn with_steps(mut self, steps: Vec<Step>) -> Unit {
-        for stream in FaultName::all().map(of_stored_steps).chain([SHIFT, STRETCH].map(|it| it.to_string())) {
+    /// Returns the unit that repeats a run of this one from the scripts that it has recorded, if there are any.
+    pub(crate) fn with_scripts(mut self, scripts: &[Script]) -> Unit {
+        // A redraw counts the decisions before it, of which a script makes fewer.
+        if !scripts.is_empty() && self.overrides.redraws.is_empty() {
+            self.restore_steps();
+            self.rules.scripts = scripts.to_vec();
+            self.rules.steps = None;
+        }
+        self
+    }
+
+    /// Returns the unit with faults like these in place of those of its strategy.
+    pub(crate) fn with_steps(mut self, steps: Vec<Applied>) -> Unit {
+        self.restore_steps();
+        self.rules.steps = Some(steps);
+        self
+    }
+
+    /// Drops the removals and the stretch of faults, which their record already reflects.
+    fn restore_steps(&mut self) {
+        self.rules.stretch = None;
+        for stream in FaultName::all().map(of_steps) {
             self.overrides.points.remove(&stream);
             self.overrides.calm_streams.remove(&stream);
         }
-        self.rules.steps = Some(steps);
-        self
     }
 
     /// Returns whether story, seed, bug and schedule determine the run.

@@ -18,6 +18,19 @@ const AFTERMATH: u64 = 2_000_000_000;
 
 /// Runs the candidates of a search, within its budget.
 pub(super) trait Candidates {
+    /// Returns the run of which the candidates are variations.
+    fn subject(&mut self) -> &mut Unit;
+
+    /// Makes the first of `count` runs that has the failure the subject, and returns its outcome.
+    fn switch_to_first(
+        &mut self,
+        count: usize,
+        candidate: &dyn Fn(usize) -> Unit,
+    ) -> Result<Option<RunResult>, CommandError>;
+
+    /// Stops looking for the violation in the traces of candidates.
+    fn treat_as_cheap(&mut self) {}
+
     /// Returns the index of the first of `count` candidates that has the same failure. `None` also if the
     /// budget is used up.
     fn first(
@@ -135,7 +148,7 @@ pub(super) struct WorkerCandidates {
     keeps_many_delays: bool,
     locate: Option<Locate>,
     /// The latest recorded run, which is reused if runs are costly or the time budget is spent.
-    pub(super) latest: Record,
+    latest: Record,
 }
 
 /// The number of events from which a Rust story with fault strategies is reduced like a cluster of real servers.
@@ -154,10 +167,10 @@ struct Found {
 }
 
 /// A run with its decisions.
-pub(super) struct Record {
+struct Record {
     unit: Unit,
-    pub(super) outcome: RunResult,
-    pub(super) decisions: Vec<Decision>,
+    outcome: RunResult,
+    decisions: Vec<Decision>,
     violation: Option<Moment>,
 }
 
@@ -219,18 +232,13 @@ impl WorkerCandidates {
         self.locate.is_some()
     }
 
-    /// Stops looking for the violation in the traces of candidates.
-    pub(super) fn treat_as_cheap(&mut self) {
-        self.locate = None;
-    }
-
     /// Lets a costly run that ends right after its violation continue a little: servers often log the cause only then.
     pub(super) fn add_aftermath(&mut self, finding: &mut Finding) -> Result<(), CommandError> {
         let until_ns = self.violation().map(|violation| violation.at_ns + AFTERMATH);
         if finding.until_ns.is_some() && finding.until_ns < until_ns {
             let outcome = self.pool.run_all(vec![Unit { until_ns, ..finding.unit() }])?.remove(0);
             if self.failure.matches(&outcome) {
-                (finding.until_ns, finding.expected) = (until_ns, Some(outcome));
+                *finding = Finding { until_ns, ..Finding::new(outcome, finding.overrides.clone()) };
             }
         }
         Ok(())
@@ -257,24 +265,6 @@ impl WorkerCandidates {
 
     fn unit(&self, overrides: &Overrides) -> Unit {
         Unit { overrides: overrides.clone(), may_branch: self.locate.is_some(), ..self.unit.clone() }
-    }
-
-    /// Returns the run of which the candidates are variations.
-    pub(super) fn subject(&self) -> &Unit {
-        &self.unit
-    }
-
-    /// Makes the first of `count` runs that has the failure the subject, and returns its outcome.
-    pub(super) fn switch_to_first(
-        &mut self,
-        count: usize,
-        candidate: &dyn Fn(usize) -> Unit,
-    ) -> Result<Option<RunResult>, CommandError> {
-        let max_events = self.max_events;
-        let candidate = |nth| Unit { max_events, until_ns: None, ..candidate(nth) };
-        let Some(found) = self.first_failing(count, &candidate)? else { return Ok(None) };
-        self.unit = candidate(found.index);
-        Ok(Some(found.outcome))
     }
 
     /// Runs as many candidates at once as there are workers. Neither the result nor the count of runs depends
@@ -327,6 +317,26 @@ impl WorkerCandidates {
 }
 
 impl Candidates for WorkerCandidates {
+    fn subject(&mut self) -> &mut Unit {
+        &mut self.unit
+    }
+
+    fn switch_to_first(
+        &mut self,
+        count: usize,
+        candidate: &dyn Fn(usize) -> Unit,
+    ) -> Result<Option<RunResult>, CommandError> {
+        let max_events = self.max_events;
+        let candidate = |nth| Unit { max_events, until_ns: None, ..candidate(nth) };
+        let Some(found) = self.first_failing(count, &candidate)? else { return Ok(None) };
+        self.unit = candidate(found.index);
+        Ok(Some(found.outcome))
+    }
+
+    fn treat_as_cheap(&mut self) {
+        self.locate = None;
+    }
+
     fn first(
         &mut self,
         count: usize,

@@ -8,7 +8,8 @@
 use stormglass_sim::chance::{Decision, Overrides, Redraw};
 
 use super::part::{Part, Size, is_independent, is_switch};
-use super::{SHARE, Search};
+use super::search::{Done, SHARE, Search, keep_only};
+use crate::outcome::Verdict;
 use crate::support::error::CommandError;
 
 /// Up to this number of decisions, they are calmed one by one.
@@ -35,14 +36,28 @@ impl RedrawPoint {
 }
 
 impl Search<'_> {
-    /// Looks for a shorter run, and returns whether it has found one. `original` is a point of the run before
+    /// Calms whole streams, and looks for other runs with the same failure: one without preemptions, and a shorter one.
+    pub(super) fn find_other_run(&mut self) -> Done {
+        let original = self.redraw_point();
+        if Size::of(&self.decisions).faults() == 0 {
+            self.remove_stalls()?;
+        }
+        self.calm_all_streams()?;
+        if self.overrides.redraws.is_empty() {
+            self.find_without_switches()?;
+            self.find_shorter(&original)?;
+        }
+        Ok(())
+    }
+
+    /// Looks for a shorter run. `original` is a point of the run before
     /// any of its decisions was calmed: the failure may be more likely with them.
-    pub(super) fn find_shorter(&mut self, original: &RedrawPoint) -> Result<bool, CommandError> {
-        let found = self.redraw_from(&self.redraw_point())?;
+    pub(super) fn find_shorter(&mut self, original: &RedrawPoint) -> Done {
+        self.redraw_from(&self.redraw_point())?;
         let (remaining, before, all_overridden) =
             (self.remaining(), self.overrides.clone(), self.all_overridden);
         if remaining <= MAX_SINGLE_DECISIONS || !self.redraw_from(original)? {
-            return Ok(found);
+            return Ok(());
         }
         self.calm_all_streams()?;
         self.redraw_from(&self.redraw_point())?;
@@ -50,23 +65,19 @@ impl Search<'_> {
         if self.remaining() >= remaining {
             (self.overrides, self.all_overridden) = (before, all_overridden);
             self.refresh()?;
-            return Ok(found);
         }
-        Ok(true)
+        Ok(())
     }
 
     /// Looks for a run with the same failure and without preemptions, if the current one has both them and faults. Each
     /// preemption moves the later faults to other operations, so it seems necessary although it is not.
     pub(super) fn find_without_switches(&mut self) -> Result<(), CommandError> {
         let mut point = self.redraw_point();
-        let mut switches = self.decisions.iter().filter(|it| is_switch(it));
-        if Size::of(&self.decisions).faults() == 0 || !switches.any(|it| it.value != it.calm) {
+        let switches = Vec::from_iter(self.decisions.iter().filter(|it| is_switch(it)).cloned());
+        if Size::of(&self.decisions).faults() == 0 || switches.iter().all(|it| it.value == it.calm) {
             return Ok(());
         }
-        for decision in self.decisions.iter().filter(|it| is_switch(it)) {
-            point.base.points.remove(&decision.stream);
-            point.base.calm(decision.stream.clone());
-        }
+        point.base = keep_only(&point.base, &switches, &[]);
         let attempts = (self.candidates.left() / 4).min(MIN_ATTEMPTS);
         let redrawn = |salt: usize| point.redraw(salt as u64);
         let Some(found) = self.candidates.first(attempts as usize, &redrawn)? else { return Ok(()) };
@@ -87,7 +98,10 @@ impl Search<'_> {
 
     fn redraw_from(&mut self, point: &RedrawPoint) -> Result<bool, CommandError> {
         let (mut is_shorter, mut salt) = (false, 0);
-        while let Some(events) = self.events.filter(|_| self.remaining() > MAX_SINGLE_DECISIONS) {
+        // A liveness violation takes a certain time in any case, and a run that ended its process has no count of events.
+        let can_be_shorter = self.outcome.verdict == Verdict::Safety && self.outcome.digest.is_some();
+        while can_be_shorter && self.remaining() > MAX_SINGLE_DECISIONS {
+            let events = self.outcome.events;
             let attempts = (self.candidates.left() / SHARE).max(MIN_ATTEMPTS);
             self.candidates.limit_events(Some(events - 1));
             let redrawn = |nth: usize| point.redraw(salt + nth as u64);
@@ -108,12 +122,7 @@ impl Search<'_> {
 
     /// Returns the number of single decisions that can still be calmed.
     pub(super) fn remaining(&self) -> usize {
-        let remaining = self.decisions.iter().filter(|decision| {
-            Part::of(&decision.stream).has_single_decisions()
-                && is_independent(decision)
-                && decision.value != decision.calm
-        });
-        remaining.count()
+        self.select(|it| Part::of(&it.stream).has_single_decisions() && is_independent(it)).len()
     }
 }
 

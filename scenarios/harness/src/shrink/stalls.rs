@@ -7,6 +7,7 @@ use stormglass_checker::Sort;
 use stormglass_sim::chance::{Decision, Overrides};
 
 use super::part::{Part, is_switch};
+use super::search::keep_only;
 use super::{Search, ddmin};
 use crate::support::error::CommandError;
 
@@ -22,28 +23,18 @@ impl Search<'_> {
         base.points.retain(|stream, _| !stream.starts_with("switches/"));
         base.calm(Overrides::SWITCHES);
         // A calm schedule does not change with each stall that is removed.
-        let mut steady = base.clone();
-        for decision in self.select(|it| Part::of(&it.stream) == Part::Schedule) {
-            steady.points.remove(&decision.stream);
-            steady.calm(decision.stream);
-        }
+        let steady = keep_only(&base, &self.select(|it| Part::of(&it.stream) == Part::Schedule), &[]);
         let bases = [steady, base];
-        let Some(found) = self.candidates.first(2, &|nth| with(&bases[nth], &stalls))? else { return Ok(()) };
+        let Some(found) = self.candidates.first(2, &|nth| keep_only(&bases[nth], &[], &stalls))? else {
+            return Ok(());
+        };
         // The shortest are removed first.
         stalls.order_by_key(|stall| stall.value);
         let mut first = |count, kept: &dyn Fn(usize) -> Vec<Decision>| {
-            self.candidates.first(count, &|nth| with(&bases[found], &kept(nth)))
+            self.candidates.first(count, &|nth| keep_only(&bases[found], &[], &kept(nth)))
         };
         let kept = ddmin::ddmin(stalls, &mut first, &mut ddmin::all_present)?;
-        self.overrides = with(&bases[found], &kept);
+        self.overrides = keep_only(&bases[found], &[], &kept);
         self.refresh()
     }
-}
-
-fn with(base: &Overrides, stalls: &[Decision]) -> Overrides {
-    let mut overrides = base.clone();
-    for stall in stalls {
-        overrides.set(stall.stream.clone(), stall.index, stall.value);
-    }
-    overrides
 }

@@ -1,83 +1,83 @@
-//! Deletes whole steps from a run whose plan follows the progress of the workload.
-//!
-//! Such a plan draws other faults after each one that is left out. So the search fixes the steps that the run
-//! had, and gives parts of them to the injector. The failure then recurs only by chance, so each part is tried with
-//! several seeds.
+//! Removes the faults of a strategy.
 
 use std::ops::Range;
 
-use stormglass_sim::chance::Decision;
-
-use super::candidates::{Candidates, WorkerCandidates};
-use super::costly::{forbid_other_kinds, keep_only};
-use super::part::Size;
+use super::search::{Done, Search, keep_only};
 use crate::campaign::{Recipe, Unit};
-use crate::support::error::CommandError;
+use crate::faults::Applied;
 use crate::support::fault_table::FaultName;
 use crate::support::streams::RandomStream;
-use crate::weather::Step;
 
 /// The search ends when this many seeds in a row have shown the failure with none of the parts.
 const SEEDS_PER_PART: usize = 12;
 
-/// Makes the failing run with the fewest steps the subject of `candidates`. Returns the size of the original run,
-/// or `None` if its plan does not follow the workload.
-pub(super) fn delete(
-    candidates: &mut WorkerCandidates,
-    progress: &mut dyn FnMut(&Size),
-) -> Result<Option<Size>, CommandError> {
-    let mut steps = candidates.latest.outcome.steps.clone();
-    if !steps.iter().any(Step::follows_progress) || !candidates.subject().overrides.redraws.is_empty() {
-        return Ok(None);
-    }
-    let decisions = candidates.latest.decisions.clone();
-    let before = Size::of(&decisions);
-    progress(&before);
-    candidates.reserve(candidates.left().div_ceil(4));
-    let recipe = Recipe::new(candidates.subject().clone(), &decisions, Vec::new());
-    cut_tail(candidates, &mut steps, &decisions)?;
-    let (mut attempt, mut seeds) = (0, 0);
-    while attempt < SEEDS_PER_PART && steps.len() > 1 && !candidates.is_exhausted() {
-        let (parts, subject) = (parts(steps.len(), attempt), candidates.subject().clone());
-        let candidate = |nth: usize| {
-            let Range { start, end } = parts[nth];
-            // With the same seed, the run stays the same up to the first deleted step.
-            let unit = if attempt == 0 { subject.clone() } else { recipe.with_other_seed(seeds + nth) };
-            unit.with_steps([&steps[..start], &steps[end..]].concat())
-        };
-        match candidates.switch_to_first(parts.len(), &candidate)? {
-            Some(outcome) => (steps, attempt) = (outcome.steps, 0),
-            None => attempt += 1,
+impl Search<'_> {
+    /// Replaces the planners with their scripts. The run stays the same.
+    pub(super) fn pin_scripts(&mut self) -> Done {
+        let pinned = self.unit().with_scripts(&self.outcome.scripts);
+        if self.candidates.is_exhausted() {
+            return Ok(());
         }
-        seeds += parts.len();
+        let before = std::mem::replace(&mut self.overrides, pinned.overrides.clone());
+        *self.candidates.subject() = pinned;
+        if self.overrides == before { Ok(()) } else { self.refresh() }
     }
-    candidates.reserve(0);
-    Ok(Some(before))
-}
 
-/// Leaves out the faults that come after the damage is done. Until then the run stays exactly the same.
-fn cut_tail(
-    candidates: &mut WorkerCandidates,
-    steps: &mut Vec<Step>,
-    decisions: &[Decision],
-) -> Result<(), CommandError> {
-    let is_step = |it: &&Decision| {
-        it.value != it.calm
-            && matches!(it.stream.as_str().into(), RandomStream::Happens(fault) if fault != FaultName::FINAL_RESTART)
-    };
-    let faults = Vec::from_iter(decisions.iter().filter(is_step).cloned());
-    let mut unit = candidates.subject().clone();
-    forbid_other_kinds(&mut unit.overrides, decisions);
-    let mut needed = 0..faults.len();
-    while !needed.is_empty() {
-        let count = needed.start.midpoint(needed.end);
-        let overrides = keep_only(&unit.overrides, &faults, &faults[..count]);
-        match candidates.switch_to_first(1, &|_| Unit { overrides: overrides.clone(), ..unit.clone() })? {
-            Some(outcome) => (*steps, needed.end) = (outcome.steps, count),
-            None => needed.start = count + 1,
-        }
+    fn unit(&mut self) -> Unit {
+        Unit { overrides: self.overrides.clone(), ..self.candidates.subject().clone() }
     }
-    Ok(())
+
+    fn is_walk(&self) -> bool {
+        self.outcome.steps.iter().any(Applied::follows_progress) && self.overrides.redraws.is_empty()
+    }
+
+    /// Leaves out the faults of a walk that come after the damage is done. Until then the run stays exactly the same.
+    pub(super) fn cut_tail(&mut self) -> Done {
+        let faults = self.select(|it| {
+            matches!(it.stream.as_str().into(), RandomStream::Happens(fault) if fault != FaultName::FINAL_RESTART)
+        });
+        let mut needed = 0..faults.len();
+        while !needed.is_empty() && self.is_walk() {
+            let count = needed.start.midpoint(needed.end);
+            match self.adopt(keep_only(&self.overrides, &faults, &faults[..count]))? {
+                true => needed.end = count,
+                false => needed.start = count + 1,
+            }
+        }
+        Ok(())
+    }
+
+    /// Deletes faults of a walk together with their waits. The failure then recurs only by chance, so each part is
+    /// tried with several seeds.
+    pub(super) fn delete_steps(&mut self) -> Done {
+        if !self.is_walk() {
+            return Ok(());
+        }
+        self.candidates.reserve(self.candidates.left().div_ceil(4));
+        let recipe = Recipe::new(self.unit(), &self.decisions, Vec::new());
+        let (mut attempt, mut seeds) = (0, 0);
+        while attempt < SEEDS_PER_PART && self.outcome.steps.len() > 1 && !self.candidates.is_exhausted() {
+            let (subject, steps) = (self.unit(), &self.outcome.steps);
+            let parts = parts(steps.len(), attempt);
+            let candidate = |nth: usize| {
+                let Range { start, end } = parts[nth];
+                // With the same seed, the run stays similar up to the first deleted fault.
+                let unit = if attempt == 0 { subject.clone() } else { recipe.with_other_seed(seeds + nth) };
+                unit.with_steps([&steps[..start], &steps[end..]].concat())
+            };
+            attempt = match self.candidates.switch_to_first(parts.len(), &candidate)? {
+                Some(outcome) => {
+                    self.outcome = outcome;
+                    self.overrides.clone_from(&self.candidates.subject().overrides);
+                    0
+                }
+                None => attempt + 1,
+            };
+            seeds += parts.len();
+        }
+        self.candidates.reserve(0);
+        self.refresh()
+    }
 }
 
 /// Returns the ranges to delete from `count` steps, the most promising first.

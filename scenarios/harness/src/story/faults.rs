@@ -4,16 +4,23 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use futures::future::LocalBoxFuture;
 use stormglass_sim::NodeId;
 use stormglass_sim::activity::{Phase, include_native_nodes};
 
 use super::stage::Stage;
+use crate::faults::inject::Injector;
+use crate::faults::plan::ending::{FinalRestart, final_outage};
+use crate::faults::plan::repeat::stretch;
+use crate::faults::plan::timeline::{Timed, Timeline};
+use crate::faults::plan::{Context, Plan};
+use crate::faults::record::Missed;
+use crate::faults::shared::{Failover, Shared};
+use crate::faults::topology::Topology;
 use crate::outcome::Gap;
 use crate::support::fault_table::FaultName;
-use crate::weather::{
-    FaultPlan, FinalRestart, Kind, Missed, Mix, Planning, Shared, Strike, Target, Weather, happens,
-    strike_now,
-};
+use crate::support::streams::happens;
+use crate::weather::{Kind, Strike, Target, Weather};
 
 /// How long a server is down in the restart after the final reads.
 const FINAL_DOWNTIME: Duration = Duration::from_millis(10);
@@ -22,68 +29,113 @@ impl Stage {
     /// Runs the storm: draws the faults from the seed, injects them, and ends them all. The clients keep
     /// running. In edition 2, and for executables, most seeds also inject faults at the servers' events.
     pub async fn storm(&self, weather: Weather, servers: &[NodeId], clients: &[NodeId]) {
-        let (world, rules) = (self.world(), self.rules());
-        let is_before_format_6 = rules.is_before_format_6();
-        let covers_rust_nodes = self.is_strict() && !is_before_format_6;
-        if covers_rust_nodes {
+        self.storm_of_application(weather, servers, clients, &[]).await;
+    }
+
+    /// Runs a storm in which most seeds strike only the `dependencies`, if there are any. It is boxed, so that it is
+    /// compiled here and not in each crate of stories.
+    #[doc(hidden)]
+    pub fn storm_of_application<'a>(
+        &'a self,
+        weather: Weather,
+        servers: &'a [NodeId],
+        clients: &'a [NodeId],
+        dependencies: &'a [NodeId],
+    ) -> LocalBoxFuture<'a, ()> {
+        Box::pin(async move {
+            let (world, topology) = (self.world(), &self.topology(servers, clients));
+            let has_workload = self.shared(|it| it.has_workload);
+            let checks_progress = self.shared(|it| it.progress.is_checked);
+            let context = Context { world, weather, topology, has_workload, checks_progress };
+            let plan = self.plan(&context, dependencies);
+            let context =
+                Context { topology: &topology.clone().sparing(world, &plan.script.spared), ..context };
+            let restart = plan.script.final_restart.and_then(|first| FinalRestart::new(&context, first));
+            self.shared(|storm| storm.final_restart = restart);
+            self.follow(plan, context.topology, Some(&weather)).await;
+            if let Some(outage) = final_outage(&context) {
+                let mut injector = self.injector(context.topology.clone());
+                injector.max_down = weather.max_down;
+                injector.run(outage).await;
+            }
+            self.end_storm();
+        })
+    }
+
+    fn plan(&self, context: &Context<'_>, dependencies: &[NodeId]) -> Plan {
+        let (Context { world, weather, topology, .. }, rules) = (context, self.rules());
+        if self.is_strict() {
             include_native_nodes();
         }
-        let has_strategies = covers_rust_nodes || servers.iter().any(|it| world.is_executable(*it));
-        let mix = if is_before_format_6 { Mix::FORMAT_5 } else { rules.strategy };
-        let mut groups = Vec::new();
-        if self.shared(|storm| storm.has_workload) {
-            groups = self.shared(|storm| storm.groups.clone());
-            groups.iter_mut().for_each(|group| group.retain(|node| servers.contains(node)));
-            self.shared(|storm| storm.final_restart = FinalRestart::draw(&weather, mix, world, servers));
+        let final_restart = FinalRestart::draw(context, rules.strategy);
+        if !self.is_strict() && !topology.servers.iter().any(|it| world.is_executable(*it)) {
+            let mut plan = Plan::without_strategy(context);
+            plan.script.final_restart = final_restart;
+            return plan;
         }
-        let planning = has_strategies.then_some(Planning { mix, groups, is_before_format_6 });
-        let mut plan = FaultPlan::for_servers(&weather, world, servers.len(), planning.as_ref());
-        let number = self.shared(|storm| storm.storms);
-        self.shared(|storm| storm.storms += 1);
-        match rules.steps.filter(|_| has_strategies) {
-            Some(steps) => plan.follow(&steps, number, &weather),
-            None => plan.recorded_as = has_strategies.then_some(number),
+        // A finding makes these draws too, because some of its tries copy them.
+        let mut plan = Plan::for_dependencies(context, rules.strategy, dependencies)
+            .unwrap_or_else(|| Plan::with_strategy(context, rules.strategy));
+        plan.script.final_restart = final_restart.filter(|_| !plan.script.has_own_length);
+        let number = self.shared(|storm| storm.record.scripts.len());
+        if let Some(script) = rules.scripts.get(number) {
+            plan = Plan::of_script(script.clone(), weather);
         }
-        if self.record.borrow().shifts_faults {
-            plan.shift(self.world());
+        if let Some(mut faults) = rules.steps {
+            faults.retain(|it| it.storm == number && weather.may_repeat(it.kind));
+            rules.stretch.inspect(|by| stretch(&mut faults, *by, plan.script.lasts));
+            let servers = (*topology).clone().sparing(*world, &plan.script.spared).servers;
+            plan.repeat(faults, &servers);
         }
-        self.follow(plan, servers, clients).await;
+        plan
     }
 
     /// Runs a storm of exactly these faults, as a regression test does. It ends with the last of them.
     pub async fn inject(&self, strikes: Vec<Strike>, servers: &[NodeId], clients: &[NodeId]) {
-        self.follow(FaultPlan::of(strikes), servers, clients).await;
+        self.follow(Plan::of_timeline(self.timed(strikes)), &self.topology(servers, clients), None).await;
+        self.end_storm();
     }
 
-    /// Boxed, so that the storm is compiled here and not in each crate of stories.
+    fn timed(&self, strikes: Vec<Strike>) -> Vec<Timed> {
+        strikes.into_iter().map(|strike| Timed::fixed(self.world(), strike)).collect()
+    }
+
+    fn topology(&self, servers: &[NodeId], clients: &[NodeId]) -> Topology {
+        Topology { servers: servers.into(), clients: clients.into(), ..self.shared(|it| it.topology.clone()) }
+    }
+
+    fn injector(&self, topology: Topology) -> Injector {
+        Injector::new(self.world(), &self.record.borrow().storm, topology)
+    }
+
     fn follow<'a>(
-        &'a self,
-        plan: FaultPlan,
-        servers: &'a [NodeId],
-        clients: &'a [NodeId],
-    ) -> futures::future::LocalBoxFuture<'a, ()> {
-        let (world, shared) = (self.world(), self.record.borrow().storm.clone());
-        Box::pin(async move {
-            self.assign_roles(servers, clients);
-            world.note("the storm begins");
-            world.activity(|activity| activity.phase = Phase::Storm);
-            self.record.borrow_mut().weather.extend(plan.lines());
-            self.record.borrow_mut().strategies.extend(plan.strategy.iter().map(|it| it.name()));
-            plan.run(world, &shared, servers, clients).await;
-            for missed in self.shared(|storm| std::mem::take(&mut storm.missed)) {
-                let gap = match missed {
-                    Missed::Line(text) => Gap::TriggerUnmatched { text },
-                    Missed::Role(Target::Printer) => Gap::RoleVacant { role: "printer".into() },
-                    Missed::Role(_) => Gap::RoleVacant { role: "former-leader".into() },
-                };
-                self.evidence(|evidence| evidence.add_gap(gap));
-            }
-            world.note("the storm ends");
-            world.activity(|activity| activity.phase = Phase::Calm);
-            self.record.borrow_mut().storm_ended_at = Some(world.now());
-            self.mark_calm();
-            self.use_fair_schedule();
-        })
+        &self,
+        plan: Plan,
+        topology: &Topology,
+        weather: Option<&'a Weather>,
+    ) -> LocalBoxFuture<'a, ()> {
+        self.assign_roles(&topology.servers, &topology.clients);
+        self.world().note("the storm begins");
+        self.world().activity(|activity| activity.phase = Phase::Storm);
+        self.record.borrow_mut().weather.extend(plan.script.description.clone());
+        plan.remark.into_iter().for_each(|text| self.evidence(|evidence| evidence.note(text)));
+        let injector = self.injector(topology.clone());
+        Box::pin(async move { injector.storm(&plan.script, plan.planners, weather).await })
+    }
+
+    fn end_storm(&self) {
+        for missed in self.shared(|storm| std::mem::take(&mut storm.record.missed)) {
+            let gap = match missed {
+                Missed::Line(text) => Gap::TriggerUnmatched { text },
+                Missed::Role(role) => Gap::RoleVacant { role: role.into() },
+            };
+            self.evidence(|evidence| evidence.add_gap(gap));
+        }
+        self.world().note("the storm ends");
+        self.world().activity(|activity| activity.phase = Phase::Calm);
+        self.record.borrow_mut().storm_ended_at = Some(self.world().now());
+        self.mark_calm();
+        self.use_fair_schedule();
     }
 
     /// Returns the time at which the latest storm ended, in nanoseconds.
@@ -96,7 +148,7 @@ impl Stage {
     /// server also affects its links to them.
     #[doc(hidden)]
     pub fn set_exempt_peers(&self, peers: Vec<NodeId>) {
-        self.shared(|storm| storm.exempt = peers);
+        self.shared(|storm| storm.topology.exempt = peers);
     }
 
     /// Tells the storm how to find the leader, which faults prefer. Without an answer it is the server that has sent most to the
@@ -105,49 +157,46 @@ impl Stage {
         &self,
         find: impl Fn() -> F + 'static,
     ) {
-        self.shared(|storm| storm.find_leader = Some(Rc::new(move || find().boxed_local())));
+        self.shared(|storm| storm.hooks.find_leader = Some(Rc::new(move || find().boxed_local())));
     }
 
     /// Sets what [`Kind::Upgrades`] does to a server while it is down.
     pub fn on_upgrade(&self, upgrade: impl Fn(NodeId) + 'static) {
-        self.shared(|storm| storm.on_upgrade = Some(Rc::new(upgrade)));
+        self.shared(|storm| storm.hooks.on_upgrade = Some(Rc::new(upgrade)));
     }
 
     /// Sets what prepares a server for its restart after [`Kind::Wipes`] has emptied its disk.
     pub fn on_wipe(&self, prepare: impl Fn(NodeId) + 'static) {
-        self.shared(|storm| storm.on_wipe = Some(Rc::new(prepare)));
+        self.shared(|storm| storm.hooks.on_wipe = Some(Rc::new(prepare)));
+    }
+
+    /// Sets what a failover does to its target. The function returns `None` if no name can move now.
+    #[doc(hidden)]
+    pub fn on_failover(&self, move_name: impl Fn(NodeId) -> Option<Failover> + 'static) {
+        self.shared(|storm| storm.hooks.on_failover = Some(Rc::new(move_name)));
     }
 
     /// Adds a command for [`Kind::Commands`]. It gets a server that is up, and starts its work without waiting for it.
     pub fn add_command(&self, name: &str, command: impl Fn(NodeId) + 'static) {
-        self.shared(|storm| storm.commands.insert(name.to_owned(), Rc::new(command)));
+        self.shared(|storm| storm.hooks.commands.insert(name.to_owned(), Rc::new(command)));
     }
 
     /// Returns the strike that keeps a server from working normally now.
     #[doc(hidden)]
     pub fn fault_of(&self, server: NodeId) -> Option<Kind> {
-        let now = self.world().now();
-        self.shared(|storm| {
-            let stall = storm.stalls.get(&server).filter(|end| now < **end).map(|_| Kind::Stalls);
-            storm
-                .active
-                .outage_of(server)
-                .or(stall)
-                .or(storm.active.is_slow(server).then_some(Kind::SlowNodes))
-        })
+        self.shared(|storm| storm.active.fault_of(server))
     }
 
     /// Returns whether generated workloads should mostly read during this storm.
     pub(crate) fn storm_wants_reads(&self) -> bool {
-        self.shared(|storm| storm.wants_reads)
+        self.shared(|storm| storm.progress.wants_reads)
     }
 
     /// Injects faults into explicitly named nodes immediately, and returns when all the faults have
     /// ended. This is for front ends that plan their own faults.
     #[doc(hidden)]
     pub async fn strike_now(&self, strikes: Vec<Strike>, servers: &[NodeId]) {
-        let shared = self.record.borrow().storm.clone();
-        strike_now(self.world(), &shared, strikes, servers, self.world().now()).await;
+        self.injector(self.topology(servers, &[])).run(Timeline::boxed(self.timed(strikes))).await;
     }
 
     /// Returns the restart that is planned after the final reads, unless `shrink` has removed it.
@@ -159,10 +208,12 @@ impl Stage {
 
     /// Restarts the running servers of one batch.
     pub(crate) async fn restart_finally(&self, restart: &FinalRestart, batch: &[NodeId]) {
-        let (world, shared) = (self.world(), self.record.borrow().storm.clone());
+        let world = self.world();
         let targets = batch.iter().copied().filter(|node| world.is_up(*node)).map(Target::Node);
         let strike = Strike::new(restart.kind, world.now() - restart.storm_began, FINAL_DOWNTIME, targets);
-        strike_now(world, &shared, vec![strike], batch, restart.storm_began).await;
+        let mut injector = self.injector(self.topology(batch, &[]));
+        injector.began = restart.storm_began;
+        injector.run(Timeline::boxed(self.timed(vec![strike]))).await;
         self.mark_calm();
     }
 
@@ -171,8 +222,8 @@ impl Stage {
     pub(crate) fn next_fault_change(&self) -> impl Future<Output = ()> + use<> {
         let (listener, changed) = futures::channel::oneshot::channel();
         self.shared(|storm| {
-            storm.listeners.retain(|it| !it.is_canceled());
-            storm.listeners.push(listener)
+            storm.progress.listeners.retain(|it| !it.is_canceled());
+            storm.progress.listeners.push(listener)
         });
         changed.map(drop)
     }

@@ -1,6 +1,5 @@
 //! A story, a named test scenario, and what its code works with: the stage, clients and histories.
 
-mod application;
 pub(crate) mod clients;
 pub(crate) mod edition;
 mod failures;

@@ -13,6 +13,7 @@ use stormglass_sim::task::JoinHandle;
 use stormglass_sim::{NodeId, Schedule, Seed, World};
 
 use crate::dispute::Dispute;
+use crate::faults::shared::Shared;
 use crate::outcome::{EventCounts, Failure, Rules, Verdict, Violation};
 use crate::story::failures::Reported;
 use crate::story::history::History;
@@ -21,7 +22,6 @@ use crate::story::stalls::Stalls;
 use crate::support::streams::RandomStream;
 use crate::support::units::span;
 use crate::verdict::Evidence;
-use crate::weather::Shared;
 
 /// A check that runs when the run is over.
 pub(crate) type FinalCheck = Box<dyn FnOnce() -> Vec<Failure>>;
@@ -48,12 +48,8 @@ pub(crate) struct Record {
     pub(crate) course: Course,
     /// Whether other seeds have had the same run so far.
     pub(crate) shares_start: bool,
-    /// Whether the run is a variation of a finding, in which the random faults are shifted in time.
-    pub(crate) shifts_faults: bool,
     pub(crate) rules: Rules,
     pub(crate) reported: Reported,
-    /// The fault strategy of each storm.
-    pub(crate) strategies: Vec<&'static str>,
     /// The time at which the latest storm ended.
     pub(super) storm_ended_at: Option<Duration>,
     /// Why the run is inconclusive, if it is.

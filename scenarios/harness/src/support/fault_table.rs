@@ -1,6 +1,6 @@
 //! Defines the fault kinds and their properties. To add a kind, add a `Kind` variant and a `TABLE`
-//! row here, and implement its effect in `weather/inject/effects.rs`. Fault planning, shrinking and
-//! reports read everything else from the row.
+//! row here, and implement its effect in `faults/inject/effects.rs` and `faults/active.rs`. Fault
+//! planning, shrinking and reports read everything else from the row.
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::CrashPoint;
@@ -199,6 +199,14 @@ impl Kind {
     /// Returns whether this fault destroys synced data.
     pub(crate) fn destroys_data(self) -> bool {
         self.row().impact == Impact::DataLoss
+    }
+
+    /// Returns whether faults of this kind differ in more than their nodes and times.
+    #[doc(hidden)]
+    pub fn has_variants(self) -> bool {
+        use Kind::*;
+        matches!(self, Clocks | BitRot | Truncations | FullDisks | SlowNodes | Holds)
+            || matches!(self, SyncErrors | ReadErrors | WriteErrors)
     }
 
     /// Returns this kind's stream name and display name. They are placeholders unless `can_strike`

@@ -7,6 +7,7 @@ pub(crate) mod exit;
 pub(crate) mod fault_table;
 pub(crate) mod file_kind;
 pub(crate) mod inputs;
+pub(crate) mod json;
 pub(crate) mod link;
 pub(crate) mod log_line;
 pub mod os;

@@ -2,25 +2,13 @@
 
 use std::fmt;
 
-use stormglass_sim::chance::StreamName;
+use stormglass_sim::World;
+use stormglass_sim::chance::{Stream, StreamName};
 
 use super::fault_table::FaultName;
 
 /// The stream that chooses between periodic faults and episodes (groups of related faults).
-/// Findings of format 1 predate episodes, so they replay with this stream disabled (calm).
 pub(crate) const STYLE: RandomStream<'static> = RandomStream::Weather("style");
-
-/// The stream that makes the faults of a long storm begin early, in case the clients finish soon.
-/// Findings up to format 3 replay with this stream disabled (calm).
-pub(crate) const EARLY_FAULTS: RandomStream<'static> = RandomStream::Weather("early faults");
-
-/// The stream that chooses the fault strategy. If it is disabled
-/// (calm), the run uses only episodes, which are groups of faults planned in advance.
-pub(crate) const STRATEGY: RandomStream<'static> = RandomStream::Weather("strategy");
-
-/// The stream that enables event-triggered faults. If it is disabled (calm), such a fault occurs
-/// only where an override requests it.
-pub(crate) const REACTIONS: RandomStream<'static> = RandomStream::Weather("reactions");
 
 /// The stream that varies a generated workload over time. If it is disabled (calm), the workload is
 /// steady.
@@ -29,19 +17,16 @@ pub(crate) const WORKLOAD_PHASES: &str = "workload phases";
 /// The stream from which episodes are drawn.
 pub(crate) const EPISODES: RandomStream<'static> = RandomStream::Weather("episodes");
 
-/// The stream that shifts the planned fault episodes in time, to generate runs similar to a
-/// finding. It is used only if an override names it.
-pub(crate) const SHIFT: RandomStream<'static> = RandomStream::Weather("shift");
-
-/// The stream that stretches stored steps. It is used only together with [`SHIFT`].
-pub(crate) const STRETCH: RandomStream<'static> = RandomStream::Weather("stretch");
-
-/// The stream that decides whether a seed gets a walk, and seeds it.
-pub(crate) const WALK: RandomStream<'static> = RandomStream::Weather("walk");
-
-/// Returns the name of the stream that decides whether each stored step with this fault takes place.
-pub(crate) fn of_stored_steps(fault: FaultName) -> String {
+/// Returns the name of the stream that decides whether each fault of a strategy takes place.
+pub(crate) fn of_steps(fault: FaultName) -> String {
     format!("{}/stored", RandomStream::Happens(fault))
+}
+
+/// Decides whether one fault takes place. It always does, except when `shrink` tests whether the failure
+/// occurs without it. The decision has its own stream, so that it does not change the times of the other
+/// faults.
+pub(crate) fn happens(world: World, fault: FaultName) -> bool {
+    RandomStream::Happens(fault).open(world).happens()
 }
 
 /// A random stream. Findings name streams by their text form, so that never changes.
@@ -59,8 +44,8 @@ pub(crate) enum RandomStream<'a> {
     Step(&'a str),
     /// `weather/FAULT`: whether this fault exists in a run, and how often it strikes.
     Kind(FaultName),
-    /// `weather/FAULT/happens`: whether each occurrence of the fault is injected. For an
-    /// event-triggered fault, the name has a suffix that identifies the kind of event.
+    /// `weather/FAULT/happens`: whether each occurrence of the fault is injected. For the
+    /// faults of a strategy, the name has a suffix.
     Happens(FaultName),
     /// `weather/FAULT/when`: the time, place and duration of the fault, each time.
     Timing(FaultName),
@@ -72,6 +57,12 @@ pub(crate) enum RandomStream<'a> {
     Switches(&'a str),
     /// A stream of the simulator, or one that a story opened for its workload.
     Other(StreamName<'a>),
+}
+
+impl RandomStream<'_> {
+    pub(crate) fn open(self, world: World) -> Stream {
+        world.stream(&self.to_string())
+    }
 }
 
 impl<'a> From<&'a str> for RandomStream<'a> {

@@ -7,46 +7,43 @@ use stormglass_sim::CrashPoint;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::net::{Latency, LinkConfig};
 
-use super::FaultPlan;
-use super::crash_points::PointCrashes;
-use super::fault_plan::{Clocks, Rhythm};
-use super::partition::Shape;
-use super::reactions::Rule;
-use crate::support::units::span;
+use super::{Clocks, FaultPlan, Kind, PointCrashes, Rhythm, Shape, disk_fault};
+use crate::support::units::{plural, span};
 
 impl FaultPlan {
     /// Describes the plan, with one line per kind of fault.
     pub fn lines(&self) -> Vec<String> {
         let mut lines = vec![format!("storm of {}", span(self.lasts))];
-        if let Some(link) = &self.link {
+        if let Some(link) = &self.rates.link {
             lines.push(format!("links: {}", Link(link)));
         }
-        if let Some((rhythm, shapes)) = &self.partitions {
-            let shapes: Vec<String> = shapes.iter().map(Shape::to_string).collect();
-            let shapes = if shapes.is_empty() { Shape::DEFAULT.to_string() } else { shapes.join(", ") };
-            lines.push(format!("partitions: {rhythm}: {shapes}"));
+        for rhythm in &self.rhythms {
+            let mut line = format!("{}: {rhythm}", plural(rhythm.kind.name().noun));
+            if rhythm.kind == Kind::Partitions {
+                let shapes = if self.shapes.is_empty() { &[Shape::IsolateOne] } else { &self.shapes[..] };
+                line += &format!(": {}", Vec::from_iter(shapes.iter().map(Shape::to_string)).join(", "));
+            }
+            lines.push(line);
         }
-        let named = [("crashes", self.crashes), ("power losses", self.power_losses), ("pauses", self.pauses)];
-        lines.extend(
-            named.iter().filter_map(|(name, rhythm)| rhythm.map(|rhythm| format!("{name}: {rhythm}"))),
-        );
         if let Some(Clocks { rhythm, jump, drift, freezes }) = &self.clocks {
             let jump = span(Duration::from_nanos(jump.unsigned_abs()));
             let freezes = if *freezes { ", freezes" } else { "" };
             lines.push(format!("clocks: {rhythm}: jumps up to {jump}, drift up to {drift} ppm{freezes}"));
         }
-        for PointCrashes { point, probability, lasts, power, prefers_rare_from } in &self.crash_points {
+        for crashes @ PointCrashes { point, lasts, power, prefers_rare_from, .. } in &self.rates.crash_points
+        {
             let outage = if *power { "power losses" } else { "crashes" };
             let place = match point {
                 CrashPoint::Synced if prefers_rare_from.is_some() => "right after a rare fsync",
                 CrashPoint::Synced => "right after an fsync",
                 CrashPoint::Replying => "right before a reply",
             };
-            let probability = Ratio::from_f64(*probability);
+            let probability = Ratio::from_f64(crashes.probability());
             lines.push(format!("{outage} {place}: {probability} at first, for {}", span(*lasts)));
         }
-        lines.extend(self.rules.iter().map(Rule::to_string));
-        lines.extend(self.disks.iter().map(|(fault, rate)| format!("disks: {rate} {}", fault.name())));
+        lines.extend(
+            self.rates.disks.iter().map(|it| format!("disks: {} {}", it.rate, disk_fault(it.kind).name())),
+        );
         lines
     }
 }

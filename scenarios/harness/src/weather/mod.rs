@@ -1,67 +1,27 @@
-//! Plans and injects the random faults of a storm, which are called its weather.
+//! The faults of a storm, which are called its weather.
 //!
-//! A story states with [`Weather`] which kinds of faults it tolerates. Each seed draws a
-//! [`FaultPlan`] with only some of these kinds, because one kind can hide the bugs that another
-//! would expose. A plan has one of two styles:
-//!
-//! - *Episodes* are small groups of faults that coincide, overlap or follow one another. They last
-//!   for a good part of the storm and usually target the leader. Executables and stories of edition 2
-//!   always get this style.
-//! - With *rhythms*, each kind of fault recurs independently, at a rate that is drawn
-//!   log-uniformly. Most seeds of other stories use this style.
-//!
-//! With episodes alone, most seeds also inject faults in response to events, such as a log line or a
-//! disk write. Some replace the episodes with a *rotation*, in which a changing minority of the
-//! servers is always unavailable, or with one long outage of one server. In a cluster test, most
-//! seeds get a *walk*, which draws each fault from the state that the earlier ones have left. See
-//! `strategy.rs`. One injector runs all plans, and records their faults as the steps of `step.rs`.
+//! A story states with [`Weather`] which kinds of faults it tolerates. Each seed gets only some of these kinds,
+//! because one kind can hide the bugs that another would expose.
 //!
 //! To inject a fixed sequence of faults instead, use a list of [`Strike`]s.
 
-mod active;
-mod aim;
-pub(crate) mod application;
-mod catch_up;
-mod crash_points;
 mod describe;
-mod elections;
-mod episodes;
 mod fault_plan;
-mod final_restart;
-pub(crate) mod inject;
-mod losses;
-mod mix;
-#[cfg(test)]
-mod overlap_tests;
 mod partition;
-mod past;
 mod profile;
-mod rare_syncs;
-mod reactions;
-mod rotation;
-mod shift;
-mod step;
-mod storm;
-mod strategy;
+mod rates;
 mod strike;
-#[cfg(test)]
-mod tests;
 
 use std::time::Duration;
 
 pub use crate::support::fault_table::Kind;
 use crate::support::fault_table::Occurs;
 pub use fault_plan::FaultPlan;
-pub(crate) use final_restart::FinalRestart;
-pub(crate) use inject::sequence::Injected;
-pub(crate) use inject::{Missed, Shared, strike_now};
-pub(crate) use mix::Mix;
+pub(crate) use fault_plan::{Clocks, Rhythm, about, draw_duration};
+pub(crate) use partition::{Cut, Shape};
 pub use profile::Profile;
-pub(crate) use shift::{SHIFTS, STRETCHES};
-pub(crate) use step::Step;
-pub(crate) use storm::happens;
-pub(crate) use strategy::Planning;
-pub use strike::{Strike, Target};
+pub(crate) use rates::{PointCrashes, Rates, disk_fault};
+pub use strike::{Setting, Strike, Target};
 
 #[doc(hidden)]
 pub use crate::support::dice::Dice;
@@ -90,9 +50,9 @@ pub struct Weather {
     pub(crate) every_kind: bool,
     pub(crate) max_down: usize,
     pub(crate) may_outlast_clients: bool,
-    final_outage: Option<Duration>,
-    leader_line: Option<&'static str>,
-    spared_files: &'static [&'static str],
+    pub(crate) final_outage: Option<Duration>,
+    pub(crate) leader_line: Option<&'static str>,
+    pub(crate) spared_files: &'static [&'static str],
 }
 
 impl Default for Weather {
@@ -157,7 +117,7 @@ impl Weather {
         }
     }
 
-    fn without(self, kind: Kind) -> Weather {
+    pub(crate) fn without(self, kind: Kind) -> Weather {
         Weather { kinds: self.kinds & !(1 << kind as u32), ..self }
     }
 
@@ -170,7 +130,7 @@ impl Weather {
     }
 
     /// Returns whether this fault kind is enabled, either directly or as part of another kind.
-    fn allows(&self, kind: Kind) -> bool {
+    pub(crate) fn allows(&self, kind: Kind) -> bool {
         let is_included = match kind {
             Kind::Holds => self.has(Kind::CrashPoints) || self.has(Kind::Stalls),
             Kind::Delays => self.has(Kind::SlowNodes),
@@ -179,12 +139,17 @@ impl Weather {
         (self.has(kind) || is_included) && (self.max_down > 0 || !kind.is_outage())
     }
 
+    /// Returns whether a fault of another run is still allowed. A crash may have been one at a change of the disk.
+    pub(crate) fn may_repeat(&self, kind: Kind) -> bool {
+        self.allows(kind) && kind.can_strike() || kind == Kind::Crashes && self.has(Kind::CrashPoints)
+    }
+
     /// Returns whether a thread may be held at a log line. That acts like both a disk stall and a pause.
-    fn allows_holds_at_lines(&self) -> bool {
+    pub(crate) fn allows_holds_at_lines(&self) -> bool {
         self.has(Kind::Holds) || self.has(Kind::Stalls) && self.has(Kind::Pauses)
     }
 
-    fn allowed(&self, kinds: &[Kind]) -> Vec<Kind> {
+    pub(crate) fn allowed(&self, kinds: &[Kind]) -> Vec<Kind> {
         kinds.iter().copied().filter(|kind| self.allows(*kind)).collect()
     }
 

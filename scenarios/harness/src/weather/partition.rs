@@ -4,14 +4,14 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use stormglass_sim::chance::Stream;
 use stormglass_sim::{NodeId, World};
 
 /// The shape of a partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Shape {
-    /// One node is isolated.
+    /// The targets are isolated together.
+    #[default]
     IsolateOne,
     /// Two halves.
     Halves,
@@ -27,23 +27,18 @@ impl Shape {
     pub(crate) const ALL: [Shape; 5] =
         [Shape::IsolateOne, Shape::Halves, Shape::Bridge, Shape::Ring, Shape::OneWay];
 
-    /// The shape for a seed that has drawn none.
-    pub(crate) const DEFAULT: Shape = Shape::IsolateOne;
-
-    /// Draws the links to cut. If there are too few nodes for the shape, one node is isolated.
-    pub(crate) fn draw(self, nodes: &[NodeId], stream: Stream) -> Vec<Cut> {
-        let mut nodes = nodes.to_vec();
-        stream.shuffle(&mut nodes);
-        self.cuts(&nodes, || stream.below(2) == 0)
-    }
-
-    /// Returns the links to cut. The first node is the isolated one, or the bridge. `is_outward` decides the direction of `OneWay`.
-    pub(crate) fn cuts(self, nodes: &[NodeId], is_outward: impl FnOnce() -> bool) -> Vec<Cut> {
+    /// Returns the links to cut between the targets and other nodes. If there are too few for the shape, the targets are
+    /// isolated. `is_outward` decides the direction of `OneWay`.
+    pub(crate) fn cuts(self, targets: &[NodeId], others: &[NodeId], is_outward: bool) -> Vec<Cut> {
+        let others = Vec::from_iter(others.iter().copied().filter(|it| !targets.contains(it)));
+        let mut nodes = [targets, &others].concat();
         let half = nodes.len() / 2;
-        match (self, nodes) {
-            (_, [] | [_]) => Vec::new(),
+        match (self, &mut nodes[..]) {
+            _ if targets.is_empty() || others.is_empty() => Vec::new(),
             (Shape::Halves, nodes) => vec![Cut::both(&nodes[..half], &nodes[half..])],
             (Shape::Bridge, nodes) if nodes.len() > 2 => {
+                // The first of the others is the bridge.
+                nodes.swap(0, targets.len());
                 let (left, right) = nodes[1..].split_at(half);
                 vec![Cut::both(left, right)]
             }
@@ -55,40 +50,38 @@ impl Shape {
                     .map(|(i, j)| Cut::both(&[nodes[i]], &[nodes[j]]))
                     .collect()
             }
-            (Shape::OneWay, [one, others @ ..]) => {
-                let (from, to) = if is_outward() { (&[*one][..], others) } else { (others, &[*one][..]) };
-                vec![Cut { from: from.to_vec(), to: to.to_vec(), one_way: true }]
-            }
-            (_, [one, others @ ..]) => vec![Cut::both(&[*one], others)],
+            (Shape::OneWay, _) if is_outward => vec![Cut { one_way: true, ..Cut::both(targets, &others) }],
+            (Shape::OneWay, _) => vec![Cut { one_way: true, ..Cut::both(&others, targets) }],
+            _ => vec![Cut::both(targets, &others)],
         }
     }
 }
 
 /// Two groups without links between them, or without those from the first to the second.
 pub(crate) struct Cut {
-    pub(super) from: Vec<NodeId>,
-    pub(super) to: Vec<NodeId>,
-    one_way: bool,
+    pub(crate) from: Vec<NodeId>,
+    pub(crate) to: Vec<NodeId>,
+    pub(crate) one_way: bool,
 }
 
 impl Cut {
-    pub(super) fn both(from: &[NodeId], to: &[NodeId]) -> Cut {
+    pub(crate) fn both(from: &[NodeId], to: &[NodeId]) -> Cut {
         Cut { from: from.to_vec(), to: to.to_vec(), one_way: false }
     }
 
     /// Puts another node into one of the groups.
-    pub(super) fn add(&mut self, node: NodeId, to_first: bool) {
+    pub(crate) fn add(&mut self, node: NodeId, to_first: bool) {
         if to_first { &mut self.from } else { &mut self.to }.push(node);
     }
 
     /// Returns the links that it cuts, each as sender and receiver.
-    pub(super) fn links(&self) -> Vec<[NodeId; 2]> {
+    pub(crate) fn links(&self) -> Vec<[NodeId; 2]> {
         let forth = self.from.iter().flat_map(|from| self.to.iter().map(|to| [*from, *to]));
         forth.clone().chain(forth.filter(|_| !self.one_way).map(|[from, to]| [to, from])).collect()
     }
 
     /// Describes it: `db1 from db2, db3`.
-    pub(super) fn describe(&self, world: World) -> String {
+    pub(crate) fn describe(&self, world: World) -> String {
         let names = |nodes: &[NodeId]| Vec::from_iter(nodes.iter().map(|node| world.name(*node))).join(", ");
         format!(
             "{} {} {}",
@@ -96,14 +89,6 @@ impl Cut {
             if self.one_way { "one way to" } else { "from" },
             names(&self.to)
         )
-    }
-
-    pub(crate) fn apply(&self, world: World) {
-        if self.one_way {
-            world.partition_one_way(&self.from, &self.to);
-        } else {
-            world.partition(&self.from, &self.to);
-        }
     }
 }
 

@@ -1,8 +1,12 @@
 //! One fault with its time, duration and target.
 
+use std::fmt;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use stormglass_sim::NodeId;
+use stormglass_sim::chance::Ratio;
+use stormglass_sim::time::ClockFault;
 
 use super::Kind;
 use super::partition::Shape;
@@ -29,60 +33,43 @@ pub enum Target {
 #[derive(Clone, Debug, PartialEq)]
 #[must_use]
 pub struct Strike {
-    pub(super) kind: Kind,
-    pub(super) at: Duration,
-    pub(super) lasts: Duration,
-    pub(super) targets: Vec<Target>,
+    pub(crate) kind: Kind,
+    pub(crate) at: Duration,
+    pub(crate) lasts: Duration,
+    pub(crate) targets: Vec<Target>,
     /// The other side of a partition; if it is empty, all other servers.
-    pub(super) others: Vec<Target>,
-    pub(super) command: Option<String>,
-    pub(super) trigger: Option<Trigger>,
-    /// What the weather has drawn; `None` in a fixed sequence.
-    pub(super) drawn: Option<Drawn>,
+    pub(crate) others: Vec<Target>,
+    pub(crate) command: Option<String>,
+    /// The text of a log line that must be printed first, and the time from that line to the fault.
+    pub(crate) line: Option<String>,
+    pub(crate) delay: Duration,
+    pub(crate) shape: Shape,
+    pub(crate) variant: Option<u64>,
+    pub(crate) setting: Option<Setting>,
 }
 
-/// A log line that must be printed before a fault is injected.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct Trigger {
-    pub(super) text: String,
-    /// The delay between the log line and the fault.
-    pub(super) delay: Duration,
+/// The exact extent of a fault of clocks or links.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Setting {
+    Clock(ClockFault),
+    Loss(Ratio),
+    Copies(Ratio),
 }
 
-/// An action by the target server that a fault briefly waits for.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Moment {
-    Sync,
-    /// The server sends a message to another server, so the fault begins with a message in flight.
-    Send,
-}
-
-/// The extra parameters of a fault that was drawn at random rather than listed in a sequence.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Drawn {
-    pub(super) roles: Roles,
-    pub(super) awaits: Option<Moment>,
-    pub(super) shape: Shape,
-    /// Whether each client reaches only one side of a partition.
-    pub(super) divides_clients: bool,
-}
-
-impl Drawn {
-    /// Returns the details of a fault that strikes at once, and as a partition isolates its target.
-    pub(super) fn plain(roles: Roles) -> Drawn {
-        Drawn { roles, awaits: None, shape: Shape::IsolateOne, divides_clients: false }
+impl fmt::Display for Setting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Setting::Loss(share) => write!(f, "{share} of the messages between nodes are lost"),
+            Setting::Copies(share) => write!(f, "{share} of the messages between nodes arrive twice"),
+            Setting::Clock(ClockFault::Offset(ns) | ClockFault::Step(ns)) => {
+                write!(f, "by {} ms", ns / 1_000_000)
+            }
+            Setting::Clock(ClockFault::Drift(ppm)) => write!(f, "with a drift of {ppm} ppm"),
+            Setting::Clock(_) => f.write_str("frozen"),
+        }
     }
-}
-
-/// An order of the servers. It is fixed at the first strike that has it, so that later ones can return to the same server.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Roles {
-    /// The number that shuffles them.
-    pub(super) random: u64,
-    /// Whether the leader comes first. If not, [`Target::Leader`] is any server.
-    pub(super) is_aimed: bool,
-    /// Whether servers that are cut off from the majority come last.
-    pub(super) prefers_connected: bool,
 }
 
 impl Strike {
@@ -99,16 +86,9 @@ impl Strike {
         targets: impl IntoIterator<Item = Target>,
     ) -> Strike {
         assert!(kind.can_strike(), "{kind:?} is no single fault, so a sequence cannot have it");
-        Strike {
-            kind,
-            at,
-            lasts,
-            targets: targets.into_iter().collect(),
-            others: Vec::new(),
-            command: None,
-            trigger: None,
-            drawn: None,
-        }
+        let targets = targets.into_iter().collect();
+        let (others, command, line, delay, shape, variant, setting) = Default::default();
+        Strike { kind, at, lasts, targets, others, command, line, delay, shape, variant, setting }
     }
 
     /// Sets the other side of a network fault. A partition then separates the targets only from
@@ -130,14 +110,24 @@ impl Strike {
     /// run on threads, as under `#[stormglass::story]` without `native`. [`Kind::Holds`] can stop a thread
     /// only at a line that an executable or a linked process writes to its standard output or error.
     pub fn after_line(self, text: &str, delay: Duration) -> Strike {
-        Strike { trigger: Some(Trigger { text: text.to_owned(), delay }), ..self }
+        Strike { line: Some(text.to_owned()), delay, ..self }
     }
 
-    pub(super) fn drawn(self, drawn: Drawn) -> Strike {
-        Strike { drawn: Some(drawn), ..self }
+    /// Makes a partition block only the messages that the targets send.
+    pub fn one_way(self) -> Strike {
+        Strike { shape: Shape::OneWay, ..self }
     }
 
-    pub(super) fn end(&self) -> Duration {
-        self.at + self.lasts
+    /// Fixes the details that the seed would draw, such as the bit that flips.
+    #[doc(hidden)]
+    pub fn variant(self, variant: u64) -> Strike {
+        Strike { variant: Some(variant), ..self }
+    }
+
+    /// Creates a fault of the targets' clocks, or of the links between them, that begins at once.
+    #[doc(hidden)]
+    pub fn of_setting(setting: Setting, lasts: Duration, targets: Vec<Target>) -> Strike {
+        let kind = if let Setting::Clock(_) = setting { Kind::Clocks } else { Kind::Links };
+        Strike { kind, setting: Some(setting), ..Strike::new(Kind::Clocks, Duration::ZERO, lasts, targets) }
     }
 }

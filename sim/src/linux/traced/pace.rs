@@ -43,6 +43,10 @@ fn is_throttling() -> bool {
 impl Pace {
     /// Returns the nanoseconds of a reading of the clock.
     pub(super) fn tick(&self, load: &Load) -> u64 {
+        self.throttled_tick(load).max(with_world(|world| world.executables.min_clock_read_ns))
+    }
+
+    fn throttled_tick(&self, load: &Load) -> u64 {
         let doublings = if is_throttling() { load.doublings().max(self.refills.min(16).into()) } else { 0 };
         (nanos(timing::CLOCK_READ_TIME) << doublings).min(nanos(timing::MAX_CLOCK_READ_TIME))
     }
@@ -117,7 +121,7 @@ impl Thread {
         let lead = self.machine.clock.lead();
         if pace.calls_left == 0 || due > nanos(timing::MAX_SLICE_TIME) || lead > timing::MAX_CLOCK_LEAD {
             let time = due.max(nanos(lead));
-            let has_slow_reads = pace.tick(load) > nanos(timing::CLOCK_READ_TIME);
+            let has_slow_reads = pace.throttled_tick(load) > nanos(timing::CLOCK_READ_TIME);
             let delay = if has_slow_reads { time } else { due } - pace.owed_ns;
             (pace.calls_left, pace.owed_ns, pace.penalty_ns) = (0, 0, 0);
             load.stay_busy_until(now + time);

@@ -5,7 +5,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, join_all};
-use stormglass_harness::internal::Deployment;
 use stormglass_harness::internal::cluster::FrontEnd;
 use stormglass_harness::weather::DEFAULT_STORM;
 use stormglass_sim::NodeId;
@@ -110,11 +109,8 @@ impl Started {
         hosts.extend(nodes.iter().filter(|node| node.service.acts_as_client.get()).map(|node| node.id));
         let running = storm.nodes.iter().map(|at| &nodes[*at]).filter(|node| !node.service.is_done.get());
         let servers = Vec::from_iter(running.map(|node| node.id).filter(|id| !hosts.contains(id)));
-        if !run.stage.rules().is_before_format_6() {
-            let peers = nodes.iter().filter(|node| !node.service.is_done.get()).map(|node| node.id);
-            run.stage
-                .set_exempt_peers(peers.filter(|id| !servers.contains(id) && !hosts.contains(id)).collect());
-        }
+        let peers = nodes.iter().filter(|node| !node.service.is_done.get()).map(|node| node.id);
+        run.stage.set_exempt_peers(peers.filter(|id| !servers.contains(id) && !hosts.contains(id)).collect());
         if !storm.sequence.is_empty() {
             let strikes = storm.sequence.iter().filter_map(|fault| fault.strike(run.world, from)).collect();
             return run.stage.inject(strikes, &servers, &hosts).await;
@@ -130,9 +126,7 @@ impl Started {
         }
         let planned_end = run.world.now() + storm.lasts - from;
         let dependencies = &self.dependencies(&servers);
-        run.stage
-            .storm_of_application(weather, Deployment { servers: &servers, dependencies, clients: &hosts })
-            .await;
+        run.stage.storm_of_application(weather, &servers, &hosts, dependencies).await;
         self.overtime.set(run.world.now().saturating_sub(planned_end));
     }
 

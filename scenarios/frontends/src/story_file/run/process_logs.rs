@@ -6,6 +6,7 @@ use stormglass_harness::internal::verdict::{Expectation, Process, ProcessLog, Su
 
 use super::Run;
 use crate::story_file::member::Member;
+use crate::story_file::replicas::stem;
 
 /// Records the starts and exits of a node's `run`, `setup` and `started` commands for the verdict.
 pub(super) struct Logs {
@@ -43,10 +44,6 @@ impl Logs {
 /// Returns the role under which a node's crashes are grouped. Compose files usually list the members
 /// of a cluster as separate services, so `db1` and `db2` share the role `db` if they have one image.
 fn identity_role<'a>(member: &'a Member, nodes: &'a [Member]) -> &'a str {
-    let stem = |node: &'a Member| {
-        let name = node.host.group.trim_end_matches(|c: char| c.is_ascii_digit());
-        name.trim_end_matches(['-', '_'])
-    };
     let image = |node: &'a Member| node.base.as_ref().map(|base| &base.image);
     let others = Vec::from_iter(
         nodes.iter().filter(|other| other.host.group != member.host.group && stem(other) == stem(member)),

@@ -63,6 +63,7 @@ impl Run {
             self.world.shorten_delays();
             self.world.end_startup();
         }
+        self.stage.vary_clock_reads();
         clients.extend(members.map(start));
         clients
     }

@@ -63,14 +63,25 @@ pub(crate) enum Answer {
     },
     /// Too few similar runs passed, or the required number is unknown.
     Undecided { passed: u64, needed: Option<u64> },
+    /// The similar runs passed, but with the programs that had the failure.
+    #[serde(rename = "undecided")]
+    Unchanged { passed: u64 },
 }
 
 impl Answer {
+    /// Returns the answer for programs that nobody has changed, and so nobody has fixed.
+    pub(crate) fn without_change(self) -> Answer {
+        match self {
+            Answer::NotSeen { passed, .. } | Answer::Undecided { passed, .. } => Answer::Unchanged { passed },
+            other => other,
+        }
+    }
+
     /// Returns the finding of the run that failed during verification, if any.
     pub(crate) fn finding(&self) -> Option<&Finding> {
         match self {
             Answer::StillFails { finding, .. } | Answer::FailsDifferently { finding, .. } => Some(finding),
-            Answer::NotSeen { .. } | Answer::Undecided { .. } => None,
+            Answer::NotSeen { .. } | Answer::Undecided { .. } | Answer::Unchanged { .. } => None,
         }
     }
 }
@@ -87,6 +98,12 @@ impl fmt::Display for Answer {
             }
             Answer::NotSeen { passed, baseline: Baseline { failed, tries, .. }, coverage } => {
                 write!(f, "not seen in {passed} tries; it failed in {failed} of {tries} before\n  {coverage}")
+            }
+            Answer::Unchanged { passed } => {
+                write!(
+                    f,
+                    "undecided: {passed} tries have passed, but the programs are those that had the failure"
+                )
             }
             Answer::Undecided { passed, needed: Some(needed) } => {
                 write!(f, "undecided: only {passed} of the necessary {needed} tries have passed")

@@ -4,9 +4,13 @@
 use stormglass_sim::chance::{Decision, Overrides, StreamName};
 
 use crate::campaign::{Unit, seed_of};
+use crate::faults::Applied;
+use crate::faults::plan::repeat::Stretch;
 use crate::outcome::Rules;
-use crate::support::streams::{REACTIONS, RandomStream, SHIFT, STRETCH, WORKLOAD_PHASES};
-use crate::weather::{SHIFTS, STRETCHES, Step};
+use crate::support::streams::{RandomStream, WORKLOAD_PHASES};
+
+/// The factors by which the faults of a finding are stretched. A longer timeout would otherwise pass as a fix.
+const STRETCHES: [u32; 3] = [2, 4, 16];
 
 /// Which of the finding's decisions a generated run copies. All others come from a new seed,
 /// including delays, preemptions and scheduling choices, which any program edit would also change.
@@ -28,7 +32,6 @@ impl Keeps {
     fn stream(self, name: &str) -> bool {
         use RandomStream::*;
         match RandomStream::from(name) {
-            REACTIONS => matches!(self, Keeps::Everything | Keeps::Faults),
             Kind(_) | Weather(_) | Other(StreamName::Named(WORKLOAD_PHASES)) => self != Keeps::Nothing,
             Happens(_) | StoryFault(_) | Servers => matches!(self, Keeps::Everything | Keeps::Faults),
             Timing(_) | Clients | Step(_) => self == Keeps::Everything,
@@ -49,12 +52,12 @@ pub(crate) struct Recipe {
     /// The finding's run, with an override for each decision that a generated run may copy.
     unit: Unit,
     /// The steps that the finding has stored. A finding without strategies, or of an earlier format, has none.
-    steps: Vec<Step>,
+    steps: Vec<Applied>,
 }
 
 impl Recipe {
     /// Creates a recipe from a finding's run and the `decisions` recorded while replaying it.
-    pub(crate) fn new(mut unit: Unit, decisions: &[Decision], steps: Vec<Step>) -> Recipe {
+    pub(crate) fn new(mut unit: Unit, decisions: &[Decision], steps: Vec<Applied>) -> Recipe {
         for decision in decisions.iter().filter(|it| Keeps::Everything.stream(&it.stream)) {
             if !unit.overrides.calms(&decision.stream) {
                 unit.overrides.set(decision.stream.clone(), decision.index, decision.value);
@@ -69,15 +72,12 @@ impl Recipe {
         let keeps = TURNS[index % TURNS.len()];
         let mut unit = self.keeping(keeps, index);
         if matches!(keeps, Keeps::Everything | Keeps::Faults) && !self.steps.is_empty() {
-            unit = unit.with_steps(self.steps.clone());
             // Half of these runs keep the durations, and the others go through the longer ones.
             let round = index / TURNS.len();
             let is_stretched = round.is_multiple_of(2) == (keeps == Keeps::Faults);
-            let stretch = if is_stretched { 1 + round % (STRETCHES.len() - 1) } else { 0 };
-            unit.overrides.set(STRETCH.to_string(), 0, stretch as u64);
-        }
-        if !unit.overrides.is_empty() {
-            unit.overrides.set(SHIFT.to_string(), 0, self.draw("shift", index) % SHIFTS);
+            let factor = if is_stretched { STRETCHES[round % STRETCHES.len()] } else { 1 };
+            unit = unit.with_steps(self.steps.clone());
+            unit.rules.stretch = Some(Stretch { factor, per_mille: self.draw("shift", index) % 1000 });
         }
         unit
     }
@@ -107,7 +107,10 @@ impl Recipe {
         overrides.calm_streams.retain(|stream| keeps.stream(stream));
         overrides.points.retain(|stream, _| keeps.stream(stream));
         // The failure may depend on the simulator's rules, but not on which seeds share a start.
-        let rules = Rules { format: rules.format.max(4), steps: None, ..rules.clone() };
+        let mut rules = Rules { format: rules.format.max(4), steps: None, stretch: None, ..rules.clone() };
+        if let Keeps::Plan | Keeps::Nothing = keeps {
+            rules.scripts.clear();
+        }
         let seed = self.draw("seed", index) % (1 << 32);
 
         Unit { overrides, rules, tag: index, ..Unit::new(story, seed, bug.as_deref()).under(*schedule) }
@@ -128,7 +131,7 @@ mod tests {
         let tries = Vec::from_iter((0..8).map(|index| recipe.nth(index)));
         let keeping =
             |stream: &str| tries.iter().filter(|it| it.overrides.points.contains_key(stream)).count();
-        assert_eq!((streams.map(keeping), keeping(&SHIFT.to_string())), ([4, 6, 0], 6));
+        assert_eq!(streams.map(keeping), [4, 6, 0]);
         assert!(tries.iter().all(|it| it.seed != unit.seed && it.rules == unit.rules));
     }
 }

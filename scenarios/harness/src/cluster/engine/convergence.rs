@@ -29,7 +29,7 @@ impl Phases {
     pub(super) async fn converge(&self, cast: &Cast) -> bool {
         let mut failures = Vec::new();
         for group in Cast::groups(&cast.servers).filter(|group| group[0].describes_state()) {
-            failures.extend(self.compare(group).await);
+            failures.extend(self.compare(&group).await);
         }
         let agree = failures.is_empty();
         // The run continues, so that the history is checked with its final reads.

@@ -60,7 +60,7 @@ impl Schedule {
     /// Draws a random schedule of phases that starts now. Returns `None` if this seed has a steady
     /// load.
     pub(super) fn draw(world: World, duration: Duration, weights: Weights) -> Option<Schedule> {
-        if weights.is_steady || world.is_before_format_5() {
+        if weights.is_steady {
             return None;
         }
         let dice = &mut Dice(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(70), 1 << 52)?);

@@ -116,9 +116,15 @@ impl Phases {
     /// Runs all phases from the storm on. The servers are ready, and the clients have started.
     pub async fn run(self: &Rc<Self>, cast: &Cast, front_end: &dyn FrontEnd) {
         self.stage.shared(|storm| {
-            let nodes = |group: &[Rc<dyn Server>]| group.iter().map(|server| server.id()).collect();
-            storm.groups = Cast::groups(&cast.servers).map(nodes).collect();
+            let nodes = |group: Vec<Rc<dyn Server>>| group.iter().map(|server| server.id()).collect();
+            storm.topology.groups = Cast::groups(&cast.servers).map(nodes).collect();
             storm.has_workload = cast.driver.is_some();
+            storm.progress.is_checked = self.plan.progress.is_some();
+            let servers = cast.servers.clone();
+            storm.hooks.ready = Some(Rc::new(move |node| {
+                let server = servers.iter().find(|server| server.id() == node).cloned();
+                Box::pin(async move { _ = join_all(server.iter().map(|server| server.ready())).await })
+            }));
         });
         self.meter.servers.replace(cast.servers.iter().map(|server| server.id()).collect());
         if front_end.has_final_phase() {
@@ -182,6 +188,8 @@ impl Phases {
 
     async fn storm(self: &Rc<Self>, cast: &Cast, front_end: &dyn FrontEnd) {
         if let Some(limit) = self.plan.progress {
+            // Other schedules may delay any message for longer than the limit.
+            self.stage.use_fair_schedule();
             drop(task::spawn(progress::watch(self.clone(), cast.clone(), limit)));
         }
         front_end.inject_faults().await;

@@ -12,7 +12,7 @@ use super::Driver;
 /// The participants of a run.
 #[derive(Clone)]
 pub struct Cast {
-    /// The servers, with those of one group next to each other.
+    /// The servers.
     pub servers: Vec<Rc<dyn Server>>,
     /// The clients that work during the storm.
     pub clients: Vec<Client>,
@@ -22,8 +22,11 @@ pub struct Cast {
 
 impl Cast {
     /// Splits the servers into their groups.
-    pub(super) fn groups(servers: &[Rc<dyn Server>]) -> impl Iterator<Item = &[Rc<dyn Server>]> {
-        servers.chunk_by(|one, next| one.group() == next.group())
+    pub(super) fn groups(servers: &[Rc<dyn Server>]) -> impl Iterator<Item = Vec<Rc<dyn Server>>> {
+        servers.iter().filter_map(|first| {
+            let group = Vec::from_iter(servers.iter().filter(|it| it.group() == first.group()).cloned());
+            (group[0].id() == first.id()).then_some(group)
+        })
     }
 }
 

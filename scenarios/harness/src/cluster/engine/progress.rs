@@ -6,6 +6,7 @@ use std::time::Duration;
 use stormglass_sim::time::sleep;
 
 use super::{Cast, Phases, Server};
+use crate::faults::topology::is_majority;
 use crate::support::units::span;
 
 const INTERVAL: Duration = Duration::from_millis(20);
@@ -49,7 +50,11 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
             [first, .., last] => *last - *first,
             _ => Duration::ZERO,
         };
-        if waited < limit || running.is_empty() {
+        // The faults stay as they are while a stall lasts longer than an election usually does.
+        let suspicious = (limit / 3).min(phases.plan.storm / 8)..3 * limit;
+        let is_suspicious = tried.first().is_some_and(|first| suspicious.contains(&(world.now() - *first)));
+        stage.shared(|storm| storm.progress.is_stalled = false);
+        if waited < limit && !is_suspicious || running.is_empty() {
             continue;
         }
         // For each node, a group around it in which all reach each other.
@@ -66,11 +71,17 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
         });
         let has_majorities = |group: &Vec<&Rc<dyn Server>>| {
             Cast::groups(&nodes).all(|table| {
-                2 * table.iter().filter(|node| group.iter().any(|it| it.id() == node.id())).count()
-                    > table.len()
+                let present = table.iter().filter(|node| group.iter().any(|it| it.id() == node.id()));
+                is_majority(present.count(), table.len())
             })
         };
-        if let Some(group) = groups.find(has_majorities) {
+        let Some(group) = groups.find(has_majorities) else { continue };
+        if waited < limit {
+            stage.shared(|storm| {
+                storm.progress.is_stalled = true;
+                storm.progress.stalled_for += INTERVAL;
+            });
+        } else {
             let names = Vec::from_iter(group.iter().map(|node| world.name(node.id()))).join(", ");
             let waiting = Vec::from_iter(running.iter().map(|client| client.name.clone()));
             let witness = format!(

@@ -11,8 +11,9 @@ use stormglass_sim::time::sleep;
 use super::driver::{Damage, Keep};
 use super::recovery::READY_AGAIN;
 use super::{Cast, Client, Driver, FrontEnd, Phases, Server};
+use crate::faults::plan::ending::FinalRestart;
+use crate::faults::topology::is_majority;
 use crate::outcome::Gap;
-use crate::weather::FinalRestart;
 
 impl Phases {
     /// Lets the servers recover, and makes the final reads. Returns whether everything was read, or `None` if a
@@ -100,7 +101,7 @@ impl Phases {
     async fn read(&self, cast: &Cast, driver: &Driver) -> bool {
         let damaged =
             |servers: &[Rc<dyn Server>]| servers.iter().filter(|it| self.stage.is_damaged(it.id())).count();
-        let lost = Cast::groups(&cast.servers).find(|group| 2 * damaged(group) >= group.len());
+        let lost = Cast::groups(&cast.servers).find(|it| !is_majority(it.len() - damaged(it), it.len()));
         driver.begin_reads(match lost {
             Some(_) => Damage::HalfOrMore,
             None if damaged(&cast.servers) > 0 => Damage::Minority,

@@ -4,12 +4,11 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use futures::future::join_all;
-use stormglass_sim::chance::Overrides;
 use stormglass_sim::task::spawn;
 
 use super::LocalCandidates;
 use crate::campaign::Unit;
-use crate::shrink::costly::search;
+use crate::shrink::{Cost, search};
 use crate::{Stage, Story};
 
 /// Needs one of its 16 crashes. Without some of the others it fails only in two of five orders of its tasks.
@@ -36,9 +35,7 @@ fn continuations_remove_faults_that_only_change_the_course() {
             left: 40,
             ..LocalCandidates::new(story, Unit::new("test/chaotic", seed, None))
         };
-        let Ok(shrunk) = search(&mut candidates, Overrides::default(), &mut |_| {}) else {
-            panic!("it repeats")
-        };
+        let Ok(shrunk) = search(&mut candidates, Cost::High, &mut |_| {}) else { panic!("it repeats") };
         shrunk.after.faults()
     };
     let left: Vec<usize> = (0..6).map(faults).collect();

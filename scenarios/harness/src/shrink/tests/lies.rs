@@ -3,10 +3,11 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use super::{LocalCandidates, Overrides, check, search};
+use super::{LocalCandidates, check, search};
 use crate::campaign::Unit;
 use crate::run::mode::ExecutionMode;
 use crate::run::on_fresh_thread;
+use crate::shrink::Cost;
 use crate::story::lies::Lies;
 use crate::{Stage, Story};
 
@@ -54,7 +55,7 @@ fn a_lasting_lie_is_one() {
     let mut lies = Vec::new();
     for seed in (0..30).filter(fails).take(5) {
         let mut here = LocalCandidates::new(story.clone(), unit(seed));
-        let Ok(shrunk) = search(&mut here, Overrides::default(), &mut |_| ()) else {
+        let Ok(shrunk) = search(&mut here, Cost::Low, &mut |_| ()) else {
             panic!("a run in this process cannot fail to start")
         };
         assert_eq!(shrunk.after.to_string(), "one lie");
@@ -74,7 +75,7 @@ fn a_failure_is_reduced_to_the_fewest_lies() {
     assert!((5..25).contains(&failing.len()), "{failing:?}");
     for seed in failing.into_iter().take(3) {
         let mut here = LocalCandidates::new(story.clone(), unit(seed));
-        let Ok(shrunk) = search(&mut here, Overrides::default(), &mut |_| ()) else {
+        let Ok(shrunk) = search(&mut here, Cost::Low, &mut |_| ()) else {
             panic!("a run in this process cannot fail to start")
         };
         assert_eq!(check(&mut here, &shrunk), Ok(()));

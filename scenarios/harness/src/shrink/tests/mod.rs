@@ -16,7 +16,7 @@ use stormglass_sim::time::sleep;
 
 use super::candidates::{Candidates, Goal};
 use super::part::{Part, is_independent};
-use super::{Shrunk, Size, search};
+use super::{Cost, Minimal, Shrunk, Size, search};
 use crate::campaign::Unit;
 use crate::outcome::{RunResult, Verdict};
 use crate::run::mode::ExecutionMode;
@@ -93,6 +93,18 @@ impl LocalCandidates {
 }
 
 impl Candidates for LocalCandidates {
+    fn subject(&mut self) -> &mut Unit {
+        &mut self.unit
+    }
+
+    fn switch_to_first(
+        &mut self,
+        _: usize,
+        _: &dyn Fn(usize) -> Unit,
+    ) -> Result<Option<RunResult>, CommandError> {
+        unreachable!("these stories have no walk")
+    }
+
     fn first(
         &mut self,
         count: usize,
@@ -158,7 +170,8 @@ fn shrink(mistake: Mistake) -> (LocalCandidates, Shrunk) {
 fn shrink_from(mistake: Mistake, overrides: Overrides) -> (LocalCandidates, Shrunk) {
     let story = Story::new("test/two_failures", "c", two_failures);
     let mut here = LocalCandidates { mistake, ..LocalCandidates::new(story, unit()) };
-    let Ok(mut shrunk) = search(&mut here, overrides, &mut |_| ()) else {
+    here.unit.overrides = overrides;
+    let Ok(mut shrunk) = search(&mut here, Cost::Low, &mut |_| ()) else {
         panic!("a run in this process cannot fail to start")
     };
     if mistake == Mistake::OmitsADecision {
@@ -195,7 +208,7 @@ fn the_result_has_the_same_failure_and_nothing_unnecessary() {
     let (mut here, shrunk) = shrink(Mistake::None);
     assert_eq!(check(&mut here, &shrunk), Ok(()));
     assert_eq!(shrunk.after.to_string(), "one crash, two steps");
-    assert!(shrunk.finished && shrunk.runs < 60, "{} runs", shrunk.runs);
+    assert!(shrunk.minimal == Minimal::Everything && shrunk.runs < 60, "{} runs", shrunk.runs);
 }
 
 /// Findings of earlier versions, and those of `explain`, have redraws.
@@ -253,8 +266,8 @@ fn without_budget_for_the_schedule_the_environment_is_still_reduced() {
     let story = Story::new("test/needed", "c", many_choices);
     let unit = Unit { story: "test/needed".into(), ..unit() };
     let mut here = LocalCandidates { left: 400, ..LocalCandidates::new(story, unit) };
-    let Ok(shrunk) = search(&mut here, Overrides::default(), &mut |_| ()) else { panic!("it runs here") };
-    assert_eq!((shrunk.finished, shrunk.environment_finished), (false, true), "{} runs", shrunk.runs);
+    let Ok(shrunk) = search(&mut here, Cost::Low, &mut |_| ()) else { panic!("it runs here") };
+    assert_eq!(shrunk.minimal, Minimal::Operations, "{} runs", shrunk.runs);
     assert_eq!(shrunk.after.to_string(), format!("{NEEDED} choices of the schedule"));
 }
 

@@ -4,7 +4,6 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_sim::chance::Overrides;
 use stormglass_sim::time::sleep;
 
 use super::super::Search;
@@ -47,15 +46,15 @@ fn a_shorter_run_is_found_where_single_decisions_cannot_be_calmed() {
     let story = Story::new("test/chaotic", "c", chaotic);
     let unit = Unit { story: "test/chaotic".into(), seed: 466, ..unit() };
     let mut here = LocalCandidates::new(story, unit);
-    let mut search = Search::new(&mut here, Overrides::default());
-    let Ok(()) = search.refresh() else { panic!("it runs here") };
-    let (long, remaining) = (search.at_ns, search.remaining());
+    let progress = &mut |_: &_| ();
+    let Ok(mut search) = Search::new(&mut here, progress) else { panic!("it runs here") };
+    let (long, remaining) = (search.outcome.at_ns, search.remaining());
     let original = search.redraw_point();
-    let Ok(true) = search.find_shorter(&original) else { panic!("one in thirty fails, of two hundred") };
+    let Ok(()) = search.find_shorter(&original) else { panic!("one in thirty fails, of two hundred") };
     assert!(
-        remaining > MAX_SINGLE_DECISIONS && search.at_ns < long / 2,
+        remaining > MAX_SINGLE_DECISIONS && search.outcome.at_ns < long / 2,
         "{remaining}: {long} became {}",
-        search.at_ns
+        search.outcome.at_ns
     );
     let Search { overrides, decisions, .. } = search;
     assert!(overrides.redraws.is_empty(), "each decision has an override");
@@ -89,12 +88,12 @@ fn a_run_that_was_cut_off_does_not_count_as_shorter() {
     let ran = |seed: u64| on_fresh_thread(&story, &unit(seed), ExecutionMode::Tasks, None).attempt.outcome;
     let seed = (0..).find(|seed| Goal::of(&ran(*seed)).is_ok()).unwrap();
     let mut here = LocalCandidates::new(story.clone(), unit(seed));
-    let mut search = Search::new(&mut here, Overrides::default());
-    let Ok(()) = search.refresh() else { panic!("it runs here") };
+    let progress = &mut |_: &_| ();
+    let Ok(mut search) = Search::new(&mut here, progress) else { panic!("it runs here") };
     let original = search.redraw_point();
     assert!(search.remaining() > MAX_SINGLE_DECISIONS && search.find_shorter(&original).is_ok());
-    let Search { overrides, events, .. } = search;
-    assert_eq!(Some(here.run(&overrides).0.events), events, "as many without a limit");
+    let Search { overrides, outcome, .. } = search;
+    assert_eq!(here.run(&overrides).0.events, outcome.events, "as many without a limit");
 }
 
 /// The failure is that the run reaches its limit of events. With a lower limit every run would have it.
@@ -103,9 +102,9 @@ fn no_shorter_run_is_sought_if_the_run_does_not_end() {
     let story = Story::new("test/endless", "c", endless);
     let unit = Unit { story: "test/endless".into(), max_events: Some(MAX_EVENTS), ..unit() };
     let mut here = LocalCandidates::new(story, unit);
-    let mut search = Search::new(&mut here, Overrides::default());
-    let Ok(()) = search.refresh() else { panic!("it runs here") };
+    let progress = &mut |_: &_| ();
+    let Ok(mut search) = Search::new(&mut here, progress) else { panic!("it runs here") };
     let original = search.redraw_point();
-    assert!(search.remaining() > MAX_SINGLE_DECISIONS && matches!(search.find_shorter(&original), Ok(false)));
+    assert!(search.remaining() > MAX_SINGLE_DECISIONS && search.find_shorter(&original).is_ok());
     assert_eq!((here.runs, here.unit.max_events), (1, Some(MAX_EVENTS)));
 }

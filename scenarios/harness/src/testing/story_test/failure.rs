@@ -9,7 +9,7 @@ use crate::outcome::{RunResult, ViolationKind};
 use crate::page::{self, Page};
 use crate::report::{self, headline};
 use crate::run::mode;
-use crate::shrink::{Effort, Size, shrink};
+use crate::shrink::{Effort, Minimal, Size, shrink};
 use crate::support::error::CommandError;
 use crate::support::link::link;
 use crate::support::shell::shell_word;
@@ -118,7 +118,7 @@ impl Failure {
             };
             match shrink(self.unit.clone(), &[], &effort, &mut progress) {
                 Ok(shrunk) => {
-                    let rest = match shrunk.environment_finished {
+                    let rest = match shrunk.minimal >= Minimal::Operations {
                         false => ", or less: the setting `shrink` gives more time",
                         true if shrunk.after.has_many_delays() => "; the command `shrink` may remove delays",
                         true => "",

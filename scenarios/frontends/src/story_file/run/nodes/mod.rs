@@ -71,7 +71,9 @@ impl Server for Node {
     }
 
     fn group(&self) -> &str {
-        &self.member.host.group
+        let setup = &self.run.setup;
+        let position = setup.nodes.iter().position(|node| node.host.name == self.member.host.name);
+        position.map_or(&self.member.host.group, |at| &setup.groups[at])
     }
 
     fn ready(&self) -> LocalBoxFuture<'_, ()> {

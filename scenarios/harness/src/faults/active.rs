@@ -1,0 +1,324 @@
+//! The only code with which faults change the world. The state of a node or link follows from all active effects, so
+//! that ending one fault neither ends nor prolongs another.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::discriminant;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_sim::chance::Ratio;
+use stormglass_sim::fs::{Disk, FaultRule};
+use stormglass_sim::net::{Latency, LinkConfig};
+use stormglass_sim::time::ClockFault;
+use stormglass_sim::{CrashPoint, Damage, NodeId, World};
+
+use super::topology::Topology;
+use crate::weather::{Cut, Kind, Rates, Setting, disk_fault};
+
+/// A lasting effect of a fault. A link leads from the first node to the second.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Effect {
+    /// The node counts towards `max_down`.
+    Outage(NodeId, Kind),
+    /// The node still counts, because it is not ready after its restart.
+    Unready(NodeId),
+    /// The node is not restarted. Each kind of fault stops it in its own way.
+    Down(NodeId),
+    Paused(NodeId),
+    /// One of its threads is suspended.
+    Holding(NodeId),
+    Clock(NodeId, ClockFault),
+    /// The disk does not answer until this time.
+    Stalled(NodeId, Duration),
+    /// The disk has room for these bytes.
+    Full(NodeId, u64),
+    SlowDisk(NodeId, Duration),
+    /// The link is not healed. The partition cuts it together with its other links.
+    Cut([NodeId; 2]),
+    Held([NodeId; 2]),
+    SlowLink([NodeId; 2], Duration),
+    Lossy([NodeId; 2], Setting),
+}
+
+impl Effect {
+    /// Returns whether both change the same setting.
+    fn competes_with(self, other: Effect) -> bool {
+        use Effect::*;
+        match [self, other] {
+            [Stalled(one, _), Stalled(other, _)]
+            | [Full(one, _), Full(other, _)]
+            | [SlowDisk(one, _), SlowDisk(other, _)] => one == other,
+            [SlowLink(one, _), SlowLink(other, _)] => one == other,
+            [Clock(one, this), Clock(other, that)] => {
+                one == other && discriminant(&this) == discriminant(&that)
+            }
+            [Lossy(one, this), Lossy(other, that)] => {
+                one == other && discriminant(&this) == discriminant(&that)
+            }
+            _ => self == other,
+        }
+    }
+
+    /// Returns its rank among competing effects. Of those with the highest, the latest applies.
+    fn strength(self) -> Duration {
+        match self {
+            Effect::SlowDisk(_, time) | Effect::SlowLink(_, time) | Effect::Stalled(_, time) => time,
+            _ => Duration::ZERO,
+        }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct ActiveEffects {
+    /// The effects of each fault, in the order in which the faults began.
+    faults: RefCell<BTreeMap<u64, Vec<Effect>>>,
+    next_fault: Cell<u64>,
+    /// The settings that effects have replaced.
+    capacities: RefCell<BTreeMap<NodeId, Option<u64>>>,
+    sync_latencies: RefCell<BTreeMap<NodeId, Latency>>,
+    link_latencies: RefCell<BTreeMap<[NodeId; 2], Latency>>,
+}
+
+/// The effects of one fault. If its storm is cancelled, they are forgotten but not undone.
+pub(super) struct Imposed {
+    world: World,
+    active: Rc<ActiveEffects>,
+    fault: u64,
+}
+
+impl Imposed {
+    /// Undoes the effects when `work` completes.
+    pub(super) async fn during(self, work: impl Future) {
+        work.await;
+        let effects = self.active.faults.borrow_mut().remove(&self.fault);
+        effects.into_iter().flatten().for_each(|effect| self.active.update(self.world, effect));
+    }
+}
+
+impl Drop for Imposed {
+    fn drop(&mut self) {
+        self.active.faults.borrow_mut().remove(&self.fault);
+    }
+}
+
+impl ActiveEffects {
+    pub(super) fn impose(self: &Rc<Self>, world: World, effects: Vec<Effect>) -> Imposed {
+        let fault = self.next_fault.replace(self.next_fault.get() + 1);
+        self.faults.borrow_mut().insert(fault, effects.clone());
+        effects.into_iter().for_each(|effect| self.update(world, effect));
+        Imposed { world, active: self.clone(), fault }
+    }
+
+    pub(super) fn cut(self: &Rc<Self>, world: World, cuts: &[Cut]) -> Imposed {
+        for Cut { from, to, one_way } in cuts {
+            if *one_way { world.partition_one_way(from, to) } else { world.partition(from, to) }
+        }
+        self.impose(world, cuts.iter().flat_map(Cut::links).map(Effect::Cut).collect())
+    }
+
+    /// Returns the servers that count towards `max_down`.
+    pub(super) fn down(&self) -> BTreeSet<NodeId> {
+        let node = |effect: &Effect| match *effect {
+            Effect::Outage(node, _) | Effect::Unready(node) => Some(node),
+            _ => None,
+        };
+        self.faults.borrow().values().flatten().filter_map(node).collect()
+    }
+
+    /// Returns the kind of the latest outage of a node.
+    pub(crate) fn outage_of(&self, node: NodeId) -> Option<Kind> {
+        self.faults.borrow().values().flatten().rev().find_map(|effect| match *effect {
+            Effect::Outage(struck, kind) if struck == node => Some(kind),
+            _ => None,
+        })
+    }
+
+    /// Returns the fault that keeps a node from working normally.
+    pub(crate) fn fault_of(&self, node: NodeId) -> Option<Kind> {
+        let is_stalled = self.has(Effect::Stalled(node, Duration::ZERO)) || self.has(Effect::Holding(node));
+        let is_slow = self.has(Effect::SlowDisk(node, Duration::ZERO));
+        self.outage_of(node).or(is_stalled.then_some(Kind::Stalls)).or(is_slow.then_some(Kind::SlowNodes))
+    }
+
+    pub(super) fn has(&self, like: Effect) -> bool {
+        self.strongest(like).is_some()
+    }
+
+    /// Returns the effect that decides the setting that `like` changes.
+    fn strongest(&self, like: Effect) -> Option<Effect> {
+        let faults = self.faults.borrow();
+        faults.values().flatten().copied().filter(|it| it.competes_with(like)).max_by_key(|it| it.strength())
+    }
+
+    fn update(&self, world: World, changed: Effect) {
+        match self.strongest(changed) {
+            Some(effect) => self.apply(world, effect),
+            None => self.restore(world, changed),
+        }
+    }
+
+    fn apply(&self, world: World, effect: Effect) {
+        match effect {
+            Effect::Outage(..)
+            | Effect::Unready(_)
+            | Effect::Holding(_)
+            | Effect::Down(_)
+            | Effect::Cut(_) => {}
+            Effect::Paused(node) => world.pause(node),
+            Effect::Clock(node, fault) => world.skew(node, fault),
+            Effect::Stalled(node, until) => {
+                let now = world.now();
+                world.disk(node, |disk| disk.stall(now.as_nanos() as u64, until.saturating_sub(now)));
+            }
+            Effect::Lossy([from, to], setting) => {
+                let mut config = world.link_config(from, to);
+                match setting {
+                    Setting::Loss(share) => config.loss = share,
+                    Setting::Copies(share) => config.duplicate = share,
+                    Setting::Clock(_) => {}
+                }
+                world.link(from, to, config);
+            }
+            Effect::Full(node, room) => world.disk(node, |disk| {
+                self.capacities.borrow_mut().entry(node).or_insert(disk.config().capacity);
+                disk.leave_room(room);
+            }),
+            Effect::SlowDisk(node, delay) => world.disk(node, |disk| {
+                self.sync_latencies.borrow_mut().entry(node).or_insert(disk.config().sync);
+                disk.configure(|config| config.sync = Latency::Constant(delay));
+            }),
+            Effect::Held([from, to]) => world.hold(from, to),
+            Effect::SlowLink([from, to], delay) => {
+                let config = world.link_config(from, to);
+                self.link_latencies.borrow_mut().entry([from, to]).or_insert(config.latency);
+                world.link(from, to, LinkConfig { latency: Latency::Constant(delay), ..config });
+            }
+        }
+    }
+
+    fn restore(&self, world: World, ended: Effect) {
+        match ended {
+            Effect::Outage(..) | Effect::Unready(_) | Effect::Holding(_) | Effect::Stalled(..) => {}
+            Effect::Down(node) => {
+                world.restart(node);
+                if let Some(pause) = self.strongest(Effect::Paused(node)) {
+                    self.apply(world, pause);
+                }
+            }
+            Effect::Paused(node) => world.resume(node),
+            Effect::Clock(node, ClockFault::Freeze) => world.skew(node, ClockFault::Thaw),
+            Effect::Clock(node, ClockFault::Drift(_)) => world.skew(node, ClockFault::Drift(0)),
+            Effect::Clock(node, _) => world.skew(node, ClockFault::Offset(0)),
+            Effect::Lossy(link, Setting::Loss(_)) => {
+                self.apply(world, Effect::Lossy(link, Setting::Loss(Ratio::ZERO)))
+            }
+            Effect::Lossy(link, _) => self.apply(world, Effect::Lossy(link, Setting::Copies(Ratio::ZERO))),
+            Effect::Full(node, _) => {
+                if let Some(capacity) = self.capacities.borrow_mut().remove(&node) {
+                    world.disk(node, |disk| disk.configure(|config| config.capacity = capacity));
+                }
+            }
+            Effect::SlowDisk(node, _) => {
+                if let Some(sync) = self.sync_latencies.borrow_mut().remove(&node) {
+                    world.disk(node, |disk| disk.configure(|config| config.sync = sync));
+                }
+            }
+            Effect::Cut([from, to]) => world.heal_one_way(from, to),
+            Effect::Held([from, to]) => world.release(from, to),
+            Effect::SlowLink([from, to], _) => {
+                if let Some(latency) = self.link_latencies.borrow_mut().remove(&[from, to]) {
+                    world.link(from, to, LinkConfig { latency, ..world.link_config(from, to) });
+                }
+            }
+        }
+    }
+}
+
+pub(super) fn begin_rates(world: World, topology: &Topology, rates: &Rates) {
+    if let Some(link) = &rates.link {
+        world.links(link.clone());
+    }
+    for &server in &topology.servers {
+        for fault in &rates.disks {
+            world.disk(server, |disk| disk.fault(FaultRule::new(disk_fault(fault.kind)).rate(fault.rate)));
+        }
+    }
+}
+
+/// Ends the rates of a storm, and whatever its story has left. How long it takes to recover depends on the protocol alone.
+pub(super) fn end_all(world: World, topology: &Topology) {
+    world.clear_crash_points();
+    world.heal();
+    world.links(LinkConfig::default());
+    for node in topology.nodes() {
+        world.skew(node, ClockFault::Thaw);
+        world.skew(node, ClockFault::Drift(0));
+        world.skew(node, ClockFault::Offset(0));
+    }
+    for &server in &topology.servers {
+        world.disk(server, Disk::clear_faults);
+        world.resume(server);
+        world.restart(server);
+    }
+}
+
+/// Fails the operations of a disk until `end`: one, a fifth or all of them, as `variant` says.
+pub(super) async fn fail_disk(world: World, node: NodeId, kind: Kind, variant: u64, end: impl Future) {
+    let always = FaultRule::new(disk_fault(kind));
+    let rule = match variant % 3 {
+        0 => always.once(),
+        1 => always.rate(Ratio::percent(20)),
+        _ => always,
+    };
+    let rule = world.disk(node, |disk| disk.fault(rule));
+    end.await;
+    world.disk(node, |disk| disk.remove_fault(rule));
+}
+
+/// Changes a clock until the end of the storm.
+pub(super) fn set_clock(world: World, node: NodeId, fault: ClockFault) {
+    world.skew(node, fault);
+}
+
+pub(super) fn crash_if(world: World, decide: impl Fn(NodeId, CrashPoint) -> bool + 'static) {
+    world.set_crash_points(decide);
+}
+
+pub(super) fn reset_connections(world: World, node: NodeId) {
+    world.note_on(node, "fault: its connections are reset");
+    world.reset_connections(node);
+}
+
+pub(super) fn terminate(world: World, node: NodeId) {
+    world.terminate(node);
+}
+
+pub(super) fn stop(world: World, node: NodeId, kind: Kind) {
+    if let Kind::PowerLosses | Kind::Wipes = kind { world.power_off(node) } else { world.crash(node) }
+}
+
+/// Returns whether the disk had data.
+pub(super) fn wipe(world: World, node: NodeId) -> bool {
+    let had_data = !world.is_executable(node) || world.has_data(node, &is_data(world, node));
+    world.wipe(node);
+    if world.is_executable(node) {
+        world.disk(node, Disk::clear_faults);
+        world.reinstall(node).expect("an empty disk without faults takes the files again");
+    }
+    had_data
+}
+
+/// Returns the damaged file, if the node has written any.
+pub(super) fn damage(world: World, node: NodeId, damage: Damage, variant: u64) -> Option<PathBuf> {
+    world.damage_file(node, damage, variant, &is_data(world, node))
+}
+
+/// Returns a predicate that selects the files that the node wrote itself.
+fn is_data(world: World, node: NodeId) -> impl Fn(&Path) -> bool {
+    let installed = if world.is_executable(node) { world.installed_files(node) } else { Vec::new() };
+    // Programs and their caches are no data of the system under test.
+    let is_cache = |path: &Path| path.starts_with("/dev") || path.iter().any(|part| part == "__pycache__");
+    move |path| !is_cache(path) && installed.iter().all(|file| file != path)
+}

@@ -1,0 +1,300 @@
+//! The effects of each kind of fault.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_sim::activity::{Action, DiskOperation, Event, next_event};
+use stormglass_sim::time::{ClockFault, sleep};
+use stormglass_sim::{Damage, NodeId};
+
+use super::roles::Nodes;
+use super::wait::Cause;
+use super::{Due, Injector, POLL, before};
+use crate::faults::active::{self, Effect};
+use crate::faults::record::Struck;
+use crate::faults::shared::Failover;
+use crate::faults::step::{Fault, Origin, Whom};
+use crate::support::units::span;
+use crate::weather::{Cut, Kind, Setting, Shape};
+
+/// The time that a server has between SIGTERM and SIGKILL. That of executables is Docker's.
+const GRACE: Duration = Duration::from_secs(1);
+const GRACE_OF_EXECUTABLES: Duration = Duration::from_secs(10);
+
+/// Returns whether a fault holds the thread that is suspended at this event.
+pub(super) fn can_hold(fault: &Fault, nodes: &Nodes, event: &Event) -> bool {
+    fault.kind == Kind::Holds
+        && nodes.targets == [event.node]
+        && (fault.origin == Origin::Drawn || fault.aim.targets == [Whom::Printer])
+        && matches!(event.action, Action::Printed(_) | Action::Changes { .. })
+}
+
+impl Injector {
+    fn names(&self, nodes: &[NodeId]) -> Vec<String> {
+        nodes.iter().map(|node| self.world.name(*node)).collect()
+    }
+
+    /// Names a node by its role, if it is known to lead.
+    fn struck(&self, node: NodeId) -> Struck {
+        let name = if self.named_leader() == Some(node) { "leader".into() } else { self.world.name(node) };
+        Struck { nodes: vec![name], ..Struck::default() }
+    }
+
+    /// Counts and traces a fault that is no event of the world.
+    fn mark(&self, due: &Due, node: NodeId, text: &str) {
+        self.world.mark_fault(due.fault.kind.name().noun, node);
+        self.world.note_on(node, &format!("fault: {text}"));
+    }
+
+    pub(super) async fn partition(&self, due: &Due) {
+        let cuts = self.cuts_of(due);
+        if cuts.is_empty() {
+            return;
+        }
+        let servers = &self.topology.servers;
+        let is_rest = |nodes: &[NodeId]| {
+            nodes.len() + 1 == servers.len() && nodes.iter().all(|it| servers.contains(it))
+        };
+        let part = |cut: &Cut| match cut.from[..] {
+            [node] if self.named_leader() == Some(node) && is_rest(&cut.to) && !cut.one_way => {
+                self.struck(node)
+            }
+            _ => Struck {
+                nodes: self.names(&cut.from),
+                from: self.names(&cut.to),
+                one_way: cut.one_way,
+                ..Struck::default()
+            },
+        };
+        let text = Vec::from_iter(cuts.iter().map(|cut| cut.describe(self.world))).join("; ");
+        let end = self.report(due, &due.nodes.targets, &text, cuts.iter().map(part).collect());
+        self.active.cut(self.world, &cuts).during(end).await;
+    }
+
+    fn cuts_of(&self, due: &Due) -> Vec<Cut> {
+        let Nodes { targets, others, ranking } = &due.nodes;
+        let Fault { mut shape, mut divides_clients, random, .. } = due.fault;
+        let cuts_from = |others: &[NodeId], shape: Shape| shape.cuts(targets, others, random >> 63 == 0);
+        if !due.fault.aim.others.is_empty() {
+            return cuts_from(others, shape);
+        }
+        let (clients, has_peers) = (&self.topology.clients, ranking.len() > 1);
+        if due.is_drawn() && has_peers && self.topology.are_peers_silent(self.world) {
+            divides_clients = true;
+            shape = Shape::IsolateOne;
+        }
+        let mut cuts = cuts_from(&if has_peers { ranking.clone() } else { self.topology.nodes() }, shape);
+        if let [cut] = &mut cuts[..]
+            && divides_clients
+            && has_peers
+        {
+            (0..).zip(clients).for_each(|(nth, client)| cut.add(*client, random.rotate_right(nth) & 1 == 0));
+        }
+        match shape {
+            // These shapes cut only some links between the servers.
+            Shape::Bridge | Shape::Ring if ranking.len() > 2 => {}
+            Shape::OneWay => cuts.extend(cuts_from(&self.topology.exempt, shape)),
+            _ => cuts.extend(cuts_from(&self.topology.exempt, Shape::IsolateOne)),
+        }
+        cuts
+    }
+
+    /// Loses or copies messages between the targets.
+    pub(super) async fn disturb_links(&self, due: &Due) {
+        let (Some(setting), nodes) = (due.fault.setting, &due.nodes.targets) else { return };
+        let links = nodes.iter().flat_map(|from| nodes.iter().map(|to| [*from, *to]));
+        let effects = links.filter(|[from, to]| from != to).map(|link| Effect::Lossy(link, setting));
+        let end = self.report(due, nodes, &setting.to_string(), Vec::new());
+        self.active.impose(self.world, effects.collect()).during(end).await;
+    }
+
+    /// Applies a fault of a single node, and returns when it has ended.
+    pub(super) async fn affect(self: &Rc<Self>, due: &Due, node: NodeId) {
+        let (world, Fault { kind, random, setting, origin, .. }) = (self.world, &due.fault);
+        match kind {
+            Kind::Commands => return self.command(due, node),
+            Kind::Failovers => return self.fail_over(due, node),
+            Kind::Delays => return self.delay(due, node).await,
+            Kind::Holds => return self.hold(due, node).await,
+            _ => {}
+        }
+        let text = setting.map_or(world.name(node), |setting| format!("{}, {setting}", world.name(node)));
+        let (end, left) = (self.report(due, &[node], &text, vec![self.struck(node)]), self.left_of(due));
+        let effects = match kind {
+            Kind::Pauses | Kind::ClientPauses => vec![Effect::Paused(node)],
+            Kind::Clocks => match *setting {
+                Some(Setting::Clock(fault)) if *origin == Origin::Periodic && fault != ClockFault::Freeze => {
+                    return active::set_clock(world, node, fault);
+                }
+                Some(Setting::Clock(fault)) => vec![Effect::Clock(node, fault)],
+                _ => {
+                    // From 50 ms to 51 s.
+                    let offset = (50_000_000 << (random % 11)) * if random >> 63 == 0 { 1 } else { -1 };
+                    vec![Effect::Clock(node, ClockFault::Offset(offset))]
+                }
+            },
+            Kind::SyncErrors | Kind::ReadErrors | Kind::WriteErrors => {
+                return active::fail_disk(world, node, *kind, *random, end).await;
+            }
+            Kind::Stalls => {
+                self.mark(due, node, &format!("its disk stalls for {}", span(left)));
+                vec![Effect::Stalled(node, world.now() + left)]
+            }
+            Kind::FullDisks => {
+                self.mark(due, node, &format!("its disk is full for {}", span(left)));
+                vec![Effect::Full(node, random % 256)]
+            }
+            Kind::Resets => return active::reset_connections(world, node),
+            Kind::SlowNodes => {
+                // From 25 ms to 1.6 s.
+                let delay = Duration::from_millis(25 << (random % 7));
+                let at_most = if due.end.is_some() { "at most " } else { "" };
+                self.mark(
+                    due,
+                    node,
+                    &format!("its messages and syncs take {} for {at_most}{}", span(delay), span(left)),
+                );
+                let others = self.topology.nodes().into_iter().chain(self.topology.exempt.clone());
+                let links = others.filter(|it| *it != node).flat_map(|other| [[node, other], [other, node]]);
+                links
+                    .map(|link| Effect::SlowLink(link, delay))
+                    .chain([Effect::SlowDisk(node, delay)])
+                    .collect()
+            }
+            _ => {
+                assert!(kind.is_outage(), "{kind:?} has no effect");
+                let down = self.active.impose(world, vec![Effect::Down(node)]);
+                self.stop(due, node).await;
+                down.during(end).await;
+                return self.past.borrow_mut().recovering.push(node);
+            }
+        };
+        self.active.impose(world, effects).during(end).await;
+    }
+
+    /// Takes a node down, for the kinds that end with a restart.
+    async fn stop(&self, due: &Due, node: NodeId) {
+        let (world, kind) = (self.world, due.fault.kind);
+        let mut is_overdue = false;
+        if matches!(kind, Kind::Restarts | Kind::Upgrades) {
+            active::terminate(world, node);
+            let deadline = world.now() + if world.is_executable(node) { GRACE_OF_EXECUTABLES } else { GRACE };
+            while world.is_up(node) && world.now() < deadline {
+                sleep(POLL).await;
+            }
+            is_overdue = world.is_up(node) && world.is_executable(node);
+            self.shared.borrow_mut().overdue.extend(is_overdue.then_some(node));
+        }
+        active::stop(world, node, kind);
+        if is_overdue {
+            // The server has brought this kill about itself.
+            world.activity(|activity| activity.remove_fault(Kind::Crashes.name().noun));
+        }
+        let hooks = self.shared.borrow().hooks.clone();
+        let has_lost_data = match kind {
+            Kind::BitRot => self.damage(due, node, Damage::BitRot),
+            Kind::Truncations => self.damage(due, node, Damage::Truncation),
+            Kind::Wipes => active::wipe(world, node),
+            _ => false,
+        };
+        if has_lost_data {
+            self.shared.borrow_mut().losses.add(node, kind, world.now());
+        }
+        if kind == Kind::Wipes {
+            hooks.on_wipe.inspect(|prepare| prepare(node));
+        } else if kind == Kind::Upgrades {
+            self.mark(due, node, "it is upgraded");
+            hooks.on_upgrade.expect("a story with upgrades calls `Stage::on_upgrade`")(node);
+        }
+    }
+
+    /// Returns whether the node had a file to damage.
+    fn damage(&self, due: &Due, node: NodeId, damage: Damage) -> bool {
+        let path = active::damage(self.world, node, damage, due.fault.random);
+        if let Some(entry) = self.shared.borrow_mut().record.entries.last_mut() {
+            entry.text +=
+                &path.as_ref().map_or(", which has no data".into(), |it| format!(", {}", it.display()));
+        }
+        path.is_some()
+    }
+
+    /// Delays messages to `node`. A fixed fault affects all the senders that it names, and a random one picks one.
+    async fn delay(&self, due: &Due, node: NodeId) {
+        let peers = if due.nodes.ranking.len() > 1 { &due.nodes.ranking } else { &self.topology.clients };
+        let mut senders = match due.fault.aim.others[..] {
+            [] => [&peers[..], &self.topology.exempt].concat(),
+            _ => due.nodes.others.clone(),
+        };
+        // A link that the story itself holds must stay held.
+        let may_overlap = |sender| !due.is_drawn() && self.active.has(Effect::Held([sender, node]));
+        senders.retain(|it| *it != node && (may_overlap(*it) || !self.world.is_held(*it, node)));
+        if due.is_drawn() {
+            senders = Vec::from_iter(due.pick(&senders));
+        }
+        if senders.is_empty() {
+            return;
+        }
+        let part = Struck { nodes: self.names(&[node]), from: self.names(&senders), ..Struck::default() };
+        let names = part.from.join(", ");
+        let end = self.report(due, &[node], &format!("{names} to {}", self.world.name(node)), vec![part]);
+        self.mark(due, node, &format!("messages from {names} are delayed for {}", span(self.left_of(due))));
+        let effects = senders.iter().map(|sender| Effect::Held([*sender, node]));
+        self.active.impose(self.world, effects.collect()).during(end).await;
+    }
+
+    /// Suspends the thread that triggered the fault, or else the next thread that changes the disk.
+    async fn hold(self: &Rc<Self>, due: &Due, node: NodeId) {
+        let (mut text, mut part, mut place) =
+            (self.world.name(node), self.struck(node), "before it changes the disk");
+        let occurrence;
+        match due.held.as_ref().map(|it| &it.event.action) {
+            Some(Action::Printed(line)) => {
+                // Timestamps and counters differ from run to run.
+                let on = line.split(char::is_numeric).max_by_key(|part| part.len()).map(str::to_owned);
+                part = Struck { nodes: vec!["printer".into()], on, ..part };
+                place = "while it prints a line";
+            }
+            Some(_) => {}
+            None => {
+                // The next disk change is nearly always a write, so half of the variants wait for a sync.
+                let (this, takes_any) = (self.clone(), due.fault.random.is_multiple_of(2));
+                let change = next_event(Box::new(move |event| {
+                    event.node == node
+                        && !this.past.borrow().spares(event)
+                        && matches!(event.action, Action::Changes { operation, .. } if takes_any || operation == DiskOperation::Sync)
+                }));
+                occurrence = before(self.end_of(due), change).await;
+                let Some(occurrence) = &occurrence else { return };
+                text +=
+                    &self.describe(&Cause::Event { event: occurrence.event.clone(), at: self.world.now() });
+            }
+        }
+        let end = self.report(due, &[node], &text, vec![part]);
+        self.mark(due, node, &format!("a thread waits for {} {place}", span(self.left_of(due))));
+        self.active.impose(self.world, vec![Effect::Holding(node)]).during(end).await;
+    }
+
+    fn command(&self, due: &Due, node: NodeId) {
+        let commands = self.shared.borrow().hooks.commands.clone();
+        let drawn = || due.pick(&Vec::from_iter(commands.keys().cloned()));
+        let name = due.fault.command.clone().or_else(drawn).unwrap_or_default();
+        let command = commands.get(&name).expect("a story with commands calls `Stage::add_command` for each");
+        if self.world.is_up(node) {
+            let part = Struck { command: Some(name.clone()), ..self.struck(node) };
+            drop(self.report(due, &[node], &format!("{name} on {}", self.world.name(node)), vec![part]));
+            self.mark(due, node, &format!("it runs the command {name}"));
+            self.shared.borrow_mut().has_run_command = true;
+            command(node);
+        }
+    }
+
+    fn fail_over(&self, due: &Due, node: NodeId) {
+        let move_name = self.shared.borrow().hooks.on_failover.clone();
+        let Some(Failover { name, from, to }) = move_name.and_then(|move_name| move_name(node)) else {
+            return;
+        };
+        let text = format!("the name {name} moves from {} to {}", self.world.name(from), self.world.name(to));
+        drop(self.report(due, &[node], &text, vec![self.struck(from)]));
+        self.mark(due, from, &text);
+    }
+}

@@ -1,0 +1,101 @@
+//! Keeps random faults within what the story tolerates.
+
+use std::rc::Rc;
+
+use futures::future::join_all;
+use stormglass_sim::NodeId;
+use stormglass_sim::time::sleep;
+
+use super::wait::Cause;
+use super::{Due, Injector, POLL, before};
+use crate::faults::active::Effect;
+use crate::faults::step::Origin;
+use crate::faults::topology::minority;
+use crate::weather::Kind;
+
+impl Injector {
+    /// Injects a fault, and returns when it has ended.
+    pub(super) async fn strike(self: &Rc<Self>, due: Due) {
+        let Due { fault, nodes, .. } = &due;
+        let mut targets = match fault.kind {
+            Kind::Partitions => return self.partition(&due).await,
+            Kind::Links => return self.disturb_links(&due).await,
+            _ if !due.is_drawn() => nodes.targets.clone(),
+            Kind::ClientPauses => Vec::from_iter(due.pick(&self.topology.clients)),
+            Kind::Clocks if nodes.ranking.is_empty() => Vec::from_iter(due.pick(&self.topology.clients)),
+            kind if kind.destroys_data() && !nodes.targets.iter().all(|it| self.may_lose_data(*it)) => {
+                Vec::from_iter(due.pick(&self.shared.borrow().losses.servers()))
+            }
+            _ => nodes.targets.clone(),
+        };
+        // A finding may name a node that its story has since exempted.
+        targets.retain(|node| fault.origin == Origin::Fixed || !self.topology.exempt.contains(node));
+        join_all(targets.into_iter().map(|node| self.strike_node(&due, node))).await;
+    }
+
+    async fn strike_node(self: &Rc<Self>, due: &Due, node: NodeId) {
+        let kind = due.fault.kind;
+        if !kind.is_outage() {
+            return self.affect(due, node).await;
+        }
+        let is_busy = || due.is_drawn() && self.active.outage_of(node).is_some();
+        let is_at_spared_file = matches!(due.cause, Some(Cause::Event { .. }))
+            && self.past.borrow().at_spared_file.contains(&node);
+        match kind {
+            _ if due.fault.origin == Origin::Fixed => {}
+            // Every server gets its upgrade.
+            Kind::Upgrades => {
+                while is_busy() || !self.has_room_for(node, kind) {
+                    sleep(POLL).await;
+                }
+            }
+            _ if is_busy() || !self.world.is_up(node) || !self.has_room_for(node, kind) => return,
+            _ if kind.restarts() && is_at_spared_file => return,
+            _ => {}
+        }
+        let starts = self.world.starts(node);
+        self.active.impose(self.world, vec![Effect::Outage(node, kind)]).during(self.affect(due, node)).await;
+        if self.world.starts(node) > starts {
+            self.await_readiness(node).await;
+        }
+    }
+
+    /// Counts a restarted server as down until it is ready. Meanwhile it may itself be struck again.
+    async fn await_readiness(&self, node: NodeId) {
+        let ready = self.shared.borrow().hooks.ready.clone();
+        let matters = self.max_down < self.topology.servers.len() && !self.left().is_zero();
+        if let Some((ready, end)) = ready.zip(self.end)
+            && matters
+            && !self.active.has(Effect::Unready(node))
+        {
+            let unready = self.active.impose(self.world, vec![Effect::Unready(node)]);
+            unready.during(before(self.until(end), ready(node))).await;
+        }
+    }
+
+    pub(super) fn has_room_for(&self, node: NodeId, kind: Kind) -> bool {
+        let others = self.active.down().into_iter().filter(|other| *other != node).count();
+        others < self.max_down && !(kind.restarts() && self.has_last_copy(node))
+    }
+
+    /// Returns whether all other replicas have restarted since the latest acknowledged write began. They may still
+    /// be loading their data from this server, so a restart would amount to an outage of all, beyond `max_down`.
+    fn has_last_copy(&self, server: NodeId) -> bool {
+        let (world, shared) = (self.world, self.shared.borrow());
+        let written_at = shared.progress.written_at.get().max(self.began);
+        let is_reloading = |node: NodeId| !world.is_up(node) || world.started_at(node) > written_at;
+        let mut groups =
+            self.topology.groups.iter().filter(|it| it.contains(&server) && it.len() > self.max_down);
+        shared.has_workload && groups.any(|group| group.iter().all(|it| *it == server || is_reloading(*it)))
+    }
+
+    /// Returns whether the servers that lose data stay a minority. No protocol keeps what a majority has lost.
+    fn may_lose_data(&self, server: NodeId) -> bool {
+        let most = minority(self.topology.peers_of(server).len()).min(self.max_down).max(1);
+        self.shared.borrow().losses.servers().len() < most
+    }
+
+    pub(super) fn is_stalled(&self) -> bool {
+        self.waits_for_progress && self.shared.borrow().progress.is_stalled
+    }
+}

@@ -1,0 +1,342 @@
+//! The injector: it takes the steps of all planners. This file has its loop and its clock.
+
+mod crash_points;
+mod effects;
+mod limits;
+mod report;
+mod roles;
+mod wait;
+
+use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::BTreeMap;
+use std::future::{poll_fn, ready};
+use std::pin::pin;
+use std::rc::Rc;
+use std::task::Poll;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::{Either, LocalBoxFuture, join_all, join3, select};
+use stormglass_sim::activity::{Occurrence, next_event};
+use stormglass_sim::time::sleep;
+use stormglass_sim::{NodeId, World};
+
+use self::roles::{Leader, Nodes};
+use self::wait::Cause;
+use super::active::{self, ActiveEffects};
+use super::past::Past;
+use super::planner::{Planner, View};
+use super::record::Waited;
+use super::shared::Shared;
+use super::step::{Fault, Origin, Script, Step};
+use super::topology::Topology;
+use super::traffic::Traffic;
+use crate::support::streams::{happens, of_steps};
+use crate::weather::{Kind, Weather};
+
+/// The interval at which a fault tests a condition that it waits for.
+const POLL: Duration = Duration::from_millis(10);
+
+pub(crate) struct Injector {
+    world: World,
+    topology: Topology,
+    shared: Rc<RefCell<Shared>>,
+    active: Rc<ActiveEffects>,
+    traffic: Traffic,
+    past: RefCell<Past>,
+    pub(crate) began: Duration,
+    pub(crate) max_down: usize,
+    /// The time of the storm at which all faults end, if they are random.
+    end: Option<Duration>,
+    /// Whether `shrink` can remove single faults. If not, the caller has made that decision.
+    decides: bool,
+    /// The number of the storm's script, if it has a strategy.
+    script: Option<usize>,
+    /// Whether the storm's time stands still while the check `progress` waits.
+    waits_for_progress: bool,
+    /// The number of writes that were acknowledged before the storm.
+    earlier_writes: u64,
+    /// The ranking of each `Roles` so far, by its random number.
+    rankings: RefCell<BTreeMap<u64, Vec<NodeId>>>,
+    /// The leader that the story reported when it was last asked.
+    leader: Cell<Option<Leader>>,
+    /// The leaders that were reported or guessed so far, oldest first.
+    leaders: RefCell<Vec<NodeId>>,
+}
+
+/// What the earlier steps of one planner have left for the next one.
+#[derive(Default)]
+struct Track {
+    cause: Option<Cause>,
+    /// Keeps the thread of the latest event suspended.
+    occurrence: Option<Occurrence>,
+    waited: Option<Waited>,
+    /// The node whose log line was last awaited.
+    printer: Option<NodeId>,
+    follows_progress: bool,
+    /// The time in the world at which its latest `Until` ended or its latest `Wait` began.
+    /// The faults that follow have chosen their targets together.
+    round: Duration,
+    /// The ends of its active faults, by their labels.
+    ends: BTreeMap<usize, End>,
+}
+
+/// Is set when a step ends a fault, to what that step has waited for.
+type End = Rc<OnceCell<Option<Waited>>>;
+
+/// A fault whose time has come.
+struct Due {
+    fault: Fault,
+    nodes: Nodes,
+    /// The time of the storm at which it ends, or is expected to.
+    until: Duration,
+    end: Option<End>,
+    cause: Option<Cause>,
+    /// The suspended thread that a hold has taken over.
+    held: Option<Occurrence>,
+    after: Option<Waited>,
+    round: Duration,
+}
+
+/// The faults of a track that have not ended.
+#[derive(Default)]
+struct Running<'a>(Vec<LocalBoxFuture<'a, ()>>);
+
+impl Running<'_> {
+    /// Awaits `work`. The faults go first, so that one that ends makes room for the next.
+    async fn during<T>(&mut self, work: impl Future<Output = T>) -> T {
+        let mut work = pin!(work);
+        poll_fn(|context| {
+            self.0.retain_mut(|fault| fault.poll_unpin(context).is_pending());
+            work.as_mut().poll(context)
+        })
+        .await
+    }
+}
+
+impl Injector {
+    pub(crate) fn new(world: World, shared: &Rc<RefCell<Shared>>, topology: Topology) -> Injector {
+        Injector {
+            world,
+            traffic: Traffic::new(world, &topology.servers),
+            topology,
+            shared: shared.clone(),
+            active: shared.borrow().active.clone(),
+            past: RefCell::default(),
+            began: world.now(),
+            max_down: usize::MAX,
+            end: None,
+            decides: false,
+            script: None,
+            waits_for_progress: false,
+            earlier_writes: shared.borrow().progress.writes,
+            rankings: RefCell::default(),
+            leader: Cell::default(),
+            leaders: RefCell::default(),
+        }
+    }
+
+    /// Runs a storm, and then ends all faults. A fixed sequence has no weather.
+    pub(crate) async fn storm(
+        mut self,
+        script: &Script,
+        planners: Vec<Box<dyn Planner>>,
+        weather: Option<&Weather>,
+    ) {
+        self.decides = true;
+        if let Some(weather) = weather {
+            self.max_down = weather.max_down;
+            self.end = Some(script.lasts);
+            self.past.get_mut().spared_files = weather.spared_files;
+            // Lost messages and failing disks may stop a correct majority for as long as they last.
+            self.waits_for_progress = script.rates.link.is_none() && script.rates.disks.is_empty();
+        }
+        if !script.strategies.is_empty() {
+            let scripts = &mut self.shared.borrow_mut().record.scripts;
+            self.script = Some(scripts.len());
+            scripts.push(Script { tracks: vec![Vec::new(); planners.len()], ..script.clone() });
+        }
+        self.shared.borrow_mut().progress.wants_reads = script.wants_reads;
+        self.shared.borrow_mut().progress.stalled_for = Duration::ZERO;
+        let this = Rc::new(self);
+        let _counter = this.script.map(|_| this.clone().count_events());
+        active::begin_rates(this.world, &this.topology, &script.rates);
+        let is_aimed = this.script.is_some() || planners.iter().any(|planner| !planner.is_periodic());
+        let tracks = join_all(planners.into_iter().enumerate().map(|(nth, it)| this.follow(nth, it)));
+        let storm = join3(this.until(script.lasts), tracks, this.crash_at_points(script));
+        if is_aimed {
+            select(pin!(storm), pin!(this.traffic.watch())).await;
+        } else {
+            storm.await;
+        }
+        active::end_all(this.world, &this.topology);
+        this.shared.borrow_mut().progress.wants_reads = false;
+    }
+
+    /// Takes the steps of one planner outside of a storm, and returns when its faults have ended.
+    pub(crate) async fn run(self, planner: Box<dyn Planner>) {
+        Rc::new(self).follow(0, planner).await;
+    }
+
+    /// Adds the events of the servers to the past, until the result is dropped.
+    fn count_events(self: Rc<Self>) -> impl Sized {
+        next_event(Box::new(move |event| {
+            self.past.borrow_mut().add(event, &self.topology.servers);
+            false
+        }))
+    }
+
+    async fn follow(self: &Rc<Self>, number: usize, mut planner: Box<dyn Planner>) {
+        let (mut track, mut running) = (Track::default(), Running::default());
+        while let Some(steps) = planner.next(&self.view(&track)) {
+            for step in steps.into_iter().filter(|step| self.admits(step)) {
+                self.edit_script(number, |steps| steps.push(step.clone()));
+                if let Some(due) = running.during(self.take(step, number, &mut track)).await {
+                    running.0.push(self.strike(due).boxed_local());
+                }
+                running.during(ready(())).await;
+            }
+        }
+        track.ends.values().for_each(|end| _ = end.set(None));
+        drop(track);
+        poll_fn(|context| {
+            running.0.retain_mut(|fault| fault.poll_unpin(context).is_pending());
+            if running.0.is_empty() { Poll::Ready(()) } else { Poll::Pending }
+        })
+        .await;
+    }
+
+    /// Returns false for a step that comes too late, or that `shrink` has removed. It then leaves no trace in the script.
+    fn admits(&self, step: &Step) -> bool {
+        match step {
+            _ if self.has_ended_early() => false,
+            Step::Begin(fault) if self.left().is_zero() && fault.kind != Kind::Upgrades => false,
+            Step::Begin(_) if !self.decides => true,
+            Step::Begin(fault) if self.script.is_some() => {
+                self.world.stream(&of_steps(fault.kind.name())).happens()
+            }
+            Step::Begin(fault) => happens(self.world, fault.kind.name()),
+            _ => !self.left().is_zero(),
+        }
+    }
+
+    async fn take(self: &Rc<Self>, step: Step, number: usize, track: &mut Track) -> Option<Due> {
+        match step {
+            Step::Until(time) => {
+                track.forget_wait();
+                self.until(time).await;
+                track.round = self.world.now();
+            }
+            Step::Wait(wait) => {
+                let resolved = self.wait(wait, track).await?;
+                self.edit_script(number, |steps| {
+                    steps.pop();
+                    steps.push(Step::Wait(resolved));
+                });
+            }
+            Step::Sleep(Duration::ZERO) => {}
+            Step::Sleep(time) => {
+                track.occurrence = None;
+                self.until(self.now() + time).await;
+            }
+            Step::FindLeader => _ = self.find_leader(&self.topology.possible_leaders(self.world)).await,
+            Step::End(label) => {
+                _ = track.ends.remove(&label)?.set(track.waited.clone().filter(|it| it.to.at == self.now()))
+            }
+            Step::Begin(fault) => return self.due(fault, track).await,
+        }
+        None
+    }
+
+    async fn due(&self, fault: Fault, track: &mut Track) -> Option<Due> {
+        let until = self.now() + fault.lasts.min(self.left());
+        let nodes = self.resolve(&fault.aim, track).await?;
+        Some(Due {
+            until,
+            end: fault.label.map(|label| track.ends.entry(label).or_default().clone()),
+            cause: track.cause.clone(),
+            held: track.occurrence.take_if(|it| effects::can_hold(&fault, &nodes, &it.event)),
+            after: track.waited.clone(),
+            round: track.round,
+            fault,
+            nodes,
+        })
+    }
+
+    fn edit_script(&self, track: usize, edit: impl FnOnce(&mut Vec<Step>)) {
+        if let Some(number) = self.script {
+            edit(&mut self.shared.borrow_mut().record.scripts[number].tracks[track]);
+        }
+    }
+
+    fn view<'a>(&'a self, track: &'a Track) -> View<'a> {
+        View {
+            world: self.world,
+            topology: &self.topology,
+            traffic: &self.traffic,
+            now: self.now(),
+            left: self.left(),
+            writes: self.writes(),
+            has_room: self.active.down().len() < self.max_down,
+            event: track.cause.as_ref().and_then(Cause::event),
+            named_leader: self.named_leader(),
+        }
+    }
+
+    /// Returns the time of the storm.
+    fn now(&self) -> Duration {
+        let stalled =
+            if self.waits_for_progress { self.shared.borrow().progress.stalled_for } else { Duration::ZERO };
+        (self.world.now() - self.began).saturating_sub(stalled)
+    }
+
+    fn left(&self) -> Duration {
+        if self.has_ended_early() {
+            Duration::ZERO
+        } else {
+            self.end.unwrap_or(Duration::MAX).saturating_sub(self.now())
+        }
+    }
+
+    fn has_ended_early(&self) -> bool {
+        self.shared.borrow().early_end.as_ref().is_some_and(|end| end.peek().is_some())
+    }
+
+    /// Waits until this time of the storm, or until its end.
+    async fn until(&self, time: Duration) {
+        while self.now() < time && !self.left().is_zero() {
+            let timer = pin!(sleep(self.left().min(time - self.now())));
+            let early_end = self.shared.borrow().early_end.clone();
+            match early_end {
+                Some(end) => drop(select(end, timer).await),
+                None => timer.await,
+            }
+        }
+    }
+}
+
+impl Track {
+    fn forget_wait(&mut self) {
+        self.cause = None;
+        self.occurrence = None;
+        self.waited = None;
+    }
+}
+
+impl Due {
+    fn is_drawn(&self) -> bool {
+        self.fault.origin == Origin::Drawn
+    }
+
+    fn pick<T: Clone>(&self, items: &[T]) -> Option<T> {
+        items.get(self.fault.random.checked_rem(items.len() as u64)? as usize).cloned()
+    }
+}
+
+/// Awaits `work`, or returns `None` if `limit` completes first.
+async fn before<T>(limit: impl Future, work: impl Future<Output = T>) -> Option<T> {
+    match select(pin!(work), pin!(limit)).await {
+        Either::Left((value, _)) => Some(value),
+        Either::Right(_) => None,
+    }
+}

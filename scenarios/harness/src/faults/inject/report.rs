@@ -1,0 +1,136 @@
+//! Adds the faults that take effect to the record.
+
+use std::future::poll_fn;
+use std::task::Poll;
+use std::time::Duration;
+
+use stormglass_sim::activity::{Action, DiskOperation};
+use stormglass_sim::{CrashPoint, NodeId};
+
+use super::roles::Leader;
+use super::wait::Cause;
+use super::{Due, Injector};
+use crate::faults::record::{Applied, Entry, Injected, Struck};
+use crate::faults::step::{Fault, Origin};
+use crate::support::terminal::printable;
+use crate::support::units::span;
+
+impl Injector {
+    /// Records that a fault takes effect now. The future completes when it ends, and corrects the record.
+    pub(super) fn report<'a>(
+        &'a self,
+        due: &'a Due,
+        targets: &[NodeId],
+        text: &str,
+        parts: Vec<Struck>,
+    ) -> impl Future<Output = ()> + use<'a> {
+        let index = (due.fault.origin != Origin::Periodic).then(|| {
+            let entry = self.entry(due, targets, text, parts);
+            let mut shared = self.shared.borrow_mut();
+            shared.progress.announce_change();
+            shared.record.entries.push(entry);
+            shared.record.entries.len() - 1
+        });
+        async move {
+            self.end_of(due).await;
+            let (Some(index), now) = (index, self.now()) else { return };
+            let mut shared = self.shared.borrow_mut();
+            shared.progress.announce_change();
+            let entry = &mut shared.record.entries[index];
+            entry.end_at(self.world.now());
+            if let Some(applied) = &mut entry.applied {
+                applied.end = now;
+                applied.until = due.end.as_ref().and_then(|end| end.get()?.clone());
+            }
+        }
+    }
+
+    pub(super) async fn end_of(&self, due: &Due) {
+        match &due.end {
+            // The track polls its faults after each step, so this needs no waker.
+            Some(end) => poll_fn(|_| if end.get().is_some() { Poll::Ready(()) } else { Poll::Pending }).await,
+            None => self.until(due.until).await,
+        }
+    }
+
+    /// Returns how long a fault is expected to last from now on.
+    pub(super) fn left_of(&self, due: &Due) -> Duration {
+        if due.fault.kind.is_instant() { Duration::ZERO } else { due.until.saturating_sub(self.now()) }
+    }
+
+    fn entry(&self, due: &Due, targets: &[NodeId], text: &str, parts: Vec<Struck>) -> Entry {
+        let Fault { kind, random, shape, divides_clients, .. } = due.fault;
+        let (world, lasts) = (self.world, self.left_of(due));
+        let cause = due.cause.as_ref().map(|cause| self.describe(cause)).unwrap_or_default();
+        let role = match self.leader.get() {
+            Some(Leader { node, at }) if at == world.now() => {
+                format!(" ({} is the leader)", world.name(node))
+            }
+            Some(Leader { node, at }) => format!(" ({} was the leader at {})", world.name(node), span(at)),
+            None => String::new(),
+        };
+        let part = |struck| Injected {
+            kind,
+            at_ns: (world.now() - self.began).as_nanos() as u64,
+            lasts_ns: lasts.as_nanos() as u64,
+            struck,
+            variant: kind.has_variants().then(|| format!("{random:x}")),
+        };
+        let indices = |nodes: &[NodeId]| nodes.iter().filter_map(|node| self.index_of(*node)).collect();
+        let named = self.leader.get().filter(|it| it.at >= due.round).map(|it| it.node);
+        let leader = || named.or_else(|| self.traffic.dominant(&self.topology.possible_leaders(world)));
+        let applied = self.script.filter(|_| due.is_drawn()).map(|storm| Applied {
+            storm,
+            kind,
+            after: due.after.clone(),
+            at: self.now(),
+            until: None,
+            end: self.now() + lasts,
+            targets: indices(targets),
+            ranking: indices(&due.nodes.ranking),
+            leader: leader().and_then(|node| self.index_of(node)),
+            is_leader_named: named.is_some(),
+            episode: due.fault.aim.roles.map_or(due.round.as_nanos() as u64, |roles| roles.random),
+            random,
+            shape,
+            divides_clients,
+        });
+        let parts = parts.into_iter().map(part).collect();
+        Entry {
+            kind,
+            is_active: !kind.is_instant(),
+            during: world.now()..world.now() + lasts,
+            text: format!("{text}{cause}{role}"),
+            parts,
+            applied,
+        }
+    }
+
+    /// Describes what triggered a fault, such as ", right after db1 connected to db2".
+    pub(super) fn describe(&self, cause: &Cause) -> String {
+        let (event, delay) = match cause {
+            Cause::Sync(_) => return ", as it began a sync".to_owned(),
+            Cause::Point(CrashPoint::Synced) => return ", right after an fsync".to_owned(),
+            Cause::Point(CrashPoint::Replying) => return ", right before a reply".to_owned(),
+            Cause::Event { event, at } => (event, self.world.now() - *at),
+        };
+        let action = match &event.action {
+            Action::Printed(line) => format!("printed \"{line:.160}\""),
+            Action::Connects(to) => format!("connected to {}", self.world.name(*to)),
+            Action::Sent { to, bytes } => format!("sent {bytes} bytes to {}", self.world.name(*to)),
+            Action::Changes { operation, path } => {
+                let verb = match operation {
+                    DiskOperation::Create => "create",
+                    DiskOperation::Write => "write",
+                    DiskOperation::Truncate => "truncate",
+                    DiskOperation::Sync => "sync",
+                    DiskOperation::Rename => "rename",
+                    DiskOperation::Remove => "remove",
+                };
+                return printable(&format!(", before {} could {verb} {path}", self.world.name(event.node)));
+            }
+        };
+        let when = if delay.is_zero() { "right".to_owned() } else { span(delay) };
+        printable(&format!(", {when} after {} {action}", self.world.name(event.node)))
+    }
+}

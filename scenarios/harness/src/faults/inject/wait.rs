@@ -1,0 +1,164 @@
+//! Waits for acknowledged writes and for the events that trigger faults.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::future::pending;
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures::channel::oneshot;
+use stormglass_sim::activity::{Action, Event, LogLevel, include_native_nodes, next_event_down_to};
+use stormglass_sim::{CrashPoint, NodeId};
+
+use super::{Injector, Track, before};
+use crate::faults::record::{Awaited, Missed, Position, TOLERANCE, Waited};
+use crate::faults::step::{Aim, Pattern, Wait};
+
+/// A wait for at least this many writes asks the clients for a burst.
+const BURST: u64 = 16;
+
+/// After this many similar events, another run need not begin to wait early: the next one comes soon.
+const COMMON: u64 = 20;
+
+/// The most characters of a log line that the record stores.
+const MAX_LINE: usize = 400;
+
+/// The date and time words to ignore when comparing two log lines.
+const DATE_WORDS: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec Mon Tue Wed Thu Fri Sat Sun AM PM";
+
+/// Returns the first 12 words of a log line, skipping numbers and dates, which vary between runs.
+fn constant_words(line: &str) -> impl Iterator<Item = &str> {
+    let varies = |word: &str| word.contains(char::is_numeric) || DATE_WORDS.split(' ').any(|it| it == word);
+    line.split(|c: char| !c.is_alphanumeric()).filter(move |word| !word.is_empty() && !varies(word)).take(12)
+}
+
+/// What has triggered a fault.
+#[derive(Clone)]
+pub(super) enum Cause {
+    /// This server has begun a sync.
+    Sync(NodeId),
+    Point(CrashPoint),
+    Event {
+        event: Event,
+        at: Duration,
+    },
+}
+
+impl Cause {
+    pub(super) fn event(&self) -> Option<&Event> {
+        if let Cause::Event { event, .. } = self { Some(event) } else { None }
+    }
+}
+
+impl Injector {
+    /// Returns the number of writes that were acknowledged during this storm.
+    pub(super) fn writes(&self) -> u64 {
+        self.shared.borrow().progress.writes - self.earlier_writes
+    }
+
+    /// Waits. If that involved a random choice, returns the wait that has the same effect without one.
+    pub(super) async fn wait(self: &Rc<Self>, wait: Wait, track: &mut Track) -> Option<Wait> {
+        track.forget_wait();
+        track.round = self.world.now();
+        track.follows_progress |= wait.writes.is_some();
+        let (follows_progress, deadline) = (track.follows_progress, self.now() + wait.timeout);
+        let position = || Position { at: self.now(), writes: follows_progress.then(|| self.writes()) };
+        let nodes = self.resolve(&wait.aim, track).await?.targets;
+        let (from, goal) = (position(), wait.writes.map(|count| self.writes().saturating_add(count)));
+        let limit = async {
+            match goal {
+                Some(goal) => self.reach_writes(goal, wait.timeout).await,
+                None => self.until(deadline).await,
+            }
+        };
+        track.cause = before(limit, self.next_cause(&wait, nodes, track)).await.flatten();
+        let (to, event) = (position(), track.cause.as_ref().and_then(Cause::event));
+        let awaited = track.cause.as_ref().and_then(|cause| self.awaited(cause));
+        let from = match event {
+            Some(_) if follows_progress => from,
+            Some(event) if self.past.borrow().count(event) <= COMMON => {
+                Position { at: to.at.saturating_sub(TOLERANCE), ..to }
+            }
+            _ if goal.is_some_and(|goal| self.writes() >= goal) => to,
+            _ => Position { writes: None, ..to },
+        };
+        track.waited = (follows_progress || awaited.is_some()).then_some(Waited { from, event: awaited, to });
+        match wait.event? {
+            Pattern::Text(text) if self.end.is_none() => {
+                track.printer = event.map(|it| it.node);
+                self.shared.borrow_mut().record.missed.extend(event.is_none().then_some(Missed::Line(text)));
+                None
+            }
+            Pattern::Any(_) => {
+                let aim = Aim::at(self.world, event.map(|it| it.node).as_slice());
+                Some(Wait { event: event.map(|it| Pattern::Shape(it.shape)), aim, ..wait })
+            }
+            _ => None,
+        }
+    }
+
+    async fn reach_writes(&self, goal: u64, timeout: Duration) {
+        let is_burst = goal - self.writes() >= BURST;
+        self.shared.borrow_mut().progress.wants_writes = is_burst;
+        while self.writes() < goal {
+            let (listener, written) = oneshot::channel();
+            self.shared.borrow_mut().progress.next_write = Some(listener);
+            if before(self.until(self.now() + timeout), written).await.is_none() {
+                break;
+            }
+        }
+        self.shared.borrow_mut().progress.wants_writes = false;
+    }
+
+    async fn next_cause(
+        self: &Rc<Self>,
+        wait: &Wait,
+        nodes: Vec<NodeId>,
+        track: &mut Track,
+    ) -> Option<Cause> {
+        let Some(pattern) = wait.event.clone() else { return pending().await };
+        let level =
+            if let Pattern::Text(_) | Pattern::Line(_) = pattern { LogLevel::Debug } else { LogLevel::Info };
+        match pattern {
+            Pattern::Sync => {
+                let node = *nodes.first()?;
+                self.world.next_sync(node).await;
+                return self.world.is_up(node).then_some(Cause::Sync(node));
+            }
+            Pattern::Send => self.shared.borrow_mut().progress.prompt_client(wait.aim.roles?.random >> 8),
+            Pattern::Text(_) => include_native_nodes(),
+            _ => {}
+        }
+        let (this, tried) = (self.clone(), RefCell::new(BTreeSet::new()));
+        let matches = move |event: &Event| {
+            let (past, servers) = (this.past.borrow(), &this.topology.servers);
+            match (&pattern, &event.action) {
+                _ if !nodes.is_empty() && !nodes.contains(&event.node) => false,
+                _ if past.spares(event) || this.is_stalled() => false,
+                (Pattern::Text(text), Action::Printed(line)) => line.contains(text),
+                (Pattern::Line(text), Action::Printed(line)) => constant_words(line).eq(constant_words(text)),
+                (Pattern::Send, Action::Sent { to, .. }) => servers.contains(to),
+                (Pattern::Any(choice), _) => {
+                    tried.borrow_mut().insert((event.node, event.shape))
+                        && past.chooses(choice, event, servers)
+                }
+                _ => pattern == Pattern::Shape(event.shape),
+            }
+        };
+        let occurrence = track.occurrence.insert(next_event_down_to(level, Box::new(matches)).await);
+        Some(Cause::Event { event: occurrence.event.clone(), at: self.world.now() })
+    }
+
+    /// Returns what recognises a cause in another run.
+    fn awaited(&self, cause: &Cause) -> Option<Awaited> {
+        if let Cause::Sync(node) = cause {
+            return Some(Awaited { server: self.index_of(*node)?, like: Pattern::Sync });
+        }
+        let event = cause.event()?;
+        let like = match &event.action {
+            Action::Printed(line) => Pattern::Line(format!("{line:.MAX_LINE$}")),
+            _ => Pattern::Shape(event.shape),
+        };
+        Some(Awaited { server: self.index_of(event.node)?, like })
+    }
+}

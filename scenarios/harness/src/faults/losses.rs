@@ -1,0 +1,49 @@
+//! Records which servers have lost synced data, and so may refuse to run.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use stormglass_sim::NodeId;
+
+use crate::weather::Kind;
+
+#[derive(Default)]
+pub(crate) struct Losses(Vec<Loss>);
+
+struct Loss {
+    server: NodeId,
+    kind: Kind,
+    /// The time in which it explains a failure of the server.
+    during: Range<Duration>,
+}
+
+impl Losses {
+    pub(super) fn add(&mut self, server: NodeId, kind: Kind, now: Duration) {
+        self.0.push(Loss { server, kind, during: now..Duration::MAX });
+    }
+
+    /// Returns the servers that have ever lost data, in the order of their first losses.
+    pub(crate) fn servers(&self) -> Vec<NodeId> {
+        let mut servers = Vec::new();
+        for loss in &self.0 {
+            if !servers.contains(&loss.server) {
+                servers.push(loss.server);
+            }
+        }
+        servers
+    }
+
+    /// Returns whether a loss explains a failure of the server at this time.
+    pub(crate) fn explain(&self, server: NodeId, time: Duration) -> bool {
+        self.0.iter().any(|loss| loss.server == server && loss.during.contains(&time))
+    }
+
+    /// Notes that a server has been ready during this time. If it was wiped before, it has nothing left to refuse.
+    /// Other damage may be noticed at any later read.
+    pub(crate) fn note_ready(&mut self, server: NodeId, during: Range<Duration>) {
+        let own = self.0.iter_mut().rev().filter(|it| it.server == server && it.during.start <= during.start);
+        for loss in own.skip_while(|loss| loss.kind != Kind::Wipes) {
+            loss.during.end = loss.during.end.min(during.end);
+        }
+    }
+}

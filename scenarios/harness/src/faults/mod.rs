@@ -1,0 +1,32 @@
+//! Plans, injects and records faults.
+//!
+//! ```text
+//! plan/ ── Step ──► inject/ ──► active ──► the world
+//!                      └──► the script, which replays the run, and the record of what took effect
+//! ```
+//!
+//! A planner only looks at the world and returns steps. All waiting is done by the injector, so the same
+//! steps give the same run without their planner.
+
+mod active;
+pub(crate) mod inject;
+mod losses;
+#[cfg(test)]
+mod overlap_tests;
+mod past;
+pub(crate) mod plan;
+mod planner;
+mod rare_syncs;
+pub(crate) mod record;
+#[cfg(test)]
+mod replay_tests;
+pub(crate) mod shared;
+mod step;
+#[cfg(test)]
+mod tests;
+pub(crate) mod topology;
+mod traffic;
+
+pub(crate) use plan::mix::Mix;
+pub(crate) use record::{Applied, Injected};
+pub(crate) use step::Script;

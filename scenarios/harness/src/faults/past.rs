@@ -1,0 +1,99 @@
+//! Summarizes the earlier events of a storm, which decide whether a new event triggers a fault.
+
+use std::collections::BTreeMap;
+
+use stormglass_sim::NodeId;
+use stormglass_sim::activity::{Action, Event};
+
+use super::step::{Choice, Source};
+use crate::support::dice::Dice;
+
+/// A message counts as large if it is at least this many times the mean message size.
+const LARGE: usize = 4;
+
+#[derive(Default)]
+pub(super) struct Past {
+    /// The patterns of [`Weather::spared_files`](crate::Weather::spared_files).
+    pub(super) spared_files: &'static [&'static str],
+    /// The servers that were restarted by a fault and have sent nothing since.
+    pub(super) recovering: Vec<NodeId>,
+    /// The servers whose latest action, apart from printing, was a change to a spared file.
+    pub(super) at_spared_file: Vec<NodeId>,
+    /// The number of messages between servers.
+    messages: usize,
+    /// The total size of these messages.
+    bytes: usize,
+    /// The number of events with each shape.
+    counts: BTreeMap<u64, u64>,
+}
+
+impl Past {
+    pub(super) fn add(&mut self, event: &Event, servers: &[NodeId]) {
+        if !servers.contains(&event.node) {
+            return;
+        }
+        *self.counts.entry(event.shape).or_default() += 1;
+        if !matches!(event.action, Action::Printed(_)) {
+            self.at_spared_file.retain(|node| *node != event.node);
+            self.at_spared_file.extend(self.spares(event).then_some(event.node));
+        }
+        if let Action::Sent { to, bytes } = event.action {
+            self.recovering.retain(|node| *node != event.node);
+            if servers.contains(&to) {
+                self.messages += 1;
+                self.bytes += bytes;
+            }
+        }
+    }
+
+    /// Returns the number of events that were similar to this one.
+    pub(super) fn count(&self, event: &Event) -> u64 {
+        self.counts.get(&event.shape).copied().unwrap_or_default()
+    }
+
+    pub(super) fn chooses(&self, choice: &Choice, event: &Event, servers: &[NodeId]) -> bool {
+        let is_of_source = match (choice.source, &event.action) {
+            (Source::All, _)
+            | (Source::Disk, Action::Changes { .. })
+            | (Source::Log, Action::Printed(_))
+            | (Source::Network, Action::Connects(_) | Action::Sent { .. }) => true,
+            (Source::Recovery, Action::Changes { .. }) => self.recovering.contains(&event.node),
+            (Source::LargeMessages, Action::Sent { to, bytes }) => {
+                servers.contains(to) && bytes * self.messages >= LARGE * self.bytes
+            }
+            _ => false,
+        };
+        let percent = (choice.if_new / self.count(event).max(1)).max(choice.if_common);
+        is_of_source && Dice(choice.salt ^ event.shape).percent(percent)
+    }
+
+    /// Returns whether an event changes a file at which no fault may strike.
+    pub(super) fn spares(&self, event: &Event) -> bool {
+        let Action::Changes { path, .. } = &event.action else { return false };
+        let name = path.rsplit('/').next().unwrap_or_default();
+        self.spared_files.iter().any(|pattern| is_match(pattern, name))
+    }
+}
+
+/// Matches a name against a pattern in which `*` stands for any text.
+fn is_match(pattern: &str, name: &str) -> bool {
+    let mut parts = pattern.split('*');
+    let Some(rest) = parts.next().and_then(|first| name.strip_prefix(first)) else { return false };
+    let Some(last) = parts.next_back() else { return rest.is_empty() };
+    parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1)).is_some_and(|rest| rest.ends_with(last))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_match;
+
+    #[test]
+    fn a_star_stands_for_any_text() {
+        let names = ["a.pid", "LOCK", "a.pid.tmp", "a"];
+        let matching = |pattern| Vec::from_iter(names.into_iter().filter(|name| is_match(pattern, name)));
+        assert_eq!(matching("*.pid"), ["a.pid"]);
+        assert_eq!(matching("LOCK"), ["LOCK"]);
+        assert_eq!(matching("a*pid*"), ["a.pid", "a.pid.tmp"]);
+        assert!(matching("a*a").is_empty());
+    }
+}

@@ -1,0 +1,59 @@
+//! Plans the faults that follow a storm.
+
+use std::time::Duration;
+
+use stormglass_sim::NodeId;
+use stormglass_sim::chance::Ratio;
+
+use super::Context;
+use super::mix::Mix;
+use crate::faults::planner::Planner;
+use crate::faults::step::{Aim, Fault, Roles, Step};
+use crate::faults::topology::minority;
+use crate::support::fault_table::FaultName;
+use crate::support::streams::{RandomStream, happens};
+use crate::weather::Kind;
+
+/// A restart of all servers after the final reads. What is wrong only on their disks shows in the next reads.
+pub(crate) struct FinalRestart {
+    pub(crate) kind: Kind,
+    /// The servers in the order of their restarts, as many at once as `max_down` allows.
+    pub(crate) batches: Vec<Vec<NodeId>>,
+    /// The time at which the storm began.
+    pub(crate) storm_began: Duration,
+}
+
+impl FinalRestart {
+    /// Draws whether there is one, and the index of its first server.
+    pub(crate) fn draw(context: &Context<'_>, mix: Mix) -> Option<usize> {
+        let servers =
+            Some(context.topology.servers.len() as u64).filter(|it| *it > 0 && context.has_workload)?;
+        let stream = RandomStream::Weather("restart at the end").open(context.world);
+        stream.rarely_below(Ratio::percent(mix.final_restart), servers).map(|first| first as usize)
+    }
+
+    pub(crate) fn new(
+        Context { world, weather, topology, .. }: &Context<'_>,
+        first: usize,
+    ) -> Option<FinalRestart> {
+        // The first of these kinds leaves a server the least.
+        let kind = *weather.allowed(&[Kind::PowerLosses, Kind::Crashes, Kind::Restarts]).first()?;
+        let mut servers = topology.servers.clone();
+        servers.rotate_left(first.checked_rem(topology.servers.len())?);
+        let batches = servers.chunks(weather.max_down).map(<[NodeId]>::to_vec).collect();
+        Some(FinalRestart { kind, batches, storm_began: world.now() })
+    }
+}
+
+/// Plans the crash of `minority_stays_down`, unless `shrink` has removed it.
+pub(crate) fn final_outage(
+    &Context { world, weather, topology, .. }: &Context<'_>,
+) -> Option<Box<dyn Planner>> {
+    let lasts = weather.final_outage?;
+    let stream = RandomStream::Weather("final outage").open(world);
+    let roles = Roles { random: stream.next_u64(), is_aimed: stream.below(2) == 0, prefers_connected: false };
+    let among = Vec::from_iter(topology.pick_group(stream.next_u64()).into_iter().map(|it| world.name(it)));
+    let aim = Aim::ranks(roles, 0..minority(among.len()));
+    let crash = Fault::new(Kind::Crashes, Aim { among, ..aim }, lasts, 0);
+    happens(world, FaultName::FINAL_OUTAGE).then(|| Box::new(vec![Step::Begin(crash)]) as _)
+}

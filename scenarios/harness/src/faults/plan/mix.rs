@@ -1,0 +1,175 @@
+//! The probabilities with which a seed gets each fault strategy and the final restart.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::support::dice::Dice;
+
+/// The method by which a run's faults are planned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Strategy {
+    /// Each fault waits for progress or for an event, and may change the quorum at the same instant.
+    Walk,
+    /// Groups of related faults at planned times, plus random message, disk and clock faults.
+    Episodes,
+    /// Episodes, plus faults that are triggered by log lines, disk changes or messages.
+    Events,
+    /// A walk that strikes each new leader.
+    Elections,
+    /// A changing minority of the servers is always unavailable, and events trigger more faults.
+    Rotation,
+    /// A walk in which servers fall far behind, and are struck while they catch up.
+    CatchUp,
+}
+
+const STRATEGIES: [Strategy; 6] = {
+    use Strategy::*;
+    [Walk, Episodes, Events, Elections, Rotation, CatchUp]
+};
+const NAMES: [&str; 6] = ["walk", "episodes", "events", "elections", "rotation", "catch-up"];
+
+/// The default weights for three or more replicas with generated operations, and for other stories.
+const WEIGHTS: [u64; 6] = [120, 15, 0, 5, 50, 10];
+const OTHER_WEIGHTS: [u64; 6] = [15, 20, 20, 5, 30, 10];
+const MAX_WEIGHT: u64 = 1000;
+
+const FINAL_RESTART: &str = "final-restart";
+
+impl Strategy {
+    /// Returns the name in reports and in JSON.
+    pub(super) fn name(self) -> &'static str {
+        NAMES[self as usize]
+    }
+}
+
+/// How the seeds of a campaign are divided. `cargo xtask search` compares two such values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub(crate) struct Mix {
+    weights: [u64; 6],
+    /// The percentage of seeds that restart all servers after the final reads, and then read again.
+    pub(super) final_restart: u64,
+}
+
+impl Default for Mix {
+    fn default() -> Mix {
+        Mix { weights: WEIGHTS, final_restart: 50 }
+    }
+}
+
+impl Mix {
+    pub(super) fn draw(&self, dice: &mut Dice, has_quorum_workload: bool) -> Strategy {
+        let weights =
+            if self.weights == WEIGHTS && !has_quorum_workload { OTHER_WEIGHTS } else { self.weights };
+        let drawn = dice.below(weights.iter().sum());
+        STRATEGIES[(1..weights.len()).filter(|count| weights[..*count].iter().sum::<u64>() <= drawn).count()]
+    }
+
+    /// Returns whether the user has set the weight of a strategy.
+    pub(super) fn names(&self, strategy: Strategy) -> bool {
+        self.weights[strategy as usize] != WEIGHTS[strategy as usize]
+    }
+}
+
+impl FromStr for Mix {
+    type Err = String;
+
+    /// Parses a list such as `walk,final-restart=100`. Names without a number select the only strategies to use.
+    fn from_str(text: &str) -> Result<Mix, String> {
+        let (mut mix, text) = (Mix::default(), text.replace('_', "-"));
+        // Released commands and findings may have `short-ending`, which has no effect.
+        let items =
+            text.split(',').map(str::trim).filter(|it| *it != "mixed" && !it.starts_with("short-ending="));
+        if items.clone().any(|item| !item.contains('=')) {
+            mix.weights.fill(0);
+        }
+        for item in items {
+            let (name, number) =
+                item.split_once('=').unwrap_or((item, if item == FINAL_RESTART { "" } else { "1" }));
+            let up_to = |most| {
+                number
+                    .parse()
+                    .ok()
+                    .filter(|it| *it <= most)
+                    .ok_or(format!("write {name}=N, with N from 0 to {most}"))
+            };
+            match NAMES.iter().position(|known| *known == name) {
+                Some(index) => mix.weights[index] = up_to(MAX_WEIGHT)?,
+                None if name == FINAL_RESTART => mix.final_restart = up_to(100)?,
+                None => {
+                    return Err(format!("`{name}` is none of mixed, {}, {FINAL_RESTART}", NAMES.join(", ")));
+                }
+            }
+        }
+        if mix.weights == [0; 6] {
+            return Err("at least one strategy needs a weight above 0".to_owned());
+        }
+        Ok(mix)
+    }
+}
+
+impl fmt::Display for Mix {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let is_selection = self.weights.iter().all(|weight| *weight <= 1);
+        let mut items =
+            Vec::from_iter(STRATEGIES.into_iter().filter_map(|it| match self.weights[it as usize] {
+                weight if is_selection => (weight == 1).then(|| it.name().to_owned()),
+                weight => self.names(it).then(|| format!("{}={weight}", it.name())),
+            }));
+        if self.final_restart != Mix::default().final_restart {
+            items.push(format!("{FINAL_RESTART}={}", self.final_restart));
+        }
+        if items.is_empty() { f.write_str("mixed") } else { f.write_str(&items.join(",")) }
+    }
+}
+
+impl TryFrom<String> for Mix {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Mix, String> {
+        text.parse()
+    }
+}
+
+impl From<Mix> for String {
+    fn from(mix: Mix) -> String {
+        mix.to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_strategies_with_a_weight_are_drawn() {
+        let drawn = |text: &str, has_quorum| {
+            let mix: Mix = text.parse().unwrap();
+            std::collections::BTreeSet::from_iter(
+                (0..500).map(|it| mix.draw(&mut Dice(it), has_quorum).name()),
+            )
+        };
+        assert_eq!(drawn("mixed", false), NAMES.into());
+        assert!(!drawn("mixed", true).contains("events"));
+        assert_eq!(drawn("episodes,catch_up", false), ["catch-up", "episodes"].into());
+    }
+
+    #[test]
+    fn a_mix_is_printed_as_it_is_written() {
+        for text in ["mixed", "walk", "walk,catch-up,final-restart=100", "walk=0"] {
+            assert_eq!(text.parse::<Mix>().unwrap().to_string(), text);
+        }
+        let loose = "walk=0, final_restart=0, short-ending=75".parse::<Mix>();
+        assert_eq!(loose, "walk=0,final-restart=0".parse());
+        for (text, error) in [
+            ("wakl", "none of mixed, walk"),
+            ("final-restart", "final-restart=N"),
+            ("final-restart=101", "0 to 100"),
+            ("walk,walk=0", "at least one"),
+        ] {
+            assert!(text.parse::<Mix>().unwrap_err().contains(error), "{text}");
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! The planners, and the choice among them. No strategy is best for all bugs, so a campaign mixes them.
+
+pub(crate) mod application;
+pub(crate) mod ending;
+mod episodes;
+mod events;
+pub(crate) mod mix;
+pub(crate) mod repeat;
+mod rhythms;
+mod rotation;
+mod strategy;
+pub(crate) mod timeline;
+mod walk;
+
+use std::time::Duration;
+
+use stormglass_sim::World;
+use stormglass_sim::chance::Ratio;
+
+use self::timeline::Timeline;
+use super::planner::Planner;
+use super::step::{Fault, Script, Step};
+use super::topology::Topology;
+use crate::support::dice::Dice;
+use crate::support::fault_table::Occurs;
+use crate::support::streams::STYLE;
+use crate::weather::{FaultPlan, Kind, Shape, Weather};
+
+/// The percentage of random partitions that put each client on one side.
+const DIVIDES_CLIENTS: u64 = 25;
+
+/// What the faults of a storm depend on, besides the seed.
+#[derive(Clone, Copy)]
+pub(crate) struct Context<'a> {
+    pub(crate) world: World,
+    pub(crate) weather: Weather,
+    pub(crate) topology: &'a Topology,
+    /// Whether clients perform generated operations.
+    pub(crate) has_workload: bool,
+    /// Whether the test has the check `progress`.
+    pub(crate) checks_progress: bool,
+}
+
+/// A storm before it begins. The tracks of its script are still empty.
+pub(crate) struct Plan {
+    pub(crate) script: Script,
+    pub(crate) planners: Vec<Box<dyn Planner>>,
+    /// Why a strategy that the user has chosen does not apply.
+    pub(crate) remark: Option<String>,
+}
+
+impl Plan {
+    /// Draws periodic faults or episodes, for a story without strategies.
+    pub(crate) fn without_strategy(context: &Context<'_>) -> Plan {
+        let Context { world, weather, topology, .. } = context;
+        let mut drawn = FaultPlan::draw(weather, *world);
+        let Some(style) = STYLE.open(*world).rarely_below(Ratio::ONE, 4) else {
+            return Plan::of(drawn, Vec::new());
+        };
+        let needs_episodes = Kind::that(Occurs::Episode).any(|kind| weather.has(kind)) || drawn.is_mild();
+        if needs_episodes || style == 0 && !weather.every_kind {
+            let episodes = episodes::draw(context, drawn.lasts, drawn.lasts);
+            if !episodes.is_empty() {
+                drawn.leave_room(topology.servers.len() == 1 || style == 1);
+                return Plan::of(drawn, vec![Timeline::boxed(episodes)]);
+            }
+        }
+        drawn.ensure_fault(weather, *world);
+        Plan::of(drawn, Vec::new())
+    }
+
+    fn of(drawn: FaultPlan, mut planners: Vec<Box<dyn Planner>>) -> Plan {
+        planners.extend(rhythms::of(&drawn));
+        let script = Script {
+            description: drawn.lines(),
+            lasts: drawn.lasts,
+            rates: drawn.rates,
+            ..Script::default()
+        };
+        Plan { script, planners, remark: None }
+    }
+
+    /// Returns the plan of exactly these faults, which ends with the last of them.
+    pub(crate) fn of_timeline(faults: Vec<timeline::Timed>) -> Plan {
+        let lasts = faults.iter().map(timeline::Timed::end).max().unwrap_or_default();
+        let mut plan = Plan::of(FaultPlan::calm(lasts), vec![Timeline::boxed(faults)]);
+        plan.script.has_own_length = true;
+        plan
+    }
+
+    /// Returns the plan that replays a script, without the faults that the story no longer allows.
+    pub(crate) fn of_script(mut script: Script, weather: &Weather) -> Plan {
+        if !script.has_own_length {
+            script.lasts = script.lasts.min(weather.lasts.1).max(weather.lasts.0);
+        }
+        script.rates.restrict(weather);
+        let mut planners = Vec::<Box<dyn Planner>>::new();
+        for mut steps in std::mem::take(&mut script.tracks) {
+            steps.retain(|step| !matches!(step, Step::Begin(fault) if !weather.may_repeat(fault.kind)));
+            planners.push(Box::new(steps));
+        }
+        Plan { script, planners, remark: None }
+    }
+}
+
+/// The times that the planners of a strategy share.
+#[derive(Clone, Copy)]
+struct Times {
+    /// When the first fault is due.
+    onset: Duration,
+    /// The base duration, of which those of the faults are fractions.
+    scale: Duration,
+    storm: Duration,
+}
+
+impl Times {
+    /// Returns how often the faults of one `scale` fit into the storm.
+    fn repeats(&self) -> u32 {
+        self.storm.as_nanos().div_ceil(self.scale.as_nanos().max(1)).max(1) as u32
+    }
+}
+
+impl Fault {
+    /// Draws how a partition cuts. This percentage of them cut only one direction or some of the links.
+    fn with_drawn_cut(mut self, dice: &mut Dice, partial: u64) -> Fault {
+        if self.kind == Kind::Partitions {
+            self.divides_clients = dice.percent(DIVIDES_CLIENTS);
+            if dice.percent(partial) {
+                self.shape = dice.pick(&[Shape::OneWay, Shape::OneWay, Shape::Bridge]).unwrap_or_default();
+            }
+        }
+        self
+    }
+}
+
+/// Picks a fault that the story allows: usually a preferred one, in which repeating a kind makes it more likely.
+fn pick_kind(weather: &Weather, dice: &mut Dice, preferred: &[Kind]) -> Option<Kind> {
+    let is_single = |kind: &Kind| kind.can_strike() && *kind != Kind::Upgrades;
+    let any = dice.pick(&weather.allowed(&Vec::from_iter(Kind::all().filter(is_single))));
+    if dice.percent(10) { any } else { dice.pick(&weather.allowed(preferred)).or(any) }
+}

@@ -1,0 +1,186 @@
+//! Plans faults like those that another run has recorded, which may have had another seed, program or kernel.
+//!
+//! Their waits, beginnings and ends keep their order and the times between them. A wait may take more or less time
+//! than it did, which moves everything after it.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+use stormglass_checker::Sort;
+use stormglass_sim::NodeId;
+
+use super::Plan;
+use crate::faults::planner::{Planner, View};
+use crate::faults::record::{Applied, Position, TOLERANCE, Waited};
+use crate::faults::step::{Aim, Fault, Step, Wait};
+
+/// A change of the times of faults.
+#[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+pub(crate) struct Stretch {
+    /// Multiplies their durations and the times between them.
+    pub(crate) factor: u32,
+    /// How far they move towards the beginning of the storm.
+    pub(crate) per_mille: u64,
+}
+
+/// The story promises nothing about longer storms, so only what fits into `storm` remains.
+pub(crate) fn stretch(faults: &mut Vec<Applied>, Stretch { factor, per_mille }: Stretch, storm: Duration) {
+    let share = per_mille.min(1000) as f64 / 1000.0;
+    let first = faults.iter().map(|it| it.at).min().unwrap_or_default();
+    let last = faults.iter().map(|it| it.at).max().unwrap_or_default();
+    let span = faults.iter().map(|it| it.end.saturating_sub(first)).max().unwrap_or_default() * factor;
+    // The clients need some time to write before the first fault.
+    let lead = first.min(storm.saturating_sub(span).max(storm / 10)).mul_f64(1.0 - share * share / 5.0);
+    let skipped = ((last - first) * factor).min(span.saturating_sub(storm)).mul_f64(share);
+    for fault in faults.iter_mut() {
+        let mut times = vec![&mut fault.at, &mut fault.end];
+        for wait in fault.after.iter_mut().chain(&mut fault.until) {
+            // A wait for progress would end as early as before.
+            wait.from.writes.take_if(|_| factor > 1);
+            times.extend([&mut wait.from.at, &mut wait.to.at]);
+        }
+        for time in times {
+            *time = match time.checked_sub(first) {
+                Some(since) => lead + (since * factor).saturating_sub(skipped),
+                None => lead.saturating_sub(first - *time),
+            };
+        }
+    }
+    faults.retain(|it| skipped.is_zero() || it.end > lead);
+}
+
+/// A part of a fault, at its recorded time.
+struct Entry {
+    at: Duration,
+    fault: usize,
+    part: Part,
+}
+
+enum Part {
+    /// Reaches the position at which a wait or the fault began.
+    Approach(Position),
+    Align,
+    Await(Waited),
+    /// Notes that this position of the recorded run has been reached.
+    Anchor(Position),
+    Begin,
+    End,
+}
+
+#[derive(Default)]
+struct Repeat {
+    faults: Vec<Applied>,
+    entries: VecDeque<Entry>,
+    /// The server of this run for each recorded index.
+    servers: Vec<NodeId>,
+    /// The indices of the servers that faults have already targeted.
+    struck: BTreeSet<usize>,
+    episodes: BTreeSet<u64>,
+    /// Where the recorded run was at the end of the latest wait, and where this run was.
+    recorded: Position,
+    actual: Position,
+}
+
+impl Plan {
+    /// Replaces the faults of the strategy with those that another run had.
+    pub(crate) fn repeat(&mut self, faults: Vec<Applied>, servers: &[NodeId]) {
+        let (mut waits, mut others) = (Vec::<Entry>::new(), Vec::new());
+        for (fault, Applied { after, at, until, end, .. }) in faults.iter().enumerate() {
+            for wait in after.iter().chain(until) {
+                // Several faults may have waited for the same thing. The last one stands for them.
+                waits.retain(|entry| entry.at != wait.to.at);
+                let parts = [
+                    Part::Approach(wait.from),
+                    Part::Align,
+                    Part::Await(wait.clone()),
+                    Part::Anchor(wait.to),
+                ];
+                waits.extend(parts.map(|part| Entry { at: wait.to.at, fault, part }));
+            }
+            let parts = [Part::Approach(Position { at: *at, writes: None }), Part::Align, Part::Begin];
+            others.extend(parts.map(|part| Entry { at: *at, fault, part }));
+            others.push(Entry { at: *end.max(at), fault, part: Part::End });
+        }
+        waits.extend(others);
+        waits.order_by_key(|entry| entry.at);
+        self.planners.retain(|planner| planner.is_periodic());
+        self.planners.push(Box::new(Repeat {
+            faults,
+            entries: waits.into(),
+            servers: servers.to_vec(),
+            ..Repeat::default()
+        }));
+    }
+}
+
+impl Planner for Repeat {
+    fn next(&mut self, view: &View<'_>) -> Option<Vec<Step>> {
+        let Entry { at, fault: index, part } = self.entries.pop_front()?;
+        let fault = self.faults[index].clone();
+        let time_of = |at: Duration| self.actual.at + at.saturating_sub(self.recorded.at);
+        let time_until = |at| time_of(at).saturating_sub(view.now);
+        let nodes =
+            |all: &[usize]| Vec::from_iter(all.iter().filter_map(|at| self.servers.get(*at).copied()));
+        let mut steps = Vec::new();
+        match part {
+            Part::Approach(position) => {
+                let count = |position: Position| position.writes.unwrap_or_default();
+                steps.push(match count(position).saturating_sub(count(self.recorded)) {
+                    0 if fault.after.is_some() => Step::Sleep(time_until(position.at)),
+                    0 => Step::Until(time_of(position.at)),
+                    more => {
+                        let writes =
+                            Some(count(self.actual).saturating_add(more).saturating_sub(view.writes));
+                        Step::Wait(Wait { writes, timeout: (view.now + view.left) / 5, ..Wait::default() })
+                    }
+                });
+                steps.extend(
+                    (fault.is_leader_named && !self.episodes.contains(&fault.episode))
+                        .then_some(Step::FindLeader),
+                );
+            }
+            Part::Align => self.align(&fault, view),
+            Part::Await(Waited { from, event: Some(awaited), to }) => steps.push(Step::Wait(Wait {
+                writes: None,
+                aim: Aim::at(view.world, &nodes(&[awaited.server])),
+                event: Some(awaited.like),
+                timeout: to.at.saturating_sub(from.at) + TOLERANCE,
+            })),
+            Part::Await(Waited { from, to, .. }) if from.writes.is_some() && from == to => {}
+            Part::Await(Waited { from, to, .. }) => {
+                let timeout = time_until(to.at).min(to.at.saturating_sub(from.at));
+                steps.push(Step::Wait(Wait { timeout, ..Wait::default() }));
+            }
+            Part::Anchor(position) => {
+                self.recorded = position;
+                self.actual = Position { at: view.now, writes: Some(view.writes) };
+            }
+            Part::Begin => {
+                let Applied { kind, shape, divides_clients, .. } = fault;
+                let among = nodes(&fault.ranking).into_iter().map(|node| view.world.name(node)).collect();
+                let aim = Aim { among, ..Aim::at(view.world, &nodes(&fault.targets)) };
+                let plain = Fault::new(kind, aim, time_until(fault.end), fault.random);
+                steps.push(Step::Begin(Fault { label: Some(index), shape, divides_clients, ..plain }));
+            }
+            Part::End => steps = vec![Step::Sleep(time_until(at)), Step::End(index)],
+        }
+        Some(steps)
+    }
+}
+
+impl Repeat {
+    /// Maps the recorded leader to the current one, at the first fault of an episode. A server that already had
+    /// a fault is not remapped, since the failure may depend on its state, unless the fault targets the leader.
+    fn align(&mut self, fault: &Applied, view: &View<'_>) {
+        if self.episodes.insert(fault.episode)
+            && let Some(recorded) = fault.leader.filter(|it| *it < self.servers.len())
+            && let Some(leader) = view.leader(&view.topology.possible_leaders(view.world))
+            && let Some(present) = self.servers.iter().position(|server| *server == leader)
+            && view.topology.are_replicas(self.servers[recorded], leader)
+            && (fault.targets.contains(&recorded) || self.struck.is_disjoint(&[recorded, present].into()))
+        {
+            self.servers.swap(recorded, present);
+        }
+        self.struck.extend(&fault.targets);
+    }
+}

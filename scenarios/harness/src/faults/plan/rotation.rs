@@ -1,0 +1,134 @@
+//! Plans a storm in which a changing minority of the servers is always unavailable.
+//!
+//! A full cluster repairs one member's mistake before a client notices it. Here every write reaches
+//! only a minimal quorum. In each round, or *turn*, the leader becomes unavailable and the servers
+//! that missed its writes return. The writes then survive only on the *pivot*, the server in both
+//! quorums, so further faults target that server.
+
+use std::time::Duration;
+
+use super::timeline::Timed;
+use super::{Context, Times};
+use crate::faults::step::{Aim, Fault, Pattern, Roles};
+use crate::faults::topology::minority;
+use crate::support::dice::Dice;
+use crate::weather::{Kind, Weather};
+
+/// The ranks of the leader and the pivot.
+const LEADER: usize = 0;
+const PIVOT: usize = 1;
+
+/// The most turns in one `Times::scale`.
+const MAX_TURNS: u32 = 30;
+const MILLISECOND: Duration = Duration::from_millis(1);
+
+/// The settings that stay the same while servers take turns at being unavailable.
+struct Rotation {
+    /// The fault that makes the minority unavailable.
+    away: Kind,
+    servers: Vec<String>,
+    /// Whether a paused leader is also isolated by a partition, until shortly after it resumes.
+    cuts_off: bool,
+    /// Whether the leader's disk stalls before it is cut off, which may keep it from stepping down.
+    stalls: bool,
+    /// The fault that restarts the pivot, which is the server in both the old and the new quorum.
+    restart: Option<Kind>,
+    /// The disk fault to inject into the pivot server shortly before `restart`.
+    prelude: Option<Kind>,
+    scale: Duration,
+}
+
+/// Returns the faults that can make a minority unavailable, each as often as it is likely.
+pub(super) fn absences(weather: &Weather, servers: usize) -> Vec<Kind> {
+    let mut kinds = [&[Kind::Partitions; 5][..], &[Kind::Pauses; 4]].concat();
+    // Crash the minority only if `max_down` still allows an additional, event-triggered crash.
+    kinds.extend((weather.max_down > minority(servers)).then_some(Kind::Crashes));
+    weather.allowed(&kinds)
+}
+
+pub(super) fn draw(
+    Context { world, weather, topology, .. }: &Context<'_>,
+    times: Times,
+    dice: &mut Dice,
+) -> Vec<Timed> {
+    use Kind::*;
+    let (servers, scale) = (topology.pick_group(dice.below(u64::MAX)), times.scale);
+    let Some(away) = dice.pick(&absences(weather, servers.len())) else { return Vec::new() };
+    let mut pick = |kinds: &[Kind]| dice.pick(&weather.allowed(kinds));
+    let mut rotation = Rotation {
+        stalls: false,
+        away,
+        servers: servers.iter().map(|server| world.name(*server)).collect(),
+        prelude: pick(&[Holds, Holds, Holds, WriteErrors, SyncErrors]),
+        restart: pick(&[Crashes, PowerLosses, PowerLosses, Restarts])
+            .filter(|_| dice.percent(if away == Pauses { 10 } else { 75 })),
+        cuts_off: away == Pauses && weather.has(Partitions) && dice.percent(80),
+        scale,
+    };
+    rotation.stalls =
+        away == Partitions && rotation.restart.is_none() && weather.has(Stalls) && dice.percent(50);
+    let pace = match away {
+        Pauses => dice.duration(scale * 2 / 5, 2).min(scale / 5),
+        _ if rotation.stalls => dice.duration(scale * 7 / 10, 1),
+        _ => dice.duration(scale * 2 / 5, 2),
+    };
+    let mut strikes = Vec::new();
+    let mut at = times.onset;
+    for turn in 0..MAX_TURNS * times.repeats() {
+        // Make some rounds short, so that the next fault interrupts an election or a catch-up.
+        let lasts = if turn > 0 && dice.percent(20) {
+            dice.duration(pace / 2, 4)
+        } else {
+            dice.duration(pace * 4 / 3, 1)
+        };
+        strikes.extend(rotation.turn(dice, at, lasts));
+        // Wait between pauses, so that the old leader resumes while its successor is running. Only
+        // then can the two conflict.
+        at += lasts + if away == Pauses { dice.duration(pace / 2, 2) } else { Duration::ZERO };
+        if at >= times.storm - scale / 11 {
+            break;
+        }
+    }
+    strikes
+}
+
+impl Rotation {
+    fn turn(&self, dice: &mut Dice, at: Duration, lasts: Duration) -> Vec<Timed> {
+        let roles =
+            Roles { random: dice.below(u64::MAX), is_aimed: dice.percent(85), prefers_connected: true };
+        let details = Dice(dice.below(u64::MAX));
+        let timed = |kind, at, lasts, ranks: &[usize]| {
+            let aim = Aim { among: self.servers.clone(), ..Aim::ranks(roles, ranks.to_vec()) };
+            Timed::new(at, Fault::new(kind, aim, lasts, details.0).with_drawn_cut(&mut { details }, 5))
+        };
+        let mut strikes = Vec::new();
+        if let Some(restart) = self.restart.filter(|_| dice.percent(75)) {
+            if let Some(kind) = self.prelude.filter(|_| dice.percent(75)) {
+                let lead = dice.duration(self.scale / 20, 2).min(at);
+                // An outage must end before the restart begins. Any other fault lasts until just
+                // after that point, so that a suspended disk change never completes.
+                let lasts = if kind.is_outage() { lead * 9 / 10 } else { lead + MILLISECOND };
+                strikes.push(timed(kind, at - lead, lasts, &[PIVOT]));
+            }
+            strikes.push(timed(restart, at, dice.duration(self.scale / 50, 5), &[PIVOT]));
+        }
+        let is_at_send = self.away == Kind::Pauses || strikes.is_empty() && dice.percent(50);
+        let minority = Vec::from_iter((LEADER..=minority(self.servers.len())).filter(|rank| *rank != PIVOT));
+        if self.stalls {
+            let lead = dice.duration(self.scale / 10, 1).min(at);
+            strikes.push(timed(Kind::Stalls, at - lead, lead + lasts, &[LEADER]));
+        }
+        if self.cuts_off {
+            // Isolate the paused leader, so that on resuming it handles old messages and new
+            // requests before it learns of its successor.
+            let delay = dice.duration(lasts / 2, 2);
+            strikes.push(timed(Kind::Partitions, at + delay, lasts - delay + lasts / 16, &minority));
+        }
+        // Consecutive partitions overlap, so that the old leader never reaches the returning
+        // servers.
+        let lasts =
+            if self.away.is_outage() { lasts.saturating_sub(MILLISECOND) } else { lasts + MILLISECOND };
+        strikes.push(timed(self.away, at, lasts, &minority).awaiting(is_at_send.then_some(Pattern::Send)));
+        strikes
+    }
+}

@@ -1,0 +1,191 @@
+//! Draws the strategy of a seed, and combines its planners with the rates of other faults.
+
+use std::time::Duration;
+
+use stormglass_sim::CrashPoint;
+use stormglass_sim::chance::Ratio;
+use stormglass_sim::net::{Latency, LinkConfig};
+
+use super::mix::{Mix, Strategy};
+use super::timeline::{Timed, Timeline};
+use super::walk::Walk;
+use super::{Context, Plan, Times, episodes, events, rotation};
+use crate::faults::planner::Planner;
+use crate::support::dice::Dice;
+use crate::support::streams::RandomStream;
+use crate::weather::{FaultPlan, Kind, PointCrashes, Weather, draw_duration};
+
+/// Up to this length of a storm, its faults grow with it. A longer one mostly has more faults instead.
+const LONG_STORM: Duration = Duration::from_secs(40);
+
+/// The most times that a long storm repeats the faults of a short one.
+const MAX_REPEATS: u32 = 50;
+
+/// The longest delay of a late message.
+const LATE: Duration = Duration::from_secs(4);
+
+impl Plan {
+    pub(crate) fn with_strategy(context: &Context<'_>, mix: Mix) -> Plan {
+        let dice = &mut Dice(RandomStream::Weather("strategy").open(context.world).next_u64());
+        let wanted = mix.draw(dice, context.has_workload && !context.topology.quorum_groups().is_empty());
+        let obstacle = obstacle(wanted, context);
+        let strategy = if obstacle.is_some() { Strategy::Events } else { wanted };
+        let mut context = *context;
+        if matches!(strategy, Strategy::Events | Strategy::Rotation | Strategy::Elections) && dice.percent(30)
+        {
+            context.weather = without_restarts(context.weather);
+        }
+        let mut drawn = FaultPlan::draw(&context.weather, context.world);
+        let scale = draw_scale(&context, drawn.lasts, dice);
+        let mut timed = episodes::draw(&context, drawn.lasts, scale);
+        let times = Times { onset: timed.first().map_or(scale / 10, |it| it.at), scale, storm: drawn.lasts };
+        draw_rates(&mut drawn, &context, strategy, &timed, dice);
+
+        let mut planners = Vec::<Box<dyn Planner>>::new();
+        let mut wants_reads = false;
+        if !matches!(strategy, Strategy::Episodes | Strategy::Events) {
+            timed.retain(|it| is_rare_elsewhere(it.fault.kind));
+        }
+        match strategy {
+            Strategy::Episodes => {}
+            Strategy::Events => planners = events::draw(&context, times, dice),
+            Strategy::Rotation => {
+                let turns = rotation::draw(&context, times, dice);
+                wants_reads = turns.iter().any(|it| it.fault.kind == Kind::Pauses)
+                    && !turns.iter().any(|it| it.fault.kind.restarts());
+                if !wants_reads {
+                    planners = events::draw(&context, times, dice);
+                }
+                timed.extend(turns);
+            }
+            Strategy::Walk | Strategy::CatchUp | Strategy::Elections => {
+                planners.push(Box::new(Walk::draw(&context, strategy, times, dice)));
+            }
+        }
+        // The planned faults end early, so that those at events can also strike the recovery.
+        let healed = times.storm - scale / 11;
+        for it in timed.iter_mut().filter(|it| it.at < healed && strategy != Strategy::Episodes) {
+            it.fault.lasts = it.fault.lasts.min(healed - it.at);
+        }
+        planners.insert(0, Timeline::boxed(timed));
+        let mut plan = Plan::of(drawn, planners);
+        plan.script.strategies.push(strategy.name().into());
+        plan.script.wants_reads = wants_reads;
+        plan.remark = obstacle.filter(|_| mix.names(wanted)).map(|need| {
+            format!("the strategy `{}` needs {need}, so its seeds got `{}`", wanted.name(), strategy.name())
+        });
+        plan
+    }
+}
+
+/// Returns what the story lacks for a strategy.
+fn obstacle(strategy: Strategy, Context { weather, topology, .. }: &Context<'_>) -> Option<&'static str> {
+    use Strategy::*;
+    let servers = topology.servers.len();
+    match strategy {
+        Episodes | Events => None,
+        _ if weather.every_kind => Some("a weather without `every_kind`"),
+        Walk if servers == 0 => Some("a server"),
+        CatchUp if servers < 2 => Some("two servers"),
+        Rotation | Elections if servers < 3 => Some("three servers"),
+        Elections if weather.leader_line.is_none() => Some("the text that a new leader logs"),
+        Rotation if rotation::absences(weather, servers).is_empty() => {
+            Some("partitions, pauses, or crashes of a majority")
+        }
+        _ if weather.allowed(super::walk::ABSENCES).is_empty() => Some("a fault that takes a server away"),
+        _ => None,
+    }
+}
+
+/// Returns whether a fault of the episodes stays when another strategy replaces them.
+fn is_rare_elsewhere(kind: Kind) -> bool {
+    matches!(kind, Kind::Upgrades | Kind::Commands | Kind::Failovers | Kind::ClientPauses)
+        || kind.destroys_data()
+}
+
+/// Removes the faults that restart a server if others remain, because a restart repairs whatever is wrong in memory.
+fn without_restarts(weather: Weather) -> Weather {
+    if weather.every_kind || weather.allowed(&[Kind::Partitions, Kind::Pauses]).is_empty() {
+        return weather;
+    }
+    let restarts = |it: &Kind| it.is_outage() && !matches!(it, Kind::Pauses | Kind::Upgrades);
+    Kind::all().filter(restarts).fold(weather.without(Kind::CrashPoints), Weather::without)
+}
+
+fn draw_scale(context: &Context<'_>, storm: Duration, dice: &mut Dice) -> Duration {
+    if storm <= LONG_STORM || !context.weather.may_outlast_clients && dice.percent(25) {
+        return storm;
+    }
+    let least = (LONG_STORM / 2).max(storm / MAX_REPEATS);
+    let most = if context.weather.may_outlast_clients && dice.percent(80) { LONG_STORM } else { storm };
+    draw_duration(RandomStream::Weather("scale").open(context.world), least, most)
+}
+
+/// Decides which faults of single messages, blocks and clocks accompany a strategy.
+fn draw_rates(
+    drawn: &mut FaultPlan,
+    context: &Context<'_>,
+    strategy: Strategy,
+    episodes: &[Timed],
+    dice: &mut Dice,
+) {
+    let Context { world, weather, topology, .. } = context;
+    if episodes.is_empty() {
+        drawn.ensure_fault(weather, *world);
+    } else {
+        drawn.leave_room(topology.servers.len() == 1 || dice.percent(25));
+    }
+    let rates = &mut drawn.rates;
+    if strategy != Strategy::Episodes && !episodes.is_empty() {
+        // They slow the cluster down, which leaves few writes and events to wait for.
+        rates.crash_points.clear();
+        if dice.percent(if strategy == Strategy::Walk { 85 } else { 70 }) {
+            rates.link = None;
+        }
+        if dice.percent(70) {
+            rates.disks.clear();
+            drawn.clocks.take_if(|_| !weather.every_kind);
+        }
+    }
+    let has_points = weather.has(Kind::CrashPoints);
+    if (strategy == Strategy::Episodes || strategy == Strategy::Events && has_points)
+        && let Some(crashes) = draw_rare_crashes(weather, episodes, drawn.lasts, dice)
+    {
+        rates.crash_points.retain(|other| other.point != crashes.point);
+        rates.crash_points.push(crashes);
+    }
+    // TCP discards copies, and one late segment stops its whole connection.
+    let uses_tcp = topology.servers.iter().any(|server| world.has_ever_listened(*server));
+    if weather.has(Kind::Links) && !context.checks_progress && dice.percent(if uses_tcp { 4 } else { 40 }) {
+        let (fast, late) = (Duration::from_millis(1), dice.duration(LATE, 3));
+        let slow_share = Ratio::percent(if uses_tcp { 1 } else { 2 << dice.below(4) });
+        let latency = Latency::TwoHumped { fast: (fast, 5 * fast), slow: (late / 20, late), slow_share };
+        rates.link = Some(LinkConfig {
+            latency,
+            duplicate: Ratio::percent(6 << dice.below(4)),
+            ..LinkConfig::default()
+        });
+    }
+}
+
+/// Decides whether this seed crashes servers after unusual syncs, such as that of a snapshot. In half of these seeds the crashes
+/// start when the longest fault ends, to hit the affected server while it recovers; otherwise at a random time.
+fn draw_rare_crashes(
+    weather: &Weather,
+    episodes: &[Timed],
+    storm: Duration,
+    dice: &mut Dice,
+) -> Option<PointCrashes> {
+    let [points, crashes, power] =
+        [Kind::CrashPoints, Kind::Crashes, Kind::PowerLosses].map(|kind| weather.has(kind));
+    let exists = (points || crashes || power) && dice.percent(if points { 75 } else { 30 });
+    let longest = episodes.iter().filter(|it| it.end() < storm).max_by_key(|it| it.fault.lasts);
+    let any_time = storm / 100 * (5 + dice.below(55) as u32);
+    exists.then(|| PointCrashes {
+        point: CrashPoint::Synced,
+        per_million: 200_000 + dice.below(350_000),
+        lasts: dice.duration(Duration::from_millis(200), 5),
+        power: power && (!points && !crashes || dice.percent(50)),
+        prefers_rare_from: Some(longest.filter(|_| dice.percent(50)).map_or(any_time, Timed::end)),
+    })
+}

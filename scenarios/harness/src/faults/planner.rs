@@ -1,0 +1,57 @@
+//! The interface between the planners and the injector.
+
+use std::time::Duration;
+
+use stormglass_sim::activity::Event;
+use stormglass_sim::{NodeId, World};
+
+use super::step::{Origin, Step};
+use super::topology::Topology;
+use super::traffic::Traffic;
+
+/// A source of steps. It must not change the world, or its steps alone would give another run.
+pub(crate) trait Planner {
+    /// Returns the next steps, once the injector has taken all earlier ones. `None` ends the track.
+    fn next(&mut self, view: &View<'_>) -> Option<Vec<Step>>;
+
+    /// Returns whether its faults are those of a rhythm.
+    fn is_periodic(&self) -> bool {
+        false
+    }
+}
+
+impl Planner for Vec<Step> {
+    fn next(&mut self, _: &View<'_>) -> Option<Vec<Step>> {
+        (!self.is_empty()).then(|| std::mem::take(self))
+    }
+
+    fn is_periodic(&self) -> bool {
+        self.iter().any(|step| matches!(step, Step::Begin(fault) if fault.origin == Origin::Periodic))
+    }
+}
+
+/// What a planner sees of its storm.
+pub(crate) struct View<'a> {
+    pub(super) world: World,
+    pub(super) topology: &'a Topology,
+    pub(super) traffic: &'a Traffic,
+    /// The time of the storm.
+    pub(super) now: Duration,
+    /// The time until its end.
+    pub(super) left: Duration,
+    /// The number of writes that were acknowledged in it.
+    pub(super) writes: u64,
+    /// Whether `max_down` allows another outage.
+    pub(super) has_room: bool,
+    /// The event that has ended the planner's latest wait.
+    pub(super) event: Option<&'a Event>,
+    /// The leader that the story has just named.
+    pub(super) named_leader: Option<NodeId>,
+}
+
+impl View<'_> {
+    /// Returns the candidate that the story has named, or else the one that sends most.
+    pub(super) fn leader(&self, candidates: &[NodeId]) -> Option<NodeId> {
+        self.named_leader.filter(|it| candidates.contains(it)).or_else(|| self.traffic.busiest(candidates))
+    }
+}

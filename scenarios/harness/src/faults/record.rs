@@ -1,0 +1,212 @@
+//! The record of the faults that took effect. Reports, tries, `confirm` and `shrink --sequence` read it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::Range;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::step::{Pattern, Script};
+use crate::support::json::{is_default, nanos};
+use crate::support::units::span;
+use crate::weather::{Kind, Shape};
+
+/// How much earlier or later than in the recorded run an event may come.
+pub(super) const TOLERANCE: Duration = Duration::from_millis(300);
+
+/// A sequence starts waiting for a log line this many nanoseconds before the line's recorded time.
+const LINE_LEAD: u64 = 1_000_000;
+
+#[derive(Default)]
+pub(crate) struct Record {
+    /// The steps of each storm with a strategy.
+    pub(crate) scripts: Vec<Script>,
+    pub(crate) entries: Vec<Entry>,
+    pub(crate) missed: Vec<Missed>,
+}
+
+/// The reason why a fault in a fixed sequence was skipped.
+pub(crate) enum Missed {
+    /// No node printed this text, which was to trigger the fault.
+    Line(String),
+    /// No server had this role.
+    Role(&'static str),
+}
+
+/// A fault that took effect.
+pub(crate) struct Entry {
+    pub(super) kind: Kind,
+    /// Its time in the world.
+    pub(super) during: Range<Duration>,
+    pub(super) is_active: bool,
+    pub(super) text: String,
+    /// Its nodes, or each of its cuts.
+    pub(crate) parts: Vec<Injected>,
+    /// Its circumstances, if a strategy has drawn it.
+    pub(crate) applied: Option<Applied>,
+}
+
+/// The circumstances of a fault, with which another seed, program or kernel can get a similar one. Servers are
+/// indices in the storm's list of servers, and times are those of the storm.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Applied {
+    /// The number of earlier storms in the run.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) storm: usize,
+    pub(crate) kind: Kind,
+    /// What the fault waited for, other than its time.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) after: Option<Waited>,
+    #[serde(rename = "at_ns", with = "nanos")]
+    pub(super) at: Duration,
+    /// What its end waited for, other than its time.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) until: Option<Waited>,
+    #[serde(rename = "end_ns", with = "nanos")]
+    pub(super) end: Duration,
+    pub(super) targets: Vec<usize>,
+    pub(super) ranking: Vec<usize>,
+    /// The leader at that time, which gives the other indices their roles.
+    pub(super) leader: Option<usize>,
+    /// Whether the story reported the leader. If not, it is the server that sent clearly the most data.
+    pub(super) is_leader_named: bool,
+    /// Faults with the same number chose their targets together.
+    pub(super) episode: u64,
+    pub(super) random: u64,
+    pub(super) shape: Shape,
+    pub(super) divides_clients: bool,
+}
+
+/// A wait that has ended.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Waited {
+    /// The position that the storm had to reach first.
+    pub(super) from: Position,
+    /// The event that was awaited from then on.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) event: Option<Awaited>,
+    /// The position at which the wait ended.
+    pub(super) to: Position,
+}
+
+/// How far a storm has come.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Position {
+    #[serde(rename = "at_ns", with = "nanos")]
+    pub(super) at: Duration,
+    /// The number of acknowledged writes, if the planner followed them instead of the time.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) writes: Option<u64>,
+}
+
+/// An event of one server.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Awaited {
+    pub(super) server: usize,
+    pub(super) like: Pattern,
+}
+
+/// A fault in the terms of a story file's `sequence`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Injected {
+    pub(crate) kind: Kind,
+    /// The time since the storm began.
+    pub(crate) at_ns: u64,
+    pub(crate) lasts_ns: u64,
+    #[serde(flatten)]
+    pub(crate) struck: Struck,
+    /// The source of its details, if they matter.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) variant: Option<String>,
+}
+
+/// What a fault has struck.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Struck {
+    /// The targets, by name or by role.
+    pub(crate) nodes: Vec<String>,
+    /// The nodes at the other end of the affected links.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) from: Vec<String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) one_way: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) command: Option<String>,
+    /// The text of the log line at which the fault struck.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) on: Option<String>,
+}
+
+impl Record {
+    /// Corrects the faults that have outlasted their plan when the run ends.
+    pub(crate) fn close(&mut self, now: Duration) {
+        self.entries.iter_mut().filter(|it| it.is_active).for_each(|it| it.end_at(now.max(it.during.end)));
+    }
+
+    /// Returns the duration of the longest fault of each kind, in nanoseconds.
+    pub(crate) fn longest_faults_ns(&self) -> BTreeMap<String, u64> {
+        let mut all = BTreeMap::new();
+        for entry in self.entries.iter().filter(|it| !it.during.is_empty()) {
+            let longest = all.entry(entry.kind.name().noun.to_owned()).or_default();
+            *longest = u64::max(entry.lasts().as_nanos() as u64, *longest);
+        }
+        all
+    }
+}
+
+impl Entry {
+    pub(super) fn end_at(&mut self, time: Duration) {
+        self.during.end = time;
+        self.is_active = false;
+        let lasts_ns = self.lasts().as_nanos() as u64;
+        self.parts.iter_mut().for_each(|part| part.lasts_ns = lasts_ns);
+    }
+
+    fn lasts(&self) -> Duration {
+        self.during.end - self.during.start
+    }
+}
+
+impl fmt::Display for Entry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let lasts =
+            if self.during.is_empty() { String::new() } else { format!(" for {}", span(self.lasts())) };
+        write!(f, "at {}{lasts}: {}: {}", span(self.during.start), self.kind.name().noun, self.text)
+    }
+}
+
+impl Applied {
+    /// Returns whether its planner followed the progress of the workload.
+    pub(crate) fn follows_progress(&self) -> bool {
+        self.after.as_ref().is_some_and(|wait| wait.to.writes.is_some())
+    }
+
+    /// Replaces its waits for disk changes and messages, which a real cluster does not show, by their times.
+    /// Returns whether the fault began at such an event.
+    pub(crate) fn forget_hidden_events(&mut self) -> bool {
+        let forget = |wait: &mut Waited| wait.event.take_if(|it| !matches!(it.like, Pattern::Line(_)));
+        self.until.as_mut().and_then(forget);
+        self.after.as_mut().and_then(forget).is_some()
+    }
+}
+
+impl Injected {
+    /// Formats the fault as an entry of a `sequence`.
+    pub(crate) fn to_toml(&self) -> String {
+        let Struck { nodes, from, one_way, command, on } = &self.struck;
+        let time = |ns: u64| format!("\"{}ms\"", (ns / 1000) as f64 / 1e3);
+        let at = time(self.at_ns.saturating_sub(if on.is_some() { LINE_LEAD } else { 0 }));
+        let mut text = format!("{{ at = {at}, kind = {}", json!(self.kind));
+        text.extend(on.iter().map(|line| format!(", on = {}", json!(line))));
+        text.push_str(&format!(", nodes = {}", json!(nodes)));
+        text.extend((!from.is_empty()).then(|| format!(", from = {}", json!(from))));
+        text.extend(one_way.then_some(", one-way = true"));
+        text.extend(command.iter().map(|name| format!(", command = {}", json!(name))));
+        text.extend(self.variant.iter().map(|variant| format!(", variant = {}", json!(variant))));
+        text.extend((!self.kind.is_instant()).then(|| format!(", for = {}", time(self.lasts_ns))));
+        text + " }"
+    }
+}

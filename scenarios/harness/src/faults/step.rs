@@ -1,0 +1,204 @@
+//! The steps that planners give to the injector. Findings store them, so their meaning must not change.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::{NodeId, World};
+
+use crate::support::json::{is_default, nanos};
+use crate::weather::{Kind, Rates, Setting, Shape};
+
+/// All that the planners of one storm have decided.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Script {
+    pub(crate) strategies: Vec<String>,
+    /// The length, the rates and the rhythms in words.
+    pub(crate) description: Vec<String>,
+    #[serde(rename = "lasts_ns", with = "nanos")]
+    pub(crate) lasts: Duration,
+    /// Whether it ends with its last fault, however long the story's storm is.
+    pub(crate) has_own_length: bool,
+    pub(super) rates: Rates,
+    /// Whether the workload should favour reads, to detect stale answers from an outdated server.
+    pub(super) wants_reads: bool,
+    /// The servers that get no faults in this seed.
+    pub(crate) spared: Vec<String>,
+    /// The index of the first server of the restart after the final reads, if there is one.
+    pub(crate) final_restart: Option<usize>,
+    /// The steps of each planner. The injector follows all tracks at once.
+    pub(super) tracks: Vec<Vec<Step>>,
+}
+
+/// One instruction for the injector. Durations are stored in nanoseconds.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Step {
+    /// Waits until this time of the storm.
+    Until(#[serde(with = "nanos")] Duration),
+    /// Waits for writes or for an event. The thread of the event is suspended until time passes again.
+    Wait(Wait),
+    /// Lets time pass. The next faults still count as responses to the latest event.
+    Sleep(#[serde(with = "nanos")] Duration),
+    /// Asks the story which server leads.
+    FindLeader,
+    Begin(Fault),
+    /// Ends the faults of this track that have this label.
+    End(usize),
+}
+
+/// A wait, which ends with the first of its conditions.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Wait {
+    /// A number of acknowledged writes. The timeout starts again with each of them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) writes: Option<u64>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) event: Option<Pattern>,
+    /// The nodes whose events count. Without targets, all do.
+    #[serde(flatten)]
+    pub(super) aim: Aim,
+    #[serde(rename = "timeout_ns", with = "nanos")]
+    pub(super) timeout: Duration,
+}
+
+/// What recognises an event.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Pattern {
+    /// A log line that contains this text.
+    Text(String),
+    /// A log line that differs from this one only in numbers and dates.
+    Line(String),
+    /// An event with this `Event::shape`.
+    Shape(u64),
+    /// The beginning of any sync.
+    Sync,
+    /// A message to another server. One client is asked for a request, so that it comes soon.
+    Send,
+    /// A random event. The script gets the shape of the one that was chosen.
+    Any(Choice),
+}
+
+/// The odds of a random event. Only the first event of each shape can be chosen, so frequent ones hide no others.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Choice {
+    pub(super) source: Source,
+    pub(super) salt: u64,
+    /// The percentage for a shape that is new in this storm. Its `n`th event has an `n`th of that.
+    pub(super) if_new: u64,
+    /// The percentage for any shape, however common it is.
+    pub(super) if_common: u64,
+}
+
+/// A class of events.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Source {
+    All,
+    Disk,
+    /// The disk changes that a restarted server makes before it sends its first message.
+    Recovery,
+    Log,
+    Network,
+    /// Unusually large messages between servers, such as those of a snapshot.
+    LargeMessages,
+}
+
+/// A fault of some nodes or their links.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Fault {
+    pub(super) kind: Kind,
+    #[serde(flatten)]
+    pub(super) aim: Aim,
+    #[serde(rename = "lasts_ns", with = "nanos")]
+    pub(super) lasts: Duration,
+    /// If it is set, the fault lasts until [`Step::End`] or the end of its track, and `lasts` is an estimate.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) label: Option<usize>,
+    /// The source of its details, such as the bit that flips.
+    pub(super) random: u64,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) origin: Origin,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) shape: Shape,
+    /// Whether each client reaches only one side of a partition.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) divides_clients: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) command: Option<String>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) setting: Option<Setting>,
+}
+
+/// Who has asked for a fault.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Origin {
+    /// A planner. The injector skips the fault if the story would not tolerate it now.
+    #[default]
+    Drawn,
+    /// A rhythm. The same limits apply, but reports describe the rhythm and not each of its faults.
+    Periodic,
+    /// The story, or a crash point that has already stopped its server. No limits apply.
+    Fixed,
+}
+
+/// The nodes of a step.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Aim {
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) targets: Vec<Whom>,
+    /// The other end of the links; if it is empty, all other servers.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) others: Vec<Whom>,
+    /// The servers that get the first ranks; if it is empty, all.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) among: Vec<String>,
+    /// How these are ranked. Without it they keep their order.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) roles: Option<Roles>,
+}
+
+/// A node, by its name or by its role.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Whom {
+    Node(String),
+    Rank(usize),
+    FormerLeader,
+    Printer,
+}
+
+/// An order of the servers. It is fixed at the first step that has it, so that later ones can return to the same server.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Roles {
+    /// The number that shuffles them.
+    pub(super) random: u64,
+    /// Whether the leader comes first.
+    pub(super) is_aimed: bool,
+    /// Whether servers that are cut off from the majority come last.
+    pub(super) prefers_connected: bool,
+}
+
+impl Aim {
+    pub(super) fn at(world: World, nodes: &[NodeId]) -> Aim {
+        Aim { targets: nodes.iter().map(|node| Whom::Node(world.name(*node))).collect(), ..Aim::default() }
+    }
+
+    pub(super) fn ranks(roles: Roles, ranks: impl IntoIterator<Item = usize>) -> Aim {
+        Aim { targets: ranks.into_iter().map(Whom::Rank).collect(), roles: Some(roles), ..Aim::default() }
+    }
+}
+
+impl Fault {
+    /// The `random` of a disk that always fails, a hold at any change, and a one-way cut away from the targets.
+    pub(super) const PLAIN: u64 = 2;
+
+    pub(super) fn new(kind: Kind, aim: Aim, lasts: Duration, random: u64) -> Fault {
+        let (label, origin, shape, divides_clients, command, setting) = Default::default();
+        Fault { kind, aim, lasts, label, random, origin, shape, divides_clients, command, setting }
+    }
+}

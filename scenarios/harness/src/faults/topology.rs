@@ -1,0 +1,79 @@
+//! The nodes of a storm, and the groups of servers that replicate the same data.
+
+use stormglass_sim::{NodeId, World};
+
+/// Returns whether `count` members of a group are more than half of it.
+pub(crate) fn is_majority(count: usize, group: usize) -> bool {
+    2 * count > group
+}
+
+/// Returns the most members that a group can spare.
+pub(crate) fn minority(group: usize) -> usize {
+    group.saturating_sub(1) / 2
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Topology {
+    /// The servers that get faults.
+    pub(crate) servers: Vec<NodeId>,
+    pub(crate) clients: Vec<NodeId>,
+    /// The peers of the servers that get no faults of their own.
+    pub(crate) exempt: Vec<NodeId>,
+    /// The groups of a cluster test, with their exempt members. In other stories all servers are one group.
+    pub(crate) groups: Vec<Vec<NodeId>>,
+}
+
+impl Topology {
+    /// Returns the servers and the clients.
+    pub(super) fn nodes(&self) -> Vec<NodeId> {
+        [&self.servers[..], &self.clients].concat()
+    }
+
+    /// Exempts the servers with these names.
+    pub(crate) fn sparing(mut self, world: World, names: &[String]) -> Topology {
+        self.exempt.extend(self.servers.extract_if(.., |server| names.contains(&world.name(*server))));
+        self
+    }
+
+    /// Returns the servers among which this one has a role. One without replicas counts among all.
+    pub(super) fn peers_of(&self, server: NodeId) -> &[NodeId] {
+        self.groups.iter().find(|group| group.len() > 1 && group.contains(&server)).unwrap_or(&self.servers)
+    }
+
+    pub(super) fn are_replicas(&self, one: NodeId, other: NodeId) -> bool {
+        self.groups.iter().all(|group| group.contains(&one) == group.contains(&other))
+    }
+
+    /// Returns the groups that can spare a member, without their exempt ones.
+    pub(super) fn quorum_groups(&self) -> Vec<Vec<NodeId>> {
+        let mut groups = self.groups.clone();
+        groups.iter_mut().for_each(|group| group.retain(|node| self.servers.contains(node)));
+        groups.retain(|group| minority(group.len()) > 0);
+        groups
+    }
+
+    /// Returns one of those groups, or all servers if there is none.
+    pub(super) fn pick_group(&self, random: u64) -> Vec<NodeId> {
+        let groups = self.quorum_groups();
+        random.checked_rem(groups.len() as u64).map_or(&self.servers, |at| &groups[at as usize]).clone()
+    }
+
+    pub(super) fn is_cut_from_majority(&self, world: World, server: NodeId) -> bool {
+        let peers = self.peers_of(server);
+        is_majority(peers.iter().filter(|peer| world.is_cut(server, **peer)).count(), peers.len())
+    }
+
+    pub(super) fn possible_leaders(&self, world: World) -> Vec<NodeId> {
+        let can_lead =
+            |&it: &NodeId| world.is_up(it) && !world.is_paused(it) && !self.is_cut_from_majority(world, it);
+        self.servers.iter().copied().filter(can_lead).collect()
+    }
+
+    /// Returns whether the servers of a cluster test talk only to clients, so that a cut between them would block nothing.
+    pub(super) fn are_peers_silent(&self, world: World) -> bool {
+        let servers = self.groups.concat();
+        let has_sent =
+            |from: &NodeId| servers.iter().any(|to| to != from && world.sent(*from, *to).messages > 0);
+        self.clients.iter().any(has_sent) && !servers.iter().any(has_sent)
+    }
+}

@@ -1,0 +1,298 @@
+//! The smallest failing run so far, and the ways to calm its decisions.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+
+use stormglass_sim::chance::{Decision, Overrides};
+
+use super::candidates::Candidates;
+use super::part::{Part, Size, is_delay, is_fault, is_independent};
+use super::{Minimal, Moment, Shrunk, ddmin};
+use crate::campaign::{Baseline, Finding};
+use crate::outcome::RunResult;
+use crate::support::error::CommandError;
+use crate::support::fault_table::FaultName;
+use crate::support::streams::{EPISODES, RandomStream, STYLE};
+
+pub(super) type Done = Result<(), CommandError>;
+
+/// The number of intervals into which the search for an earlier end divides a run.
+const PARTS: u64 = 16;
+
+/// One `SHARE`th of the remaining budget is reserved for the environment, and as much limits a search that
+/// may find nothing.
+pub(super) const SHARE: u64 = 8;
+
+/// The number of delays and choices that a continuation changes. All later ones then meet other messages.
+const CHANGED: usize = 20;
+
+/// The least virtual time that is kept after the violation, in nanoseconds. In a candidate it may come a little later.
+const SLACK: u64 = 1_000_000_000;
+
+pub(super) struct Search<'a> {
+    pub(super) candidates: &'a mut dyn Candidates,
+    progress: &'a mut dyn FnMut(&Size),
+    pub(super) overrides: Overrides,
+    pub(super) decisions: Vec<Decision>,
+    pub(super) outcome: RunResult,
+    /// Whether every decision has an override, after redraws were replaced. Then single decisions of all
+    /// parts are calmed, so that no unnecessary override is left.
+    pub(super) all_overridden: bool,
+    pub(super) minimal: Minimal,
+    /// The most faults that an otherwise minimal run may have.
+    pub(super) max_faults: usize,
+    /// The latest run with the fewest faults. Removing one fault may delay the failure, so a later run can have more.
+    mildest: Option<Shrunk>,
+}
+
+impl<'a> Search<'a> {
+    pub(super) fn new(
+        candidates: &'a mut dyn Candidates,
+        progress: &'a mut dyn FnMut(&Size),
+    ) -> Result<Search<'a>, CommandError> {
+        let overrides = candidates.subject().overrides.clone();
+        let (outcome, decisions) = candidates.record(&overrides)?;
+        let mut search = Search {
+            max_faults: Size::of(&decisions).faults(),
+            candidates,
+            progress,
+            overrides,
+            decisions,
+            outcome,
+            all_overridden: false,
+            minimal: Minimal::Nothing,
+            mildest: None,
+        };
+        search.remember();
+        Ok(search)
+    }
+
+    pub(super) fn finish(mut self, before: Size) -> Result<Shrunk, CommandError> {
+        let made = keys(&self.decisions);
+        self.overrides.points.retain(|stream, points| {
+            points.retain(|index, _| made.contains(&(stream.as_str(), *index)));
+            !points.is_empty()
+        });
+        self.refresh()?;
+        let last = self.result();
+        // A run with minimal operations is easier to read than one with fewer faults.
+        let is_acceptable = last.minimal >= Minimal::Operations && last.after.faults() <= self.max_faults;
+        Ok(Shrunk { before, runs: last.runs, ..self.mildest.filter(|_| !is_acceptable).unwrap_or(last) })
+    }
+
+    fn result(&mut self) -> Shrunk {
+        let until_ns = self.candidates.subject().until_ns;
+        Shrunk {
+            finding: Finding { until_ns, ..Finding::new(self.outcome.clone(), self.overrides.clone()) },
+            before: Size::default(),
+            after: Size::of(&self.decisions),
+            runs: self.candidates.runs(),
+            minimal: self.minimal,
+            ended_by: None,
+            baseline: Baseline::default(),
+        }
+    }
+
+    fn remember(&mut self) {
+        let current = self.result();
+        (self.progress)(&current.after);
+        if self.mildest.as_ref().is_none_or(|mildest| current.after.faults() <= mildest.after.faults()) {
+            self.mildest = Some(current);
+        }
+    }
+
+    /// Runs the current overrides again and records the decisions.
+    pub(super) fn refresh(&mut self) -> Done {
+        (self.outcome, self.decisions) = self.candidates.record(&self.overrides)?;
+        self.remember();
+        Ok(())
+    }
+
+    /// Notes what the passes so far have shown, unless the budget has ended them.
+    pub(super) fn reach(&mut self, minimal: Minimal) -> Done {
+        if !self.candidates.is_exhausted() {
+            self.minimal = self.minimal.max(minimal);
+            self.remember();
+        }
+        Ok(())
+    }
+
+    /// Returns the decisions of the current run that are wanted and not calm.
+    pub(super) fn select(&self, is_wanted: impl Fn(&Decision) -> bool) -> Vec<Decision> {
+        self.decisions.iter().filter(|it| it.value != it.calm && is_wanted(it)).cloned().collect()
+    }
+
+    /// Replaces the redraws of a run by an override for every decision. A
+    /// [`Redraw`](stormglass_sim::chance::Redraw) takes place after a number of decisions and drops the
+    /// overrides after it, so a run with one cannot be reduced decision by decision.
+    ///
+    /// Returns whether the run has no redraws afterwards.
+    pub(super) fn replace_redraws(&mut self) -> Result<bool, CommandError> {
+        if self.overrides.redraws.is_empty() {
+            return Ok(true);
+        }
+        let overrides = keep_only(&Overrides::default(), &self.decisions, &self.select(|_| true));
+        self.all_overridden |= self.adopt(overrides)?;
+        Ok(self.overrides.redraws.is_empty())
+    }
+
+    /// Continues with these overrides if they have the failure, and returns whether they do.
+    pub(super) fn adopt(&mut self, overrides: Overrides) -> Result<bool, CommandError> {
+        if overrides == self.overrides || self.candidates.first(1, &|_| overrides.clone())?.is_none() {
+            return Ok(false);
+        }
+        self.overrides = overrides;
+        self.refresh().map(|()| true)
+    }
+
+    /// Ends the run soon after its violation, and removes the faults in between. No new kinds of faults may occur.
+    pub(super) fn cut_after_violation(&mut self) -> Done {
+        for stream in FaultName::all().map(|fault| RandomStream::Happens(fault).to_string()) {
+            if self.decisions.iter().all(|decision| decision.stream != stream) {
+                self.overrides.calm(stream);
+            }
+        }
+        let Some(Moment { at_ns, event }) = self.candidates.violation() else { return Ok(()) };
+        let until_ns = at_ns + SLACK.max(at_ns / 10);
+        let late = self.select(|it| it.cause > event && is_fault(it) && Part::of(&it.stream) != Part::Fault);
+        let earlier = self.select(|it| it.cause <= event && late.iter().any(|late| late.stream == it.stream));
+        let overrides = keep_only(&self.overrides, &late, &earlier);
+        if until_ns + SLACK < self.outcome.at_ns && self.candidates.end_at(&overrides, until_ns)? {
+            self.overrides = overrides;
+            self.refresh()?;
+        }
+        Ok(())
+    }
+
+    /// Cuts the run off as early as possible, which helps if the violation is found in the history after the run. A
+    /// contradiction in the history remains one if the run continues, so a binary search is correct.
+    pub(super) fn end_earlier(&mut self) -> Done {
+        let (mut passes, mut fails, mut step) = (0, PARTS, PARTS - 1);
+        // The time of a run that ended its process is unknown.
+        while fails - passes > 1 && self.outcome.at_ns > 0 {
+            match self.candidates.end_at(&self.overrides, self.outcome.at_ns / PARTS * step)? {
+                true => fails = step,
+                false => passes = step,
+            }
+            step = u64::midpoint(passes, fails);
+        }
+        if fails < PARTS { self.refresh() } else { Ok(()) }
+    }
+
+    /// Keeps a storm without episodes from getting some, as it would once its own kinds of faults are removed.
+    pub(super) fn keep_rhythms(&mut self) -> Done {
+        if self.decisions.iter().any(|decision| decision.stream == EPISODES.to_string()) {
+            return Ok(());
+        }
+        self.calm_together(|decision| decision.stream == STYLE.to_string())
+    }
+
+    /// Tries once to calm all streams that have such a decision.
+    pub(super) fn calm_together(&mut self, is_wanted: impl Fn(&Decision) -> bool) -> Done {
+        self.adopt(keep_only(&self.overrides, &self.select(is_wanted), &[])).map(drop)
+    }
+
+    pub(super) fn calm_all_streams(&mut self) -> Done {
+        Part::ALL.into_iter().try_for_each(|part| self.calm_streams(part))
+    }
+
+    /// Calms whole streams of a part, as many as possible.
+    fn calm_streams(&mut self, part: Part) -> Done {
+        let (base, has_scripts) = (&self.overrides, !self.candidates.subject().rules.scripts.is_empty());
+        let has_effect = |stream: &str| match stream.into() {
+            RandomStream::Kind(_) | RandomStream::Weather(_) if has_scripts => false,
+            _ => !base.calms(stream) || base.points.contains_key(stream),
+        };
+        let used: BTreeSet<&str> = self.decisions.iter().map(|decision| decision.stream.as_str()).collect();
+        let streams = Vec::from_iter(used.into_iter().filter(|it| Part::of(it) == part && has_effect(it)));
+        if streams.is_empty() || self.candidates.is_exhausted() {
+            return Ok(());
+        }
+        let keeping =
+            |kept: Vec<&str>| calming(base, streams.iter().copied().filter(|it| !kept.contains(it)));
+        let mut first =
+            |count, kept: &dyn Fn(usize) -> _| self.candidates.first(count, &|nth| keeping(kept(nth)));
+        self.overrides = keeping(ddmin::ddmin(streams.clone(), &mut first, &mut ddmin::all_present)?);
+        self.refresh()
+    }
+
+    /// Calms single decisions of some parts, as many as possible.
+    pub(super) fn calm_points(&mut self, is_wanted: fn(Part) -> bool) -> Done {
+        let all = self.all_overridden;
+        for part in Part::ALL.into_iter().filter(|it| is_wanted(*it) && (all || it.has_single_decisions())) {
+            let belongs = |it: &Decision| Part::of(&it.stream) == part && (all || is_independent(it));
+            let keeps_delays =
+                self.candidates.keeps_many_delays() && Size::of(&self.select(belongs)).has_many_delays();
+            self.remove(|it| belongs(it) && !(keeps_delays && is_delay(it)), 1)?;
+        }
+        Ok(())
+    }
+
+    /// Calms as many of these decisions as possible. Without a fault a real program takes another course, in which the
+    /// failure recurs only by chance. So further `attempts` at a removal also change some delays: *continuations*.
+    pub(super) fn remove(&mut self, is_wanted: impl Fn(&Decision) -> bool, attempts: usize) -> Done {
+        let all = self.select(&is_wanted);
+        if all.is_empty() || self.candidates.is_exhausted() {
+            return Ok(());
+        }
+        let streams: BTreeSet<&str> = all.iter().map(|decision| &*decision.stream).collect();
+        let neighbours = self.select(|it| !is_wanted(it) && streams.contains(&*it.stream));
+        let timing = self.select(|it| it.cause >= all[0].cause && is_delay(it));
+        let keeping =
+            |base: &Overrides, kept: &[Decision]| keep_only(base, &all, &[kept, &neighbours].concat());
+        // Even if every decision is necessary, the overrides then list what the run consists of.
+        let best = RefCell::new(keeping(&self.overrides, &all));
+        let (candidates, mut round) = (RefCell::new(&mut *self.candidates), 0);
+        let mut first = |count: usize, kept: &dyn Fn(usize) -> Vec<Decision>| {
+            round += 1;
+            // A failure that needs no fault at all is rarely missed.
+            let attempts = if timing.is_empty() || kept(0).is_empty() { 1 } else { attempts };
+            let candidate = |nth: usize| {
+                let mut overrides = keeping(&best.borrow(), &kept(nth % count));
+                if let attempt @ 1.. = nth / count {
+                    for changed in
+                        timing.iter().cycle().skip((round * attempts + attempt) * CHANGED).take(CHANGED)
+                    {
+                        overrides.set(changed.stream.clone(), changed.index, changed.calm);
+                    }
+                }
+                overrides
+            };
+            let found = candidates.borrow_mut().first(count * attempts, &candidate)?;
+            found.map(|nth| best.replace(candidate(nth)));
+            Ok::<_, CommandError>(found.map(|nth| nth % count))
+        };
+        let mut present = |kept: &[Decision]| {
+            let (_, decisions) = candidates.borrow_mut().record(&best.borrow())?;
+            let made = keys(&decisions);
+            Ok(kept.iter().map(|one| made.contains(&(one.stream.as_str(), one.index))).collect())
+        };
+        let kept = ddmin::ddmin(all.clone(), &mut first, &mut present)?;
+        self.overrides = keeping(&best.borrow(), &kept);
+        if kept.len() < all.len() { self.refresh() } else { Ok(()) }
+    }
+}
+
+/// Returns overrides under which these streams are calm.
+fn calming<'a>(base: &Overrides, streams: impl Iterator<Item = &'a str>) -> Overrides {
+    let mut overrides = base.clone();
+    for stream in BTreeSet::from_iter(streams) {
+        overrides.points.remove(stream);
+        overrides.calm(stream);
+    }
+    overrides
+}
+
+/// Returns overrides under which the streams of `all` are calm, except for the decisions that are `kept`.
+pub(super) fn keep_only(base: &Overrides, all: &[Decision], kept: &[Decision]) -> Overrides {
+    let mut overrides = calming(base, all.iter().map(|decision| &*decision.stream));
+    for decision in kept {
+        overrides.set(decision.stream.clone(), decision.index, decision.value);
+    }
+    overrides
+}
+
+/// Returns the stream and index of each decision, by which overrides name it.
+fn keys(decisions: &[Decision]) -> BTreeSet<(&str, u64)> {
+    decisions.iter().map(|decision| (decision.stream.as_str(), decision.index)).collect()
+}

@@ -1,0 +1,65 @@
+//! The faults that strike single messages, disk operations and crash points with a probability.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::CrashPoint;
+use stormglass_sim::chance::Ratio;
+use stormglass_sim::fs::Fault;
+use stormglass_sim::net::LinkConfig;
+
+use super::{Kind, Weather};
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Rates {
+    pub(crate) link: Option<LinkConfig>,
+    pub(crate) disks: Vec<DiskRate>,
+    pub(crate) crash_points: Vec<PointCrashes>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct DiskRate {
+    pub(crate) kind: Kind,
+    pub(crate) rate: Ratio,
+}
+
+/// The crashes of one seed at one kind of crash point.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct PointCrashes {
+    pub(crate) point: CrashPoint,
+    /// The probability of the first crash, each time that a server reaches the point. Each crash halves it,
+    /// so that servers make progress.
+    pub(crate) per_million: u64,
+    /// The mean duration until the server restarts.
+    pub(crate) lasts: Duration,
+    /// Whether the crash is a power loss of the host.
+    pub(crate) power: bool,
+    /// If set, crashes begin at this time of the storm, and the probability is divided by the number of similar syncs so far.
+    pub(crate) prefers_rare_from: Option<Duration>,
+}
+
+impl PointCrashes {
+    pub(crate) fn probability(&self) -> f64 {
+        self.per_million as f64 / 1e6
+    }
+}
+
+impl Rates {
+    /// Removes the faults that a weather does not have.
+    pub(crate) fn restrict(&mut self, weather: &Weather) {
+        self.link.take_if(|_| !weather.has(Kind::Links));
+        self.disks.retain(|it| weather.has(it.kind));
+        self.crash_points
+            .retain(|it| weather.may_repeat(if it.power { Kind::PowerLosses } else { Kind::Crashes }));
+    }
+}
+
+/// Returns what a kind of fault does to one operation of a disk.
+pub(crate) fn disk_fault(kind: Kind) -> Fault {
+    match kind {
+        Kind::SyncErrors => Fault::SyncError,
+        Kind::ReadErrors => Fault::ReadError,
+        Kind::WriteErrors => Fault::WriteError,
+        _ => Fault::Stall(Duration::from_millis(300)),
+    }
+}
