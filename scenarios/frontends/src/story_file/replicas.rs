@@ -2,21 +2,26 @@
 
 use super::faults::{Storm, positions_of};
 use super::member::Member;
-use super::schema::{File, Mistake};
+use super::schema::{File, Mistake, forbid};
 
 /// The smallest group that works without one of its members.
 const QUORUM_GROUP: usize = 3;
 
-/// Returns the name of each node's group.
-pub(super) fn groups(file: &File, nodes: &[Member], storm: Option<&Storm>) -> Result<Vec<String>, Mistake> {
-    let mut groups = Vec::from_iter(nodes.iter().map(|node| node.host.group.clone()));
-    let mut join = |members: &[usize]| {
-        let name = Vec::from_iter(members.iter().map(|at| nodes[*at].host.name.as_str())).join("+");
-        members.iter().for_each(|at| groups[*at].clone_from(&name));
-    };
-    if let Some(lists) = &file.replicas {
-        let mut listed = Vec::new();
-        for list in lists {
+/// The endings of the arguments that tell the programs of one interpreter apart.
+const SCRIPTS: [&str; 8] = [".py", ".js", ".mjs", ".ts", ".jar", ".rb", ".pl", ".sh"];
+
+pub(super) struct Replicas {
+    /// The name of each node's group.
+    pub(super) groups: Vec<String>,
+    /// What was guessed, which matters to the check `progress`.
+    pub(super) guesses: Vec<String>,
+}
+
+impl Replicas {
+    pub(super) fn new(file: &File, nodes: &[Member], storm: Option<&Storm>) -> Result<Replicas, Mistake> {
+        let groups = nodes.iter().map(|node| node.host.group.clone()).collect();
+        let (mut replicas, mut listed) = (Replicas { groups, guesses: Vec::new() }, Vec::new());
+        for list in file.replicas.iter().flatten() {
             let members = positions_of(list, nodes)?;
             if let Some(twice) = members.iter().find(|at| listed.contains(*at)) {
                 return Err(Mistake::at(
@@ -24,31 +29,70 @@ pub(super) fn groups(file: &File, nodes: &[Member], storm: Option<&Storm>) -> Re
                     format!("`{}` is in two lists of `replicas`", nodes[*twice].host.name),
                 ));
             }
-            join(&members);
+            replicas.join(nodes, &members);
             listed.extend(members);
         }
-        return Ok(groups);
+        if file.replicas.is_none() {
+            replicas.guess(nodes, storm.is_some_and(|it| it.minority_stays_down.is_some()));
+        }
+        for table in file.node.iter().filter(|table| table.count.is_none()) {
+            let own = nodes.iter().position(|node| node.host.group == *table.name.get_ref());
+            let is_compared =
+                |at: usize| replicas.group_of(at).filter(|it| nodes[*it].state.is_some()).count() > 1;
+            forbid(
+                table.state.as_ref().filter(|_| !own.is_some_and(is_compared)),
+                "`state` compares replicas, so it needs `count`, or other `replicas` that have it",
+            )?;
+        }
+        Ok(replicas)
     }
-    let copies = |node: &Member| nodes.iter().filter(|it| it.host.group == node.host.group).count();
-    let is_candidate = |node: &Member| copies(node) < QUORUM_GROUP && !node.is_job;
-    // This setting states that the system tolerates the loss of a minority, so the names do not matter.
-    let claims_quorum = storm.is_some_and(|it| it.minority_stays_down.is_some());
-    for node in nodes.iter().filter(|node| is_candidate(node)) {
-        let is_alike = |other: &Member| {
-            is_candidate(other)
-                && have_one_program(node, other)
-                && (claims_quorum || stem(node) == stem(other))
-        };
-        let members = Vec::from_iter((0..nodes.len()).filter(|at| is_alike(&nodes[*at])));
-        if members.len() >= QUORUM_GROUP {
-            join(&members);
+
+    /// Returns the positions of the nodes in the group of this one.
+    fn group_of(&self, position: usize) -> impl Iterator<Item = usize> {
+        (0..self.groups.len()).filter(move |at| self.groups[*at] == self.groups[position])
+    }
+
+    fn join(&mut self, nodes: &[Member], members: &[usize]) {
+        members.iter().for_each(|at| self.groups[*at] = names(nodes, members));
+    }
+
+    /// If the story states that it `tolerates_minority`, and no table can, the names of the nodes do not matter.
+    fn guess(&mut self, nodes: &[Member], tolerates_minority: bool) {
+        let ignores_names =
+            tolerates_minority && (0..nodes.len()).all(|at| self.group_of(at).count() < QUORUM_GROUP);
+        for node in nodes {
+            let mut alike = Vec::from_iter(
+                (0..nodes.len()).filter(|at| ignores_names || self.group_of(*at).count() == 1),
+            );
+            alike.retain(|at| !nodes[*at].is_job && have_one_program(node, &nodes[*at]));
+            let mut members = alike.clone();
+            members.retain(|at| ignores_names || stem(node) == stem(&nodes[*at]));
+            if members.len() >= QUORUM_GROUP {
+                self.join(nodes, &members);
+                let names = names(nodes, &members);
+                self.guesses.push(format!(
+                    "`progress` takes {names} for replicas; if they are not, set `replicas = []`"
+                ));
+            } else if alike.len() >= QUORUM_GROUP {
+                let names = names(nodes, &alike);
+                self.guesses.push(format!(
+                    "`progress` may not be checked while one of {names} has a fault; list the `replicas`"
+                ));
+            }
         }
     }
-    Ok(groups)
+}
+
+fn names(nodes: &[Member], positions: &[usize]) -> String {
+    Vec::from_iter(positions.iter().map(|at| nodes[*at].host.name.as_str())).join(", ")
 }
 
 fn have_one_program(one: &Member, other: &Member) -> bool {
+    let script = |node: &Member| {
+        node.run.arguments.iter().find(|it| SCRIPTS.iter().any(|end| it.ends_with(end))).cloned()
+    };
     one.run.name == other.run.name
+        && script(one) == script(other)
         && one.base.as_ref().map(|it| &it.image) == other.base.as_ref().map(|it| &it.image)
 }
 

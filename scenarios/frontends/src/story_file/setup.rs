@@ -18,6 +18,7 @@ use super::member::{Announces, Member, value};
 use super::operations::weights::Weights;
 use super::operations::workload_of;
 use super::placeholders::Host;
+use super::replicas::Replicas;
 use super::schema::{self, File, Group, Mistake, forbid};
 use super::settings::{Settings, Sizes};
 use super::templates::Templates;
@@ -38,8 +39,7 @@ pub(super) struct Setup {
     pub(super) text: Vec<u8>,
     pub(super) nodes: Vec<Member>,
     pub(super) clients: Vec<Member>,
-    /// The name of the group of replicas of each node.
-    pub(super) groups: Vec<String>,
+    pub(super) replicas: Replicas,
     /// The positions of the nodes that `application` names.
     pub(super) application: Vec<usize>,
     /// Whether a program may ask for a period without faults.
@@ -155,7 +155,7 @@ impl Setup {
             timing: file.timing.switches(),
             is_strict: file.strict,
             templates: Templates::new(file, &mut nodes, &clients)?,
-            groups: super::replicas::groups(file, &nodes, storm.as_ref())?,
+            replicas: Replicas::new(file, &nodes, storm.as_ref())?,
             application: file.application.as_ref().map_or(Ok(Vec::new()), |it| positions_of(it, &nodes))?,
             may_stop_faults: nodes
                 .iter()
@@ -289,10 +289,6 @@ fn validate_node(node: &Group) -> Result<(), Mistake> {
     forbid(node.adapter.as_ref(), "`adapter` is a key of [[client]]")?;
     forbid(node.workload.as_ref(), "`workload` is a key of [[client]]")?;
     forbid(node.stdin_from.as_ref(), "`stdin-from` is a key of [[client]]")?;
-    forbid(
-        node.state.as_ref().filter(|_| node.count.is_none()),
-        "`state` compares the copies of one [[node]], so it needs `count`",
-    )?;
     validate_pace(node)
 }
 

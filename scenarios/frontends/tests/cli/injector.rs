@@ -99,7 +99,8 @@ fn replicas_may_have_their_own_tables() {
         run(&format!("{top}\n{}{rest}", tables.concat()), &stuck)
     };
     let Some(numbered) = with("", ["db1", "db2", "db3"]) else { return };
-    numbered.code(2).stdout("db2, db3 have been up");
+    numbered.code(2).stdout("db2, db3 have been up").stdout("set `replicas = []`");
+    with("", ["db1", "x", "y"]).unwrap().stdout("one of db1, x, y has a fault");
     with("replicas = [['db1', 'x', 'y']]", ["db1", "x", "y"]).unwrap().code(2).stdout("x, y have been up");
     assert!(!with("replicas = []", ["db1", "db2", "db3"]).unwrap().out.contains("have been up"));
     with("replicas = [['x', 'y'], ['x']]", ["db1", "x", "y"]).unwrap().code(64).stderr("`x` is in two lists");

@@ -18,9 +18,6 @@ use crate::{Call, History, Stage};
 /// How often the user's generator is asked for an operation that suits a probe.
 const MAX_DRAWS: usize = 200;
 
-/// The default budget for a model of the user's. It is below the checker's own, because tests are rarely optimised.
-const OWN_BUDGET: u64 = 200_000;
-
 /// The operations of a cluster test, and the check of their history.
 ///
 /// Most are built in. [`Workload::new`] takes your own model and generator, and [`Workload::custom`] needs no model.
@@ -99,10 +96,10 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
             values: Values::Small,
             reads: BTreeMap::new(),
         };
-        Workload::translated(model, generator, Op::clone, |_, reply| reply).budget(OWN_BUDGET)
+        Workload::translated(model, generator, Op::clone, |_, reply| reply)
     }
 
-    /// Sets how many states the check of your own model may explore before the run is undecided. The default is 200,000.
+    /// Sets how many states the check of your own model may explore before the run is undecided.
     pub fn budget(self, states: u64) -> Self {
         Workload { budget: Some(states), ..self }
     }

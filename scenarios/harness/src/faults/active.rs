@@ -142,6 +142,10 @@ impl ActiveEffects {
         self.outage_of(node).or(is_stalled.then_some(Kind::Stalls)).or(is_slow.then_some(Kind::SlowNodes))
     }
 
+    pub(crate) fn has_wrong_clock(&self) -> bool {
+        self.faults.borrow().values().flatten().any(|effect| matches!(effect, Effect::Clock(..)))
+    }
+
     pub(super) fn has(&self, like: Effect) -> bool {
         self.strongest(like).is_some()
     }

@@ -49,6 +49,7 @@ impl Rates {
     pub(crate) fn restrict(&mut self, weather: &Weather) {
         self.link.take_if(|_| !weather.has(Kind::Links));
         self.disks.retain(|it| weather.has(it.kind));
+        self.crash_points.retain(|it| it.prefers_rare_from.is_some() || weather.has(Kind::CrashPoints));
         self.crash_points
             .retain(|it| weather.may_repeat(if it.power { Kind::PowerLosses } else { Kind::Crashes }));
     }

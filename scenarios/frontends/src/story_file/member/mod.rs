@@ -86,7 +86,7 @@ pub(super) struct Command {
     pub(super) name: String,
     /// The program's path on the host, or `None` if it comes from `files` or a container image.
     pub(super) executable: Option<PathBuf>,
-    arguments: Vec<String>,
+    pub(super) arguments: Vec<String>,
 }
 
 /// A host name that moves between the copies of a node, and the commands that change their roles.

@@ -136,6 +136,10 @@ impl Run {
     async fn perform(self: Rc<Run>) {
         self.world.shorten_delays();
         self.world.set_timing(self.setup.timing);
+        if self.setup.progress.is_some() {
+            self.stage
+                .evidence(|evidence| self.setup.replicas.guesses.iter().for_each(|it| evidence.note(it)));
+        }
         let nodes = Node::start_all(&self);
         failover::prepare(&self, &nodes);
         let servers = Vec::from_iter(nodes.iter().map(|node| node.clone() as Rc<dyn Server>));

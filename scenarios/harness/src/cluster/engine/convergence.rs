@@ -28,7 +28,8 @@ impl Phases {
     /// Waits until the replicas of each group agree. Returns whether they do.
     pub(super) async fn converge(&self, cast: &Cast) -> bool {
         let mut failures = Vec::new();
-        for group in Cast::groups(&cast.servers).filter(|group| group[0].describes_state()) {
+        let described = Vec::from_iter(cast.servers.iter().filter(|it| it.describes_state()).cloned());
+        for group in Cast::groups(&described) {
             failures.extend(self.compare(&group).await);
         }
         let agree = failures.is_empty();

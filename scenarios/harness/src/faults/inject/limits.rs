@@ -1,6 +1,7 @@
 //! Keeps random faults within what the story tolerates.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use futures::future::join_all;
 use stormglass_sim::NodeId;
@@ -12,6 +13,9 @@ use crate::faults::active::Effect;
 use crate::faults::step::Origin;
 use crate::faults::topology::minority;
 use crate::weather::Kind;
+
+/// How long an outage after the end of the storm waits for another server to become ready.
+const LATE_READINESS: Duration = Duration::from_secs(60);
 
 impl Injector {
     /// Injects a fault, and returns when it has ended.
@@ -63,13 +67,20 @@ impl Injector {
     /// Counts a restarted server as down until it is ready. Meanwhile it may itself be struck again.
     async fn await_readiness(&self, node: NodeId) {
         let ready = self.shared.borrow().hooks.ready.clone();
-        let matters = self.max_down < self.topology.servers.len() && !self.left().is_zero();
+        let matters =
+            self.max_down < self.topology.servers.len() && (self.has_late_outages || !self.left().is_zero());
         if let Some((ready, end)) = ready.zip(self.end)
             && matters
             && !self.active.has(Effect::Unready(node))
         {
             let unready = self.active.impose(self.world, vec![Effect::Unready(node)]);
-            unready.during(before(self.until(end), ready(node))).await;
+            let limit = async {
+                self.until(end).await;
+                if self.has_late_outages && !self.shared.borrow().losses.explain(node, self.world.now()) {
+                    sleep(LATE_READINESS).await;
+                }
+            };
+            unready.during(before(limit, ready(node))).await;
         }
     }
 

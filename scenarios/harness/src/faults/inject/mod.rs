@@ -54,6 +54,8 @@ pub(crate) struct Injector {
     script: Option<usize>,
     /// Whether the storm's time stands still while the check `progress` waits.
     waits_for_progress: bool,
+    /// Whether servers may still be stopped after the end.
+    has_late_outages: bool,
     /// The number of writes that were acknowledged before the storm.
     earlier_writes: u64,
     /// The ranking of each `Roles` so far, by its random number.
@@ -129,6 +131,7 @@ impl Injector {
             decides: false,
             script: None,
             waits_for_progress: false,
+            has_late_outages: false,
             earlier_writes: shared.borrow().progress.writes,
             rankings: RefCell::default(),
             leader: Cell::default(),
@@ -148,8 +151,11 @@ impl Injector {
             self.max_down = weather.max_down;
             self.end = Some(script.lasts);
             self.past.get_mut().spared_files = weather.spared_files;
-            // Lost messages and failing disks may stop a correct majority for as long as they last.
-            self.waits_for_progress = script.rates.link.is_none() && script.rates.disks.is_empty();
+            // Lost messages, failing disks and wrong clocks may stop a correct majority for as long as they last.
+            self.waits_for_progress = script.rates.link.is_none()
+                && script.rates.disks.is_empty()
+                && !(weather.has(Kind::Clocks) && planners.iter().any(|it| it.is_periodic()));
+            self.has_late_outages = weather.has(Kind::Upgrades) || weather.final_outage.is_some();
         }
         if !script.strategies.is_empty() {
             let scripts = &mut self.shared.borrow_mut().record.scripts;

@@ -73,7 +73,7 @@ impl Server for Node {
     fn group(&self) -> &str {
         let setup = &self.run.setup;
         let position = setup.nodes.iter().position(|node| node.host.name == self.member.host.name);
-        position.map_or(&self.member.host.group, |at| &setup.groups[at])
+        position.map_or(&self.member.host.group, |at| &setup.replicas.groups[at])
     }
 
     fn ready(&self) -> LocalBoxFuture<'_, ()> {
