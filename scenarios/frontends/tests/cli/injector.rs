@@ -11,6 +11,7 @@ use crate::phases::SET;
 use crate::shell::call;
 
 pub(crate) const TESTS: &[Test] = &[
+    ("injector::stored_steps_and_scripts_are_followed", stored_steps_and_scripts_are_followed),
     ("injector::a_finding_replays_under_other_weights", a_finding_replays_under_other_weights),
     ("injector::a_printed_sequence_gives_the_same_faults", a_printed_sequence_gives_the_same_faults),
     (
@@ -140,4 +141,17 @@ fn some_seeds_read_the_clock_slowly() {
     let Some(folder) = story("[[client]]\nname = 'c'\nrun = ['bash', 'c.sh']", script) else { return };
     let result = json(folder.path(), "fuzz s.toml --from 0 --seeds 16 -j1");
     assert!((2..14).contains(&result["stories"][0]["safety_violated"].as_u64().unwrap()), "{result}");
+}
+
+fn stored_steps_and_scripts_are_followed() {
+    let Some(folder) = story(&format!("{NODES}{FAILING_AUDIT}[faults]\nstorm = '1s'"), IDLE) else { return };
+    let times = |run: &Value| {
+        let steps = run["steps"].as_array().unwrap().iter();
+        Vec::from_iter(steps.map(|it| ["kind", "at_ns", "end_ns", "targets"].map(|key| it[key].clone())))
+    };
+    for sample in [include_str!("samples/format-6-steps.json"), include_str!("samples/format-7.json")] {
+        fs::write(folder.path().join("f.json"), sample).unwrap();
+        let stored: Value = serde_json::from_str(sample).unwrap();
+        assert_eq!(times(&json(folder.path(), "replay f.json")), times(&stored["expected"]));
+    }
 }

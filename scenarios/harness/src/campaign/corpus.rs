@@ -137,14 +137,7 @@ impl Corpus {
                 }
             }
             if may_be_stale(finding) {
-                let Attachments { reproduction, programs, .. } = Attachments::read(path);
-                let mut answer = verify(finding, &reproduction, None, pool, SEARCH_TIME, &drop)?;
-                if finding.is_planned_anew()
-                    && programs.is_some()
-                    && programs.as_ref() == stories.hashes(&finding.story)
-                {
-                    answer = answer.without_change();
-                }
+                let answer = search_around(finding, path, stories, pool)?;
                 print_note(format!("{}: {answer}", path.display()));
                 if let Answer::Undecided { .. } | Answer::Unchanged { .. } = answer {
                     undecided += 1;
@@ -185,6 +178,19 @@ impl Corpus {
     }
 }
 
+/// Makes the tries for a finding whose replay has passed.
+fn search_around(
+    finding: &Finding,
+    path: &Path,
+    stories: &Catalog,
+    pool: &mut Pool,
+) -> Result<Answer, CommandError> {
+    let Attachments { reproduction, programs, .. } = Attachments::read(path);
+    let answer = verify(finding, &reproduction, None, pool, SEARCH_TIME, &drop)?;
+    let is_unchanged = programs.is_some() && programs.as_ref() == stories.hashes(&finding.story);
+    Ok(if finding.is_planned_anew() && is_unchanged { answer.without_change() } else { answer })
+}
+
 /// Makes the runs of a finding continue after the failures that are known now, except its own. If
 /// only some of its own are known, it stands for the others.
 pub(crate) fn tolerate(finding: &mut Finding, known: &Known) {
@@ -206,7 +212,7 @@ fn may_be_stale(finding: &Finding) -> bool {
 }
 
 /// Returns whether two names mean the same story, however the path of a story file is spelled.
-pub(super) fn is_same_story(one: &str, other: &str) -> bool {
+pub(crate) fn is_same_story(one: &str, other: &str) -> bool {
     let file = |name| std::fs::canonicalize(name).ok().filter(|_| names_story_file(name));
     one.trim_start_matches("./") == other.trim_start_matches("./")
         || file(one).is_some_and(|one| Some(one) == file(other))

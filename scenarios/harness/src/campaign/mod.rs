@@ -70,7 +70,7 @@ use crate::support::error::CommandError;
 pub(crate) use budget::Meter;
 pub use budget::TimeBudget;
 use corpus::Corpus;
-pub(crate) use corpus::{SEARCH_TIME, story_near, tolerate, unused_streams};
+pub(crate) use corpus::{SEARCH_TIME, is_same_story, story_near, tolerate, unused_streams};
 pub(crate) use finding::{Attachments, Finding, file_name, read_finding};
 pub(crate) use job_array::shard_of_environment;
 pub(crate) use known::Known;

@@ -73,10 +73,7 @@ impl Replay {
             None => Path::new("findings").join(format!("{}.trace.jsonl", unit.name())),
         };
         let trace = output_or(self.trace, default, FileKind::Trace)?;
-        if let Some(folder) = trace.parent() {
-            std::fs::create_dir_all(folder)
-                .map_err(|error| CommandError::usage(format!("{}: {error}", folder.display())))?;
-        }
+        trace.parent().map_or(Ok(()), create_folder)?;
         let summary = file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
         let comparison = Comparison::new(self.html.is_some())?;
         let recording = comparison.recording(&unit);
@@ -91,9 +88,7 @@ impl Replay {
         }
         let replay = if file.is_some() { self.run.what } else { outcome.reference() };
         let verification = match &file {
-            Some((path, finding))
-                if self.search.is_wanted() && needs_search(path, finding, &source, &outcome) =>
-            {
+            Some((path, finding)) if self.search.is_wanted() && needs_search(finding, &source, &outcome) => {
                 Some(self.search.run(stories, path, finding, &source, self.workers)?)
             }
             _ => None,
@@ -139,9 +134,14 @@ impl Replay {
     }
 }
 
+fn create_folder(folder: &Path) -> Result<(), CommandError> {
+    std::fs::create_dir_all(folder)
+        .map_err(|error| CommandError::usage(format!("{}: {error}", folder.display())))
+}
+
 /// Returns whether to try runs similar to the finding: the replay did not reproduce its failure,
 /// and the program may have changed since.
-fn needs_search(path: &Path, finding: &Finding, source: &Source, outcome: &RunResult) -> bool {
+fn needs_search(finding: &Finding, source: &Source, outcome: &RunResult) -> bool {
     // Unless the replay uses recorded inputs, assume that executables or the files they read have
     // changed, since not all changes can be detected.
     let may_have_changed = source.manifest.is_none() && finding.profile() != Profile::Linked;
@@ -149,7 +149,6 @@ fn needs_search(path: &Path, finding: &Finding, source: &Source, outcome: &RunRe
         && finding.is_of_bug()
         && !finding.is_repeated_by(outcome)
         && outcome.verdict != Verdict::Broken
-        && removed_schedule(path, finding).is_none()
 }
 
 /// Prints how a replay differs from its finding, and returns the exit code.

@@ -193,21 +193,18 @@ impl Shrink {
             if let Some(on_ext4) = on_ext4 {
                 print_line(&format!("  {on_ext4}"))?;
             }
-            let remaining = match (
-                shrunk.minimal == Minimal::Everything,
-                shrunk.minimal >= Minimal::Operations,
-            ) {
-                (true, _) => "none of these can be removed",
-                (false, _) if effort.is_costly && shrunk.minimal >= Minimal::Faults => {
+            let remaining = match shrunk.minimal {
+                Minimal::Everything => "none of these can be removed",
+                Minimal::Faults | Minimal::Operations if effort.is_costly => {
                     "the failure did not recur in any run that lacked one of these faults"
                 }
-                (false, _) if effort.time != TimeBudget::UNLIMITED => {
+                _ if effort.time != TimeBudget::UNLIMITED => {
                     "fewer may be enough: shrink the result again, or give more --time"
                 }
-                (false, true) => {
+                Minimal::Operations => {
                     "no fault and no step can be removed; for the rest the budget was too small, try a larger --budget"
                 }
-                (false, false) => "the budget was too small, try a larger --budget",
+                _ => "the budget was too small, try a larger --budget",
             };
             print_line(&format!("  {} runs; {remaining}", shrunk.runs))?;
             print_limit(shrunk.ended_by)?;

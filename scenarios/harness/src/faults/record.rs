@@ -112,6 +112,8 @@ pub(super) struct Awaited {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Injected {
     pub(crate) kind: Kind,
+    #[serde(default)]
+    pub(crate) storm_began_ns: u64,
     /// The time since the storm began.
     pub(crate) at_ns: u64,
     pub(crate) lasts_ns: u64,
@@ -132,7 +134,7 @@ pub(crate) struct Struck {
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) from: Vec<String>,
     #[serde(skip_serializing_if = "is_default")]
-    pub(super) one_way: bool,
+    pub(crate) one_way: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub(super) command: Option<String>,
     /// The text of the log line at which the fault struck.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::{NodeId, World};
 
-use crate::support::json::{is_default, nanos};
+use crate::support::json::{bits, is_default, nanos};
 use crate::weather::{Kind, Rates, Setting, Shape};
 
 /// All that the planners of one storm have decided.
@@ -72,6 +72,8 @@ pub(super) enum Pattern {
     /// A log line that differs from this one only in numbers and dates.
     Line(String),
     /// An event with this `Event::shape`.
+    Like(#[serde(with = "bits")] u64),
+    /// The same, as the released JSON of a result's `steps` has it.
     Shape(u64),
     /// The beginning of any sync.
     Sync,
@@ -85,6 +87,7 @@ pub(super) enum Pattern {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Choice {
     pub(super) source: Source,
+    #[serde(with = "bits")]
     pub(super) salt: u64,
     /// The percentage for a shape that is new in this storm. Its `n`th event has an `n`th of that.
     pub(super) if_new: u64,
@@ -118,6 +121,7 @@ pub(crate) struct Fault {
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) label: Option<usize>,
     /// The source of its details, such as the bit that flips.
+    #[serde(with = "bits")]
     pub(super) random: u64,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) origin: Origin,
@@ -176,6 +180,7 @@ pub(super) enum Whom {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Roles {
     /// The number that shuffles them.
+    #[serde(with = "bits")]
     pub(super) random: u64,
     /// Whether the leader comes first.
     pub(super) is_aimed: bool,

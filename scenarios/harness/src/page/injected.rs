@@ -3,28 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Deserialize;
-use serde_json::json;
-
 use super::cuts::{losses, most_affected};
 use super::spans::{Outage, Span, What};
 use super::trace::{Kind, Trace};
+use crate::faults::Injected;
 use crate::outcome::RunResult;
 use crate::weather::Kind as FaultKind;
-
-/// An entry of a result's `faults`. Its time counts from the start of the storm.
-#[derive(Deserialize)]
-struct Recorded {
-    kind: FaultKind,
-    at_ns: u64,
-    lasts_ns: u64,
-    nodes: Vec<String>,
-    /// The other side, unless `nodes` is a role.
-    #[serde(default)]
-    from: Vec<String>,
-    #[serde(default)]
-    one_way: bool,
-}
 
 /// The events between which one direction of a link was cut.
 struct CutLink {
@@ -42,22 +26,12 @@ pub(super) struct Partitions {
 
 #[derive(Default)]
 pub(super) struct Record {
-    faults: Vec<Recorded>,
-    storm_began: u64,
+    faults: Vec<Injected>,
 }
 
 impl Record {
-    pub(super) fn of(trace: &Trace<'_>, outcome: Option<&RunResult>) -> Record {
-        let faults: Vec<Recorded> =
-            serde_json::from_value(json!(outcome.map(|it| &it.faults))).unwrap_or_default();
-        let changes = trace
-            .events
-            .iter()
-            .filter(|it| matches!(it.kind, Kind::Link | Kind::Node | Kind::Note | Kind::Clock));
-        let changes = BTreeSet::from_iter(changes.map(|it| it.at));
-        start_of_storm(trace, &faults, &changes)
-            .map(|storm_began| Record { faults, storm_began })
-            .unwrap_or_default()
+    pub(super) fn of(outcome: Option<&RunResult>) -> Record {
+        Record { faults: outcome.map(|it| it.faults.clone()).unwrap_or_default() }
     }
 
     /// Gives a name and an end to the faults of which the trace has only a note.
@@ -68,7 +42,7 @@ impl Record {
             let own = self
                 .faults
                 .iter()
-                .filter(|it| self.storm_began + it.at_ns == at && it.nodes.iter().any(may_name));
+                .filter(|it| it.storm_began_ns + it.at_ns == at && it.struck.nodes.iter().any(may_name));
             if let [fault] = Vec::from_iter(own)[..]
                 && fault.lasts_ns > 0
                 && !fault.kind.is_instant()
@@ -83,20 +57,20 @@ impl Record {
         let (links, mut found) = (cut_links(trace), Partitions::default());
         let at = |event: usize| trace.events[event].at;
         for fault in self.faults.iter().filter(|fault| fault.kind == FaultKind::Partitions) {
-            let from = self.storm_began + fault.at_ns;
+            let from = fault.storm_began_ns + fault.at_ns;
             let until = from.saturating_add(fault.lasts_ns);
             let lasting = links
                 .iter()
                 .filter(|it| at(it.first) <= from && it.last.is_none_or(|last| at(last) >= until));
-            let mut sides = [&fault.nodes, &fault.from]
+            let mut sides = [&fault.struck.nodes, &fault.struck.from]
                 .map(|side| Vec::from_iter(side.iter().filter_map(|it| trace.node(it))));
-            if fault.from.is_empty() {
+            if fault.struck.from.is_empty() {
                 let new = Vec::from_iter(lasting.clone().filter(|it| at(it.first) == from).map(|it| it.ends));
                 sides = [Vec::from_iter(most_affected(&new)), Vec::from_iter(0..trace.nodes.len())];
             }
             let crosses = |one, other| sides[0].contains(&one) && sides[1].contains(&other);
             let own = Vec::from_iter(lasting.filter(|it| {
-                crosses(it.ends.0, it.ends.1) || !fault.one_way && crosses(it.ends.1, it.ends.0)
+                crosses(it.ends.0, it.ends.1) || !fault.struck.one_way && crosses(it.ends.1, it.ends.0)
             }));
             found.events.extend(own.iter().flat_map(|it| [it.first].into_iter().chain(it.last)));
             let Some(first) =
@@ -122,18 +96,6 @@ impl Record {
 
 fn event_at(trace: &Trace<'_>, time: u64) -> Option<usize> {
     Some(trace.events.partition_point(|it| it.at < time)).filter(|it| *it < trace.events.len())
-}
-
-/// Returns the start with which the most faults begin and end at one of the `changes`.
-fn start_of_storm(trace: &Trace<'_>, faults: &[Recorded], changes: &BTreeSet<u64>) -> Option<u64> {
-    let times = Vec::from_iter(
-        faults.iter().take(100).flat_map(|it| [it.at_ns, it.at_ns.saturating_add(it.lasts_ns)]),
-    );
-    let matches =
-        |start: &u64| times.iter().filter(|time| changes.contains(&start.saturating_add(**time))).count();
-    // A storm begins with a note of the test.
-    let notes = trace.events.iter().rev().filter(|it| it.kind == Kind::Note && it.node == 0);
-    notes.map(|it| it.at).max_by_key(matches)
 }
 
 fn cut_links(trace: &Trace<'_>) -> Vec<CutLink> {

@@ -86,7 +86,7 @@ impl Span {
 
 /// Returns all spans of a run, in the order in which they began.
 pub(super) fn spans(trace: &Trace<'_>, outcome: Option<&RunResult>) -> Vec<Span> {
-    let record = Record::of(trace, outcome);
+    let record = Record::of(outcome);
     let recorded = record.partitions(trace);
     let mut reader = Reader { trace, spans: Vec::new(), open: BTreeMap::new(), names: Vec::new() };
     let mut cuts = Cuts::default();

@@ -19,3 +19,17 @@ pub(crate) mod nanos {
         u64::deserialize(from).map(Duration::from_nanos)
     }
 }
+
+/// Stores 64 bits as a hexadecimal string: many JSON tools round numbers above 2^53.
+pub(crate) mod bits {
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    pub(crate) fn serialize<S: Serializer>(bits: &u64, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_str(&format_args!("{bits:x}"))
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
+        u64::from_str_radix(&String::deserialize(from)?, 16).map_err(D::Error::custom)
+    }
+}

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
 use super::{Cast, Phases, Server};
@@ -58,32 +59,14 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
         if waited < limit && !is_suspicious || running.is_empty() {
             continue;
         }
-        // For each node, a group around it in which all reach each other.
-        let mut groups = (0..working.len()).map(|first| {
-            working[first..].iter().chain(&working[..first]).fold(
-                Vec::<&Rc<dyn Server>>::new(),
-                |mut group, node| {
-                    group.extend(
-                        group.iter().all(|other| are_connected(node.id(), other.id())).then_some(*node),
-                    );
-                    group
-                },
-            )
-        });
-        let has_majorities = |group: &Vec<&Rc<dyn Server>>| {
-            Cast::groups(&nodes).all(|table| {
-                let present = table.iter().filter(|node| group.iter().any(|it| it.id() == node.id()));
-                is_majority(present.count(), table.len())
-            })
-        };
-        let Some(group) = groups.find(has_majorities) else { continue };
+        let Some(group) = connected_majority(&nodes, &working, &are_connected) else { continue };
         if waited < limit {
             stage.shared(|storm| {
                 storm.progress.is_stalled = true;
                 storm.progress.stalled_for += INTERVAL;
             });
         } else {
-            let names = Vec::from_iter(group.iter().map(|node| world.name(node.id()))).join(", ");
+            let names = Vec::from_iter(group.iter().map(|node| world.name(*node))).join(", ");
             let waiting = Vec::from_iter(running.iter().map(|client| client.name.clone()));
             let witness = format!(
                 "no write was acknowledged for {}, although {names} have been up and connected since {}{}",
@@ -94,4 +77,26 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
             return stage.stall_now("a connected majority acknowledges a write", witness, &waiting);
         }
     }
+}
+
+/// Returns working servers that all reach each other, and are a majority of each group of replicas.
+fn connected_majority(
+    all: &[Rc<dyn Server>],
+    working: &[&Rc<dyn Server>],
+    are_connected: &dyn Fn(NodeId, NodeId) -> bool,
+) -> Option<Vec<NodeId>> {
+    let around = |first: usize| {
+        let mut connected = Vec::new();
+        for node in working[first..].iter().chain(&working[..first]).map(|it| it.id()) {
+            if connected.iter().all(|other| are_connected(node, *other)) {
+                connected.push(node);
+            }
+        }
+        connected
+    };
+    (0..working.len()).map(around).find(|connected| {
+        Cast::groups(all).all(|group| {
+            is_majority(group.iter().filter(|it| connected.contains(&it.id())).count(), group.len())
+        })
+    })
 }

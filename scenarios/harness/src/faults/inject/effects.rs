@@ -148,12 +148,8 @@ impl Injector {
             Kind::SlowNodes => {
                 // From 25 ms to 1.6 s.
                 let delay = Duration::from_millis(25 << (random % 7));
-                let at_most = if due.end.is_some() { "at most " } else { "" };
-                self.mark(
-                    due,
-                    node,
-                    &format!("its messages and syncs take {} for {at_most}{}", span(delay), span(left)),
-                );
+                let lasts = if due.end.is_some() { String::new() } else { format!(" for {}", span(left)) };
+                self.mark(due, node, &format!("its messages and syncs take {}{lasts}", span(delay)));
                 let others = self.topology.nodes().into_iter().chain(self.topology.exempt.clone());
                 let links = others.filter(|it| *it != node).flat_map(|other| [[node, other], [other, node]]);
                 links

@@ -71,6 +71,7 @@ impl Injector {
         };
         let part = |struck| Injected {
             kind,
+            storm_began_ns: self.began.as_nanos() as u64,
             at_ns: (world.now() - self.began).as_nanos() as u64,
             lasts_ns: lasts.as_nanos() as u64,
             struck,

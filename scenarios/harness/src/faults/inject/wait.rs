@@ -91,7 +91,7 @@ impl Injector {
             }
             Pattern::Any(_) => {
                 let aim = Aim::at(self.world, event.map(|it| it.node).as_slice());
-                Some(Wait { event: event.map(|it| Pattern::Shape(it.shape)), aim, ..wait })
+                Some(Wait { event: event.map(|it| Pattern::Like(it.shape)), aim, ..wait })
             }
             _ => None,
         }
@@ -142,7 +142,8 @@ impl Injector {
                     tried.borrow_mut().insert((event.node, event.shape))
                         && past.chooses(choice, event, servers)
                 }
-                _ => pattern == Pattern::Shape(event.shape),
+                (Pattern::Like(shape) | Pattern::Shape(shape), _) => *shape == event.shape,
+                _ => false,
             }
         };
         let occurrence = track.occurrence.insert(next_event_down_to(level, Box::new(matches)).await);

@@ -12,7 +12,7 @@ use stormglass_sim::NodeId;
 use super::Plan;
 use crate::faults::planner::{Planner, View};
 use crate::faults::record::{Applied, Position, TOLERANCE, Waited};
-use crate::faults::step::{Aim, Fault, Step, Wait};
+use crate::faults::step::{Aim, Fault, Pattern, Step, Wait};
 
 /// A change of the times of faults.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -143,7 +143,11 @@ impl Planner for Repeat {
             Part::Await(Waited { from, event: Some(awaited), to }) => steps.push(Step::Wait(Wait {
                 writes: None,
                 aim: Aim::at(view.world, &nodes(&[awaited.server])),
-                event: Some(awaited.like),
+                event: Some(if let Pattern::Shape(shape) = awaited.like {
+                    Pattern::Like(shape)
+                } else {
+                    awaited.like
+                }),
                 timeout: to.at.saturating_sub(from.at) + TOLERANCE,
             })),
             Part::Await(Waited { from, to, .. }) if from.writes.is_some() && from == to => {}
