@@ -83,6 +83,8 @@ pub use fault::Fault;
 pub use history::{Called, History, Operation, Returned};
 #[doc(hidden)]
 pub use lost::{describe_lost_writes, lost_writes};
+#[doc(hidden)]
+pub use model::LineFormat;
 pub use model::{Model, Next, Phrase, Seen};
 pub use path::Path;
 #[doc(hidden)]

@@ -136,6 +136,11 @@ impl Model for AnyModel {
     type Input = Input;
     type Output = Output;
 
+    /// Its histories come from files, so none is exported.
+    fn line_format(&self) -> Option<stormglass_checker::LineFormat<Self>> {
+        None
+    }
+
     fn init(&self) -> State {
         self.first()
     }

@@ -48,8 +48,10 @@ impl Settings {
         text: &'a str,
         reading: Reading<'_>,
     ) -> Result<Settings, Mistake> {
-        let table =
-            document.get("settings").and_then(|it| it.get_ref().as_table()).cloned().unwrap_or_default();
+        // Without the table, such a placeholder is ordinary text.
+        let Some(table) = document.get("settings").and_then(|it| it.get_ref().as_table()).cloned() else {
+            return Ok(Settings::default());
+        };
         let mut walk =
             Walk { table: &table, text, reading, settings: Settings::default(), used: BTreeSet::new() };
         for (name, list) in &table {

@@ -132,9 +132,6 @@ impl Setup {
                 "`progress` needs nodes, and `kinds` without `links`, which may lose any message",
             )?;
         }
-        let parsed = |given: &Spanned<toml::Value>, parse: fn(&str) -> Result<Duration, String>| {
-            parse(&text_of(given.get_ref())).map_err(|why| Mistake::at(given, why))
-        };
         let check = check(file, folder)?;
         Ok(Setup {
             name: name.to_owned(),
@@ -166,6 +163,13 @@ impl Setup {
             storm,
         })
     }
+}
+
+fn parsed(
+    given: &Spanned<toml::Value>,
+    parse: fn(&str) -> Result<Duration, String>,
+) -> Result<Duration, Mistake> {
+    parse(&text_of(given.get_ref())).map_err(|why| Mistake::at(given, why))
 }
 
 pub(super) const PROGRESS: &str = "progress";

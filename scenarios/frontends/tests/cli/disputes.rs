@@ -103,7 +103,8 @@ fn the_trail_says_what_removed_a_copy() {
 fn a_power_loss_drops_an_unsynced_copy() {
     let Some(folder) = store("skips-syncs", &CRASH.replace("crashes", "power-losses"), SET) else { return };
     let run = |seed| {
-        call(folder.path(), &format!("replay s.toml:{seed}")).stdout("no durable copy found; unsynced on db")
+        call(folder.path(), &format!("replay s.toml:{seed}"))
+            .stdout("no durable copy found; not yet durable on db")
     };
     assert!((1..20).map(run).any(|ran| ran.out.contains("db] the power loss drops the unsynced v")));
 }

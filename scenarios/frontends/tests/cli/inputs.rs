@@ -91,7 +91,7 @@ fn settings_are_drawn_and_shrunk() {
 fn mistakes_are_named() {
     let adapter = "run = 'true'\n[[client]]\nname = 'c'\nadapter = 'true'\n[workload]\nsupports = ['scan']\n";
     for (rest, expected) in [
-        ("run = ['true', '{setting a}']", "s.toml:3: the setting `a` needs a list"),
+        ("run = ['true', '{setting a}']\n[settings]", "s.toml:3: the setting `a` needs a list"),
         ("run = ['true', '{setting siez}']\n[settings]\nsize = [1]", "did you mean `size`?"),
         ("run = 'true'\n[settings]\na = [1]", "s.toml:5: nothing uses {setting a}"),
         ("run = 'true'\n[settings]\na = []", "a setting is a list"),

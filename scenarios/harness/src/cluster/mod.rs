@@ -263,6 +263,7 @@ impl<A> Cluster<A> {
         self,
         state: impl AsyncFn(u64) -> Result<T, OpError> + 'static,
     ) -> Self {
+        assert!(size_of::<T>() > 0, "the function of `converges` must return the state of its server");
         // The texts must be equal exactly if the states are, although equal hash maps print differently.
         let seen = RefCell::new(Vec::new());
         let describe = on_server(async move |server| {

@@ -69,6 +69,11 @@ pub(super) trait Check<Op, Reply> {
         false
     }
 
+    /// Returns whether `stormglass check` can repeat the check from an export.
+    fn can_export(&self) -> bool {
+        false
+    }
+
     /// Returns the failures, or `None` if the check needs a complete history.
     fn check(&self, stage: &Stage, history: &[Record<Op, Reply>], progress: Progress)
     -> Option<Vec<Failure>>;
@@ -110,7 +115,13 @@ impl<Op: 'static, Reply: 'static> Records<Op, Reply> {
         });
         let (checked, waited) = (records.clone(), Rc::downgrade(&records));
         stage.add_final_check(move || {
-            checked.failures.take().unwrap_or_else(|| checked.run_check(checked.tally.borrow().is_complete()))
+            // An export captures the history while it is checked.
+            let is_exported = checked.check.can_export() && checked.stage.wants_history();
+            checked
+                .failures
+                .take()
+                .filter(|_| !is_exported)
+                .unwrap_or_else(|| checked.run_check(checked.tally.borrow().is_complete()))
         });
         stage.describe_wait(move |client| waited.upgrade()?.describe_wait(client));
         records

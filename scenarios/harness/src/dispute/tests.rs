@@ -27,6 +27,7 @@ fn the_disputed_value_comes_with_its_write_and_its_first_wrong_read() {
         ("add 1, refused 2, read 1 2", &[1, 2], "2", Some(1), 2),
         ("add 1, add 2, read 1 2 2", &[2], "2", Some(1), 2),
         ("add 1, read 1 9", &[1], "9", None, 1),
+        ("put 1, append 2, append 3, get 12", &[0, 2, 3], "3", Some(2), 3),
         ("put 1, put 2, put 3, get 3, get 2", &[1, 2, 4], "3", Some(2), 4),
     ] {
         let found = dispute(history, named).disputed.unwrap();

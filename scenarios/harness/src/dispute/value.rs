@@ -80,6 +80,8 @@ struct Read<'a> {
     operation: usize,
     entry: &'a Entry<'a>,
     seen: &'a Seen<'a>,
+    /// The value of the put with which its text begins, if the key also has appends.
+    base: Option<&'a str>,
 }
 
 #[derive(Default)]
@@ -117,7 +119,7 @@ impl<'a> Keys<'a> {
         Some(Disputed {
             value: best.value.to_owned(),
             key: best.key.map(str::to_owned),
-            is_distinctive: is_recognisable(best.value) && similar.count() <= 1,
+            is_distinctive: is_recognisable(best.value) && best.write.is_some() && similar.count() <= 1,
             write: best.write.map(|write| key.writes[write].operation),
             since: best.since,
             reads: key.readings(&best, &examined),
@@ -148,6 +150,7 @@ impl<'a> Read<'a> {
     fn occurrences(&self, value: &str, is_suffix: bool) -> usize {
         match self.seen {
             Seen::Value(text) if is_suffix => text.matches(value).count(),
+            _ if self.base == Some(value) && !value.is_empty() => 1,
             _ => self.values().filter(|it| *it == value).count(),
         }
     }
@@ -179,7 +182,7 @@ impl<'a> Read<'a> {
 impl<'a> Key<'a> {
     fn add(&mut self, operation: usize, entry: &'a Entry<'a>, effect: &'a Effect<'a>) {
         match effect {
-            Effect::Read(seen) => self.reads.push(Read { operation, entry, seen }),
+            Effect::Read(seen) => self.reads.push(Read { operation, entry, seen, base: None }),
             Effect::Remove(element) => self.removed.push(element),
             Effect::Put(value) | Effect::Add(value) => {
                 let is_put = matches!(effect, Effect::Put(_));
@@ -199,7 +202,14 @@ impl<'a> Key<'a> {
 
     fn note_first_reads(&mut self) {
         self.reads.order_by_key(|read| read.entry.end);
-        for read in &self.reads {
+        let has_appends = self.writes.iter().any(|write| !write.is_put);
+        for read in &mut self.reads {
+            if let Seen::Value(text) = read.seen
+                && has_appends
+            {
+                let puts = self.writes.iter().filter(|it| it.is_put && text.starts_with(it.value));
+                read.base = Some(puts.map(|it| it.value).max_by_key(|it| it.len()).unwrap_or_default());
+            }
             for sources in
                 read.values().filter_map(|value| self.sources.get(value)).filter(|it| it.len() == 1)
             {
@@ -228,6 +238,7 @@ impl<'a> Key<'a> {
                 && Some(put.entry.call) < read.entry.end
         };
         let is_replaced = match read.seen {
+            _ if read.base.is_some() => read.base.iter().flat_map(|it| self.writes_of(it)).any(may_replace),
             Seen::Value(value) if self.sources.contains_key(&**value) || value.is_empty() => {
                 self.writes_of(value).any(may_replace)
             }
@@ -260,9 +271,11 @@ impl<'a> Key<'a> {
             let is_named =
                 is_written || self.sources[write.value].len() == 1 && reads.iter().any(|it| it.has(write));
             let is_missed = reads.iter().any(|read| self.misses(read, write));
+            // A short suffix may also occur inside another value.
+            let is_suffix = !write.is_put && is_recognisable(write.value);
             let reason = if reads
                 .iter()
-                .any(|it| it.occurrences(write.value, false) > self.possible_writes(write.value))
+                .any(|it| it.occurrences(write.value, is_suffix) > self.possible_writes(write.value))
             {
                 Reason::Surplus
             } else if is_missed {

@@ -9,7 +9,7 @@ use stormglass_checker::Sort;
 use super::summary::{acceptance, threshold};
 use super::tested::{coverage_lines, tested_lines};
 use super::title;
-use crate::campaign::{CampaignResult, FailureReport, StoryTally};
+use crate::campaign::{CampaignResult, FailureReport, StoryTally, is_same_story};
 use crate::outcome::{Tolerance, Verdict};
 
 pub(crate) struct Overview<'a> {
@@ -56,7 +56,7 @@ impl<'a> Overview<'a> {
         let story = |tally| {
             let mut story = StoryOverview::new(tally, folder);
             if let Some(earlier) = earlier {
-                story.compare(earlier.stories.iter().find(|it| it.story == story.tally.story));
+                story.compare(earlier.stories.iter().find(|it| is_same_story(&it.story, &story.tally.story)));
             }
             story
         };
@@ -99,6 +99,17 @@ impl<'a> StoryOverview<'a> {
             };
             failure.status = Some(status);
             failure.facts.push(fact);
+        }
+        if self.tally.tested_runs() == 0 {
+            let untested =
+                |it: &FailureReport<'_>| format!("not tested again: {}", title(it.failure, it.outcome));
+            self.tested.extend(
+                reports
+                    .iter()
+                    .filter(|then| !self.failures.iter().any(|now| recurs(then, now)))
+                    .map(untested),
+            );
+            return;
         }
         for report in reports.into_iter().filter(|then| !self.failures.iter().any(|now| recurs(then, now))) {
             let mut fact = format!("id {}, earlier in {}", report.failure.identity.id(), rate(&report, runs));

@@ -130,7 +130,9 @@ fn labelled_claim(violation: &Violation) -> String {
 
 /// Returns the line with the settings that a run has drawn, if it has any.
 fn settings(outcome: &RunResult) -> Option<String> {
-    let settings = Vec::from_iter(outcome.settings.iter().map(|(name, value)| format!("{name} = {value}")));
+    let settings = Vec::from_iter(
+        outcome.settings.iter().map(|(name, value)| format!("{name} = {value}").replace('\n', "\\n")),
+    );
     (!settings.is_empty()).then(|| format!("settings: {}", settings.join(", ")))
 }
 

@@ -12,8 +12,12 @@ impl Stage {
     /// Keeps the file for `--history`, if that is wanted.
     #[doc(hidden)]
     pub fn keep_history(&self, file: impl FnOnce() -> String) {
-        let is_wanted = self.record.borrow().wants_history;
-        self.record.borrow_mut().history = is_wanted.then(file);
+        let history = self.wants_history().then(file);
+        self.record.borrow_mut().history = history;
+    }
+
+    pub(crate) fn wants_history(&self) -> bool {
+        self.record.borrow().wants_history
     }
 
     #[doc(hidden)]

@@ -175,6 +175,10 @@ impl Check<StoreOp, StoreReply> for Kv {
         }
     }
 
+    fn can_export(&self) -> bool {
+        true
+    }
+
     fn check(&self, stage: &Stage, history: &[StoreRecord], _: Progress) -> Option<Vec<Failure>> {
         let keys = BTreeSet::from_iter(history.iter().filter_map(|record| key_of(&record.op)));
         let parts =

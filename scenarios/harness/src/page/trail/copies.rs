@@ -89,7 +89,7 @@ impl<'a> Copies<'a> {
             1 => format!("1 durable copy found, on {}", durable[0]),
             count => format!("{count} durable copies found, on {}", list(&durable)),
         };
-        text.extend((!volatile.is_empty()).then(|| format!("; unsynced on {}", list(&volatile))));
+        text.extend((!volatile.is_empty()).then(|| format!("; not yet durable on {}", list(&volatile))));
         text.extend(
             (!received.is_empty()).then(|| format!("; received but found in no file on {}", list(&received))),
         );

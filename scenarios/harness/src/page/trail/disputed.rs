@@ -273,7 +273,7 @@ impl<'a> Scene<'a> {
 
 /// Says which half of the trail is missing, and why.
 fn note(dispute: &Dispute, copies: &Copies<'_>, name: &str, profile: Option<Profile>) -> Option<String> {
-    if !dispute.disputed.as_ref()?.is_distinctive {
+    if !dispute.disputed.as_ref().filter(|it| it.write.is_some())?.is_distinctive {
         let setting = match profile? {
             Profile::Cluster => "values = \"distinctive\" in [workload]",
             Profile::Linked | Profile::Executables => "Workload::distinctive_values()",
