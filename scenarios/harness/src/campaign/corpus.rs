@@ -188,7 +188,7 @@ fn search_around(
     let Attachments { reproduction, programs, .. } = Attachments::read(path);
     let answer = verify(finding, &reproduction, None, pool, SEARCH_TIME, &drop)?;
     let is_unchanged = programs.is_some() && programs.as_ref() == stories.hashes(&finding.story);
-    Ok(if finding.is_planned_anew() && is_unchanged { answer.without_change() } else { answer })
+    Ok(if finding.lacks_scripts() && is_unchanged { answer.without_change() } else { answer })
 }
 
 /// Makes the runs of a finding continue after the failures that are known now, except its own. If

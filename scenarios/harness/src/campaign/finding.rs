@@ -148,7 +148,7 @@ impl Finding {
     }
 
     /// Returns whether its faults were random, and its format has no scripts that would repeat them.
-    pub(crate) fn is_planned_anew(&self) -> bool {
+    pub(crate) fn lacks_scripts(&self) -> bool {
         self.format < 7
             && self.is_of_bug()
             && self.expected.as_ref().is_some_and(|it| it.scripts.is_empty() && !it.weather.is_empty())

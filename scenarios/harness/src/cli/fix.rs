@@ -108,7 +108,7 @@ impl FixSearch {
 
 /// Returns whether a replay has the finding's own programs, so that only other faults can explain a pass.
 pub(super) fn is_unchanged(finding: &Finding, source: &Source) -> bool {
-    finding.is_planned_anew() && finding.profile().is_loaded_from_file() && !source.differs
+    finding.lacks_scripts() && finding.profile().is_loaded_from_file() && !source.differs
 }
 
 /// Measures a finding's reproduction rate using the programs recorded with it. Returns `None` if

@@ -69,7 +69,7 @@ pub(crate) enum Answer {
 }
 
 impl Answer {
-    /// Returns the answer for programs that nobody has changed, and so nobody has fixed.
+    /// Returns the answer for unchanged programs, which cannot have been fixed.
     pub(crate) fn without_change(self) -> Answer {
         match self {
             Answer::NotSeen { passed, .. } | Answer::Undecided { passed, .. } => Answer::Unchanged { passed },
