@@ -131,3 +131,21 @@ async fn faults_stay_until_progress_decides(stage: Stage) {
     };
     cluster.progress(2 * storm).run(Workload::kv(), call).await;
 }
+
+/// The first server leads while it reaches a peer, whether or not the clients reach it.
+#[story(edition = 2, seeds = 2, native = true)]
+async fn a_leader_that_clients_cannot_reach_is_no_stall(stage: Stage) {
+    let (world, data) = (stage.world(), RefCell::new(BTreeMap::new()));
+    let nodes = ["n1", "n2", "n3"].map(|name| world.node(name, std::future::pending::<()>));
+    let storm = Duration::from_secs(8);
+    let cluster = stage.cluster().servers("n", nodes).weather(Weather::lasting(storm, storm));
+    let call = async move |_, op| match op {
+        _ if (storm / 8..storm * 7 / 8).contains(&world.now()) => {
+            world.partition(&nodes[..1], &[nodes[1], world.id("c1").unwrap()]);
+            std::future::pending().await
+        }
+        KvOp::Get { key } => Ok(data.borrow().get(&key).cloned()),
+        KvOp::Put { key, value } => Ok(data.borrow_mut().insert(key, value).and(None)),
+    };
+    cluster.progress(storm / 4).run(Workload::kv(), call).await;
+}

@@ -25,10 +25,13 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
         let nodes = Vec::from_iter(
             cast.servers.iter().filter(|node| !node.has_finished() || stage.is_damaged(node.id())).cloned(),
         );
-        let works = |node: &&Rc<dyn Server>| {
+        let is_reachable = |node| {
             // Ignore clients whose node is down, because they make no requests.
             let mut active = running.iter().filter(|client| !client.is_guest || world.is_up(client.host));
-            active.all(|client| are_connected(client.host, node.id()) && !world.is_paused(client.host))
+            active.all(|client| are_connected(client.host, node) && !world.is_paused(client.host))
+        };
+        let works = |node: &&Rc<dyn Server>| {
+            is_reachable(node.id())
                 && world.is_up(node.id())
                 && stage.fault_of(node.id()).is_none()
                 && !stage.is_damaged(node.id())
@@ -60,7 +63,15 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
             continue;
         }
         let Some(group) = connected_majority(&nodes, &working, &are_connected) else { continue };
-        if waited < limit {
+        // A server that reaches the majority may lead it, and cannot know that the clients are cut off.
+        let mut awake = nodes.iter().map(|it| it.id()).filter(|it| world.is_up(*it) && !world.is_paused(*it));
+        if awake.clone().any(|it| !is_reachable(it) && group.iter().any(|peer| are_connected(it, *peer))) {
+            since = world.now();
+        } else if waited < limit {
+            // Few systems replace a leader that is only slow, so such a fault ends as planned.
+            if awake.any(|it| stage.fault_of(it).is_some()) {
+                continue;
+            }
             stage.shared(|storm| {
                 storm.progress.is_stalled = true;
                 storm.progress.stalled_for += INTERVAL;
