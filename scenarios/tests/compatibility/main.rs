@@ -45,7 +45,7 @@ const TABLES: [&str; 6] = [".seen", ".schedules", ".failures", ".points", ".deci
 const MENDED: &str = "raft.figure_7-1-conflict-hint-off-by-one.min.json";
 
 /// Replays findings of version 0.1.0. Those in `reworded` have claims or messages that have other texts today, and
-/// two of them were reduced by `shrink`. Runs under a schedule that was removed cannot be repeated.
+/// two of them were reduced by `shrink`. Runs under a schedule that was removed cannot be repeated, but tries find their failures.
 #[test]
 fn released_findings_repeat_their_failures() {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
@@ -72,7 +72,7 @@ fn released_findings_repeat_their_failures() {
         assert!(is_failure && errors.is_empty(), "{}: {}\n{errors}", path.display(), output.status);
         replayed += 1;
     }
-    assert_eq!(replayed, 19);
+    assert_eq!(replayed, 21);
 }
 
 #[test]

@@ -110,12 +110,17 @@ fn replicas_may_have_their_own_tables() {
 fn a_server_is_down_until_it_is_ready() {
     let toml = format!("{NODES}ready = 'ready'\n[faults]\nkinds = ['crashes']");
     let Some(folder) = story(&toml, &format!("sleep 1; echo ready; {IDLE}")) else { return };
-    let faults =
-        json(folder.path(), "run s.toml --seed 1 --strategy walk --schedule random")["faults"].take();
-    let changes = faults.as_array().unwrap().windows(2).filter(|pair| pair[0]["nodes"] != pair[1]["nodes"]);
     let time = |fault: &Value, key: &str| fault[key].as_u64().unwrap();
-    let gaps = changes.map(|it| time(&it[1], "at_ns") - time(&it[0], "at_ns") - time(&it[0], "lasts_ns"));
-    assert!(gaps.min() >= Some(1_000_000_000), "{faults}");
+    let mut gaps = Vec::new();
+    for seed in 1..=3 {
+        let run = json(folder.path(), &format!("run s.toml --seed {seed} --strategy walk --schedule random"));
+        let changes =
+            run["faults"].as_array().unwrap().windows(2).filter(|it| it[0]["nodes"] != it[1]["nodes"]);
+        gaps.extend(
+            changes.map(|it| time(&it[1], "at_ns") - time(&it[0], "at_ns") - time(&it[0], "lasts_ns")),
+        );
+    }
+    assert!(gaps.iter().min() >= Some(&1_000_000_000), "{gaps:?}");
 }
 
 fn a_strategy_that_cannot_apply_says_so() {
