@@ -1,4 +1,4 @@
-//! The smallest failing run so far, and the ways to calm its decisions.
+//! Holds the smallest failing run so far, and shrinks it by resetting random decisions to their fault-free (calm) values.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

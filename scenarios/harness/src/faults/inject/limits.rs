@@ -14,7 +14,7 @@ use crate::faults::step::Origin;
 use crate::faults::topology::minority;
 use crate::weather::Kind;
 
-/// How long an outage after the end of the storm waits for another server to become ready.
+/// After the storm, a pending upgrade or the final outage waits at most this long for restarted servers to be ready.
 const LATE_READINESS: Duration = Duration::from_secs(60);
 
 impl Injector {
