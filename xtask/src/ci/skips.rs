@@ -10,7 +10,7 @@ struct Allowed {
     reason: &'static str,
 }
 
-const ALLOWED: [Allowed; 3] = [
+const ALLOWED: [Allowed; 4] = [
     Allowed { note: NO_HISTORIES, reason: "they come from other projects and are not in the repository" },
     Allowed {
         note: "needs objdump, and files to compare",
@@ -19,6 +19,10 @@ const ALLOWED: [Allowed; 3] = [
     Allowed {
         note: "ten servers for ten seconds",
         reason: "it runs ten real servers, and CI may have only two cores",
+    },
+    Allowed {
+        note: "the_scripts_of_many_seeds_replay",
+        reason: "it takes minutes, and another test runs the same check with fewer seeds",
     },
 ];
 
