@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use crate::{bench, page, program, root};
 
-/// Run a system's experiment and write its tables into `docs/evaluation/systems/NAME.md`
+/// Run a system's experiment and write its tables into `docs/systems/NAME.md`
 #[derive(clap::Args)]
 pub(crate) struct Figure {
     /// The system
@@ -49,9 +49,7 @@ impl Figure {
     pub(crate) fn run(&self) -> Result<(), String> {
         let name = &self.name;
         if !root().join(format!("systems/benches/{name}.rs")).is_file() {
-            return Err(format!(
-                "`{name}` is not a system with a figure: see docs/evaluation/systems/README.md"
-            ));
+            return Err(format!("`{name}` is not a system with a figure: see systems/benches"));
         }
         let output = self.measure()?;
         let blocks = output.split("\n\n").map(str::trim).filter(|block| !block.is_empty());
@@ -60,9 +58,9 @@ impl Figure {
             println!("{}", tables.join("\n\n"));
             return Ok(());
         }
-        page::rewrite(&format!("evaluation/systems/{name}"), "figure", &tables)?;
+        page::rewrite(&format!("systems/{name}"), "figure", &tables)?;
         let Some(picture) = pictures.first() else { return Ok(()) };
-        program::write(&root().join(format!("docs/evaluation/systems/{name}.svg")), &format!("{picture}\n"))
+        program::write(&root().join(format!("docs/systems/{name}.svg")), &format!("{picture}\n"))
     }
 
     /// Returns the argument that makes the experiment smaller than the page describes it.
@@ -98,7 +96,7 @@ mod tests {
         for command in commands {
             let system = system_of(command).expect(command);
             assert!(root().join(format!("systems/benches/{system}.rs")).is_file(), "{command}");
-            let path = root().join(format!("docs/evaluation/systems/{system}.md"));
+            let path = root().join(format!("docs/systems/{system}.md"));
             let page = std::fs::read_to_string(path).expect(system);
             assert!(page.contains("<!-- figure -->"), "{command}");
         }

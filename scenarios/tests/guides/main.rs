@@ -48,14 +48,13 @@ fn root() -> PathBuf {
 /// The text of every guide, with its name.
 fn guides() -> Vec<(String, String)> {
     let folder = root().join("docs");
-    let mut guides: Vec<_> =
-        ["start", "guides", "reference", "evaluation", "evaluation/systems", "systems", "internals"]
-            .into_iter()
-            .flat_map(|part| fs::read_dir(folder.join(part)).expect("there are guides"))
-            .map(|entry| entry.expect("readable").path())
-            .filter(|path| path.extension().is_some_and(|ending| ending == "md"))
-            .map(|path| (path.display().to_string(), fs::read_to_string(&path).expect("a text")))
-            .collect();
+    let mut guides: Vec<_> = ["start", "guides", "reference", "evaluation", "systems", "internals"]
+        .into_iter()
+        .flat_map(|part| fs::read_dir(folder.join(part)).expect("there are guides"))
+        .map(|entry| entry.expect("readable").path())
+        .filter(|path| path.extension().is_some_and(|ending| ending == "md"))
+        .map(|path| (path.display().to_string(), fs::read_to_string(&path).expect("a text")))
+        .collect();
     for readme in ["README.md", "checker/README.md", "scenarios/harness/README.md"] {
         guides.push((readme.to_owned(), fs::read_to_string(root().join(readme)).expect("a text")));
     }

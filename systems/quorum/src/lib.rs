@@ -33,7 +33,7 @@
 //! | Q6: replies survive crashes | `replica::run`, which answers when the log is synced |
 //!
 //! A replica that has lost its disk has another number. It is then no longer a member, and can be made one again.
-//! `docs/evaluation/systems/quorum.md` shows how old the values are that smaller quorums return.
+//! `docs/systems/quorum.md` shows how old the values are that smaller quorums return.
 //!
 //! # What differs from the papers
 //! - Attiya, Bar-Noy and Dolev always write back, and their processes do not recover. Here replicas restart from their

@@ -11,7 +11,7 @@
 //!    number*, which no other member may raise. Otherwise it is declared faulty after 3 log n periods (4.2).
 //! 4. A member probes all others in turn, in an order that it draws again each time. So each one probes a failed member
 //!    within 2 n − 1 periods (4.3), and the first one does after about e / (e − 1) = 1.58 on average (3.1): see
-//!    `docs/evaluation/systems/swim.md`.
+//!    `docs/systems/swim.md`.
 //!
 //! | promise | kept by |
 //! | --- | --- |

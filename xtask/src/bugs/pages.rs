@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::{median_cost, run_campaign};
 use crate::{page, program};
 
-/// Write the planted bugs that are hard to catch into `docs/evaluation/systems/NAME.md`
+/// Write the planted bugs that are hard to catch into `docs/systems/NAME.md`
 #[derive(clap::Args)]
 pub(crate) struct Bugs {
     /// Only these systems; all by default
@@ -50,7 +50,7 @@ impl Bugs {
         let systems = if self.system.is_empty() { systems(&program)? } else { self.system.clone() };
         for system in &systems {
             let rows = self.campaigns(&program, system)?;
-            page::rewrite(&format!("evaluation/systems/{system}"), "bugs", &[&self.page(system, &rows)])?;
+            page::rewrite(&format!("systems/{system}"), "bugs", &[&self.page(system, &rows)])?;
         }
         Ok(())
     }

@@ -48,7 +48,7 @@ pub(crate) struct RealBugs {
     #[arg(long, conflicts_with = "write")]
     build: bool,
 
-    /// Write the results to docs/evaluation/real-bugs.md, keeping the rows of all other cases
+    /// Write the results to docs/evaluation/known-bugs.md, keeping the rows of all other cases
     #[arg(long)]
     write: bool,
 

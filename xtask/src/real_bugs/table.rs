@@ -1,11 +1,11 @@
-//! Updates the tables in `docs/evaluation/real-bugs.md`. Rows of cases that were not measured again
+//! Updates the tables in `docs/evaluation/known-bugs.md`. Rows of cases that were not measured again
 //! are kept.
 
 use std::fs;
 
 use crate::{page, root};
 
-const PAGE: &str = "evaluation/real-bugs";
+const PAGE: &str = "evaluation/known-bugs";
 
 pub(super) struct Table {
     /// The name in the page's markers.

@@ -5,7 +5,7 @@
 //! {"type":"step","state":0,"op":"add","value":2,"output":null}   {"states":[2]}
 //! ```
 //!
-//! `docs/reference/model-programs.md` has all fields. `process` exchanges the lines, `protocol` gives them their
+//! `docs/reference/histories.md` has all fields. `process` exchanges the lines, `protocol` gives them their
 //! meaning, `model` caches the answers for the checker, and `refusal` explains a violation.
 
 mod model;

@@ -94,7 +94,7 @@ fn cargo_binary(folder: &Path) -> Result<String, String> {
     match names[..] {
         [name] => Ok(format!("{}/debug/{name}", target.strip_prefix(&folder).unwrap_or(target).display())),
         [] => Err("the package has no binary. A library is tested by a story in Rust: see \
-                   docs/start/existing-service.md in the manual"
+                   docs/start/rust.md in the manual"
             .to_owned()),
         _ => Err(format!("the package has several binaries: {}. {GIVE_COMMAND}", names.join(", "))),
     }

@@ -9,7 +9,7 @@ use crate::outcome::{Profile, Verdict, Violation, ViolationKind};
 /// Returns the note that tells the user that the simulator throttled a busy node.
 pub(super) fn throttle_note(node: &str) -> String {
     format!(
-        "the simulator slowed {node} because it was busy, which can cause timeouts (see docs/reference/timing.md)"
+        "the simulator slowed {node} because it was busy, which can cause timeouts (see docs/reference/executables.md)"
     )
 }
 

@@ -59,7 +59,7 @@ impl Story {
     ///
     /// In edition 2 a run fails if any task or thread panics, a main function returns an error or
     /// exits with a code other than 0, or a client does not finish. An async main function gets the
-    /// runtime of `#[tokio::main]`. The manual has the details in `docs/reference/editions.md`.
+    /// runtime of `#[tokio::main]`. The manual has the details in `docs/reference/rust-tests.md`.
     ///
     /// # Panics
     /// If there is no such edition.

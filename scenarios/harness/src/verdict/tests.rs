@@ -1,4 +1,4 @@
-//! The tables of `docs/reference/verdicts.md`, as tests of [`conclude`].
+//! The tables of `docs/reference/results.md`, as tests of [`conclude`].
 
 use std::time::Duration;
 

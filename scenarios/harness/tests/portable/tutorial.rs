@@ -1,4 +1,4 @@
-//! The tutorial `docs/start/first-test.md`.
+//! The tutorial `docs/guides/first-test.md`.
 
 use crate::{FAILED, Project, assert_has};
 

@@ -40,7 +40,7 @@ const SHORTEST_STALL: u64 = 1000;
 /// The number of a thread's decisions after which its distances begin to grow, so that long runs stay cheap.
 const DENSE_DECISIONS: u64 = 32;
 
-/// How the threads of a run are preempted. It only depends on the seed. `docs/reference/preemption.md` compares others.
+/// How the threads of a run are preempted. It only depends on the seed. `docs/internals/processes.md` has the reasons.
 struct Policy {
     /// Distances are log-uniform, at first below two to this power.
     distance_bits: u32,

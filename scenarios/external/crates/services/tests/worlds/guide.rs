@@ -1,4 +1,4 @@
-//! The code of the README and of the guide `docs/start/existing-service.md`.
+//! The code of the README and of the guide `docs/start/rust.md`.
 
 use std::process::Command;
 

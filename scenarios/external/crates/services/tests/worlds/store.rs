@@ -1,4 +1,4 @@
-//! The code of the README and of the tutorial `docs/start/replicated-store.md`.
+//! The code of the README and of the tutorial `docs/start/rust.md`.
 
 use std::process::Command;
 

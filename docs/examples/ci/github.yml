@@ -1,0 +1,48 @@
+# A nightly campaign of the test binary `store`, in four shards. All shards must use the same build.
+# If Stormglass is a path dependency, change the job `build` as follows, and upload mine/program.tar:
+#    defaults: { run: { working-directory: mine } }
+#    steps:
+#      - uses: actions/checkout@v5
+#        with: { path: mine }
+#      - uses: actions/checkout@v5
+#        with: { repository: OWNER/stormglass, path: stormglass }
+name: nightly seeds
+on:
+  schedule: [{ cron: "0 3 * * *" }]
+  workflow_dispatch:
+jobs:
+  build:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v5
+      - uses: dtolnay/rust-toolchain@stable
+      - run: cp "$(cargo test --release --test store --no-run --message-format json | jq -r 'select(.profile.test) | .executable')" store
+      - run: tar -cf program.tar store
+      - uses: actions/upload-artifact@v6
+        with: { name: program, path: program.tar }
+  fuzz:
+    needs: build
+    runs-on: ubuntu-latest
+    strategy:
+      fail-fast: false
+      matrix: { shard: [1, 2, 3, 4] }
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/download-artifact@v7
+        with: { name: program }
+      # The same text for all shards, and other seeds every night.
+      - run: tar -xf program.tar && ./store stormglass fuzz --seeds 100000 --corpus stormglass-corpus --from run-${{ github.run_id }} --shard ${{ matrix.shard }}/4 --json shard.json
+      - if: always()
+        uses: actions/upload-artifact@v6
+        with:
+          name: shard-${{ matrix.shard }}
+          path: |
+            shard.json
+            findings/
+  together:
+    needs: fuzz
+    if: always()
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/download-artifact@v7
+      - run: tar -xf program/program.tar && ./store stormglass merge shard-*/shard.json
