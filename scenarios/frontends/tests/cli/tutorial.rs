@@ -18,7 +18,7 @@ pub(crate) const TESTS: &[Test] = &[
 /// The finding name and failure id printed in the tutorial. The test substitutes the actual ones,
 /// which depend on the host's Python.
 const SHOWN_FINDING: &str = "story.toml-2";
-const SHOWN_ID: &str = "e0878a95f2";
+const SHOWN_ID: &str = "783b395b2b";
 
 struct Reader<'a> {
     folder: &'a Path,
