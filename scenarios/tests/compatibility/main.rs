@@ -45,7 +45,8 @@ const TABLES: [&str; 6] = [".seen", ".schedules", ".failures", ".points", ".deci
 const MENDED: &str = "raft.figure_7-1-conflict-hint-off-by-one.min.json";
 
 /// Replays findings of version 0.1.0. Those in `reworded` have claims or messages that have other texts today, and
-/// two of them were reduced by `shrink`. Runs under a schedule that was removed cannot be repeated, but tries find their failures.
+/// two of them were reduced by `shrink`. Runs under a schedule that was removed cannot be repeated exactly, so
+/// `replay` finds their failures again with similar runs.
 #[test]
 fn released_findings_repeat_their_failures() {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");

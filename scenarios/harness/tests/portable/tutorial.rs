@@ -1,4 +1,4 @@
-//! The tutorial `docs/guides/first-test.md`.
+//! Tests the code of the guide `docs/guides/first-test.md`.
 
 use crate::{FAILED, Project, assert_has};
 

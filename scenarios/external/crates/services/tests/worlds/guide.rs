@@ -1,4 +1,4 @@
-//! The code of the README and of the guide `docs/start/rust.md`.
+//! Tests the web service of the tutorial `docs/start/rust.md`.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! The code of the README and of the tutorial `docs/start/rust.md`.
+//! Tests the replicated store that the README and the tutorial `docs/start/rust.md` show.
 
 use std::process::Command;
 
