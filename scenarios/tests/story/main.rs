@@ -19,6 +19,7 @@ mod sabotage;
 mod seeds;
 mod sharing;
 mod store;
+mod threads;
 mod triggers;
 
 use std::path::Path;

@@ -75,6 +75,9 @@ pub(crate) struct ThreadContext {
 /// busy-waiting.
 const MAX_UNTIMED_CALLS: u64 = 10_000_000;
 
+/// The number of clock readings in one step after which a thread counts as waiting for its clock, so that time passes.
+pub(crate) const SPIN_READINGS: u64 = 1000;
+
 impl ThreadContext {
     /// Counts a clock reading or refused call. Returns true when the step has made too many.
     #[inline]

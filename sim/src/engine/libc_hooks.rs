@@ -3,7 +3,7 @@
 use std::backtrace::Backtrace;
 
 use crate::engine::property::found;
-use crate::engine::{CONTEXT, ThreadContext, real_files, report, trace};
+use crate::engine::{CONTEXT, SPIN_READINGS, ThreadContext, real_files, report, trace};
 use crate::guard::{self, Hooks};
 use crate::model::random::DecisionKind;
 use crate::outcome::{Finding, FindingKind};
@@ -29,6 +29,7 @@ fn in_world<R>(fallback: R, f: impl FnOnce(&ThreadContext) -> R) -> R {
 /// Counts a call that takes no virtual time. A step that repeats such calls endlessly is busy-waiting for
 /// something that cannot happen. Unwinding through the caller's C frame is impossible, so the process aborts.
 fn count(context: &ThreadContext) {
+    guard::trial::abandon_if(|| context.untimed_calls.get() > SPIN_READINGS);
     if context.exceeds_untimed_calls() {
         report::never_returns();
     }

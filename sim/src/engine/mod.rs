@@ -35,7 +35,7 @@ pub(crate) mod trace;
 pub(crate) mod waits;
 
 pub(crate) use context::{
-    CONTEXT, ContextOfWorld, ThreadContext, fenced_error, is_simulated, mark_shared_access,
+    CONTEXT, ContextOfWorld, SPIN_READINGS, ThreadContext, fenced_error, is_simulated, mark_shared_access,
     with_shared_world, with_world,
 };
 pub(crate) use state::{NeverYields, Watcher, WorldState};

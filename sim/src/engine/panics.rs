@@ -48,6 +48,7 @@ pub(crate) fn install() {
         }
         guard::Needs::record(|needs| needs.has_panicked = true);
         let message = message(info.payload());
+        guard::trial::abandon_if(|| lacks_runtime(&message));
         // std panics again before it aborts. The first panic is the reason.
         if ABORTS.contains(&message.as_str()) && NOTE.with_borrow(Option::is_some) {
             if message == DOUBLE_PANIC {
@@ -87,4 +88,9 @@ pub(crate) fn message(payload: &(dyn Any + Send)) -> String {
     let text = payload.downcast_ref::<&str>().map(|text| (*text).to_owned());
     let text = text.or_else(|| payload.downcast_ref::<String>().cloned());
     text.unwrap_or_else(|| "a panic without a message".to_owned())
+}
+
+/// Returns whether a message is what tokio says outside of a runtime.
+pub(crate) fn lacks_runtime(message: &str) -> bool {
+    ["context of a Tokio", "context of Tokio"].iter().any(|text| message.contains(text))
 }

@@ -78,7 +78,7 @@ use std::sync::OnceLock;
 pub use crate::linux::fork::{in_fork, is_fork, on_watched_thread, with_fixed_addresses};
 #[doc(hidden)]
 pub use crate::linux::fork::{in_place_of_fork, processor_time_of_children, static_variables};
-pub(crate) use crate::linux::fork::{may_have_logger, progress};
+pub(crate) use crate::linux::fork::{may_have_logger, progress, trial};
 pub(crate) use backtraces::{Hook, exclude_forks_in_panics, without_forks, wrap_panic_hook};
 pub use fork_error::ForkError;
 pub use fresh_thread::on_fresh_thread;
@@ -89,18 +89,24 @@ pub use remains::refuse_files;
 pub(crate) use remains::{Owner, as_owner, dropped, end_world, is_guarded};
 use role::{Restored, ThreadRole};
 pub use role::{enter, inside, is_inside, leave, suspend};
+#[doc(hidden)]
+pub use trial::as_trial;
 pub(crate) use watcher::{as_watcher, running_watcher};
 pub(crate) use {remains::join_guarded_world, role::Carrier};
 
 /// Whether calls to libc are intercepted on the platform for which this was compiled.
 pub const COVERED: bool = cfg!(has_kernel);
 
+/// Whether the simulator was compiled with optimisations.
+#[doc(hidden)]
+pub const IS_OPTIMISED: bool = cfg!(is_optimised);
+
 /// The exit code of a program in which a node has blocked a world that nothing watches. The report is on the standard error.
 #[doc(hidden)]
 pub const BLOCKED: i32 = 75;
 
 /// The error message that [`on_watched_thread`] and [`in_fork`] return when a native node calls
-/// `exit`.
+/// `exit`, or a trial is abandoned.
 #[doc(hidden)]
 pub const EXIT: &str = "std::process::exit: a node ends the program";
 

@@ -4,13 +4,16 @@
 #[cfg_attr(target_arch = "x86_64", path = "arch/x86_64/syscall/mod.rs")]
 mod arch;
 
-use std::ffi::c_long;
+use std::ffi::{CStr, c_long};
 
 pub(crate) use self::arch::numbers::*;
 pub(crate) use self::arch::{Registers, on_host, page_size};
 
 /// The kernel version that nodes see. The host's would make runs differ between machines.
 pub(crate) const RELEASE: &str = "6.1.0";
+
+/// A file that glibc's `free` reads while it holds the lock of the heap, so the answer must not allocate.
+pub(crate) const OVERCOMMIT: &CStr = c"/proc/sys/vm/overcommit_memory";
 
 /// The arguments of a system call. One of type `int` is in the lower half of its word.
 pub(crate) type Arguments = [u64; 6];

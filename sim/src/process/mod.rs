@@ -43,7 +43,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use crate::engine::property::found;
-use crate::engine::{is_simulated, with_world};
+use crate::engine::{is_simulated, panics, with_world};
 use crate::linux::linked;
 use crate::world::IntoExit;
 use crate::{FindingKind, NodeId, World, guard};
@@ -105,7 +105,7 @@ where
 /// Runs a test, and the tasks of all nodes of its world, on threads of their own. There they may do what a process may:
 /// call tokio, block, start threads, and use the files and sockets of std.
 ///
-/// This takes longer than tasks on one thread. `#[stormglass::story]` does it unless the test is `native`.
+/// This takes longer than tasks on one thread. `#[stormglass::story]` does it for the seeds that need it.
 ///
 /// # Panics
 /// In a world that has no operating system process of its own.
@@ -114,15 +114,13 @@ where
     F: Future<Output: 'static> + 'static,
 {
     assert!(guard::is_fork(), "{NEEDS_FORK}");
+    guard::trial::abandon();
     linked::on_threads(test)
 }
 
 /// Returns whether the message of a finding is about a call that nodes may make [on threads](on_threads) of their own.
 pub fn needs_threads(message: &str) -> bool {
-    // The first two are what tokio says outside of a runtime.
     let calls = [
-        "context of a Tokio",
-        "context of Tokio",
         "std::thread",
         "a wait with a time limit",
         "std::net",
@@ -131,7 +129,7 @@ pub fn needs_threads(message: &str) -> bool {
         "epoll_create1",
         "it would change the host; create the node",
     ];
-    guard::COVERED && calls.iter().any(|call| message.contains(call))
+    guard::COVERED && (panics::lacks_runtime(message) || calls.iter().any(|call| message.contains(call)))
 }
 
 /// The message of the finding that ends a run with a linked process on a platform that has none.
@@ -277,6 +275,7 @@ impl World {
             guard::Needs::record(|needs| needs.fork = true);
             std::panic::panic_any(NEEDS_FORK);
         }
+        guard::trial::abandon();
         let command_line = options.command_line(name);
         let (program, files) = (name.to_owned(), std::mem::take(&mut options.files));
         let main: AnyMain = Arc::new(move || {

@@ -71,3 +71,15 @@ pub(crate) mod progress {
     /// Does nothing: on this platform worlds are not watched.
     pub(crate) fn report_with(_: Report, _: fn() -> String) {}
 }
+
+/// On this platform tasks never have threads, so no trial is abandoned.
+pub(crate) mod trial {
+    /// Calls `run`.
+    pub fn as_trial<R>(run: impl FnOnce() -> R) -> R {
+        run()
+    }
+
+    pub(crate) fn abandon() {}
+
+    pub(crate) fn abandon_if(_: impl FnOnce() -> bool) {}
+}

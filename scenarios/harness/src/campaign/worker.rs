@@ -157,6 +157,10 @@ impl State {
             return match fork {
                 Fork::Tasks if unit.is_first_attempt => forks.on_tasks(),
                 Fork::Tasks => forks.as_needed(&mut false),
+                Fork::Trial => match forks.as_trial() {
+                    outcome if mode::needs_threads(&outcome) && !unit.is_first_attempt => forks.on_threads(),
+                    outcome => outcome,
+                },
                 Fork::Threads => forks.on_threads(),
             };
         }
@@ -191,7 +195,7 @@ fn run(stories: &Catalog, unit: &Unit, state: Option<&mut State>) -> RunResult {
     };
     let attempt = |mode| attempt(story, unit, mode);
     let forks = Forks { run: &attempt, lost: &|verdict, violation| unit.lost(verdict, violation) };
-    let known = unit.fork.or((story.threads() == Threads::Always).then_some(Fork::Threads));
+    let known = unit.fork.or(mode::first_fork(story, unit));
     let state = match (state, known) {
         (Some(state), Some(fork)) => return state.fork(unit, fork, forks),
         (None, Some(_)) if !guard::is_fork() => return unit.lost(Verdict::Broken, mode::request_for_fork()),
@@ -217,7 +221,7 @@ fn run(stories: &Catalog, unit: &Unit, state: Option<&mut State>) -> RunResult {
 fn attempt(story: &Story, unit: &Unit, mode: ExecutionMode) -> Attempt {
     let unit = &match mode {
         ExecutionMode::Probe { .. } => Unit { trace: None, decisions: None, cores: None, ..unit.clone() },
-        ExecutionMode::Tasks | ExecutionMode::Threads => unit.clone(),
+        ExecutionMode::Tasks | ExecutionMode::Trial | ExecutionMode::Threads => unit.clone(),
     };
     let cannot_write = |claim: &str, path: &Path, error: &io::Error| {
         let witness = format!("{}: {error}", path.display());

@@ -17,7 +17,7 @@ use crate::campaign::{Limits, Unit};
 use crate::outcome::ViolationKind;
 use crate::run::catalog::Catalog;
 use crate::run::{self, mode};
-use crate::story::{Story, Threads};
+use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::os;
 use crate::support::prefix::prefix;
@@ -91,7 +91,7 @@ impl Debug {
 
     /// Makes the run that gdb watches.
     fn run_here(&self, story: &Story, unit: Unit, on_threads: bool) -> CommandResult {
-        let has_threads = on_threads || story.threads() == Threads::Always;
+        let has_threads = on_threads || matches!(mode::first_fork(story, &unit), Some(run::Fork::Threads));
         let mode = if has_threads { mode::ExecutionMode::Threads } else { mode::ExecutionMode::Tasks };
         let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, &unit, mode, None));
         let outcome = ran.map_err(|error| CommandError::Internal(error.to_string()))?.attempt.outcome;

@@ -68,7 +68,7 @@ impl Explore {
         }
         let story = select::story(stories, &self.story)?;
         select::with_bug(stories, vec![story], self.bug.as_deref())?;
-        if story.threads() == Threads::Always {
+        if story.threads() == Threads::AfterTrial {
             return Err(CommandError::usage(format!(
                 "{}: only a test with the setting `native = true` can be explored",
                 story.name()

@@ -238,7 +238,7 @@ impl Subject {
     ) -> Result<RunResult, CommandError> {
         let unit = Unit { memory: Some(limits.memory), ..self.unit };
         let story = stories.story_of(&unit).map_err(CommandError::Usage)?;
-        if story.threads() == Threads::Always {
+        if story.threads() == Threads::AfterTrial {
             return Err(CommandError::usage("this story runs on threads of the test; `debug` looks into it"));
         }
         let timeout = limits.timeout.or(story.timeout).or(Some(limits.timeout()));

@@ -15,7 +15,7 @@ use crate::faults::{Applied, Mix, Script};
 /// - Up to 4: all disks use the POSIX model.
 /// - Up to 5: Python buffers its output even in a story with invariants, and threads do not stall at lock functions.
 ///   Copied Python files lose their bytecode, and programs cannot stop faults.
-/// - Up to 6: reading the clock is always fast.
+/// - Up to 6: reading the clock is always fast, and every task of a `#[story]` without `native` has a thread.
 pub(crate) const FINDING_FORMAT: u32 = 7;
 
 /// The switches of a run. Shrinking and verification keep them.

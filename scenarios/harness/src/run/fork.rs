@@ -6,6 +6,7 @@ use std::time::Duration;
 use stormglass_sim::guard::{self, ForkError};
 
 use crate::outcome::{RunResult, Verdict, Violation, ViolationKind};
+use crate::run::held_output::HeldOutput;
 use crate::run::mode::{self, Attempt, ExecutionMode};
 use crate::support::os;
 
@@ -36,6 +37,20 @@ impl Forks<'_> {
 
     pub(crate) fn on_tasks(self) -> RunResult {
         self.examine(self.once(&|| (self.run)(ExecutionMode::Tasks)))
+    }
+
+    /// Makes a [trial](ExecutionMode::Trial). Its output is dropped if it needs threads, since the next run repeats it.
+    pub(crate) fn as_trial(self) -> RunResult {
+        let output = HeldOutput::new().ok();
+        let outcome = self.examine(self.once(&|| {
+            output.iter().for_each(HeldOutput::capture);
+            (self.run)(ExecutionMode::Trial)
+        }));
+        if let Some(output) = output.filter(|_| !mode::needs_threads(&outcome)) {
+            // The streams may be closed.
+            _ = output.release();
+        }
+        outcome
     }
 
     pub(crate) fn on_threads(self) -> RunResult {

@@ -6,6 +6,7 @@ pub(crate) mod branch;
 pub(crate) mod catalog;
 pub(crate) mod costs;
 pub(crate) mod fork;
+mod held_output;
 mod limits;
 pub(crate) mod mode;
 mod portfolio;

@@ -1,7 +1,10 @@
 //! Selects whether a run's tasks share one thread or get a thread each, and detects when a run must
 //! be retried in a forked process.
 //!
-//! `#[stormglass::story]` knows the mode in advance. `check` and a plain `Story` first run all
+//! `#[stormglass::story]` begins each run with a trial in a fork, and repeats it on threads if that is abandoned.
+//! So the mode follows from the run itself, and never from earlier ones.
+//!
+//! `check` and a plain `Story` first run all
 //! tasks on the world's thread, sharing memory with the caller. If that is not enough, the attempt
 //! ends with `NeedsFork` or `NeedsThreads`, and the seed is retried in a [fork](crate::fork).
 
@@ -13,6 +16,8 @@ use stormglass_sim::{Sim, World, process};
 use tokio::runtime::Handle;
 
 use crate::outcome::{Failure, RunResult, Verdict, Violation, ViolationKind};
+use crate::run::{Fork, Unit};
+use crate::story::{Story, Threads};
 
 /// Where tasks execute.
 #[derive(Clone, Debug, Default)]
@@ -22,6 +27,8 @@ pub(crate) enum ExecutionMode {
     Tasks,
     /// The same, for an experiment: for at most a number of events, and within a tokio runtime if there is one.
     Probe { events: u64, runtime: Option<Handle> },
+    /// The same, in a fork that ends as soon as a task does something for which it needs a thread.
+    Trial,
     /// Each on a thread of its own: see [`process::on_threads`].
     Threads,
 }
@@ -31,7 +38,7 @@ impl ExecutionMode {
     pub(crate) fn max_events(&self) -> Option<u64> {
         match self {
             ExecutionMode::Probe { events, .. } => Some(*events),
-            ExecutionMode::Tasks | ExecutionMode::Threads => None,
+            ExecutionMode::Tasks | ExecutionMode::Trial | ExecutionMode::Threads => None,
         }
     }
 
@@ -42,10 +49,20 @@ impl ExecutionMode {
     {
         let _entered = match self {
             ExecutionMode::Threads => return sim.run(|world| process::on_threads(test(world))),
+            ExecutionMode::Trial => return guard::as_trial(|| sim.run(test)),
             ExecutionMode::Probe { runtime, .. } => runtime.as_ref().map(Handle::enter),
             ExecutionMode::Tasks => None,
         };
         sim.run(test)
+    }
+}
+
+/// Returns the fork in which a run begins, unless it begins in its worker.
+pub(crate) fn first_fork(story: &Story, unit: &Unit) -> Option<Fork> {
+    match story.threads() {
+        Threads::AfterTrial if unit.rules.format < 7 => Some(Fork::Threads),
+        Threads::AfterTrial => Some(Fork::Trial),
+        Threads::AsNeeded | Threads::Never => None,
     }
 }
 
@@ -76,7 +93,9 @@ impl Attempt {
         if needs.kernel && is_refused {
             return ask_for_threads(outcome).into();
         }
-        Attempt { may_need_runtime: needs.has_panicked && is_panic, ..outcome.into() }
+        // A trial has no other threads, and its code may have replaced the hook that records panics.
+        let is_own_panic = needs.has_panicked || matches!(mode, ExecutionMode::Trial);
+        Attempt { may_need_runtime: is_own_panic && is_panic, ..outcome.into() }
     }
 }
 

@@ -106,6 +106,7 @@ pub struct Unit {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum Fork {
     Tasks,
+    Trial,
     Threads,
 }
 

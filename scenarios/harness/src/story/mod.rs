@@ -72,8 +72,8 @@ pub struct Story {
 pub(crate) enum Threads {
     /// If a first attempt without them fails for that reason.
     AsNeeded,
-    /// Wherever the platform has them.
-    Always,
+    /// If a trial without them, which also has a fork, does anything that works differently with them.
+    AfterTrial,
     Never,
 }
 

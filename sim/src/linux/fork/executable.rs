@@ -20,16 +20,47 @@ use super::demangle;
 pub(crate) struct Variable {
     /// The path, or the symbol of a variable that is not Rust's.
     pub(crate) name: String,
+    /// The first part of the path; empty for a variable that is not Rust's.
+    pub(crate) crate_name: String,
     pub(crate) is_rust: bool,
     pub(crate) memory: Range<usize>,
     /// The value before any code has run; empty if it is all zeros.
     pub(crate) first: Vec<u8>,
 }
 
+impl Variable {
+    fn new(symbol: String, start: usize, size: usize) -> Variable {
+        let path = demangle::path(&symbol);
+        let crate_name = path.as_deref().and_then(|it| it.trim_start_matches(['<', '&']).split("::").next());
+        Variable {
+            crate_name: crate_name.unwrap_or_default().to_owned(),
+            is_rust: path.is_some(),
+            name: path.unwrap_or(symbol),
+            memory: start..start + size,
+            first: Vec::new(),
+        }
+    }
+}
+
+#[derive(Default)]
+struct Symbols {
+    statics: Vec<Variable>,
+    thread_locals: Vec<Variable>,
+}
+
+fn symbols() -> &'static Symbols {
+    static SYMBOLS: OnceLock<Symbols> = OnceLock::new();
+    SYMBOLS.get_or_init(|| crate::guard::suspend(|| read().unwrap_or_default()))
+}
+
 /// Returns the variables of this program by address; none if its file has no symbols or cannot be read.
 pub(crate) fn variables() -> &'static [Variable] {
-    static VARIABLES: OnceLock<Vec<Variable>> = OnceLock::new();
-    VARIABLES.get_or_init(|| crate::guard::suspend(|| read().unwrap_or_default()))
+    &symbols().statics
+}
+
+/// Does the same for the thread-local variables, whose addresses are relative to the [`thread_local_block`].
+pub(super) fn thread_locals() -> &'static [Variable] {
+    &symbols().thread_locals
 }
 
 /// Returns the address ranges of the writable static variables whose Rust paths `is_wanted`
@@ -66,17 +97,24 @@ fn text(file: &File, offset: u64) -> io::Result<String> {
     Ok(CStr::from_bytes_until_nul(&bytes).unwrap_or_default().to_string_lossy().into_owned())
 }
 
-/// Returns the address to which those in the file are relative.
-fn base() -> usize {
-    unsafe extern "C" fn first(info: *mut dl_phdr_info, _: usize, base: *mut c_void) -> c_int {
+/// Returns what the loader knows about this program.
+fn loaded() -> dl_phdr_info {
+    unsafe extern "C" fn first(info: *mut dl_phdr_info, _: usize, copy: *mut c_void) -> c_int {
         // SAFETY: libc passes a valid description, first that of the program, and the pointer from below.
-        unsafe { base.cast::<usize>().write((*info).dlpi_addr as usize) };
+        unsafe { copy.cast::<dl_phdr_info>().write(*info) };
         1
     }
-    let mut base = 0_usize;
-    // SAFETY: the function gets the pointer that is passed here.
-    unsafe { libc::dl_iterate_phdr(Some(first), (&raw mut base).cast()) };
-    base
+    // SAFETY: zero is valid for all parts, and the function gets the pointer that is passed here.
+    unsafe {
+        let mut info: dl_phdr_info = std::mem::zeroed();
+        libc::dl_iterate_phdr(Some(first), (&raw mut info).cast());
+        info
+    }
+}
+
+/// Returns the address of the running thread's thread-local variables.
+pub(super) fn thread_local_block() -> usize {
+    loaded().dlpi_tls_data as usize
 }
 
 /// Returns whether this program implements `log::Log` outside of this crate, or has no symbols that could tell. The methods of a
@@ -100,7 +138,7 @@ fn find_logger() -> io::Result<bool> {
         buffer.truncate((names.sh_size.get(LE) - done) as usize);
         file.read_exact_at(&mut buffer, names.sh_offset.get(LE) + done)?;
         let whole = buffer.iter().rposition(|byte| *byte == 0).map_or(buffer.len(), |end| end + 1);
-        let occurs = |part: &&[u8]| memchr::memmem::find(&buffer[..whole], part).is_some();
+        let occurs = |part: &&[u8]| contains(&buffer[..whole], part);
         for method in METHOD.into_iter().filter(occurs).map(String::from_utf8_lossy) {
             for name in
                 String::from_utf8_lossy(&buffer[..whole]).split('\0').filter(|name| name.contains(&*method))
@@ -116,6 +154,12 @@ fn find_logger() -> io::Result<bool> {
     Ok(!has_own)
 }
 
+/// Searches with libc, which is fast even if this program is not optimised. A test has megabytes of symbol names.
+fn contains(bytes: &[u8], part: &[u8]) -> bool {
+    // SAFETY: two valid slices with their lengths.
+    !unsafe { libc::memmem(bytes.as_ptr().cast(), bytes.len(), part.as_ptr().cast(), part.len()) }.is_null()
+}
+
 fn sections(file: &File) -> io::Result<(FileHeader64<LE>, Vec<SectionHeader64<LE>>)> {
     let (mut header, mut sections) = (None, Vec::new());
     records(file, 0, size_of::<FileHeader64<LE>>() as u64, |it: FileHeader64<LE>| header = Some(it))?;
@@ -125,8 +169,8 @@ fn sections(file: &File) -> io::Result<(FileHeader64<LE>, Vec<SectionHeader64<LE
     Ok((header, sections))
 }
 
-fn read() -> io::Result<Vec<Variable>> {
-    let (file, base) = (File::open("/proc/self/exe")?, base());
+fn read() -> io::Result<Symbols> {
+    let (file, base) = (File::open("/proc/self/exe")?, loaded().dlpi_addr as usize);
     let (header, sections) = sections(&file)?;
     let section = |index: usize| sections.get(index).ok_or(io::ErrorKind::InvalidData);
 
@@ -140,40 +184,36 @@ fn read() -> io::Result<Vec<Variable>> {
         sections.iter().find(|it| it.sh_type.get(LE) == elf::SHT_SYMTAB).ok_or(io::ErrorKind::NotFound)?;
     let mut symbols = Vec::new();
     records(&file, table.sh_offset.get(LE), table.sh_size.get(LE), |it: Sym64<LE>| {
-        if it.st_type() == elf::STT_OBJECT
+        if matches!(it.st_type(), elf::STT_OBJECT | elf::STT_TLS)
             && it.st_size.get(LE) > 0
             && has_variables.get(it.st_shndx.get(LE) as usize) == Some(&true)
         {
             symbols.push(it);
         }
     })?;
-    symbols.sort_by_key(|it| it.st_value.get(LE));
-    symbols.dedup_by_key(|it| it.st_value.get(LE));
+    symbols.sort_by_key(|it| (it.st_type(), it.st_value.get(LE)));
+    symbols.dedup_by_key(|it| (it.st_type(), it.st_value.get(LE)));
 
-    let mut variables = Vec::new();
+    let mut found = Symbols::default();
     for symbol in symbols {
         let name = text(
             &file,
             section(table.sh_link.get(LE) as usize)?.sh_offset.get(LE) + u64::from(symbol.st_name.get(LE)),
         )?;
+        let (offset, size) = (symbol.st_value.get(LE), symbol.st_size.get(LE) as usize);
+        if symbol.st_type() == elf::STT_TLS {
+            found.thread_locals.push(Variable::new(name, offset as usize, size));
+            continue;
+        }
         let home = section(symbol.st_shndx.get(LE).into())?;
-        let mut first =
-            vec![
-                0;
-                if home.sh_type.get(LE) == elf::SHT_NOBITS { 0 } else { symbol.st_size.get(LE) as usize }
-            ];
-        file.read_exact_at(
-            &mut first,
-            home.sh_offset.get(LE) + symbol.st_value.get(LE).saturating_sub(home.sh_addr.get(LE)),
-        )?;
-        let (path, start) = (demangle::path(&name), base + symbol.st_value.get(LE) as usize);
-        let memory = start..start + symbol.st_size.get(LE) as usize;
-        variables.push(Variable { is_rust: path.is_some(), name: path.unwrap_or(name), memory, first });
+        let mut first = vec![0; if home.sh_type.get(LE) == elf::SHT_NOBITS { 0 } else { size }];
+        file.read_exact_at(&mut first, home.sh_offset.get(LE) + offset.saturating_sub(home.sh_addr.get(LE)))?;
+        found.statics.push(Variable { first, ..Variable::new(name, base + offset as usize, size) });
     }
     for section in sections.iter().filter(|it| it.sh_flags.get(LE) & u64::from(elf::SHF_ALLOC) != 0) {
-        relocate(&file, section, base, &mut variables)?;
+        relocate(&file, section, base, &mut found.statics)?;
     }
-    Ok(variables)
+    Ok(found)
 }
 
 /// Writes the addresses into the first values that the loader has written by this section.

@@ -10,6 +10,7 @@ mod locks;
 mod meter;
 pub(crate) mod notes;
 pub(crate) mod progress;
+pub(crate) mod trial;
 mod watch;
 
 use std::io::{self, Read, Write};
@@ -59,7 +60,7 @@ pub fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, 
         let sent = collect(&mut reader, child, page.state(), limit);
         let is_complete =
             sent.as_ref().is_ok_and(|bytes| matches!(bytes[..], [.., RESULT | PANIC] | [RETRY]));
-        let status = end(child, is_complete);
+        let status = end(child, is_complete || page.state().has_exited());
         let mut sent = sent?;
         return match sent.pop() {
             Some(RETRY) if sent.is_empty() => continue,

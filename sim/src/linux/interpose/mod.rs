@@ -35,7 +35,7 @@ use std::ptr::null_mut;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
 use crate::guard::role::{ROLE, ThreadRole};
-use crate::guard::{HASH_SEED, HOOKS, Hooks, Needs, SKIPPED, suspend};
+use crate::guard::{HASH_SEED, HOOKS, Hooks, Needs, SKIPPED, suspend, trial};
 
 /// Returns the hooks if this thread is running code of a node.
 #[inline]
@@ -59,6 +59,7 @@ pub(crate) fn refuse_confined(what: &'static str) {
 
 /// Reports a refused call. The caller then fails as the real function would.
 pub(crate) fn refuse(hooks: &Hooks, what: &'static str) {
+    trial::abandon();
     Needs::record(|needs| needs.kernel = true);
     suspend(|| (hooks.refused)(what));
 }

@@ -8,6 +8,7 @@ use libc::{clockid_t, timespec};
 use super::entrance::Origin;
 use super::{Hooks, blocked, random, refuse, refuse_wait, time};
 use crate::guard::output::{self, Standard};
+use crate::guard::trial;
 use crate::linux::syscall::Call;
 
 const TIMED_WAIT: &str = "a wait with a time limit (futex; Condvar::wait_timeout, park_timeout, recv_timeout): the limit is in real time; \
@@ -24,6 +25,10 @@ const DEVICES: [&CStr; 3] = [c"/dev/urandom", c"/dev/random", c"/dev/hwrng"];
 /// # Safety
 /// The arguments must be valid for the call.
 pub(super) unsafe fn answer(hooks: &'static Hooks, call: Call, origin: Origin) -> Option<c_long> {
+    // SAFETY: the pointers in the call are valid for it, as this function requires.
+    if let Some(result) = unsafe { trial::check_call(call) } {
+        return Some(result);
+    }
     let [first, second, third, fourth, ..] = call.arguments;
     let refused = |what, errno: c_int| {
         refuse(hooks, what);

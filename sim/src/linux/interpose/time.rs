@@ -7,6 +7,7 @@ use libc::{clockid_t, timespec, timeval};
 use super::entrance::{Origin, answer};
 use super::process::process;
 use super::{Hooks, SKIPPED, fail, interpose, refuse, suspend, world};
+use crate::guard::trial;
 use crate::linux::syscall::Call;
 
 const NANOS: u64 = 1_000_000_000;
@@ -75,6 +76,7 @@ interpose! {
     if let Some(hooks) = world() => {
         // SAFETY: zero is valid for all parts.
         let mut used: libc::rusage = unsafe { std::mem::zeroed() };
+        trial::abandon();
         // Other nodes have no such clock, and no process has children.
         if process().is_some() && who != libc::RUSAGE_CHILDREN {
             used.ru_utime = as_timeval(read(hooks, libc::CLOCK_PROCESS_CPUTIME_ID).unwrap_or(0));

@@ -14,7 +14,7 @@ use super::deadline::Timeout;
 use super::failure::{Failure, Result, absent, ensure, errno};
 use super::memory::{duration_of, timespec_of, timeval_of};
 use super::{Kernel, on_node};
-use crate::engine::CONTEXT;
+use crate::engine::{CONTEXT, SPIN_READINGS};
 use crate::linux::timing::{MAX_POLL_DOUBLINGS, POLL_TIME, TIMER_SLACK};
 use crate::model::random::Ratio;
 use crate::time::{self, Instant};
@@ -35,9 +35,6 @@ c_struct! {
         of_pulses: [i64; 14],
     }
 }
-
-/// The number of clock readings in one step after which time advances, since such code is busy-waiting.
-const READINGS: u64 = 1000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Clock {
@@ -84,7 +81,7 @@ pub(super) struct Spinning {
 
 /// Returns whether the running step has read clocks so often that it waits for them.
 pub(crate) fn is_spinning() -> bool {
-    CONTEXT.with(|context| context.untimed_calls.get()) > READINGS
+    CONTEXT.with(|context| context.untimed_calls.get()) > SPIN_READINGS
 }
 
 /// Counts a reading of the running node's monotonic clock, and returns its nanoseconds. Returns `None` instead if the step
@@ -92,7 +89,7 @@ pub(crate) fn is_spinning() -> bool {
 pub(crate) fn monotonic_unless_spinning() -> Option<u64> {
     CONTEXT.if_used(|context| {
         let world =
-            context.world.try_borrow_mut().ok().filter(|_| context.untimed_calls.get() <= READINGS)?;
+            context.world.try_borrow_mut().ok().filter(|_| context.untimed_calls.get() <= SPIN_READINGS)?;
         context.untimed_calls.update(|calls| calls + 1);
         Some(world.local_time(context.node.get()))
     })?

@@ -19,6 +19,7 @@ use crate::guard::{is_inside, suspend};
 use crate::linux::interpose::process::{self, ProcessCalls, run_code};
 use crate::linux::interpose::refuse_confined;
 use crate::linux::kernel::{self, Action, Call, Caller, Delivery, Failure, Key, Result, Signal};
+use crate::linux::syscall::OVERCOMMIT;
 use crate::process::Exit;
 
 pub(super) fn install() {
@@ -133,8 +134,6 @@ unsafe fn system_call(call: &Call) -> Option<c_long> {
 /// # Safety
 /// The arguments must be valid for the call.
 unsafe fn enter_kernel(call: &Call) -> Option<c_long> {
-    /// `free` of glibc reads it while it holds the lock of the heap, so the answer must not allocate.
-    const OVERCOMMIT: &CStr = c"/proc/sys/vm/overcommit_memory";
     let [first, second, ..] = call.arguments;
     if call.number == libc::SYS_rt_sigaction && is_fault(first as c_int) {
         return None;

@@ -96,6 +96,7 @@ impl World {
         if !cfg!(has_kernel) {
             return self.refuse_node(name, super::NO_EXECUTABLES);
         }
+        crate::guard::trial::abandon();
         let handle = match Handle::new(program) {
             Ok(handle) => Rc::new(handle),
             Err(why) => panic!("node '{name}' cannot start: {why}"),

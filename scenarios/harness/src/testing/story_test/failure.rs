@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use super::seeds::{Kept, PROGRESS_INTERVAL};
+use super::progress::Progress;
+use super::seeds::Kept;
 use super::{Settings, StoryTest};
 use crate::campaign::{Attachments, Baseline, Finding, Unit, Workers, write_atomically};
 use crate::outcome::{RunResult, ViolationKind};
@@ -15,7 +16,6 @@ use crate::support::link::link;
 use crate::support::shell::shell_word;
 use crate::support::terminal::{print_note, printable};
 use crate::support::unguarded::LIKELY_CAUSE;
-use crate::support::wall::Stopwatch;
 use crate::testing::seeds::VARIABLE;
 
 /// The most runs for reducing a failure, as in the command `shrink`.
@@ -101,13 +101,8 @@ impl Failure {
                 self.unit.seed,
                 failure.trim_end()
             ));
-            let mut latest_note = Stopwatch::start();
-            let mut progress = |size: &Size| {
-                if latest_note.elapsed() >= PROGRESS_INTERVAL {
-                    latest_note = Stopwatch::start();
-                    print_note(format!("{story}: shrunk to {size} so far"));
-                }
-            };
+            let notes = Progress::start(story);
+            let mut progress = |size: &Size| notes.note(format_args!("shrunk to {size} so far"));
             let effort = Effort {
                 workers: Workers::with(settings.limits),
                 budget: BUDGET,

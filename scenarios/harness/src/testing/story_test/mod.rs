@@ -3,6 +3,8 @@
 //! The test is a small campaign. Its workers are further starts of the test program: see [`crate::support::test_program`].
 
 mod failure;
+mod profile;
+mod progress;
 mod registry;
 mod seeds;
 mod settings;

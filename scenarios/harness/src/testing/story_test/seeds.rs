@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::Duration;
 
 use stormglass_sim::Seed;
 
 use super::failure::Failure;
-use super::{Settings, registry, story_name};
+use super::progress::Progress;
+use super::{Settings, profile, registry, story_name};
 use crate::campaign::{
     Answer, Attachments, Finding, Known, Pool, SEARCH_TIME, Schedules, StoryTally, Unit, cores, tolerate,
     verify,
@@ -22,9 +22,6 @@ use crate::support::terminal::{print_note, printable};
 use crate::support::wall::Stopwatch;
 use crate::testing::seeds::{Seeds, VARIABLE};
 use crate::testing::tally::{fails_test, show_known, show_warnings, why_undecided};
-
-/// The real time between two notes on the progress of a long test.
-pub(super) const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Whether a test of this program has already warned about saved findings that no test replays.
 static HAS_REPORTED_FILES: AtomicBool = AtomicBool::new(false);
@@ -65,13 +62,10 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
     let whole = corpus.iter().map(|kept| of_seed(kept.finding.seed));
     let units = whole.chain(seeds(settings).map(of_seed));
     let mut tally = StoryTally::new(story);
-    let mut latest_note = Stopwatch::start();
+    let progress = Progress::start(story.name());
     let mut count = |_: &Unit, outcome: &RunResult| {
         tally.count(outcome);
-        if latest_note.elapsed() >= PROGRESS_INTERVAL {
-            latest_note = Stopwatch::start();
-            print_note(format!("{}: {} seeds so far", story.name(), tally.runs));
-        }
+        progress.note(format_args!("{} seeds so far", tally.runs));
     };
     if let Some(failure) = first_failure(&mut pool, units, &mut count)? {
         // Show warnings on failure too: one may report a caught panic that caused the failure.
@@ -81,8 +75,8 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
     // After a code change, a saved finding gives a different run, which may miss a bug that is still there.
     // So similar runs are tried too.
     for Kept { path, finding } in corpus.iter().filter(|kept| kept.finding.is_of_bug()) {
-        let answer =
-            verify(finding, &Attachments::read(path).reproduction, None, &mut pool, SEARCH_TIME, &drop)?;
+        let baseline = Attachments::read(path).reproduction;
+        let answer = verify(finding, &baseline, None, &mut pool, SEARCH_TIME, &|text| progress.note(text))?;
         match &answer {
             Answer::NotSeen { .. } => println!("{}: {answer}", path.display()),
             Answer::Undecided { .. } => print_note(format!(
@@ -133,7 +127,9 @@ fn first_failure(
     let first = RefCell::<Option<Box<Failure>>>::default();
     let mut units = units.enumerate().map(|(tag, unit)| Unit { tag, ..unit }).fuse();
     let mut next = || if first.borrow().is_none() { units.next() } else { None };
+    let cpu_seconds = pool.cpu_seconds();
     pool.drive(&mut next, &mut |unit, outcome| {
+        profile::suggest_if_slow(cpu_seconds.get());
         count(unit, &outcome);
         let mut first = first.borrow_mut();
         if fails_test(&outcome) && first.as_ref().is_none_or(|first| unit.tag < first.unit.tag) {

@@ -203,7 +203,7 @@ impl Settings {
         if matches!(self.schedules, Schedules::One(Schedule::Random | Schedule::Fifo)) {
             story = story.keeps_fair_schedule();
         }
-        story.with_threads(if self.native { Threads::Never } else { Threads::Always })
+        story.with_threads(if self.native { Threads::Never } else { Threads::AfterTrial })
     }
 }
 

@@ -22,7 +22,7 @@ const BACKTRACE_CACHE: &str = "::MAPPINGS_CACHE";
 /// Returns whether this is the counter of std's thread ids, which all processes share. The test starts their main threads, so with
 /// a copy of the counter another thread would get the id of the main one.
 fn counts_threads(variable: &Variable) -> bool {
-    crate_of(variable) == "std" && variable.name.contains("ThreadId") && variable.name.ends_with("::COUNTER")
+    variable.crate_name == "std" && variable.name.contains("ThreadId") && variable.name.ends_with("::COUNTER")
 }
 
 /// Crates that have measured the speed of the machine's time-stamp counter, which is not that of a node.
@@ -56,7 +56,7 @@ impl Inheritance {
         }
         let is_swapped = |it: &&Variable| memory.iter().any(|range| range.contains(&it.memory.start));
         let is_examined = |it: &&Variable| {
-            let is_trusted = TRUSTED.contains(&crate_of(it)) || it.memory.start == environment::address();
+            let is_trusted = TRUSTED.contains(&&*it.crate_name) || it.memory.start == environment::address();
             !is_trusted || it.name == PANIC_HOOK || it.name.ends_with(BACKTRACE_CACHE)
         };
         let changed: Vec<_> =
@@ -68,7 +68,7 @@ impl Inheritance {
             .partition(|it| it.stays(&test));
 
         let mut fresh = owners.clone();
-        fresh.extend(changed.iter().filter(|it| CALIBRATED.contains(&crate_of(it.variable))));
+        fresh.extend(changed.iter().filter(|it| CALIBRATED.contains(&&*it.variable.crate_name)));
         let mut others: Vec<_> =
             changed.iter().filter(|it| it.variable.is_rust && !is_constructed(it.variable)).collect();
         let mut next = 0;
@@ -128,7 +128,7 @@ impl Changed {
         let Variable { name, is_rust, .. } = self.variable;
         // `lazy_static` has the layout of a `OnceLock`.
         let is_set_by_test =
-            crate_of(self.variable) == test && self.is_set_once() && !name.ends_with("::LAZY");
+            self.variable.crate_name == test && self.is_set_once() && !name.ends_with("::LAZY");
         !is_rust || is_constructed(self.variable) || is_set_by_test || name.ends_with(BACKTRACE_CACHE)
     }
 
@@ -158,15 +158,10 @@ impl Changed {
         let is_neighbour =
             name.rsplit_once("::").map(|it| it.0) == other_name.rsplit_once("::").map(|it| it.0);
         let is_setting =
-            || crate_of(other.variable) == test && !(other.value.len() == 4 && other.is_set_once());
+            || other.variable.crate_name == test && !(other.value.len() == 4 && other.is_set_once());
         // The optimiser may split a variable into several of one name.
         name == other_name || points(self, other) || points(other, self) || (is_neighbour && !is_setting())
     }
-}
-
-fn crate_of(variable: &Variable) -> &str {
-    let path = if variable.is_rust { variable.name.trim_start_matches(['<', '&']) } else { "" };
-    path.split("::").next().unwrap_or_default()
 }
 
 /// Returns the name of the crate of this program. Cargo may have added a hash to that of its file.

@@ -1,0 +1,97 @@
+//! Tests that tasks get threads only in the runs that need them.
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "code that does not know the simulator"
+)]
+
+use std::cell::Cell;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+
+use stormglass::{Stage, sim, story};
+
+use super::run;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+async fn has_threads() -> bool {
+    sim::task::spawn(async { std::thread::current().id() }).await.unwrap() != std::thread::current().id()
+}
+
+#[story(edition = 2, seeds = 8, from = 0)]
+async fn only_odd_seeds_block(stage: Stage) {
+    static HAS_RUN: AtomicBool = AtomicBool::new(false);
+    assert!(!HAS_RUN.swap(true, Relaxed));
+    let blocks = stage.seed().0 % 2 == 1;
+    stage.client("client", async move {
+        println!("a greeting");
+        let (sender, receiver) = tokio::sync::oneshot::channel();
+        drop(sim::task::spawn(async { sender.send(vec![0_u8; 1 << 20]) }));
+        receiver.await.unwrap();
+        if blocks {
+            std::thread::sleep(SECOND);
+        }
+        assert_eq!(has_threads().await, blocks, "the wrong mode");
+    });
+}
+
+#[test]
+fn output_appears_once_in_either_mode() {
+    let folder = tempfile::tempdir().unwrap();
+    for seed in 0..2 {
+        let reference = format!("story/threads/only_odd_seeds_block:{seed}");
+        let ran = run(folder.path(), &["stormglass", "replay", &reference]).has(0, &[]);
+        assert_eq!(ran.text.matches("a greeting").count(), 1, "{}", ran.text);
+    }
+}
+
+#[test]
+fn a_released_finding_replays_on_threads() {
+    let folder = tempfile::tempdir().unwrap();
+    let finding =
+        r#"{"format":6,"stormglass":"0.2.2","story":"story/threads/only_odd_seeds_block","seed":0}"#;
+    std::fs::write(folder.path().join("old.json"), finding).unwrap();
+    run(folder.path(), &["stormglass", "replay", "old.json"]).has(1, &["the wrong mode"]);
+}
+
+#[story(edition = 2, seeds = 2)]
+async fn a_node_reads_its_own_disk_with_std(stage: Stage) {
+    stage.client("client", async {
+        sim::fs::write("note", "hello").await.unwrap();
+        assert!(std::fs::exists("note").unwrap());
+    });
+}
+
+#[story(edition = 2, seeds = 2)]
+async fn time_passes_for_a_node_that_spins(stage: Stage) {
+    stage.client("client", async {
+        let began = Instant::now();
+        while began.elapsed() < SECOND / 1000 {}
+    });
+}
+
+#[story(edition = 2, seeds = 2)]
+async fn a_node_waits_for_another_in_a_channel_of_std(stage: Stage) {
+    let (sender, receiver) = std::sync::mpsc::channel();
+    stage.client("receiver", async move { receiver.recv().unwrap() });
+    sim::time::sleep(SECOND).await;
+    sender.send(()).unwrap();
+}
+
+#[story(edition = 2, seeds = 2)]
+async fn a_node_finds_its_runtime(stage: Stage) {
+    stage.client("client", async { assert!(tokio::runtime::Handle::try_current().is_ok()) });
+}
+
+#[story(edition = 2, seeds = 2)]
+async fn nodes_have_their_own_thread_locals(stage: Stage) {
+    thread_local!(static NAME: Cell<&'static str> = const { Cell::new("") });
+    for name in ["one", "two"] {
+        stage.client(name, async move {
+            NAME.set(name);
+            sim::time::sleep(SECOND).await;
+            assert_eq!(NAME.get(), name);
+        });
+    }
+}
