@@ -25,7 +25,7 @@ pub(crate) unsafe fn answer(call: Call, origin: Origin) -> Option<c_long> {
         // SAFETY: this crate's definition, which ends the node or the run.
         unsafe { libc::_exit(call.arguments[0] as c_int) }
     }
-    if running_watcher().is_some() && blocked::may_block(call) {
+    if blocked::may_block(call) && running_watcher().is_some() {
         // SAFETY: the pointers in the call are valid for it, as this function requires.
         return Some(unsafe { blocked::wait(call) });
     }

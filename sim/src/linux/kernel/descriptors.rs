@@ -141,15 +141,17 @@ impl Kernel {
 
     /// Closes a descriptor. The file is closed with its last one.
     pub(super) fn close(&self, process: &Rc<Process>, fd: c_int) -> Result {
-        match self.descriptor(process, fd) {
-            // A process has only a copy of what it has inherited.
-            Err(Failure::Native) if !process.is_test() => return Ok(0),
-            found => found?,
+        let own = process.descriptors.borrow_mut().remove(&fd);
+        let Some(closed) = own else {
+            return match (self.descriptor(process, fd), self.owner(fd)) {
+                // A process has only a copy of what it has inherited.
+                (Err(Failure::Native), _) if !process.is_test() => Ok(0),
+                (Ok(_), Some(owner)) => self.close(&owner, fd),
+                (found, _) => found.map(|_| 0),
+            };
         };
-        let holder = self.holder(process, fd);
-        let closed = holder.descriptors.borrow_mut().remove(&fd);
-        self.numbers.release(fd, &holder);
-        closed.inspect(|closed| self.files.closed(&holder, &closed.file));
+        self.numbers.release(fd, process);
+        self.files.closed(process, &closed.file);
         Ok(0)
     }
 

@@ -7,6 +7,13 @@ use crate::model::network::tcp::{Break, SECOND, Settings};
 /// The maximum number of retransmissions of a SYN-ACK, as on Linux.
 const SYN_ACK_RETRIES: u32 = 5;
 
+fn earlier(one: Option<u64>, other: Option<u64>) -> Option<u64> {
+    match (one, other) {
+        (Some(one), Some(other)) => Some(one.min(other)),
+        (only, None) | (None, only) => only,
+    }
+}
+
 impl Connection {
     /// Returns the time at which [`expire`](Self::expire) must be called.
     pub(crate) fn deadline(&self) -> Option<u64> {
@@ -18,11 +25,13 @@ impl Connection {
             State::Broken(_) => return None,
         };
         let Some(tuned) = &self.tuned else { return own };
-        let others = match self.state {
-            State::Open => [self.sending.corked_until, tuned.deferred_until, self.keepalive_deadline()],
-            _ => [self.handshake_limit(), None, None],
+        let other = match self.state {
+            State::Open => {
+                earlier(earlier(self.sending.corked_until, tuned.deferred_until), self.keepalive_deadline())
+            }
+            _ => self.handshake_limit(),
         };
-        others.into_iter().flatten().chain(own).min()
+        earlier(own, other)
     }
 
     /// Returns when `TCP_USER_TIMEOUT` ends the attempt to connect.
