@@ -130,3 +130,12 @@ fn every_snippet_of_a_guide_is_compiled() {
     }
     assert!(seen >= 8, "{seen} snippets");
 }
+
+#[test]
+fn the_tutorials_have_the_profile_that_a_slow_test_prints() {
+    let read = |path| fs::read_to_string(root().join(path)).expect(path);
+    let profile = read("scenarios/harness/src/testing/story_test/profile.toml");
+    for tutorial in ["docs/start/rust.md", "docs/guides/first-test.md"] {
+        assert!(blocks(&read(tutorial), "toml").contains(&&*profile), "{tutorial}");
+    }
+}
