@@ -35,7 +35,7 @@ impl Injection {
         match Kind::all().find(|kind| kind.name().noun == noun) {
             Some(
                 Partitions | Delays | Crashes | Pauses | ClientPauses | Restarts | Upgrades | Commands
-                | Wipes,
+                | Wipes | Membership,
             ) => Injection::Full,
             Some(PowerLosses) => {
                 Injection::Partial("the node is killed instead, and keeps its unsynced data")

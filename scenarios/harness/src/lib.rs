@@ -47,7 +47,7 @@ pub use stormglass_macros::story;
 pub use stormglass_sim as sim;
 
 pub use compat::{Finding, Outcome};
-pub use outcome::{Operations, Tested, Verdict, Violation, ViolationKind};
+pub use outcome::{ActionCounts, Operations, Tested, Verdict, Violation, ViolationKind};
 pub use story::clients::{Client, Step};
 pub use story::history::{Call, History, linearizable};
 pub use story::kv_history::{ReadResult, WriteResult};

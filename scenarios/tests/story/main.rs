@@ -3,6 +3,7 @@
 #![cfg(all(target_os = "linux", not(target_feature = "crt-static")))]
 
 mod budgets;
+mod cluster_actions;
 mod cluster_inputs;
 mod cluster_sabotage;
 mod cluster_workloads;

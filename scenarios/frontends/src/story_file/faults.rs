@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use stormglass_harness::Weather;
+use stormglass_harness::internal::cluster::Move;
 use stormglass_harness::weather::{DEFAULT_KINDS, DEFAULT_STORM, Kind, Strike, Target};
 use stormglass_sim::World;
 use toml::Spanned;
@@ -19,6 +20,7 @@ pub(super) struct Storm {
     pub(super) recovery: Duration,
     pub(super) kinds: Vec<Kind>,
     max_down: usize,
+    pub(super) max_actions: usize,
     spared_files: Option<&'static [&'static str]>,
     pub(super) minority_stays_down: Option<Duration>,
     /// The positions of the nodes that get faults.
@@ -66,17 +68,23 @@ impl Storm {
             faults.max_down.as_ref().filter(|most| *most.get_ref() == 0),
             "`max-down` must be at least 1; for no outages, leave them out of `kinds`",
         )?;
+        forbid(
+            faults.max_actions.as_ref().filter(|most| *most.get_ref() == 0 || faults.sequence.is_some()),
+            "`max-actions` must be at least 1, and does not apply to a `sequence`",
+        )?;
         let mut storm = Storm {
             after: faults.after.map_or(Duration::ZERO, |time| time.0),
             lasts: value(&faults.storm).map_or(DEFAULT_STORM, |time| time.0),
             recovery: faults.recovery.map_or(RECOVERY, |time| time.0),
             kinds: DEFAULT_KINDS.into(),
             max_down: value(&faults.max_down).unwrap_or(1),
+            max_actions: value(&faults.max_actions).unwrap_or(1),
             minority_stays_down: cast.final_outage(file, faults)?,
             spared_files: spared_files(faults)?,
             nodes: positions,
             sequence: Vec::new(),
         };
+        storm.kinds.extend(cast.supports(Kind::Membership).map(|()| Kind::Membership));
         if let Some(kinds) = &faults.kinds {
             storm.kinds.clone_from(kinds.get_ref());
             storm
@@ -201,14 +209,11 @@ impl Cast<'_> {
             Kind::Upgrades if !all(&|node| node.upgrade.is_some()) => {
                 Err("`upgrades` needs `upgrade`, the new program, in each [[node]] that gets faults")
             }
-            Kind::Commands
-                if !all(&|node| {
-                    !node.commands.is_empty() && node.commands.keys().eq(self.servers[0].commands.keys())
-                }) =>
-            {
-                Err(
-                    "the kind `commands` needs `commands` with the same names in each [[node]] that gets faults",
-                )
+            Kind::Commands if self.servers.iter().all(|node| node.commands.is_empty()) => {
+                Err("the kind `commands` needs `commands` in a [[node]] that gets faults")
+            }
+            Kind::Membership if self.servers.iter().all(|node| node.membership.is_none()) => {
+                Err("the kind `membership` needs `membership` in a [[node]] that gets faults")
             }
             Kind::Failovers if self.servers.iter().all(|node| node.failover.is_none()) => {
                 Err("`failovers` needs `failover` in a [[node]] that gets faults")
@@ -228,7 +233,7 @@ impl Cast<'_> {
         self.supports(kind).map_err(wrong)?;
         if step.lasts.is_some() == kind.is_instant() {
             return Err(wrong(
-                "`failovers`, `resets` and `commands` have no duration, and all other faults need one: for = \"2s\"",
+                "`membership`, `failovers`, `resets` and `commands` have no duration, and all other faults need one: for = \"2s\"",
             ));
         }
         forbid(
@@ -237,10 +242,14 @@ impl Cast<'_> {
         )?;
         forbid(step.delay.as_ref().filter(|_| step.on.is_none()), "`delay` needs `on`")?;
         forbid(step.on.as_ref().filter(|text| text.get_ref().is_empty()), "the text of `on` is empty")?;
-        let is_known = |name: &String| kind == Kind::Commands && self.servers[0].commands.contains_key(name);
+        let is_known = |name: &String| match kind {
+            Kind::Commands => self.servers.iter().any(|node| node.commands.contains_key(name)),
+            Kind::Membership => Move::named(name).is_some(),
+            _ => false,
+        };
         forbid(
             step.command.as_ref().filter(|name| !is_known(name.get_ref())),
-            "`command` names one of the node's `commands`, for the kind `commands`",
+            "`command` names one of the node's `commands`, for the kind `commands`, or `leave` or `join` for `membership`",
         )?;
         forbid(step.one_way.as_ref().filter(|_| kind != Kind::Partitions), "only a partition has `one-way`")?;
         forbid(

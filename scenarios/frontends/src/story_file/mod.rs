@@ -10,6 +10,7 @@ mod faults;
 mod hashes;
 mod invariants;
 mod member;
+mod membership;
 mod operations;
 mod placeholders;
 mod record;

@@ -15,6 +15,8 @@ pub(super) struct Host {
     pub(super) index: u32,
     /// The node's IP address in a story with a Compose file. Otherwise it follows from the node's position.
     pub(super) address: Option<Ipv4Addr>,
+    /// Whether it is no member of its cluster at first. Lists of the copies leave it out.
+    pub(super) is_spare: bool,
 }
 
 /// Returns the address of the node at this position of the file. The world itself has 10.0.0.1.
@@ -73,7 +75,9 @@ fn value(inside: &str, me: &Host, nodes: &[Host], depth: u32) -> Result<String, 
     if nodes.iter().all(|node| node.group != group) {
         return Err(format!("{{{inside}}}: no [[node]] is called `{group}`"));
     }
-    let copies = nodes.iter().filter(|node| node.group == group && (word == "each" || node.name != me.name));
+    let copies = nodes
+        .iter()
+        .filter(|node| node.group == group && !node.is_spare && (word == "each" || node.name != me.name));
     let parts: Vec<String> =
         copies.map(|copy| fill_nested(template, copy, nodes, depth + 1)).collect::<Result<_, _>>()?;
     Ok(parts.join(if template.ends_with(char::is_whitespace) { "" } else { "," }))
@@ -85,11 +89,12 @@ mod tests {
 
     #[test]
     fn placeholders_are_replaced_and_other_braces_stay() {
-        let nodes = [1, 2, 3].map(|index| Host {
+        let nodes = [1, 2, 3, 4].map(|index| Host {
             name: format!("db{index}"),
             group: "db".into(),
             index,
             address: None,
+            is_spare: index == 4,
         });
         for (text, expected) in [
             ("{name} {index} ${name} {peers} {\"a\":{index}} {", Ok("db2 2 ${name} {peers} {\"a\":2} {")),

@@ -15,6 +15,7 @@ use stormglass_sim::fs::FileSystem;
 use toml::Spanned;
 
 use super::failover::FailoverTable;
+use super::membership::MembershipTable;
 use super::settings::{Reading, Settings};
 use crate::base::Base;
 
@@ -146,6 +147,8 @@ pub(super) struct Group {
     /// The named commands that a `commands` fault can run on this node.
     #[serde(default)]
     pub(super) commands: BTreeMap<String, Words>,
+    /// How the copies of this node leave and join their cluster, for `membership` faults.
+    pub(super) membership: Option<MembershipTable>,
     /// A host name that a `failovers` fault moves from one copy of this node to the next.
     pub(super) failover: Option<FailoverTable>,
 
@@ -224,6 +227,8 @@ pub(super) struct Faults {
     pub(super) recovery: Option<Time>,
     /// The number of nodes that may be down at once.
     pub(super) max_down: Option<Spanned<usize>>,
+    /// The number of commands and changes of members that may run at once.
+    pub(super) max_actions: Option<Spanned<usize>>,
     /// The nodes that get faults; all by default.
     pub(super) nodes: Option<Spanned<Vec<String>>>,
     /// The nodes that get no faults, such as mocks.
@@ -256,7 +261,7 @@ pub(super) struct Step {
     pub(super) one_way: Option<Spanned<bool>>,
     /// The details of the fault, such as how slow a node is, as `shrink --sequence` prints them.
     pub(super) variant: Option<Spanned<String>>,
-    /// For a `commands` fault, the name of the entry in the node's `commands` to run.
+    /// For a `commands` fault, the name of the entry in the node's `commands` to run. For `membership`, "leave" or "join".
     pub(super) command: Option<Spanned<String>>,
     /// A text that a node must print before this fault is injected.
     pub(super) on: Option<Spanned<String>>,

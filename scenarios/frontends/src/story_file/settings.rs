@@ -17,9 +17,9 @@ const OPENING: &str = "{setting ";
 const MAX_VARIANTS: usize = 16;
 
 /// The keys whose values are commands, or tables of them.
-const COMMANDS: [&str; 11] = [
+const COMMANDS: [&str; 13] = [
     "run", "setup", "started", "state", "upgrade", "adapter", "promote", "demote", "ready", "leader",
-    "commands",
+    "commands", "leave", "join",
 ];
 
 /// For each setting that is used as a `count`, the position of its value. A missing one has its first value.

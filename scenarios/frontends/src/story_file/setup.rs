@@ -15,6 +15,7 @@ use super::failover::validate_failover;
 use super::faults::{Storm, positions_of};
 use super::invariants;
 use super::member::{Announces, Member, value};
+use super::membership::validate_membership;
 use super::operations::weights::Weights;
 use super::operations::workload_of;
 use super::placeholders::Host;
@@ -110,6 +111,7 @@ impl Setup {
             }
         }
         file.node.iter().try_for_each(validate_node)?;
+        validate_membership(&file.node)?;
         file.node.iter().try_for_each(|node| validate_failover(node, &mut names))?;
         file.client.iter().try_for_each(validate_client)?;
         file.client.iter().try_for_each(|client| validate_input(client, &file.client))?;
@@ -258,6 +260,7 @@ pub(super) fn hosts(group: &Group) -> impl Iterator<Item = Host> {
         group: name.clone(),
         address: group.addresses.get(index as usize - 1).copied(),
         index,
+        is_spare: group.membership.as_ref().is_some_and(|it| count.unwrap_or(1) - index < it.spares),
     })
 }
 
@@ -298,6 +301,7 @@ fn validate_node(node: &Group) -> Result<(), Mistake> {
 
 pub(super) fn validate_client(client: &Group) -> Result<(), Mistake> {
     forbid(client.failover.as_ref().map(|it| &it.name), "`failover` is a key of [[node]]")?;
+    forbid(client.membership.as_ref().map(|it| &it.leave), "`membership` is a key of [[node]]")?;
     forbid(client.state.as_ref(), "`state` is a key of [[node]]")?;
     forbid(client.idle.as_ref(), "`idle` is a key of [[node]]")?;
     forbid(client.stop_code.as_ref(), "`stop-code` is a key of [[node]]")?;

@@ -35,7 +35,9 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
     for (key, value) in table.iter_mut() {
         match (key.get_ref().as_ref(), value.get_mut()) {
             ("check" | "workload", DeValue::Table(options)) => hyphenate_keys(options)?,
-            ("failover" | "faults" | "first" | "timing", DeValue::Table(inner)) => normalize(inner, text)?,
+            ("failover" | "faults" | "first" | "membership" | "timing", DeValue::Table(inner)) => {
+                normalize(inner, text)?
+            }
             ("node" | "client" | "sequence" | "invariant", DeValue::Array(items)) => {
                 for item in items.iter_mut() {
                     if let DeValue::Table(inner) = item.get_mut() {
@@ -46,6 +48,7 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
             ("run" | "setup" | "started" | "state" | "upgrade" | "adapter" | "promote" | "demote", _) => {
                 normalize_command(value, text)?
             }
+            ("leave" | "join", _) => normalize_command(value, text)?,
             ("commands", DeValue::Table(commands)) => {
                 commands.iter_mut().try_for_each(|(_, command)| normalize_command(command, text))?;
             }
@@ -62,6 +65,7 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
             }
             ("count" | "processors" | "rate" | "max-down" | "seeds-per-start", _) => unquote(value, text),
             ("strict" | "job" | "idle" | "workload", _) => unquote(value, text),
+            ("spares" | "max-actions" | "keep-data" | "start-after-join", _) => unquote(value, text),
             ("memory", _) => normalize_size(value)?,
             ("application" | "per" | "workarounds", _) => string_to_list(value),
             ("kind", _) => hyphenate_kind(value),

@@ -133,7 +133,7 @@ impl Worker {
     }
 
     /// Runs `work` on the task. Returns `None` after the time `limit`.
-    async fn within<T: 'static>(
+    pub(super) async fn within<T: 'static>(
         &mut self,
         limit: Duration,
         work: impl Future<Output = T> + 'static,

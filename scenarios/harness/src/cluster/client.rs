@@ -14,6 +14,7 @@ use super::engine::generator::Bias;
 use super::engine::{Adapter, CatchUp, Ending, Keep, Meter, Purpose};
 use super::workload::Started;
 use crate::Stage;
+use crate::faults::roster::Status;
 use crate::support::dice::Dice;
 
 /// The pause between a client's attempts to get its first answer.
@@ -108,7 +109,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
     pub(super) async fn survey(&mut self, limit: Duration) {
         let mut dice = Dice(0);
         for task in [Task::Read, Task::Write] {
-            let mut working = Vec::from_iter(0..self.shared.servers.len());
+            let mut working = self.members();
             for _ in 0..2 {
                 if working.len() < 2 {
                     break;
@@ -134,8 +135,17 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
         }
     }
 
+    /// Returns the indices of the servers that clients know of. They learn of a change only when it is complete.
+    fn members(&self) -> Vec<usize> {
+        let (roster, servers) = (self.shared.stage.roster(), &self.shared.servers);
+        (0..servers.len())
+            .filter(|at| matches!(roster.status(servers[*at]), Status::Member | Status::Leaving))
+            .collect()
+    }
+
     fn move_on(&mut self) {
-        self.server = (self.server + 1) % self.shared.servers.len();
+        let members = self.members();
+        self.server = members.iter().copied().find(|at| *at > self.server).unwrap_or(members[0]);
     }
 
     /// Performs and records an operation, on `only` one server or else on the first that does not refuse it.
@@ -146,7 +156,11 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
         let (call, called_at) = (journal.call(&self.name, op, purpose), world.now());
         let attempt =
             |since, ending| Attempt { access: journal.access(op), during: since..world.now(), ending };
-        let mut left = if only.is_some() { 1 } else { shared.servers.len() };
+        let members = self.members();
+        if !members.contains(&self.server) {
+            self.move_on();
+        }
+        let mut left = if only.is_some() { 1 } else { members.len() };
         let ending = loop {
             let (server, sent_at) = (only.unwrap_or(self.server), world.now());
             let count =

@@ -15,7 +15,7 @@ use stormglass_sim::{NodeId, World, guard};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Cluster, OpError, Remote, Workload};
+use super::{Change, Cluster, Membership, OpError, Remote, Workload};
 use crate::Stage;
 
 /// The interval at which a caller looks whether the process has died.
@@ -58,7 +58,7 @@ impl Cluster {
     /// Starts `count` linked processes for a library that has no server. At every start, `open` gets the number of the
     /// node and returns a handle, such as an open database. They become the first group.
     ///
-    /// The functions of `run`, `setup` and `converges` then run in that process, and get the handle. Each call has a
+    /// The functions of `run`, `setup`, `action` and so on then run in that process, and get the handle. Each call has a
     /// thread of its own, so it may block. If the process dies during an operation, the outcome is unknown.
     #[track_caller]
     pub fn embedded<H: Send + Sync + 'static>(
@@ -105,6 +105,27 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
     pub fn setup(self, step: impl AsyncFn(&H) -> Result<(), OpError> + Send + Sync + 'static) -> Self {
         let step = self.access.clone().remote(async move |handle: &H, ()| step(handle).await);
         self.with_setup(async move |server| step(server, ()).await)
+    }
+
+    /// Adds work that an operator may start at any time, such as a compaction. It follows the rules for a remote action.
+    pub fn action(
+        self,
+        name: &str,
+        action: impl AsyncFn(&H) -> Result<(), OpError> + Send + Sync + 'static,
+    ) -> Self {
+        let action = self.access.clone().remote(async move |handle: &H, ()| action(handle).await);
+        self.with_action(name, async move |server| action(server, ()).await)
+    }
+
+    /// Lets the nodes leave and join during the storm. `change` gets the handle of one member after the other. It must
+    /// return `Ok` only when the change is committed, and also if an earlier attempt has already made it.
+    pub fn membership(
+        self,
+        rules: Membership,
+        change: impl AsyncFn(&H, Change) -> Result<(), OpError> + Send + Sync + 'static,
+    ) -> Self {
+        let change = self.access.clone().remote(change);
+        self.with_membership(rules, change)
     }
 
     /// Adds a check that `state` comes to return the same on all nodes after the final reads.

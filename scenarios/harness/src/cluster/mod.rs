@@ -6,6 +6,7 @@
 //!
 //! A story file runs the same phases, with the same operations and faults. The [crate's page](crate) has an example.
 
+mod administration;
 mod built_in;
 mod caller;
 mod client;
@@ -26,6 +27,8 @@ use std::time::Duration;
 use stormglass_sim::process::{Main, Program};
 use stormglass_sim::{IntoExit, NodeId};
 
+use self::administration::Administration;
+pub use self::administration::Change;
 pub use self::built_in::{KvOp, ListOp};
 use self::caller::{Call, OnServer, on_server};
 pub use self::client::OpError;
@@ -38,6 +41,7 @@ pub use self::invariant::Invariant;
 pub use self::records::Record;
 pub use self::workload::{Draw, Workload};
 pub use self::workloads::{Consistency, StoreReply, TxnOp};
+pub use crate::faults::roster::Membership;
 use crate::{Stage, Weather};
 
 /// The default time between the storm and the final reads. It is shorter than in a story file, because Rust nodes start at once.
@@ -73,6 +77,7 @@ pub struct Cluster<A = Remote> {
     keeps_sessions: bool,
     setup: Vec<OnServer<()>>,
     state: Option<OnServer<String>>,
+    administration: Administration,
 }
 
 struct Group {
@@ -100,6 +105,7 @@ impl Stage {
             keeps_sessions: false,
             setup: Vec::new(),
             state: None,
+            administration: Administration::default(),
         }
     }
 }
@@ -232,6 +238,7 @@ impl<A> Cluster<A> {
             keeps_sessions,
             setup,
             state,
+            administration,
             ..
         } = self;
         Cluster {
@@ -251,6 +258,7 @@ impl<A> Cluster<A> {
             keeps_sessions,
             setup,
             state,
+            administration,
         }
     }
 

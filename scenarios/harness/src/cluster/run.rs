@@ -128,7 +128,7 @@ struct Test {
 
 impl Test {
     fn new(cluster: &Cluster) -> Result<Test, String> {
-        let Cluster { stage, groups, weather, pace, recovery, deadline, progress, leader_line, .. } = cluster;
+        let Cluster { stage, groups, pace, recovery, deadline, progress, leader_line, .. } = cluster;
         if !stage.is_strict() {
             return Err(
                 "a cluster test needs `edition = 2`, without which panics and errors of servers pass".into(),
@@ -142,6 +142,7 @@ impl Test {
         if pace.pause.is_zero() {
             return Err("the `pause` of clients must not be zero, or virtual time might never pass".into());
         }
+        let weather = cluster.declare_actions(&reachable_servers)?;
         let monitor = |invariant: &super::Invariant| match invariant.clone().compile() {
             Ok(invariant) => Ok(Monitor::new(stage, invariant)),
             Err(flaw) => Err(printable(&format!("{flaw}\nin {invariant:?}"))),
@@ -190,7 +191,10 @@ impl Test {
         let errors = RefCell::new(vec![String::new(); self.reachable_servers.len()]);
         let attempts = async {
             let (mut worker, limit) = (Worker::default(), self.pace.timeout.max(FINAL_TIMEOUT));
-            for server in (1..=self.reachable_servers.len()).cycle() {
+            for server in (1..=self.reachable_servers.len())
+                .filter(|it| !self.stage.is_kept_down(self.reachable_servers[it - 1]))
+                .cycle()
+            {
                 let Err(what) = worker.ask(step, server as u64, limit).await else { return };
                 errors.borrow_mut()[server - 1] = printable(&format!("\nserver {server} {what:.300}"));
                 sleep(RESTART).await;
@@ -261,7 +265,7 @@ impl FrontEnd for Test {
         let was_stopped =
             |node| !world.is_up(node) || world.is_paused(node) || ending_of(world, node).is_some();
         self.stage.client_nodes().count() > self.clients.len()
-            || self.server_nodes().into_iter().any(was_stopped)
+            || self.server_nodes().into_iter().filter(|it| !self.stage.is_kept_down(*it)).any(was_stopped)
     }
 
     fn reopen_history(&self) {
@@ -289,7 +293,8 @@ async fn supervise(stage: Stage, servers: Vec<NodeId>) {
     let world = stage.world();
     loop {
         sleep(SUPERVISOR_INTERVAL).await;
-        for &server in servers.iter().filter(|it| stage.fault_of(**it).is_none()) {
+        for &server in servers.iter().filter(|it| stage.fault_of(**it).is_none() && !stage.is_kept_down(**it))
+        {
             if ending_of(world, server).is_some_and(|ending| ending.had_disk_fault) {
                 restart(world, server);
             }

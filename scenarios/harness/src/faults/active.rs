@@ -118,6 +118,12 @@ impl ActiveEffects {
         self.impose(world, cuts.iter().flat_map(Cut::links).map(Effect::Cut).collect())
     }
 
+    /// Stops a server that is no member, which counts as no fault.
+    pub(super) fn decommission(self: &Rc<Self>, world: World, server: NodeId) -> Imposed {
+        world.stop(server);
+        self.impose(world, vec![Effect::Down(server)])
+    }
+
     /// Returns the servers that count towards `max_down`.
     pub(super) fn down(&self) -> BTreeSet<NodeId> {
         let node = |effect: &Effect| match *effect {
@@ -252,7 +258,7 @@ pub(super) fn begin_rates(world: World, topology: &Topology, rates: &Rates) {
 }
 
 /// Ends the rates of a storm, and whatever its story has left. How long it takes to recover depends on the protocol alone.
-pub(super) fn end_all(world: World, topology: &Topology) {
+pub(super) fn end_all(world: World, topology: &Topology, active: &ActiveEffects) {
     world.clear_crash_points();
     world.heal();
     world.links(LinkConfig::default());
@@ -264,7 +270,9 @@ pub(super) fn end_all(world: World, topology: &Topology) {
     for &server in &topology.servers {
         world.disk(server, Disk::clear_faults);
         world.resume(server);
-        world.restart(server);
+        if !active.has(Effect::Down(server)) {
+            world.restart(server);
+        }
     }
 }
 

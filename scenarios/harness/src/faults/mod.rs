@@ -2,13 +2,16 @@
 //!
 //! ```text
 //! plan/ ── Step ──► inject/ ──► active ──► the world
+//!                      ├──► administrator ──► the actions of the test
 //!                      └──► the script, which replays the run, and the record of what took effect
 //! ```
 //!
 //! A planner only looks at the world and returns steps. All waiting is done by the injector, so the same
 //! steps give the same run without their planner.
 
+pub(crate) mod actions;
 mod active;
+pub(crate) mod administrator;
 pub(crate) mod inject;
 mod losses;
 #[cfg(test)]
@@ -20,6 +23,7 @@ mod rare_syncs;
 pub(crate) mod record;
 #[cfg(test)]
 mod replay_tests;
+pub(crate) mod roster;
 pub(crate) mod shared;
 mod step;
 #[cfg(test)]

@@ -1,10 +1,12 @@
 //! The interface between the planners and the injector.
 
+use std::cell::Ref;
 use std::time::Duration;
 
 use stormglass_sim::activity::Event;
 use stormglass_sim::{NodeId, World};
 
+use super::actions::Actions;
 use super::step::{Origin, Step};
 use super::topology::Topology;
 use super::traffic::Traffic;
@@ -35,6 +37,7 @@ pub(crate) struct View<'a> {
     pub(super) world: World,
     pub(super) topology: &'a Topology,
     pub(super) traffic: &'a Traffic,
+    pub(super) actions: Ref<'a, Actions>,
     /// The time of the storm.
     pub(super) now: Duration,
     /// The time until its end.

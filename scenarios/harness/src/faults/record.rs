@@ -77,6 +77,8 @@ pub struct Applied {
     pub(super) random: u64,
     pub(super) shape: Shape,
     pub(super) divides_clients: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) command: Option<String>,
 }
 
 /// A wait that has ended.

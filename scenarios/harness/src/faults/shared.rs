@@ -9,7 +9,8 @@ use futures::channel::oneshot;
 use futures::future::{self, LocalBoxFuture};
 use stormglass_sim::NodeId;
 
-use super::active::ActiveEffects;
+use super::actions::Actions;
+use super::active::{ActiveEffects, Imposed};
 use super::losses::Losses;
 use super::plan::ending::FinalRestart;
 use super::record::Record;
@@ -31,9 +32,17 @@ pub(crate) struct Shared {
     pub(crate) final_restart: Option<FinalRestart>,
     /// Whether clients perform generated operations, and so report their `progress`.
     pub(crate) has_workload: bool,
-    pub(crate) has_run_command: bool,
+    pub(crate) actions: Actions,
+    /// Keeps the servers down that are no members.
+    pub(super) stopped: BTreeMap<NodeId, Imposed>,
     /// Resolves when the story wants to end the storm early.
     pub(crate) early_end: Option<future::Shared<LocalBoxFuture<'static, ()>>>,
+}
+
+impl Shared {
+    pub(crate) fn is_stopped(&self, server: NodeId) -> bool {
+        self.stopped.contains_key(&server)
+    }
 }
 
 /// The parts of faults that only the story knows.
@@ -45,7 +54,6 @@ pub(crate) struct Hooks {
     pub(crate) on_upgrade: Option<Hook>,
     pub(crate) on_wipe: Option<Hook>,
     pub(crate) on_failover: Option<Hook<Option<Failover>>>,
-    pub(crate) commands: BTreeMap<String, Hook>,
 }
 
 /// A host name that has moved.

@@ -42,6 +42,8 @@ pub(crate) enum Step {
     Sleep(#[serde(with = "nanos")] Duration),
     /// Asks the story which server leads.
     FindLeader,
+    /// Waits until another action may begin.
+    AwaitTurn,
     Begin(Fault),
     /// Ends the faults of this track that have this label.
     End(usize),

@@ -1,6 +1,10 @@
 //! The nodes of a storm, and the groups of servers that replicate the same data.
 
+use std::rc::Rc;
+
 use stormglass_sim::{NodeId, World};
+
+use super::roster::Roster;
 
 /// Returns whether `count` members of a group are more than half of it.
 pub(crate) fn is_majority(count: usize, group: usize) -> bool {
@@ -21,6 +25,7 @@ pub(crate) struct Topology {
     pub(crate) exempt: Vec<NodeId>,
     /// The groups of a cluster test, with their exempt members. In other stories all servers are one group.
     pub(crate) groups: Vec<Vec<NodeId>>,
+    pub(crate) roster: Rc<Roster>,
 }
 
 impl Topology {
@@ -44,10 +49,12 @@ impl Topology {
         self.groups.iter().all(|group| group.contains(&one) == group.contains(&other))
     }
 
-    /// Returns the groups that can spare a member, without their exempt ones.
+    /// Returns the groups that can spare a member, without their exempt and absent servers.
     pub(super) fn quorum_groups(&self) -> Vec<Vec<NodeId>> {
         let mut groups = self.groups.clone();
-        groups.iter_mut().for_each(|group| group.retain(|node| self.servers.contains(node)));
+        groups.iter_mut().for_each(|group| {
+            group.retain(|node| self.servers.contains(node) && !self.roster.is_absent(*node))
+        });
         groups.retain(|group| minority(group.len()) > 0);
         groups
     }
@@ -59,8 +66,8 @@ impl Topology {
     }
 
     pub(super) fn is_cut_from_majority(&self, world: World, server: NodeId) -> bool {
-        let peers = self.peers_of(server);
-        is_majority(peers.iter().filter(|peer| world.is_cut(server, **peer)).count(), peers.len())
+        let peers = self.peers_of(server).iter().filter(|peer| !self.roster.is_absent(**peer));
+        is_majority(peers.clone().filter(|peer| world.is_cut(server, **peer)).count(), peers.count())
     }
 
     pub(super) fn possible_leaders(&self, world: World) -> Vec<NodeId> {

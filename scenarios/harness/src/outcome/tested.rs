@@ -25,6 +25,9 @@ pub struct Tested {
     /// the operation has succeeded on another server.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub servers: BTreeMap<String, Operations>,
+    /// The administrative actions, by name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub actions: BTreeMap<String, ActionCounts>,
     /// The number of runs that met each feature of Linux that is not simulated.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub absent: BTreeMap<String, u64>,
@@ -77,6 +80,20 @@ pub struct Operations {
     pub failed: u64,
     /// Those that were called and never ended.
     pub unknown: u64,
+}
+
+/// How often an action has run, by its outcomes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ActionCounts {
+    /// The times that it succeeded.
+    pub ok: u64,
+    /// The times that it reported an error.
+    pub failed: u64,
+    /// The times that it timed out, or that its end was not seen.
+    pub unknown: u64,
+    /// The times that a fault began while it ran, whatever its outcome.
+    pub struck: u64,
 }
 
 impl Tested {
@@ -151,6 +168,12 @@ impl Tested {
             visit("server failed", server, counts.failed);
             visit("server unknown", server, counts.unknown);
         }
+        for (action, counts) in &self.actions {
+            visit("action ok", action, counts.ok);
+            visit("action failed", action, counts.failed);
+            visit("action unknown", action, counts.unknown);
+            visit("action struck", action, counts.struck);
+        }
         visit("restarts", "", self.restarts);
         visit("stall", "", self.longest_stall_ns);
         visit("unread", "", self.unread_writes);
@@ -179,6 +202,10 @@ impl Tested {
             "server ok" => &mut self.servers.entry(name.to_owned()).or_default().ok,
             "server failed" => &mut self.servers.entry(name.to_owned()).or_default().failed,
             "server unknown" => &mut self.servers.entry(name.to_owned()).or_default().unknown,
+            "action ok" => &mut self.actions.entry(name.to_owned()).or_default().ok,
+            "action failed" => &mut self.actions.entry(name.to_owned()).or_default().failed,
+            "action unknown" => &mut self.actions.entry(name.to_owned()).or_default().unknown,
+            "action struck" => &mut self.actions.entry(name.to_owned()).or_default().struck,
             "unread" => &mut self.unread_writes,
             "stall" => {
                 self.longest_stall_ns = self.longest_stall_ns.max(count);

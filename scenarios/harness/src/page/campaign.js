@@ -19,9 +19,10 @@ function failureItem(story, { headline, witness, page, status, facts, replay }, 
   return item;
 }
 
-function coverageItem({ name, runs, coverage, faults, servers }) {
+function coverageItem({ name, runs, coverage, faults, actions, servers }) {
   const tables = [
     [['fault', 'times', 'per run'], Object.entries(faults).sort((a, b) => b[1] - a[1]).map(([kind, times]) => [kind, times, perRun(times, runs)])],
+    [['action', 'ok', 'failed', 'unknown', 'met a fault'], Object.entries(actions).map(([action, { ok, failed, unknown, struck }]) => [action, ok, failed, unknown, struck])],
     [['server', 'ok', 'failed', 'unknown'], Object.entries(servers).map(([server, { ok, failed, unknown }]) => [server, ok, failed, unknown])],
   ].filter(([, rows]) => rows.length).map(([titles, rows]) => table(titles, rows));
   return element('details', { open: data.stories.length <= 5 && '' }, element('summary', {}, name),

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::html;
 use crate::campaign::FailureReport;
-use crate::outcome::{Identity, Operations};
+use crate::outcome::{ActionCounts, Identity, Operations};
 use crate::report::{self, FailureOverview, Overview, Status, StoryOverview};
 use crate::story::Story;
 use crate::support::units::{pace, span};
@@ -52,6 +52,7 @@ struct StoryData<'a> {
     coverage: &'a [String],
     faults: &'a BTreeMap<String, u64>,
     servers: &'a BTreeMap<String, Operations>,
+    actions: &'a BTreeMap<String, ActionCounts>,
     warnings: &'a [String],
     /// Pairs of an event and the number of times that it occurred.
     seen: Vec<(&'a str, u64)>,
@@ -135,6 +136,7 @@ impl CampaignPage<'_> {
             coverage: &story.tested,
             faults: &tally.tested.faults,
             servers: &tally.tested.servers,
+            actions: &tally.tested.actions,
             warnings: &tally.warnings,
             seen: tally.seen.iter().map(|(event, times)| (event.as_str(), *times)).collect(),
         }

@@ -1,7 +1,7 @@
 //! The lines that say what a run or a campaign has tested.
 
 use crate::campaign::StoryTally;
-use crate::outcome::{Operations, Tested};
+use crate::outcome::{ActionCounts, Operations, Tested};
 use crate::support::terminal::printable;
 use crate::support::units::plural;
 
@@ -41,6 +41,7 @@ pub(crate) fn tested_lines(tested: &Tested) -> String {
     lines
         .into_iter()
         .chain(servers_line(tested))
+        .chain(tested.actions.iter().take(MAX_LINES).map(|(name, counts)| action_line(name, *counts)))
         .chain(evidence_lines(tested))
         .chain(absent_line(tested))
         .map(|line| format!("  {}\n", printable(&line)))
@@ -59,6 +60,10 @@ fn servers_line(tested: &Tested) -> Option<String> {
     let mut parts = Vec::from_iter(servers.iter().take(MAX_SERVERS).map(describe));
     parts.extend((omitted > 0).then(|| format!("and {omitted} with more answers")));
     (servers.len() > 1).then(|| format!("requests (ok/failed/unknown): {}", parts.join(", ")))
+}
+
+fn action_line(name: &str, ActionCounts { ok, failed, unknown, struck }: ActionCounts) -> String {
+    format!("action {name}: {ok} ok, {failed} failed, {unknown} unknown; a fault struck during {struck}")
 }
 
 /// Returns report lines that list the checks performed, the tolerated process exits and any notes.

@@ -46,7 +46,8 @@ impl Stage {
             let (world, topology) = (self.world(), &self.topology(servers, clients));
             let has_workload = self.shared(|it| it.has_workload);
             let checks_progress = self.shared(|it| it.progress.is_checked);
-            let context = Context { world, weather, topology, has_workload, checks_progress };
+            let actions = &self.shared(|it| Vec::from_iter(it.actions.all.keys().cloned()));
+            let context = Context { world, weather, topology, actions, has_workload, checks_progress };
             let plan = self.plan(&context, dependencies);
             let context =
                 Context { topology: &topology.clone().sparing(world, &plan.script.spared), ..context };
@@ -174,11 +175,6 @@ impl Stage {
     #[doc(hidden)]
     pub fn on_failover(&self, move_name: impl Fn(NodeId) -> Option<Failover> + 'static) {
         self.shared(|storm| storm.hooks.on_failover = Some(Rc::new(move_name)));
-    }
-
-    /// Adds a command for [`Kind::Commands`]. It gets a server that is up, and starts its work without waiting for it.
-    pub fn add_command(&self, name: &str, command: impl Fn(NodeId) + 'static) {
-        self.shared(|storm| storm.hooks.commands.insert(name.to_owned(), Rc::new(command)));
     }
 
     /// Returns the strike that keeps a server from working normally now.

@@ -153,7 +153,10 @@ impl ProcessLog {
         let world = self.stage.world();
         self.stage.evidence(|evidence| {
             let own = &evidence.processes[self.index];
-            let mut peers = evidence.processes.iter().filter(|it| it.role == own.role && it.name != own.name);
+            let mut peers = evidence
+                .processes
+                .iter()
+                .filter(|it| it.role == own.role && it.name != own.name && !it.is_unused());
             peers.all(|peer| peer.node.is_some_and(|node| world.accepts_connections(node)))
         })
     }
@@ -163,7 +166,7 @@ impl ProcessLog {
         match self.change(|process| process.node) {
             Some(node) if self.stage.is_damaged(node) => Some(Touch::Damage),
             Some(node) if self.stage.world().had_disk_fault(node) => Some(Touch::DiskError),
-            _ => self.stage.record.borrow().storm.borrow().has_run_command.then_some(Touch::Command),
+            _ => self.stage.shared(|storm| storm.actions.may_have_removed_member).then_some(Touch::Command),
         }
     }
 

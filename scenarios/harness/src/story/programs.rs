@@ -323,7 +323,9 @@ impl Stage {
         end.symptoms.origin.message = error.lines().next_back().map(str::to_owned);
         end.stop_signal = ending.was_terminated.then_some(SIGTERM);
         // A program is allowed to exit after a disk fault.
-        end.is_supervised = ending.had_disk_fault || self.roles(|roles| roles.supervised.contains(&node));
+        end.is_supervised = ending.had_disk_fault
+            || self.is_exit_of_removal(node, ending.exit, ending.at)
+            || self.roles(|roles| roles.supervised.contains(&node));
         Start {
             at: ending.started_at,
             lasted: ending.at - ending.started_at,

@@ -53,7 +53,7 @@ pub enum Kind {
     ClientPauses,
     /// One server after the other restarts gracefully, with [another program](crate::Stage::on_upgrade).
     Upgrades,
-    /// The story's [own commands](crate::Stage::add_command), such as a change of membership.
+    /// The test's [actions](crate::cluster::Cluster::action) and [commands](crate::Stage::add_command), such as a compaction.
     Commands,
     /// Messages from one server to another are held back and then delivered all at once. The
     /// opposite direction is unaffected.
@@ -63,6 +63,8 @@ pub enum Kind {
     Holds,
     /// A host name moves to another server, as in a managed database. Only story files have such names.
     Failovers,
+    /// Servers [leave and join](crate::cluster::Cluster::membership) their cluster.
+    Membership,
 }
 
 /// How a fault affects the server that it hits, from the least to the most severe.
@@ -149,6 +151,7 @@ const TABLE: &[Row] = {
         row(Delays, "delays", "delayed link", Mild, Episode),
         row(Holds, "holds", "held thread", Mild, Episode),
         row(Failovers, "failovers", "failover", Instant, Episode),
+        row(Membership, "membership", "membership change", Instant, Episode),
     ]
 };
 
@@ -205,7 +208,7 @@ impl Kind {
     #[doc(hidden)]
     pub fn has_variants(self) -> bool {
         use Kind::*;
-        matches!(self, Clocks | BitRot | Truncations | FullDisks | SlowNodes | Holds)
+        matches!(self, Clocks | BitRot | Truncations | FullDisks | SlowNodes | Holds | Membership)
             || matches!(self, SyncErrors | ReadErrors | WriteErrors)
     }
 

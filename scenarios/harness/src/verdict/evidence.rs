@@ -7,7 +7,7 @@ use stormglass_sim::activity::{Activity, Phase};
 
 use super::rust_story::RustStory;
 use super::{Gap, Process, exits};
-use crate::outcome::{Operations, Tested};
+use crate::outcome::{ActionCounts, Operations, Tested};
 
 /// Whether a story ran to completion or was stopped early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +38,7 @@ pub struct Evidence {
     pub answers: Option<Answers>,
     /// The outcomes of the requests to each server, if the front end knows them.
     pub servers: BTreeMap<String, Operations>,
+    pub(crate) actions: BTreeMap<String, ActionCounts>,
     /// The longest time for which a thread was stalled, if the front end measures it.
     pub longest_stall: Duration,
     /// Whether the story asks for faults.
@@ -102,6 +103,7 @@ impl Evidence {
         tested.notes.extend(self.notes.iter().map(|note| (note.clone(), 1)));
         tested.missed.extend(self.missed.iter().map(|event| (event.clone(), 1)));
         tested.servers.clone_from(&self.servers);
+        tested.actions.clone_from(&self.actions);
         tested.longest_stall_ns = self.longest_stall.as_nanos() as u64;
         tested.notes.extend(self.processes.iter().filter_map(exits::hidden_failure).map(|note| (note, 1)));
         tested.unread_writes = self.answers.map_or(0, |answers| answers.unread_writes);

@@ -155,6 +155,7 @@ pub struct Process {
     pub(crate) expectation: Expectation,
     pub(crate) node: Option<NodeId>,
     pub(crate) starts: Vec<Start>,
+    is_optional: bool,
 }
 
 impl Process {
@@ -168,12 +169,22 @@ impl Process {
             expectation,
             node: None,
             starts: Vec::new(),
+            is_optional: false,
         }
     }
 
     /// Groups this process's failures with those of other processes that are given the same role.
     pub fn with_identity_role(self, role: &str) -> Process {
         Process { identity_role: role.into(), ..self }
+    }
+
+    /// Sets whether it may never start, as that of a spare.
+    pub fn optional(self, is_optional: bool) -> Process {
+        Process { is_optional, ..self }
+    }
+
+    pub(crate) fn is_unused(&self) -> bool {
+        self.is_optional && self.starts.is_empty()
     }
 
     pub(crate) fn is_running(&self) -> bool {

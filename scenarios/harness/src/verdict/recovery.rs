@@ -79,7 +79,10 @@ pub(super) fn role_lost_to_damage(evidence: &Evidence) -> Option<&str> {
 }
 
 fn replicas<'a>(evidence: &'a Evidence, process: &'a Process) -> impl Iterator<Item = &'a Process> {
-    evidence.processes.iter().filter(|other| other.role == process.role && other.subject == process.subject)
+    evidence
+        .processes
+        .iter()
+        .filter(|other| other.role == process.role && other.subject == process.subject && !other.is_unused())
 }
 
 /// Returns whether this process's node is down because its program or setup command exited after a
@@ -114,6 +117,7 @@ fn stable_uptime(failed: &Start) -> Duration {
 fn trouble(evidence: &Evidence, process: &Process) -> Option<Trouble> {
     match process.expectation {
         Expectation::Workload => None,
+        _ if process.is_unused() => None,
         // The exit itself is reported.
         _ if unsettled_start(process).is_some_and(|start| exits::has_failed(process, start)) => None,
         _ if process.subject != Subject::Client && is_down_by_damage(evidence, process) => None,
@@ -197,6 +201,18 @@ fn crash_loop(process: &Process) -> Option<Trouble> {
     Some(stalled(process, format!("the node {} recovers", process.role), witness))
 }
 
+/// Returns whether the story's commands may have removed a server that has quit. Some of its peers must remain, and only
+/// as many commands can have removed most of them.
+fn may_be_removed(evidence: &Evidence, process: &Process) -> bool {
+    let mut peers = Vec::from_iter(replicas(evidence, process));
+    if peers.len() == 1 {
+        peers = evidence.processes.iter().filter(|it| it.may_be_server()).collect();
+    }
+    let gone = peers.iter().filter(|peer| unsettled_start(peer).is_some()).count();
+    let commands: u64 = evidence.actions.values().map(|it| it.ok + it.failed + it.unknown).sum();
+    gone < peers.len() && (2 * gone <= peers.len() || gone as u64 <= commands)
+}
+
 /// Checks whether a process that looks like a server is not running or has stopped listening.
 fn seems_down(evidence: &Evidence, process: &Process) -> Option<Gap> {
     let name = process.name.clone();
@@ -204,7 +220,9 @@ fn seems_down(evidence: &Evidence, process: &Process) -> Option<Gap> {
         return Some(Gap::NotRunning { name });
     };
     let has_listened = process.starts.iter().any(|start| start.has_listened);
-    if let Some(start) = unsettled_start(process).filter(|start| start.touch != Some(Touch::Command)) {
+    if let Some(start) = unsettled_start(process)
+        .filter(|start| start.touch != Some(Touch::Command) || !may_be_removed(evidence, process))
+    {
         let end = start.own_end()?;
         let own = process.starts.iter().filter(|start| start.own_end().is_some());
         let longest = own.max_by_key(|start| start.lasted)?;
@@ -243,7 +261,8 @@ fn no_server(evidence: &Evidence) -> Option<Gap> {
         };
         !ends_by_itself || unsettled_start(process).is_none() || process.starts.iter().any(is_evidence)
     };
-    let mut servers = evidence.processes.iter().filter(|process| process.may_be_server());
+    let mut servers =
+        evidence.processes.iter().filter(|process| process.may_be_server() && !process.is_unused());
     let first = servers.clone().next().filter(|_| !servers.any(has_stayed))?;
     Some(Gap::NeverStayedUp {
         name: first.name.clone(),

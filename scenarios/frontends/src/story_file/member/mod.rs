@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use stormglass_harness::Stage;
+use stormglass_harness::cluster;
 use stormglass_harness::internal::bytes;
 use stormglass_harness::internal::cluster::Pace;
 use stormglass_sim::inputs;
@@ -65,6 +66,7 @@ pub(super) struct Member {
     pub(super) upgrade: Option<Command>,
     pub(super) commands: BTreeMap<String, Command>,
     pub(super) failover: Option<Failover>,
+    pub(super) membership: Option<Membership>,
     pub(super) phase: Phase,
     /// The position of the node on which a client runs.
     pub(super) on: Option<usize>,
@@ -94,6 +96,14 @@ pub(super) struct Failover {
     pub(super) name: String,
     pub(super) promote: Option<Command>,
     pub(super) demote: Option<Command>,
+}
+
+/// The commands with which one copy of a node leaves and joins.
+pub(super) struct Membership {
+    pub(super) rules: cluster::Membership,
+    pub(super) leave: Command,
+    pub(super) join: Command,
+    pub(super) run: Option<Command>,
 }
 
 /// A host file that is copied to a node's disk.
@@ -173,6 +183,16 @@ impl Reader<'_> {
         })
     }
 
+    fn membership(&mut self, group: &Group) -> Result<Option<Membership>, Mistake> {
+        let Some(table) = &group.membership else { return Ok(None) };
+        Ok(Some(Membership {
+            rules: table.rules(),
+            leave: self.command("leave", &table.leave)?,
+            join: self.command("join", &table.join)?,
+            run: self.optional("run", table.run.as_ref().or(group.run.as_ref()))?,
+        }))
+    }
+
     fn readable(&self, given: &Spanned<String>) -> Result<PathBuf, Mistake> {
         let path = self.fill(given.get_ref(), given)?;
         inputs::canonicalize(self.folder.join(&path))
@@ -233,6 +253,7 @@ impl Member {
                 .map(|(name, words)| Ok((name.clone(), reader.command(name, words)?)))
                 .collect::<Result<_, _>>()?,
             failover: group.failover.as_ref().map(|table| reader.failover(table)).transpose()?,
+            membership: reader.membership(group)?,
             readable: group.readable.iter().map(|path| reader.readable(path)).collect::<Result<_, _>>()?,
             on,
             base: None,
@@ -271,7 +292,14 @@ impl Member {
         let of_failover = self.failover.iter().flat_map(|it| [&it.promote, &it.demote]);
         let optional =
             [&self.setup, &self.started, &self.upgrade, &self.state].into_iter().chain(of_failover).flatten();
-        [&self.run].into_iter().chain(optional).chain(tests).chain(self.commands.values())
+        let of_membership =
+            self.membership.iter().flat_map(|it| [&it.leave, &it.join].into_iter().chain(&it.run));
+        [&self.run]
+            .into_iter()
+            .chain(of_membership)
+            .chain(optional)
+            .chain(tests)
+            .chain(self.commands.values())
     }
 
     /// Builds the program for `command`, with this member's environment variables and files.

@@ -106,7 +106,13 @@ fn nodes(file: &File, addresses: &[Address]) -> Result<Vec<Host>, String> {
             let known = Vec::from_iter(nodes.iter().map(|node| node.name.as_str())).join(", ");
             return Err(format!("--node {name}: the nodes of the story are {known}"));
         }
-        nodes.push(Host { name: name.clone(), group: name.clone(), index: 1, address: None });
+        nodes.push(Host {
+            name: name.clone(),
+            group: name.clone(),
+            index: 1,
+            address: None,
+            is_spare: false,
+        });
     }
     Ok(nodes)
 }

@@ -19,7 +19,8 @@ pub(super) struct Logs {
 impl Logs {
     pub(super) fn new(run: &Run, member: &Member) -> Logs {
         let add = |subject, expectation| {
-            let process = Process::new(&member.host.name, &member.host.group, subject, expectation);
+            let process = Process::new(&member.host.name, &member.host.group, subject, expectation)
+                .optional(member.host.is_spare);
             run.stage.add_process(process.with_identity_role(identity_role(member, &run.setup.nodes)))
         };
         let expectation = match member {

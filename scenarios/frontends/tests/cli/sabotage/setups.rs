@@ -296,7 +296,7 @@ impl Bench {
         let store = Store { workload: "kv", sabotage: "none", is_supervised: true, replicas: 3 };
         let faults = match kind {
             // Only `db1` holds the data, so limit these faults to the nodes that forward to it.
-            "bit-rot" | "truncations" | "wipes" | "upgrades" => {
+            "bit-rot" | "truncations" | "wipes" | "upgrades" | "membership" => {
                 format!("kinds = ['{kind}']\nnodes = ['db2', 'db3']")
             }
             // The store only reads its disk when it starts, so read errors need crashes.
@@ -305,7 +305,7 @@ impl Bench {
             _ => format!("kinds = ['{kind}']"),
         };
         let hooks = "upgrade = ['./store', 'serve', '{address of db1}']\ncommands.ping = ['./store', 'ping', '127.0.0.1']\n\
-                     failover.name = 'primary'";
+                     failover.name = 'primary'\nmembership = { leave = '/bin/true', join = '/bin/true' }";
         let (nodes, clients) = (store.tables(true), store.adapters());
         self.0.write("s.toml", format!("{nodes}{hooks}\n{clients}[check]\nmodel = 'kv'\n[faults]\nafter = '1s'\nstorm = '4s'\n{faults}"));
         self.0.call("fuzz s.toml --from 1 --seeds 4 --jobs 1")

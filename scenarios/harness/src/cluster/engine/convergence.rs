@@ -40,7 +40,8 @@ impl Phases {
 
     /// Returns whether a server must have the state of its group.
     fn must_agree(&self, server: &dyn Server) -> bool {
-        !(server.is_spare() || server.has_finished() || self.stage.is_damaged(server.id()))
+        self.stage.roster().is_member(server.id())
+            && !(server.is_spare() || server.has_finished() || self.stage.is_damaged(server.id()))
     }
 
     async fn compare(&self, group: &[Rc<dyn Server>]) -> Option<Failure> {

@@ -13,7 +13,8 @@ impl Phases {
         for server in &cast.servers {
             let node = server.id();
             let is_expected = server.may_be_idle() || server.has_finished() || self.stage.is_damaged(node);
-            if is_expected || has_guest(cast, node) || self.has_talked(node) {
+            if is_expected || self.stage.is_kept_down(node) || has_guest(cast, node) || self.has_talked(node)
+            {
                 continue;
             }
             let gap = Gap::IdleServer { name: self.world.name(node) };

@@ -113,8 +113,10 @@ impl Meter {
         latest
     }
 
-    /// Adds the outcomes of each server's requests to the evidence.
+    /// Adds the outcomes of each server's requests, and those of the actions, to the evidence.
     pub(super) fn record_outcomes(&self) {
+        let actions = self.stage.shared(|storm| storm.actions.counts.clone());
+        self.stage.evidence(|evidence| evidence.actions = actions);
         self.stage.evidence(|evidence| evidence.servers.clone_from(self.availability.borrow().outcomes()));
     }
 }

@@ -6,6 +6,7 @@
 //!
 //! A front end starts the servers and clients, and hands them to [`Phases::run`].
 
+mod administration;
 mod answers;
 pub mod availability;
 mod catch_up;
@@ -47,6 +48,7 @@ pub use self::meter::Meter;
 pub use self::parts::{Cast, Client, FrontEnd, Server, Work};
 pub use super::invariant::{CompiledInvariant, Flaw, Monitor};
 use crate::Stage;
+pub use crate::faults::actions::{Action, Changes, Move, Outcome, Perform};
 use crate::support::units::span;
 
 /// The default for [`Plan::deadline`].
@@ -134,6 +136,7 @@ impl Phases {
                 self.wait_for_write(cast).await;
                 driver.pause();
             }
+            self.finish_actions(cast).await;
             let others = Vec::from_iter(cast.clients.iter().filter(|it| it.work == Work::Own).cloned());
             self.clients_finish(&others).await;
             let Some(has_read) = self.read_back(cast, front_end).await else {
@@ -146,12 +149,14 @@ impl Phases {
             self.set_complete(has_read);
         } else if cast.clients.is_empty() {
             self.storm(cast, front_end).await;
+            self.finish_actions(cast).await;
             self.recover_without_clients(cast).await;
             self.converge(cast).await;
             self.set_complete(true);
         } else {
             self.storm_until_clients_finish(cast, front_end).await;
             self.set_complete(true);
+            self.finish_actions(cast).await;
             self.recover_after_clients(cast).await;
             self.converge(cast).await;
         }
@@ -193,14 +198,23 @@ impl Phases {
             drop(task::spawn(progress::watch(self.clone(), cast.clone(), limit)));
         }
         front_end.inject_faults().await;
+        if self.stage.roster().initial_size() > 0 {
+            // The recovery begins when the members are back.
+            self.finish_actions(cast).await;
+        }
         self.storm_ended_at.set(Some(self.world.now()));
         self.received_in_storm.replace(cast.servers.iter().map(|it| self.received(it.id())).collect());
         self.meter.with(|availability| availability.begin_recovered(self.world.now() + self.plan.recovery));
     }
 
-    /// Waits for all servers but those whose data the storm has destroyed.
+    /// Waits for all members but those whose data the storm has destroyed.
     pub async fn wait_until_ready(&self, servers: &[Rc<dyn Server>], claim: &str) {
-        let servers = Vec::from_iter(servers.iter().filter(|it| !self.stage.is_damaged(it.id())).cloned());
+        let servers = Vec::from_iter(
+            servers
+                .iter()
+                .filter(|it| !self.stage.is_damaged(it.id()) && self.stage.roster().is_member(it.id()))
+                .cloned(),
+        );
         let describe = || {
             let obstacles = parts::describe_obstacles(self.world, &servers);
             format!("{obstacles} (`deadline` gives more time){}", (self.last_lines)(&[]))

@@ -26,8 +26,8 @@ impl Phases {
         keep: Keep,
     ) -> bool {
         self.world.note("the clients probe whether everything works again");
-        let may_have_shrunk =
-            front_end.may_change_members() || self.stage.shared(|storm| storm.has_run_command);
+        let may_have_shrunk = front_end.may_change_members()
+            || self.stage.shared(|storm| storm.actions.may_have_removed_member);
         self.meter.with(|availability| {
             availability.may_have_shrunk = may_have_shrunk;
             availability.may_refuse = self.may_refuse_writes(cast);

@@ -18,12 +18,18 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
     let reaches = |from, to| !world.is_cut(from, to) && !world.is_held(from, to);
     let are_connected = |one, other| reaches(one, other) && reaches(other, one);
     let (mut since, mut known) = (world.now(), Vec::new());
+    let roster = stage.roster();
     loop {
         sleep(INTERVAL).await;
         let running = Vec::from_iter(cast.clients.iter().filter(|client| !client.has_ended()));
-        // A job that has finished does not count towards a majority.
+        // A job that has finished does not count towards a majority. A server that leaves or joins counts as a
+        // member that does not work, so the others are a majority both with and without it.
         let nodes = Vec::from_iter(
-            cast.servers.iter().filter(|node| !node.has_finished() || stage.is_damaged(node.id())).cloned(),
+            cast.servers
+                .iter()
+                .filter(|node| !roster.is_absent(node.id()))
+                .filter(|node| !node.has_finished() || stage.is_damaged(node.id()))
+                .cloned(),
         );
         let is_reachable = |node| {
             // Ignore clients whose node is down, because they make no requests.
@@ -32,6 +38,7 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
         };
         let works = |node: &&Rc<dyn Server>| {
             is_reachable(node.id())
+                && roster.is_member(node.id())
                 && world.is_up(node.id())
                 && stage.fault_of(node.id()).is_none()
                 && !stage.is_damaged(node.id())

@@ -35,20 +35,21 @@ impl Injector {
     }
 
     /// Names a node by its role, if it is known to lead.
-    fn struck(&self, node: NodeId) -> Struck {
+    pub(super) fn struck(&self, node: NodeId) -> Struck {
         let name = if self.named_leader() == Some(node) { "leader".into() } else { self.world.name(node) };
         Struck { nodes: vec![name], ..Struck::default() }
     }
 
     /// Counts and traces a fault that is no event of the world.
-    fn mark(&self, due: &Due, node: NodeId, text: &str) {
+    pub(super) fn mark(&self, due: &Due, node: NodeId, text: &str) {
         self.world.mark_fault(due.fault.kind.name().noun, node);
         self.world.note_on(node, &format!("fault: {text}"));
     }
 
     pub(super) async fn partition(&self, due: &Due) {
         let cuts = self.cuts_of(due);
-        if cuts.is_empty() {
+        let targets = &due.nodes.targets;
+        if cuts.is_empty() || !targets.is_empty() && targets.iter().all(|it| self.is_stopped(*it)) {
             return;
         }
         let servers = &self.topology.servers;
@@ -112,7 +113,7 @@ impl Injector {
     pub(super) async fn affect(self: &Rc<Self>, due: &Due, node: NodeId) {
         let (world, Fault { kind, random, setting, origin, .. }) = (self.world, &due.fault);
         match kind {
-            Kind::Commands => return self.command(due, node),
+            Kind::Commands => return self.command(due, node).await,
             Kind::Failovers => return self.fail_over(due, node),
             Kind::Delays => return self.delay(due, node).await,
             Kind::Holds => return self.hold(due, node).await,
@@ -268,20 +269,6 @@ impl Injector {
         let end = self.report(due, &[node], &text, vec![part]);
         self.mark(due, node, &format!("a thread waits for {} {place}", span(self.left_of(due))));
         self.active.impose(self.world, vec![Effect::Holding(node)]).during(end).await;
-    }
-
-    fn command(&self, due: &Due, node: NodeId) {
-        let commands = self.shared.borrow().hooks.commands.clone();
-        let drawn = || due.pick(&Vec::from_iter(commands.keys().cloned()));
-        let name = due.fault.command.clone().or_else(drawn).unwrap_or_default();
-        let command = commands.get(&name).expect("a story with commands calls `Stage::add_command` for each");
-        if self.world.is_up(node) {
-            let part = Struck { command: Some(name.clone()), ..self.struck(node) };
-            drop(self.report(due, &[node], &format!("{name} on {}", self.world.name(node)), vec![part]));
-            self.mark(due, node, &format!("it runs the command {name}"));
-            self.shared.borrow_mut().has_run_command = true;
-            command(node);
-        }
     }
 
     fn fail_over(&self, due: &Due, node: NodeId) {

@@ -10,6 +10,7 @@ use stormglass_sim::time::sleep;
 use super::wait::Cause;
 use super::{Due, Injector, POLL, before};
 use crate::faults::active::Effect;
+use crate::faults::roster::Status;
 use crate::faults::step::Origin;
 use crate::faults::topology::minority;
 use crate::weather::Kind;
@@ -24,9 +25,12 @@ impl Injector {
         let mut targets = match fault.kind {
             Kind::Partitions => return self.partition(&due).await,
             Kind::Links => return self.disturb_links(&due).await,
+            Kind::Membership => return self.change_members(&due).await,
             _ if !due.is_drawn() => nodes.targets.clone(),
             Kind::ClientPauses => Vec::from_iter(due.pick(&self.topology.clients)),
             Kind::Clocks if nodes.ranking.is_empty() => Vec::from_iter(due.pick(&self.topology.clients)),
+            // A minority of the members at one time may be a majority at another.
+            kind if kind.destroys_data() && self.topology.roster.has_changed() => return,
             kind if kind.destroys_data() && !nodes.targets.iter().all(|it| self.may_lose_data(*it)) => {
                 Vec::from_iter(due.pick(&self.shared.borrow().losses.servers()))
             }
@@ -39,6 +43,9 @@ impl Injector {
 
     async fn strike_node(self: &Rc<Self>, due: &Due, node: NodeId) {
         let kind = due.fault.kind;
+        if self.is_stopped(node) && kind != Kind::Upgrades {
+            return;
+        }
         if !kind.is_outage() {
             return self.affect(due, node).await;
         }
@@ -85,8 +92,51 @@ impl Injector {
     }
 
     pub(super) fn has_room_for(&self, node: NodeId, kind: Kind) -> bool {
-        let others = self.active.down().into_iter().filter(|other| *other != node).count();
-        others < self.max_down && !(kind.restarts() && self.has_last_copy(node))
+        let roster = &self.topology.roster;
+        if !roster.is_member(node) {
+            return true;
+        }
+        let others = self.down().into_iter().filter(|other| *other != node).count();
+        // Members return only after the storm, which waits for its upgrades.
+        let follows_members = roster.has(node) && !(kind == Kind::Upgrades && self.left().is_zero());
+        let most =
+            if follows_members { self.max_down_of(roster.all(Status::Member).len()) } else { self.max_down };
+        others < most && !(kind.restarts() && self.has_last_copy(node))
+    }
+
+    /// Returns the members that count towards `max_down`.
+    pub(super) fn down(&self) -> Vec<NodeId> {
+        self.active.down().into_iter().filter(|node| self.topology.roster.is_member(*node)).collect()
+    }
+
+    /// Applies `max_down` to this many members. If it has left a majority or one of the initial members up, it still does.
+    fn max_down_of(&self, members: usize) -> usize {
+        match self.topology.roster.initial_size() {
+            initial if self.max_down <= minority(initial) => self.max_down.min(minority(members)),
+            initial if self.max_down < initial => self.max_down.min(members - 1),
+            _ => self.max_down,
+        }
+    }
+
+    pub(super) fn may_change(&self, server: NodeId) -> bool {
+        self.topology.servers.contains(&server)
+            && !self.topology.roster.is_doubtful(server)
+            && self.shared.borrow().losses.servers().is_empty()
+    }
+
+    /// Returns whether the other members can do without this one. The cluster shrinks by at most one.
+    pub(super) fn may_leave(&self, member: NodeId) -> bool {
+        let roster = &self.topology.roster;
+        let members = roster.all(Status::Member).len();
+        let down = self.down().into_iter().filter(|other| *other != member && roster.has(*other)).count();
+        self.may_change(member)
+            && members >= roster.initial_size()
+            && down <= self.max_down_of(members - 1)
+            && !self.has_last_copy(member)
+    }
+
+    pub(super) fn is_stopped(&self, node: NodeId) -> bool {
+        self.shared.borrow().is_stopped(node)
     }
 
     /// Returns whether all other replicas have restarted since the latest acknowledged write began. They may still
@@ -94,7 +144,9 @@ impl Injector {
     fn has_last_copy(&self, server: NodeId) -> bool {
         let (world, shared) = (self.world, self.shared.borrow());
         let written_at = shared.progress.written_at.get().max(self.began);
-        let is_reloading = |node: NodeId| !world.is_up(node) || world.started_at(node) > written_at;
+        let is_reloading = |node: NodeId| {
+            !self.topology.roster.is_member(node) || !world.is_up(node) || world.started_at(node) > written_at
+        };
         let mut groups =
             self.topology.groups.iter().filter(|it| it.contains(&server) && it.len() > self.max_down);
         shared.has_workload && groups.any(|group| group.iter().all(|it| *it == server || is_reloading(*it)))

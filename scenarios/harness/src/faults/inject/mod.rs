@@ -1,5 +1,6 @@
 //! The injector: it takes the steps of all planners. This file has its loop and its clock.
 
+mod administration;
 mod crash_points;
 mod effects;
 mod limits;
@@ -7,7 +8,7 @@ mod report;
 mod roles;
 mod wait;
 
-use std::cell::{Cell, OnceCell, RefCell};
+use std::cell::{Cell, OnceCell, Ref, RefCell};
 use std::collections::BTreeMap;
 use std::future::{poll_fn, ready};
 use std::pin::pin;
@@ -175,7 +176,7 @@ impl Injector {
         } else {
             storm.await;
         }
-        active::end_all(this.world, &this.topology);
+        active::end_all(this.world, &this.topology, &this.active);
         this.shared.borrow_mut().progress.wants_reads = false;
     }
 
@@ -194,7 +195,8 @@ impl Injector {
 
     async fn follow(self: &Rc<Self>, number: usize, mut planner: Box<dyn Planner>) {
         let (mut track, mut running) = (Track::default(), Running::default());
-        while let Some(steps) = planner.next(&self.view(&track)) {
+        let mut plan = |track: &Track| planner.next(&self.view(track));
+        while let Some(steps) = plan(&track) {
             for step in steps.into_iter().filter(|step| self.admits(step)) {
                 self.edit_script(number, |steps| steps.push(step.clone()));
                 if let Some(due) = running.during(self.take(step, number, &mut track)).await {
@@ -246,6 +248,10 @@ impl Injector {
                 self.until(self.now() + time).await;
             }
             Step::FindLeader => _ = self.find_leader(&self.topology.possible_leaders(self.world)).await,
+            Step::AwaitTurn => {
+                track.forget_wait();
+                self.await_turn().await;
+            }
             Step::End(label) => {
                 _ = track.ends.remove(&label)?.set(track.waited.clone().filter(|it| it.to.at == self.now()))
             }
@@ -280,10 +286,11 @@ impl Injector {
             world: self.world,
             topology: &self.topology,
             traffic: &self.traffic,
+            actions: Ref::map(self.shared.borrow(), |shared| &shared.actions),
             now: self.now(),
             left: self.left(),
             writes: self.writes(),
-            has_room: self.active.down().len() < self.max_down,
+            has_room: self.down().len() < self.max_down,
             event: track.cause.as_ref().and_then(Cause::event),
             named_leader: self.named_leader(),
         }

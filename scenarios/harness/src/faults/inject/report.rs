@@ -14,6 +14,7 @@ use crate::faults::record::{Applied, Entry, Injected, Struck};
 use crate::faults::step::{Fault, Origin};
 use crate::support::terminal::printable;
 use crate::support::units::span;
+use crate::weather::Kind;
 
 impl Injector {
     /// Records that a fault takes effect now. The future completes when it ends, and corrects the record.
@@ -24,6 +25,9 @@ impl Injector {
         text: &str,
         parts: Vec<Struck>,
     ) -> impl Future<Output = ()> + use<'a> {
+        if !matches!(due.fault.kind, Kind::Commands | Kind::Membership) {
+            self.shared.borrow_mut().actions.note_fault();
+        }
         let index = (due.fault.origin != Origin::Periodic).then(|| {
             let entry = self.entry(due, targets, text, parts);
             let mut shared = self.shared.borrow_mut();
@@ -95,6 +99,7 @@ impl Injector {
             random,
             shape,
             divides_clients,
+            command: due.fault.command.clone(),
         });
         let parts = parts.into_iter().map(part).collect();
         Entry {

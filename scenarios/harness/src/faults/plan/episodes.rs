@@ -53,7 +53,9 @@ pub(super) fn draw(
     let onset = if weather.may_outlast_clients { scale.min(SHORT_STORM) } else { scale };
     let mut kinds = Vec::from_iter(Kind::all().filter(|kind| kind.can_strike()));
     let has_target = |kind: Kind| servers > 0 && weather.max_down > 0 || !kind.is_outage();
-    kinds.retain(|kind| weather.has(*kind) && *kind != Kind::Upgrades && has_target(*kind));
+    kinds.retain(|kind| {
+        weather.has(*kind) && !matches!(kind, Kind::Upgrades | Kind::Membership) && has_target(*kind)
+    });
     stream.shuffle(&mut kinds);
     if !weather.every_kind {
         // A seed uses a subset of the kinds, so that each strikes often enough. A short list is mostly kept whole.

@@ -1,5 +1,6 @@
 //! The planners, and the choice among them. No strategy is best for all bugs, so a campaign mixes them.
 
+mod administration;
 pub(crate) mod application;
 pub(crate) mod ending;
 mod episodes;
@@ -35,6 +36,8 @@ pub(crate) struct Context<'a> {
     pub(crate) world: World,
     pub(crate) weather: Weather,
     pub(crate) topology: &'a Topology,
+    /// The names of the test's actions.
+    pub(crate) actions: &'a [String],
     /// Whether clients perform generated operations.
     pub(crate) has_workload: bool,
     /// Whether the test has the check `progress`.
@@ -135,7 +138,7 @@ impl Fault {
 
 /// Picks a fault that the story allows: usually a preferred one, in which repeating a kind makes it more likely.
 fn pick_kind(weather: &Weather, dice: &mut Dice, preferred: &[Kind]) -> Option<Kind> {
-    let is_single = |kind: &Kind| kind.can_strike() && *kind != Kind::Upgrades;
+    let is_single = |kind: &Kind| kind.can_strike() && !matches!(kind, Kind::Upgrades | Kind::Membership);
     let any = dice.pick(&weather.allowed(&Vec::from_iter(Kind::all().filter(is_single))));
     if dice.percent(10) { any } else { dice.pick(&weather.allowed(preferred)).or(any) }
 }

@@ -160,11 +160,17 @@ impl Planner for Repeat {
                 self.actual = Position { at: view.now, writes: Some(view.writes) };
             }
             Part::Begin => {
-                let Applied { kind, shape, divides_clients, .. } = fault;
+                let Applied { kind, shape, divides_clients, command, .. } = fault;
                 let among = nodes(&fault.ranking).into_iter().map(|node| view.world.name(node)).collect();
                 let aim = Aim { among, ..Aim::at(view.world, &nodes(&fault.targets)) };
                 let plain = Fault::new(kind, aim, time_until(fault.end), fault.random);
-                steps.push(Step::Begin(Fault { label: Some(index), shape, divides_clients, ..plain }));
+                steps.push(Step::Begin(Fault {
+                    label: Some(index),
+                    shape,
+                    divides_clients,
+                    command,
+                    ..plain
+                }));
             }
             Part::End => steps = vec![Step::Sleep(time_until(at)), Step::End(index)],
         }

@@ -9,7 +9,7 @@ use stormglass_sim::net::{Latency, LinkConfig};
 use super::mix::{Mix, Strategy};
 use super::timeline::{Timed, Timeline};
 use super::walk::Walk;
-use super::{Context, Plan, Times, episodes, events, rotation};
+use super::{Context, Plan, Times, administration, episodes, events, rotation};
 use crate::faults::planner::Planner;
 use crate::support::dice::Dice;
 use crate::support::streams::RandomStream;
@@ -68,6 +68,7 @@ impl Plan {
             it.fault.lasts = it.fault.lasts.min(healed - it.at);
         }
         planners.insert(0, Timeline::boxed(timed));
+        planners.extend(administration::draw(&context, times, dice));
         let mut plan = Plan::of(drawn, planners);
         plan.script.strategies.push(strategy.name().into());
         plan.script.wants_reads = wants_reads;
@@ -99,8 +100,7 @@ fn obstacle(strategy: Strategy, Context { weather, topology, .. }: &Context<'_>)
 
 /// Returns whether a fault of the episodes stays when another strategy replaces them.
 fn is_rare_elsewhere(kind: Kind) -> bool {
-    matches!(kind, Kind::Upgrades | Kind::Commands | Kind::Failovers | Kind::ClientPauses)
-        || kind.destroys_data()
+    matches!(kind, Kind::Upgrades | Kind::Failovers | Kind::ClientPauses) || kind.destroys_data()
 }
 
 /// Removes the faults that restart a server if others remain, because a restart repairs whatever is wrong in memory.

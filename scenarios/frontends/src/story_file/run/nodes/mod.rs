@@ -1,8 +1,10 @@
 //! The life of a node: its setup, its starts and ends, and the commands that run on it.
 
+mod actions;
 mod probes;
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::future::pending;
 use std::pin::pin;
 use std::rc::{Rc, Weak};
@@ -40,6 +42,9 @@ pub(super) struct Node {
     position: usize,
     is_set_up: Cell<bool>,
     is_upgraded: Cell<bool>,
+    /// Whether it has been started as a new member, and the variables that `join` has printed for that.
+    has_joined: Cell<bool>,
+    join_environment: RefCell<BTreeMap<String, String>>,
     /// Whether it was wiped and has not been ready since.
     is_wiped: Cell<bool>,
     /// What has happened since its latest start.
@@ -54,8 +59,8 @@ pub(super) struct Node {
     pub(super) monitors: Rc<[Monitor]>,
     /// The reason why the node is not ready yet, while the story waits for the node.
     obstacle: RefCell<Option<String>>,
-    /// For each of its `commands` that has run, whether it has ever exited with 0.
-    pub(super) commands: RefCell<std::collections::BTreeMap<&'static str, bool>>,
+    /// For each command of its `failover` that has run, whether it has ever exited with 0.
+    pub(super) commands: RefCell<BTreeMap<&'static str, bool>>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -143,13 +148,7 @@ impl Node {
             node.is_set_up.set(node.member.setup.is_none());
             node.install();
         })));
-        let first = run.setup.storm.as_ref().and_then(|storm| storm.nodes.first());
-        for name in first.iter().flat_map(|at| run.setup.nodes[**at].commands.keys()) {
-            run.stage.add_command(
-                name,
-                hook(Box::new(move |node| node.start_command(name, &node.member.commands[name]))),
-            );
-        }
+        actions::declare(run, &nodes);
         run.stage.find_leader_by(move || {
             let all = all.upgrade().unwrap_or_default();
             async move {
@@ -183,6 +182,8 @@ impl Node {
             position,
             is_set_up: member.setup.is_none().into(),
             is_upgraded: Cell::default(),
+            has_joined: Cell::default(),
+            join_environment: RefCell::default(),
             is_wiped: Cell::default(),
             start: Cell::default(),
             has_quit: Cell::default(),
@@ -193,7 +194,7 @@ impl Node {
             obstacle: RefCell::default(),
             commands: RefCell::default(),
         });
-        if member.base.as_ref().is_none_or(|base| base.needs.is_empty()) {
+        if !member.host.is_spare && member.base.as_ref().is_none_or(|base| base.needs.is_empty()) {
             run.world.restart(node.id);
         }
         node
@@ -216,22 +217,33 @@ impl Node {
         let setup = self.member.setup.as_ref().filter(|_| !self.is_set_up.get());
         let command = setup
             .or(self.member.upgrade.as_ref().filter(|_| self.is_upgraded.get()))
+            .or(self
+                .member
+                .membership
+                .as_ref()
+                .filter(|_| self.has_joined.get())
+                .and_then(|it| it.run.as_ref()))
             .unwrap_or(&self.member.run);
-        self.run.world.replace_program(
-            self.id,
-            main_program(&self.run, self.position, command, self.log(), Rc::downgrade(self)),
-        );
+        let mut program = main_program(&self.run, self.position, command, self.log(), Rc::downgrade(self));
+        for (name, value) in self.join_environment.borrow().iter() {
+            program = program.env(name, value);
+        }
+        self.run.world.replace_program(self.id, program);
     }
 
     /// Follows each start: runs `started`, and starts the node again after its setup or if it has `restart`.
     async fn supervise(self: Rc<Node>, all: Rc<[Rc<Node>]>) {
+        while self.run.stage.is_kept_down(self.id) {
+            sleep(POLL).await;
+        }
         self.start_after(all).await;
         let (world, id) = (self.run.world, self.id);
         while !self.service.is_done.get() {
             let (starts, since) = (world.starts(id), world.now());
             self.observe();
             select(pin!(world.wait(id)), pin!(join(self.run_started(), self.rejoin()))).await;
-            if self.has_quit.take() && world.starts(id) == starts {
+            let may_restart = || world.starts(id) == starts && !self.run.stage.is_kept_down(id);
+            if self.has_quit.take() && may_restart() {
                 if !self.is_set_up.get() && world.exit_of(id).is_some_and(Exit::is_success) {
                     // A failing disk is a fault, which the server must cope with.
                     _ = world.sync_disk(id);
@@ -241,7 +253,7 @@ impl Node {
                 } else if world.exit_of(id).is_some_and(|exit| self.restarts_after(exit)) {
                     sleep(self.next_pause(world.now() - since)).await;
                     // The end of the storm starts all nodes.
-                    if world.starts(id) == starts {
+                    if may_restart() {
                         world.activity(|activity| activity.restarts += 1);
                         world.restart(id);
                     }
@@ -324,7 +336,11 @@ impl Node {
         }
     }
 
-    fn ended(&self, end: End) {
+    fn ended(&self, mut end: End) {
+        if self.is_set_up.get() && self.run.stage.is_exit_of_removal(self.id, end.exit, self.run.world.now())
+        {
+            end.exit = Exit::Stopped;
+        }
         let exit = end.exit;
         let end = self.end(end);
         // A requested stop never counts as quitting, because the storm restarts the node

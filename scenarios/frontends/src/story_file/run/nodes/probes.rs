@@ -1,16 +1,15 @@
 //! Evaluates a node's `ready` and `leader` conditions, and runs its `state`.
 
-use std::cell::RefCell;
 use std::net::SocketAddr;
-use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_harness::internal::cluster::{FINAL_TIMEOUT, Server};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::net::TcpStream;
-use stormglass_sim::process::{Exit, Stream};
+use stormglass_sim::process::Exit;
 use stormglass_sim::time::{sleep, timeout};
 
+use super::actions::Finished;
 use super::{Node, POLL, RETRY};
 use crate::story_file::endpoint::Endpoint;
 use crate::story_file::member::Command;
@@ -126,23 +125,11 @@ impl Node {
         if !self.run.world.is_up(self.id) {
             return Err("is down".to_owned());
         }
-        let [output, errors]: [Rc<RefCell<Vec<u8>>>; 2] = Default::default();
-        let (stdout, stderr) = (output.clone(), errors.clone());
-        let program = self.run.program(self.member, command).on_output(move |stream, bytes| {
-            let buffer = if stream == Stream::Stdout { &stdout } else { &stderr };
-            buffer.borrow_mut().extend_from_slice(bytes);
-        });
-        let job = self.run.world.run_on(self.id, program);
-        let exit = timeout(FINAL_TIMEOUT, job.wait()).await.inspect_err(|_| job.kill());
-        let exit = exit.map_err(|_| "has not finished `state` in time")?;
+        let Finished { exit, output, last_line } = self.execute(command, Some(FINAL_TIMEOUT)).await;
+        let exit = exit.ok_or("has not finished `state` in time")?;
         if !exit.is_success() {
-            let errors = String::from_utf8_lossy(&errors.take()).into_owned();
-            return Err(format!(
-                "has ended `state` with {exit}: {}",
-                errors.trim().lines().next_back().unwrap_or_default()
-            ));
+            return Err(format!("has ended `state` with {exit}: {last_line}"));
         }
-        let output = output.take();
         let output = output.strip_suffix(b"\n").unwrap_or(&output);
         Ok(str::from_utf8(output).map_or_else(|_| output.escape_ascii().to_string(), str::to_owned))
     }

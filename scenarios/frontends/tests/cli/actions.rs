@@ -1,0 +1,103 @@
+//! Tests the commands and the changes of members of story files.
+
+use crate::Test;
+use crate::executables::{run, story};
+use crate::shell::call;
+
+pub(crate) const TESTS: &[Test] = &[
+    ("actions::commands_are_awaited", commands_are_awaited),
+    ("actions::a_command_explains_only_some_exits", a_command_explains_only_some_exits),
+    ("actions::random_commands_take_turns_on_their_own_nodes", random_commands_take_turns_on_their_own_nodes),
+    ("actions::a_member_is_replaced", a_member_is_replaced),
+    ("actions::a_change_must_finish", a_change_must_finish),
+    ("actions::mistakes_are_named", mistakes_are_named),
+];
+
+const NODES: &str = "deadline = '30s'\n[[node]]\nname = 'db'\ncount = 3\nready = 'serving'\n\
+                     run = ['sh', 'c.sh', '{name}', '{each db}']\n";
+const SERVER: &str = "echo serving; exec sleep 9999";
+
+/// Returns a story in which `db1` gets one fault of this kind after a second.
+fn once(kind: &str, keys: &str) -> String {
+    format!("{NODES}{keys}\n[faults]\nsequence = [{{ at = '1s', kind = '{kind}', nodes = ['db1'] }}]")
+}
+
+fn commands_are_awaited() {
+    let keys = "commands.move = ': >open; sleep 20; rm open'\n\
+                [[client]]\nname = 'audit'\nphase = 'final'\non = 'db1'\nrun = 'test ! -e open'";
+    let Some(ran) = run(&once("commands", keys), SERVER) else { return };
+    ran.code(0).stdout("action move: 1 ok, 0 failed, 0 unknown");
+    run(&once("commands", "commands.move = 'sleep 999'"), SERVER)
+        .unwrap()
+        .code(2)
+        .stdout("`move` of db1 has not finished");
+    let folder = story(&once("commands", "commands.move = 'false'"), SERVER).unwrap();
+    call(folder.path(), "fuzz s.toml --from 1 --seeds 2").code(3).stdout("the action `move` never succeeded");
+}
+
+fn a_command_explains_only_some_exits() {
+    for (quitters, code) in [("db3", 0), ("db[23]", 3), ("*", 3)] {
+        let server = format!("echo serving; case $1 in {quitters}) sleep 5;; *) exec sleep 9999;; esac");
+        run(&once("commands", "commands.remove = 'true'"), &server).map(|ran| ran.code(code));
+    }
+}
+
+fn random_commands_take_turns_on_their_own_nodes() {
+    let locking = "'mkdir lock && sleep 2 && rmdir lock'";
+    for (limit, overlaps) in [(1, false), (2, true)] {
+        let nodes = NODES.replace("count = 3\n", "");
+        let toml = format!(
+            "{nodes}commands.a = {locking}\ncommands.b = {locking}\n[[node]]\nname = 'other'\nrun = 'sleep 9999'\n\
+             [faults]\nkinds = ['commands']\nmax-actions = {limit}"
+        );
+        let Some(folder) = story(&toml, SERVER) else { return };
+        let ran = call(folder.path(), "fuzz s.toml --from 1 --seeds 4")
+            .code(0)
+            .stdout("action a: ")
+            .stdout("action b: ");
+        assert_eq!(ran.out.matches(" ok, 0 failed").count() < 2, overlaps, "{}", ran.out);
+    }
+}
+
+fn a_member_is_replaced() {
+    let server = "echo serving with $2, id $ID, files *; : >data; exec sleep 9999";
+    let table =
+        "[node.membership]\nleave = 'echo {name} out'\njoin = ['echo', 'ID=\"{index}\"']\nspares = 1\n";
+    let Some(ran) = run(&once("membership", &format!("{table}start-after-join = true")), server) else {
+        return;
+    };
+    let ran = ran
+        .code(0)
+        .stderr("db2: db1 out")
+        .stderr("db1: serving with db1,db2, id 1, files c.sh\n")
+        .stdout("action join: 1 ok");
+    assert!(!ran.err.contains("db3: "), "{}", ran.err);
+    let keeping = once("membership", &format!("{table}keep-data = true"));
+    run(&keeping, server).unwrap().code(0).stderr("db1: serving with db1,db2, id , files c.sh data");
+    run(&keeping.replace("['db1']", "['db3']"), server).unwrap().code(0).stderr("db3: serving");
+    let folder = story(&format!("{NODES}{table}[faults]"), server).unwrap();
+    call(folder.path(), "fuzz s.toml --from 1 --seeds 8").code(0).stdout("action leave: ");
+}
+
+fn a_change_must_finish() {
+    let story = |leave| once("membership", &format!("membership = {{ leave = '{leave}', join = 'true' }}"));
+    let Some(ran) = run(&story("echo no quorum; false"), SERVER) else { return };
+    ran.code(2).stdout("the action `leave` finishes").stdout("no quorum");
+    run(&story("sleep 4"), SERVER).unwrap().code(0);
+    // Only the server that leaves may exit, and it must not crash.
+    for (server, end, code) in [("db1", "exit 1", 0), ("db2", "exit 1", 1), ("db1", "kill -SEGV $$", 1)] {
+        let script =
+            format!("echo serving; [ $1$(date +%M%S) = {server}0000 ] && sleep 2 && {end}; exec sleep 9999");
+        run(&story("sleep 2"), &script).unwrap().code(code);
+    }
+}
+
+fn mistakes_are_named() {
+    for (keys, text) in [
+        ("", "needs `membership` in a [[node]]"),
+        ("membership.leave = 'true'", "`join`"),
+        ("membership = { leave = 'true', join = 'true', spares = 3 }", "fewer `spares`"),
+    ] {
+        run(&once("membership", keys), SERVER).map(|ran| ran.code(64).stderr(text));
+    }
+}

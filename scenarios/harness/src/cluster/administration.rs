@@ -1,0 +1,146 @@
+//! Hands the actions and the changes of members of a cluster test in Rust to the storm.
+
+use std::rc::Rc;
+
+use stormglass_sim::NodeId;
+
+use super::caller::{OnServer, Worker, on_server};
+use super::engine::{Action, Changes, Move, Outcome, Perform};
+use super::{Cluster, Membership, OpError};
+use crate::Weather;
+use crate::weather::Kind;
+
+/// A change of members, with the number of the server that it concerns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// The cluster is to remove this member.
+    Leave(u64),
+    /// The cluster is to add this server.
+    Join(u64),
+}
+
+#[derive(Default)]
+pub(super) struct Administration {
+    actions: Vec<Named>,
+    members: Option<Members>,
+    limit: Option<usize>,
+}
+
+struct Named {
+    name: String,
+    function: OnServer<()>,
+}
+
+struct Members {
+    rules: Membership,
+    change: Rc<dyn Fn(Change) -> OnServer<()>>,
+}
+
+impl<A> Cluster<A> {
+    /// Sets how many actions may run at once. The default is 1. At most one of them is a change of members.
+    pub fn max_actions(mut self, count: usize) -> Self {
+        self.administration.limit = Some(count);
+        self
+    }
+
+    pub(super) fn with_action(
+        mut self,
+        name: &str,
+        action: impl AsyncFn(u64) -> Result<(), OpError> + 'static,
+    ) -> Self {
+        self.administration.actions.push(Named { name: name.to_owned(), function: on_server(action) });
+        self
+    }
+
+    pub(super) fn with_membership(
+        mut self,
+        rules: Membership,
+        change: impl AsyncFn(u64, Change) -> Result<(), OpError> + 'static,
+    ) -> Self {
+        let function = Rc::new(change);
+        let change = Rc::new(move |change| {
+            let function = function.clone();
+            on_server(async move |server| function(server, change).await)
+        });
+        self.administration.members = Some(Members { rules, change });
+        self
+    }
+}
+
+impl Cluster {
+    /// Adds work that an operator may start at any time, such as a compaction. Each seed draws its rate, and faults strike
+    /// during it. `action` gets the number of a server of the first group. If it returns [`OpError::Refused`], the other
+    /// servers are asked.
+    ///
+    /// It may fail, as long as it succeeds in some run. After three seconds, or the [`timeout`](Cluster::timeout) if that
+    /// is longer, it is cancelled. It is then repeated after the storm, and must end.
+    pub fn action(self, name: &str, action: impl AsyncFn(u64) -> Result<(), OpError> + 'static) -> Self {
+        self.with_action(name, action)
+    }
+
+    /// Lets the servers of the first group leave and join during the storm. `change` asks the member with the given number.
+    ///
+    /// It is repeated on one member after the other. It must return `Ok` only when the change is committed, and also if
+    /// an earlier attempt has already made it. The servers that have left join again after the storm.
+    pub fn membership(
+        self,
+        rules: Membership,
+        change: impl AsyncFn(u64, Change) -> Result<(), OpError> + 'static,
+    ) -> Self {
+        self.with_membership(rules, change)
+    }
+
+    /// Returns the weather with the kinds that start the actions.
+    pub(super) fn declare_actions(&self, servers: &[NodeId]) -> Result<Weather, String> {
+        let (Administration { actions, members, limit }, mut weather) = (&self.administration, self.weather);
+        if *limit == Some(0) {
+            return Err("`max_actions` must be at least 1".into());
+        }
+        limit.inspect(|limit| self.stage.set_max_actions(*limit));
+        self.stage.shared(|it| it.actions.first_timeout = it.actions.first_timeout.max(self.pace.timeout));
+        for (index, Named { name, function }) in actions.iter().enumerate() {
+            if actions[..index].iter().any(|it| it.name == *name)
+                || members.is_some() && Move::named(name).is_some()
+            {
+                return Err(format!("two actions are called {name:?}"));
+            }
+            let perform = perform(function.clone(), servers.into());
+            self.stage
+                .add_action(name, Action { servers: servers.into(), may_remove_members: false, perform });
+            weather = weather.with(Kind::Commands);
+        }
+        let Some(Members { rules, change }) = members else { return Ok(weather) };
+        if servers.len() < 2 || rules.spares >= servers.len() {
+            return Err("`membership` needs at least two servers, and not all can be spares".into());
+        }
+        let (change, all) = (change.clone(), servers.to_vec());
+        let request = Rc::new(move |direction, server| {
+            let wanted = match direction {
+                Move::Leave => Change::Leave(number(&all, server)),
+                Move::Join => Change::Join(number(&all, server)),
+            };
+            perform(change(wanted), all.clone())
+        });
+        self.stage.set_membership(*rules, servers, Changes { request, prepare: Rc::new(drop) });
+        Ok(weather.with(Kind::Membership))
+    }
+}
+
+fn number(servers: &[NodeId], server: NodeId) -> u64 {
+    1 + servers.iter().position(|it| *it == server).expect("only the first group has actions") as u64
+}
+
+fn perform(function: OnServer<()>, servers: Vec<NodeId>) -> Perform {
+    Rc::new(move |server, limit| {
+        let attempt = function(number(&servers, server));
+        Box::pin(async move {
+            match Worker::default().within(limit, attempt).await {
+                Some(Ok(())) => Outcome::Done,
+                Some(Err(OpError::Refused)) => Outcome::Refused,
+                Some(Err(OpError::Unknown)) => Outcome::Uncertain,
+                Some(Err(OpError::Other(why))) => Outcome::Failed(format!("failed: {why}")),
+                None => Outcome::TimedOut,
+            }
+        })
+    })
+}

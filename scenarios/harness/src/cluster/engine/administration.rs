@@ -1,0 +1,96 @@
+//! Awaits the actions that outlast the storm, brings back the members that have left, and records the outcomes.
+
+use std::future::pending;
+use std::time::Duration;
+
+use stormglass_sim::time::{sleep, timeout};
+
+use super::{Cast, Phases};
+use crate::faults::actions::{Outcome, Running};
+use crate::faults::roster::Status;
+use crate::outcome::{Verdict, Violation};
+use crate::support::terminal::printable;
+use crate::support::units::span;
+
+const POLL: Duration = Duration::from_millis(50);
+
+/// The time after the storm in which a request to leave that has timed out may still arrive.
+const LATE_REQUESTS: Duration = Duration::from_secs(10);
+
+impl Phases {
+    /// Returns when no action runs, and each server that has ever been a member is one.
+    pub(super) async fn finish_actions(&self, cast: &Cast) {
+        let (administrator, roster) = (self.stage.administrator(), self.stage.roster());
+        self.await_actions(cast).await;
+        for server in roster.all(Status::Removed) {
+            if roster.is_doubtful(server) {
+                sleep(LATE_REQUESTS).await;
+            }
+            self.world.note_on(server, "it is asked to join, since the storm is over");
+            administrator.add(server, None);
+            self.await_actions(cast).await;
+        }
+        // Only an attempt without faults shows whether an action hangs.
+        for (name, target) in self.stage.shared(|storm| std::mem::take(&mut storm.actions.timed_out)) {
+            if self.world.is_up(target) {
+                administrator.repeat(&name, target);
+                self.await_actions(cast).await;
+            }
+        }
+    }
+
+    async fn await_actions(&self, cast: &Cast) {
+        let end = async || {
+            while self.stage.shared(|storm| !storm.actions.running.is_empty()) {
+                sleep(POLL).await;
+            }
+        };
+        if self.stage.shared(|storm| storm.actions.running.is_empty())
+            || timeout(self.plan.deadline, end()).await.is_ok()
+        {
+            return;
+        }
+        let Some(running) = self.stage.shared(|storm| storm.actions.running.values().next().cloned()) else {
+            return;
+        };
+        let claim = format!("the action `{}` finishes", printable(&running.name));
+        let witness = self.describe_action(cast, &running);
+        if self.may_refuse_writes(cast) {
+            let witness = format!("{witness}\na failed disk may explain that");
+            self.stage.end(Verdict::Undecided, Violation::new("unfinished action", claim, witness));
+            return pending().await;
+        }
+        self.stage.stall(&claim, witness, &[self.world.name(running.target)]).await;
+    }
+
+    fn describe_action(
+        &self,
+        cast: &Cast,
+        Running { name, target, since, attempts, .. }: &Running,
+    ) -> String {
+        let (server, waited) = (self.world.name(*target), span(self.world.now() - *since));
+        let mut lines = vec![format!(
+            "`{name}` of {server} has not finished after {waited} (`deadline` gives more time)"
+        )];
+        if !attempts.values().any(|outcome| *outcome == Outcome::Done) {
+            lines.extend(
+                attempts
+                    .iter()
+                    .map(|(node, it)| format!("{} {:.300}", self.world.name(*node), it.describe())),
+            );
+        }
+        let obstacle = cast.servers.iter().find(|it| it.id() == *target).and_then(|it| it.obstacle());
+        lines.extend(obstacle.map(|obstacle| format!("{server} {obstacle}")));
+        printable(&lines.join("\n")) + &(self.last_lines)(&[])
+    }
+
+    /// A fault may make all attempts of one run fail, but some run of a campaign must succeed.
+    pub(super) fn record_actions(&self) {
+        for (name, counts) in self.stage.shared(|storm| storm.actions.counts.clone()) {
+            if counts.ok + counts.failed > 0 {
+                let note = (counts.ok == 0).then(|| format!("the action `{name}` never succeeded"));
+                self.require_once(format!("the action `{name}` succeeds"), note);
+            }
+        }
+    }
+}

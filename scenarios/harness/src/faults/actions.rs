@@ -1,0 +1,184 @@
+//! The administrative actions of a test, such as a compaction or a change of members, and their state.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures::future::LocalBoxFuture;
+use stormglass_sim::NodeId;
+
+use crate::outcome::ActionCounts;
+
+/// The timeout of the first attempt. A longer one would let an attempt that a fault has cut off use up the storm.
+const FIRST_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Performs one attempt on a server, within a timeout.
+pub type Perform = Rc<dyn Fn(NodeId, Duration) -> LocalBoxFuture<'static, Outcome>>;
+
+/// How an attempt has ended. Each text is the predicate of a sentence about the server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// It has succeeded.
+    Done,
+    /// It has had no effect, and another server may accept it.
+    Refused,
+    /// It has reported an error.
+    Failed(String),
+    /// It has reported that it may still take effect.
+    Uncertain,
+    /// It was cancelled at its timeout.
+    TimedOut,
+    /// Its end was not seen, because its node went down or nothing waits for it.
+    Unknown,
+}
+
+impl Outcome {
+    pub(crate) fn describe(&self) -> &str {
+        match self {
+            Outcome::Done => "succeeded",
+            Outcome::Refused => "refused",
+            Outcome::Failed(what) => what,
+            Outcome::Uncertain => "left the outcome unknown",
+            Outcome::TimedOut => "timed out",
+            Outcome::Unknown => "gave no result",
+        }
+    }
+}
+
+/// Work that an operator may start at any time.
+#[derive(Clone)]
+pub struct Action {
+    /// The servers that can be its target. If it is empty, all can.
+    pub servers: Vec<NodeId>,
+    /// Whether it may remove a member without saying which.
+    pub may_remove_members: bool,
+    /// Performs it.
+    pub perform: Perform,
+}
+
+impl Action {
+    pub(super) fn applies_to(&self, server: NodeId) -> bool {
+        self.servers.is_empty() || self.servers.contains(&server)
+    }
+}
+
+/// The direction of a change of members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Move {
+    /// The cluster removes a member.
+    Leave,
+    /// It adds one.
+    Join,
+}
+
+impl Move {
+    /// Returns its name among the actions. Findings and story files contain it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Move::Leave => "leave",
+            Move::Join => "join",
+        }
+    }
+
+    /// Returns the move with this name.
+    pub fn named(name: &str) -> Option<Move> {
+        [Move::Leave, Move::Join].into_iter().find(|it| it.name() == name)
+    }
+}
+
+/// How a front end changes the members.
+#[derive(Clone)]
+pub struct Changes {
+    /// Returns what asks a member to remove or add this server.
+    pub request: Rc<dyn Fn(Move, NodeId) -> Perform>,
+    /// Prepares a server that is down for its start as a new member.
+    pub prepare: Rc<dyn Fn(NodeId)>,
+}
+
+/// An action that has not ended.
+#[derive(Clone)]
+pub(crate) struct Running {
+    pub(crate) name: String,
+    pub(crate) target: NodeId,
+    pub(crate) since: Duration,
+    /// The outcome of the latest attempt on each server.
+    pub(crate) attempts: BTreeMap<NodeId, Outcome>,
+    pub(super) was_struck: bool,
+}
+
+pub(crate) struct Actions {
+    pub(crate) all: BTreeMap<String, Action>,
+    pub(super) changes: Option<Changes>,
+    /// The most that run at once.
+    pub(crate) limit: usize,
+    pub(crate) first_timeout: Duration,
+    /// The number of those that have begun, which is also the key of the latest.
+    pub(super) begun: u64,
+    pub(crate) running: BTreeMap<u64, Running>,
+    /// How long each took when it last ended.
+    pub(super) durations: BTreeMap<String, Duration>,
+    /// The server on which each has last timed out.
+    pub(crate) timed_out: BTreeMap<String, NodeId>,
+    pub(crate) counts: BTreeMap<String, ActionCounts>,
+    /// Whether one has begun that may remove a member.
+    pub(crate) may_have_removed_member: bool,
+}
+
+impl Default for Actions {
+    fn default() -> Actions {
+        Actions {
+            all: BTreeMap::new(),
+            changes: None,
+            limit: 1,
+            first_timeout: FIRST_TIMEOUT,
+            begun: 0,
+            running: BTreeMap::new(),
+            durations: BTreeMap::new(),
+            timed_out: BTreeMap::new(),
+            counts: BTreeMap::new(),
+            may_have_removed_member: false,
+        }
+    }
+}
+
+impl Actions {
+    pub(super) fn has_room(&self) -> bool {
+        self.running.len() < self.limit
+    }
+
+    pub(super) fn is_running(&self, name: &str) -> bool {
+        self.running.values().any(|it| it.name == name)
+    }
+
+    /// Notes that a fault begins now.
+    pub(super) fn note_fault(&mut self) {
+        for running in self.running.values_mut().filter(|it| !it.was_struck) {
+            running.was_struck = true;
+            self.counts.entry(running.name.clone()).or_default().struck += 1;
+        }
+    }
+
+    /// Returns the key of the action, which counts as unknown until it ends.
+    pub(super) fn begin(&mut self, name: &str, target: NodeId, since: Duration) -> u64 {
+        self.begun += 1;
+        let running =
+            Running { name: name.into(), target, since, attempts: BTreeMap::new(), was_struck: false };
+        self.running.insert(self.begun, running);
+        self.counts.entry(name.into()).or_default().unknown += 1;
+        self.begun
+    }
+
+    /// Returns how long the action took.
+    pub(super) fn end(&mut self, key: u64, outcome: &Outcome, now: Duration) -> Duration {
+        let Running { name, since, .. } = self.running.remove(&key).expect("an action ends once");
+        let counts = self.counts.entry(name.clone()).or_default();
+        counts.unknown -= 1;
+        match outcome {
+            Outcome::Done => counts.ok += 1,
+            Outcome::Refused | Outcome::Failed(_) | Outcome::Uncertain => counts.failed += 1,
+            Outcome::TimedOut | Outcome::Unknown => counts.unknown += 1,
+        }
+        self.durations.insert(name, now - since);
+        now - since
+    }
+}

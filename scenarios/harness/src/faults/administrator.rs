@@ -1,0 +1,225 @@
+//! Performs actions and changes of members. Each has a task of its own, because it may outlast its storm.
+
+use std::cell::{RefCell, RefMut};
+use std::future::ready;
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures::future::OptionFuture;
+use stormglass_checker::Sort;
+use stormglass_sim::time::sleep;
+use stormglass_sim::{NodeId, World, task};
+
+use super::actions::{Actions, Changes, Move, Outcome, Perform};
+use super::active;
+use super::roster::{Membership, Roster, Status};
+use super::shared::Shared;
+use crate::support::terminal::printable;
+use crate::support::units::span;
+
+/// The pause between two rounds of attempts doubles from the first value to the second.
+const FIRST_PAUSE: Duration = Duration::from_millis(250);
+const MAX_PAUSE: Duration = Duration::from_secs(2);
+
+/// An error that takes this long is probably the timeout of a request, which may still arrive.
+const SLOW_ERROR: Duration = Duration::from_millis(500);
+
+#[derive(Clone)]
+pub(crate) struct Administrator {
+    pub(crate) world: World,
+    pub(crate) shared: Rc<RefCell<Shared>>,
+}
+
+/// An action that has begun.
+#[derive(Clone, Copy)]
+struct Job {
+    key: u64,
+    target: NodeId,
+    /// Its index in the record of the storm.
+    entry: Option<usize>,
+}
+
+impl Administrator {
+    /// Takes charge of the members of one group, and stops its spares.
+    pub(crate) fn manage(&self, rules: Membership, servers: &[NodeId], changes: Changes) {
+        self.shared.borrow_mut().topology.roster = Rc::new(Roster::new(rules, servers));
+        self.actions().changes = Some(changes);
+        self.roster().all(Status::Spare).into_iter().for_each(|spare| self.stop(spare));
+    }
+
+    /// Starts an action. If its target refuses, the other servers are asked.
+    pub(super) fn act(&self, name: &str, target: NodeId, entry: Option<usize>) {
+        let (this, job) = (self.clone(), self.begin(name, target, entry));
+        let action = self.actions().all[name].clone();
+        self.actions().may_have_removed_member |= action.may_remove_members;
+        let limit = self.actions().first_timeout;
+        let (first, name) = ((action.perform)(target, limit), name.to_owned());
+        drop(task::spawn(async move {
+            let (mut outcome, mut asked) = (first.await, target);
+            for other in this.reachable(action.servers).into_iter().filter(|it| *it != target) {
+                if outcome == Outcome::Refused {
+                    outcome = (action.perform)(other, limit).await;
+                    asked = other;
+                }
+            }
+            if outcome == Outcome::TimedOut {
+                this.actions().timed_out.insert(name, asked);
+            }
+            this.end(job, outcome);
+        }));
+    }
+
+    /// Starts an action that has timed out again, with more time at each attempt.
+    pub(crate) fn repeat(&self, name: &str, target: NodeId) {
+        let (this, job) = (self.clone(), self.begin(name, target, None));
+        let action = self.actions().all[name].clone();
+        drop(task::spawn(async move {
+            let outcome =
+                this.insist(job, &action.perform, &|| vec![target], &|it, _| *it != Outcome::TimedOut).await;
+            this.end(job, outcome);
+        }));
+    }
+
+    /// Starts to remove a member. It keeps running for the time `lingers` afterwards, and may disturb the others.
+    pub(super) fn remove(&self, member: NodeId, lingers: Duration, entry: Option<usize>) {
+        let (this, job) = (self.clone(), self.begin(Move::Leave.name(), member, entry));
+        self.set(member, Status::Leaving);
+        drop(task::spawn(async move {
+            this.request(job, Move::Leave).await;
+            this.world.note_on(member, "the cluster has removed it");
+            sleep(lingers).await;
+            this.stop(member);
+            this.set(member, Status::Removed);
+            this.end(job, Outcome::Done);
+        }));
+    }
+
+    /// Starts to add a server that is absent.
+    pub(crate) fn add(&self, server: NodeId, entry: Option<usize>) {
+        let (this, job) = (self.clone(), self.begin(Move::Join.name(), server, entry));
+        let rules = self.roster().rules;
+        let wipes = !rules.keeps_data && self.roster().status(server) == Status::Removed;
+        self.set(server, Status::Joining);
+        drop(task::spawn(async move {
+            if rules.starts_after_join {
+                this.request(job, Move::Join).await;
+                this.start(server, wipes).await;
+            } else {
+                this.start(server, wipes).await;
+                this.request(job, Move::Join).await;
+            }
+            let is_ready = this.shared.borrow().hooks.ready.clone();
+            OptionFuture::from(is_ready.map(|is_ready| is_ready(server))).await;
+            this.set(server, Status::Member);
+            this.end(job, Outcome::Done);
+        }));
+    }
+
+    /// Repeats a change until it succeeds, so that its outcome is known in the end.
+    async fn request(&self, job: Job, direction: Move) {
+        let (perform, roster) = ((self.changes().request)(direction, job.target), self.roster());
+        // The member that leaves may be the leader, which alone accepts the change.
+        let servers = || [roster.all(Status::Member), roster.all(Status::Leaving)].concat();
+        let is_done = |outcome: &Outcome, took: Duration| {
+            match outcome {
+                Outcome::Done | Outcome::Refused => {}
+                Outcome::Failed(_) if took < SLOW_ERROR => {}
+                _ => roster.set_doubtful(job.target),
+            }
+            *outcome == Outcome::Done
+        };
+        self.insist(job, &perform, &servers, &is_done).await;
+    }
+
+    /// Asks one server after the other, until `is_final` accepts an outcome and its duration.
+    async fn insist(
+        &self,
+        job: Job,
+        perform: &Perform,
+        servers: &dyn Fn() -> Vec<NodeId>,
+        is_final: &dyn Fn(&Outcome, Duration) -> bool,
+    ) -> Outcome {
+        let (mut limit, mut pause) = (self.actions().first_timeout, FIRST_PAUSE);
+        loop {
+            let mut has_timed_out = false;
+            for server in self.reachable(servers()) {
+                let since = self.world.now();
+                let outcome = perform(server, limit).await;
+                has_timed_out |= outcome == Outcome::TimedOut;
+                self.actions()
+                    .running
+                    .entry(job.key)
+                    .and_modify(|it| _ = it.attempts.insert(server, outcome.clone()));
+                if is_final(&outcome, self.world.now() - since) {
+                    return outcome;
+                }
+            }
+            if has_timed_out {
+                limit = limit.saturating_mul(2);
+            }
+            sleep(pause).await;
+            pause = MAX_PAUSE.min(2 * pause);
+        }
+    }
+
+    /// Returns the servers that run and may be members. Those that are cut off come last.
+    fn reachable(&self, mut servers: Vec<NodeId>) -> Vec<NodeId> {
+        let (world, topology) = (self.world, &self.shared.borrow().topology);
+        servers.retain(|it| {
+            world.is_up(*it) && !world.is_paused(*it) && topology.roster.status(*it) != Status::Joining
+        });
+        servers.order_by_key(|server| topology.is_cut_from_majority(world, *server));
+        servers
+    }
+
+    fn stop(&self, server: NodeId) {
+        let active = self.shared.borrow().active.clone();
+        let stopped = active.decommission(self.world, server);
+        self.shared.borrow_mut().stopped.insert(server, stopped);
+    }
+
+    async fn start(&self, server: NodeId, wipes: bool) {
+        while self.shared.borrow().active.outage_of(server).is_some() {
+            sleep(FIRST_PAUSE).await;
+        }
+        if wipes {
+            active::wipe(self.world, server);
+            let on_wipe = self.shared.borrow().hooks.on_wipe.clone();
+            on_wipe.inspect(|prepare| prepare(server));
+        }
+        (self.changes().prepare)(server);
+        let stopped = self.shared.borrow_mut().stopped.remove(&server);
+        stopped.expect("an absent server is stopped").during(ready(())).await;
+    }
+
+    fn begin(&self, name: &str, target: NodeId, entry: Option<usize>) -> Job {
+        Job { key: self.actions().begin(name, target, self.world.now()), target, entry }
+    }
+
+    fn end(&self, job: Job, outcome: Outcome) {
+        let name = self.actions().running[&job.key].name.clone();
+        let took = self.actions().end(job.key, &outcome, self.world.now());
+        let text =
+            printable(&format!("after {} it {:.160}", span(took), outcome.describe())).replace('\n', " ");
+        self.world.note_on(job.target, &format!("the action {name} has ended: {text}"));
+        if let Some(entry) = job.entry {
+            self.shared.borrow_mut().record.entries[entry].text += &format!("; {text}");
+        }
+    }
+
+    fn set(&self, server: NodeId, status: Status) {
+        self.roster().set(server, status, self.world.now());
+    }
+
+    fn roster(&self) -> Rc<Roster> {
+        self.shared.borrow().topology.roster.clone()
+    }
+
+    fn changes(&self) -> Changes {
+        self.actions().changes.clone().expect("a test with a roster can change its members")
+    }
+
+    fn actions(&self) -> RefMut<'_, Actions> {
+        RefMut::map(self.shared.borrow_mut(), |shared| &mut shared.actions)
+    }
+}

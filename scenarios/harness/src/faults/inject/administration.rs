@@ -1,0 +1,122 @@
+//! Decides when actions and changes of members may begin, and hands them to the administrator.
+
+use std::time::Duration;
+
+use stormglass_sim::NodeId;
+use stormglass_sim::time::sleep;
+
+use super::{Due, Injector, POLL};
+use crate::faults::actions::Move;
+use crate::faults::administrator::Administrator;
+use crate::faults::record::{Missed, Struck};
+use crate::faults::roster::Status;
+
+/// The longest time for which a change in a fixed sequence waits for the one before it.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// A removed member keeps running for up to this long.
+const MAX_LINGERING: Duration = Duration::from_millis(1600);
+
+impl Injector {
+    /// Waits until another action may begin. Returns false if the storm ends first.
+    pub(super) async fn await_turn(&self) -> bool {
+        while !self.shared.borrow().actions.has_room() && !self.left().is_zero() {
+            sleep(POLL).await;
+        }
+        !self.left().is_zero()
+    }
+
+    pub(super) async fn command(&self, due: &Due, node: NodeId) {
+        let mut actions = self.shared.borrow().actions.all.clone();
+        assert!(!actions.is_empty(), "a story with commands calls `Cluster::action` or `Stage::add_command`");
+        let is_known = due.fault.command.iter().all(|name| actions.contains_key(name));
+        assert!(is_known || due.is_drawn(), "a story with commands calls `Stage::add_command` for each");
+        actions
+            .retain(|name, action| action.applies_to(node) && due.fault.command.iter().all(|it| it == name));
+        let Some(name) = due.pick(&Vec::from_iter(actions.into_keys())) else {
+            return self.miss(due, "target of the command");
+        };
+        if due.is_drawn() && !(self.await_turn().await && self.topology.roster.is_member(node))
+            || !self.world.is_up(node)
+        {
+            return;
+        }
+        let entry = self.report_action(due, node, &name, &format!("{name} on {}", self.world.name(node)));
+        self.mark(due, node, &format!("it runs the command {name}"));
+        self.administrator().act(&name, node, entry);
+    }
+
+    /// Lets the targets leave or join, one after the other. Without a direction, members leave and others join.
+    pub(super) async fn change_members(&self, due: &Due) {
+        let roster = &self.topology.roster;
+        for &target in &due.nodes.targets {
+            let deadline = self.world.now() + CHANGE_TIMEOUT;
+            while roster.is_changing() || due.is_drawn() && !self.shared.borrow().actions.has_room() {
+                if self.left().is_zero() || self.world.now() >= deadline {
+                    return self.miss(due, "member that can change");
+                }
+                sleep(POLL).await;
+            }
+            let plain = if roster.is_member(target) { Move::Leave } else { Move::Join };
+            match due.fault.command.as_deref().and_then(Move::named).unwrap_or(plain) {
+                Move::Leave => self.remove(due, target),
+                // With other roles than in a recorded run, another server has left.
+                Move::Join if roster.is_member(target) => match roster.all(Status::Removed).first() {
+                    Some(removed) => self.add(due, *removed),
+                    None => self.miss(due, "server that can join"),
+                },
+                Move::Join => self.add(due, target),
+            }
+        }
+    }
+
+    fn remove(&self, due: &Due, member: NodeId) {
+        let members = self.topology.roster.all(Status::Member);
+        if !members.contains(&member) || members.len() < 2 || due.is_drawn() && !self.may_leave(member) {
+            return self.miss(due, "member that can leave");
+        }
+        let entry = self.report_action(
+            due,
+            member,
+            Move::Leave.name(),
+            &format!("{} leaves", self.world.name(member)),
+        );
+        self.mark(due, member, "it is asked to leave");
+        self.administrator().remove(member, MAX_LINGERING / (1 << (due.fault.random % 8)), entry);
+    }
+
+    fn add(&self, due: &Due, server: NodeId) {
+        if !due.is_drawn() || self.may_change(server) {
+            let entry = self.report_action(
+                due,
+                server,
+                Move::Join.name(),
+                &format!("{} joins", self.world.name(server)),
+            );
+            self.mark(due, server, "it is asked to join");
+            self.administrator().add(server, entry);
+        }
+    }
+
+    /// Notes that a fault of a fixed sequence has found no target.
+    fn miss(&self, due: &Due, role: &'static str) {
+        if !due.is_drawn() {
+            self.shared.borrow_mut().record.missed.push(Missed::Role(role));
+        }
+    }
+
+    /// Returns the index of the action in the record.
+    fn report_action(&self, due: &Due, node: NodeId, name: &str, text: &str) -> Option<usize> {
+        drop(self.report(
+            due,
+            &[node],
+            text,
+            vec![Struck { command: Some(name.into()), ..self.struck(node) }],
+        ));
+        self.shared.borrow().record.entries.len().checked_sub(1)
+    }
+
+    fn administrator(&self) -> Administrator {
+        Administrator { world: self.world, shared: self.shared.clone() }
+    }
+}

@@ -1,0 +1,132 @@
+//! Says which servers are members of their cluster, in a test that changes them.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use stormglass_sim::NodeId;
+
+/// How the servers of a cluster leave and join. By default, a server joins with an empty disk, and is started first.
+#[derive(Clone, Copy, Debug, Default)]
+#[must_use]
+pub struct Membership {
+    pub(crate) spares: usize,
+    pub(super) keeps_data: bool,
+    pub(super) starts_after_join: bool,
+}
+
+impl Membership {
+    /// Keeps the last `count` servers stopped until they join. The cluster can then grow, and a member can be replaced
+    /// by one with a new address.
+    pub fn spares(self, count: usize) -> Membership {
+        Membership { spares: count, ..self }
+    }
+
+    /// Lets a server keep its disk when it joins again. A system needs this if the server also keeps its id, and must
+    /// remember its votes.
+    pub fn keep_data(self) -> Membership {
+        Membership { keeps_data: true, ..self }
+    }
+
+    /// Starts a server only when the cluster has added it.
+    pub fn start_after_join(self) -> Membership {
+        Membership { starts_after_join: true, ..self }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Status {
+    /// It has never been a member.
+    Spare,
+    /// The cluster may have added it, but it is not ready yet.
+    Joining,
+    Member,
+    /// The cluster may have removed it, but it still runs.
+    Leaving,
+    Removed,
+}
+
+struct Seat {
+    status: Status,
+    /// Whether an attempt to change it may still take effect, and would undo the opposite change.
+    is_doubtful: bool,
+    /// The times in which it was leaving.
+    leaves: Vec<Range<Duration>>,
+}
+
+/// The servers of the group whose members change. Any other server is always a member of its own group.
+#[derive(Default)]
+pub(crate) struct Roster {
+    pub(super) rules: Membership,
+    seats: RefCell<BTreeMap<NodeId, Seat>>,
+}
+
+impl Roster {
+    pub(super) fn new(rules: Membership, servers: &[NodeId]) -> Roster {
+        let seats = servers.iter().rev().enumerate().map(|(from_end, server)| {
+            let status = if from_end < rules.spares { Status::Spare } else { Status::Member };
+            (*server, Seat { status, is_doubtful: false, leaves: Vec::new() })
+        });
+        Roster { rules, seats: RefCell::new(seats.collect()) }
+    }
+
+    /// Returns the number of members at the beginning.
+    pub(crate) fn initial_size(&self) -> usize {
+        self.seats.borrow().len() - self.rules.spares
+    }
+
+    pub(super) fn has(&self, server: NodeId) -> bool {
+        self.seats.borrow().contains_key(&server)
+    }
+
+    pub(crate) fn status(&self, server: NodeId) -> Status {
+        self.seats.borrow().get(&server).map_or(Status::Member, |seat| seat.status)
+    }
+
+    pub(crate) fn is_member(&self, server: NodeId) -> bool {
+        self.status(server) == Status::Member
+    }
+
+    /// Returns whether a server is certainly no member.
+    pub(crate) fn is_absent(&self, server: NodeId) -> bool {
+        matches!(self.status(server), Status::Spare | Status::Removed)
+    }
+
+    pub(crate) fn all(&self, status: Status) -> Vec<NodeId> {
+        self.seats.borrow().iter().filter(|(_, seat)| seat.status == status).map(|(node, _)| *node).collect()
+    }
+
+    pub(super) fn is_changing(&self) -> bool {
+        self.seats.borrow().values().any(|seat| matches!(seat.status, Status::Joining | Status::Leaving))
+    }
+
+    pub(super) fn has_changed(&self) -> bool {
+        self.all(Status::Spare).len() < self.rules.spares
+            || self.seats.borrow().values().any(|it| !it.leaves.is_empty())
+    }
+
+    pub(crate) fn is_doubtful(&self, server: NodeId) -> bool {
+        self.seats.borrow().get(&server).is_some_and(|seat| seat.is_doubtful)
+    }
+
+    /// Returns whether the cluster may just have removed a server at this time, which explains its exit.
+    pub(crate) fn was_leaving(&self, server: NodeId, time: Duration) -> bool {
+        self.seats.borrow().get(&server).is_some_and(|seat| seat.leaves.iter().any(|it| it.contains(&time)))
+    }
+
+    pub(super) fn set_doubtful(&self, server: NodeId) {
+        self.seats.borrow_mut().entry(server).and_modify(|seat| seat.is_doubtful = true);
+    }
+
+    pub(super) fn set(&self, server: NodeId, status: Status, now: Duration) {
+        self.seats.borrow_mut().entry(server).and_modify(|seat| {
+            seat.status = status;
+            if status == Status::Leaving {
+                seat.leaves.push(now..Duration::MAX);
+            } else if let Some(leave) = seat.leaves.last_mut() {
+                leave.end = leave.end.min(now);
+            }
+        });
+    }
+}

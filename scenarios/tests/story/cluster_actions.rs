@@ -1,0 +1,132 @@
+//! Tests the actions and the changes of members of cluster tests.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::future::pending;
+use std::rc::Rc;
+
+use stormglass::cluster::{Change, Cluster, ListOp, Membership, OpError, Workload};
+use stormglass::sim::task;
+use stormglass::sim::time::sleep;
+use stormglass::{Stage, Weather, story};
+
+use super::cluster_workloads::{SECOND, idle_servers, search};
+use super::run;
+
+type List = Rc<RefCell<Vec<u64>>>;
+
+/// Runs a list that all servers share. `serves` says whether one of them answers.
+async fn run_list(cluster: Cluster, list: List, serves: impl Fn(u64) -> bool + 'static) {
+    let call = async move |server, op| {
+        if !serves(server) {
+            return Err(OpError::Refused);
+        }
+        if let ListOp::Append { element } = op {
+            list.borrow_mut().push(element);
+        }
+        Ok(list.borrow().clone())
+    };
+    cluster.deadline(40 * SECOND).run(Workload::list(), call).await;
+}
+
+#[story(edition = 2, seeds = 20, native = true, catches = ["not-atomic", "hangs"])]
+async fn compaction(stage: Stage) {
+    let (list, world, is_running) = (List::default(), stage.world(), Cell::new(false));
+    let (data, cluster) =
+        (list.clone(), idle_servers(&stage).weather(Weather::lasting(10 * SECOND, 10 * SECOND).crashes()));
+    let cluster = cluster.action("compact", async move |server| {
+        let node = world.id("n2").unwrap();
+        if server != 2 || !world.is_up(node) {
+            return Err(OpError::Refused);
+        }
+        if stage.bug() == Some("hangs") {
+            pending::<()>().await;
+        }
+        assert!(!is_running.replace(true));
+        sleep(SECOND / 1000).await;
+        is_running.set(false);
+        if stage.bug().is_some() && !world.is_up(node) {
+            data.take();
+        }
+        Ok(())
+    });
+    run_list(cluster, list, |_| true).await;
+}
+
+#[test]
+fn faults_strike_during_a_short_action() {
+    let folder = tempfile::tempdir().unwrap();
+    let command = |line: &str| run(folder.path(), &Vec::from_iter(line.split(' ')));
+    let story = "story/cluster_actions/compaction --bug not-atomic";
+    let seed = (1..20)
+        .find(|seed| command(&format!("stormglass run {story} --seed {seed}")).code == Some(1))
+        .unwrap();
+    let shrunk = command(&format!("stormglass shrink {story} --seed {seed}")).text;
+    assert_eq!(shrunk.matches("command: compact on").count(), 1, "{shrunk}");
+}
+
+#[test]
+fn an_action_must_end_after_the_storm() {
+    search("cluster_actions/compaction", "hangs", 2)
+        .has(2, &["the action `compact` finishes", "n2 timed out"]);
+}
+
+#[story(edition = 2, seeds = 2, native = true)]
+async fn an_action_may_be_slow(stage: Stage) {
+    let cluster = idle_servers(&stage).action("move", async |_| {
+        sleep(10 * SECOND).await;
+        Ok(())
+    });
+    run_list(cluster, List::default(), |_| true).await;
+}
+
+/// A request for a change may be lost, or arrive late.
+#[story(edition = 2, seeds = 60, native = true, catches = ["counts-removed", "newcomer-is-mute"])]
+async fn members(stage: Stage) {
+    let world = stage.world();
+    let node = move |server: u64| world.id(&format!("n{server}")).unwrap();
+    let members = Rc::new(RefCell::new(BTreeSet::from([1, 2, 3])));
+    let changed = members.clone();
+    let change = async move |_, change| {
+        let members = changed.clone();
+        let apply = move || match change {
+            Change::Leave(server) => _ = members.borrow_mut().remove(&server),
+            Change::Join(server) => _ = members.borrow_mut().insert(server),
+        };
+        sleep(SECOND / 50).await;
+        match world.stream("requests").below(12) {
+            0 => pending().await,
+            1 => drop(task::spawn(async move {
+                sleep(3 * SECOND).await;
+                apply();
+            })),
+            _ => {
+                apply();
+                return Ok(());
+            }
+        }
+        Err(OpError::Unknown)
+    };
+    let cluster = stage.cluster().nodes("n", 5, |_| pending::<()>()).weather(Weather::default().pauses());
+    let cluster = cluster.membership(Membership::default().spares(2), change).progress(2 * SECOND);
+    let serves = move |server| {
+        let members = members.borrow();
+        let up = Vec::from_iter(members.iter().filter(|it| world.is_up(node(**it))));
+        let reached = up.iter().filter(|it| !world.is_cut(node(server), node(***it))).count();
+        let size = if stage.bug() == Some("counts-removed") {
+            *members.last().unwrap() as usize
+        } else {
+            members.len()
+        };
+        let is_mute = stage.bug() == Some("newcomer-is-mute") && server > 3;
+        assert!(up.len() >= 2 && world.starts(node(server)) > 0);
+        up.contains(&&server) && 2 * reached > size && !is_mute
+    };
+    run_list(cluster, List::default(), serves).await;
+}
+
+#[test]
+fn majorities_follow_the_members() {
+    search("cluster_actions/members", "counts-removed", 2)
+        .has(2, &["a connected majority acknowledges a write"]);
+}
