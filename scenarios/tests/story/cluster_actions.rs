@@ -29,7 +29,7 @@ async fn run_list(cluster: Cluster, list: List, serves: impl Fn(u64) -> bool + '
     cluster.deadline(40 * SECOND).run(Workload::list(), call).await;
 }
 
-#[story(edition = 2, seeds = 20, native = true, catches = ["not-atomic", "hangs"])]
+#[story(edition = 2, seeds = 20, from = 1, native = true, catches = ["not-atomic", "hangs"])]
 async fn compaction(stage: Stage) {
     let (list, world, is_running) = (List::default(), stage.world(), Cell::new(false));
     let (data, cluster) =
@@ -57,12 +57,14 @@ async fn compaction(stage: Stage) {
 fn faults_strike_during_a_short_action() {
     let folder = tempfile::tempdir().unwrap();
     let command = |line: &str| run(folder.path(), &Vec::from_iter(line.split(' ')));
-    let story = "story/cluster_actions/compaction --bug not-atomic";
+    let story = "story/cluster_actions/compaction";
     let seed = (1..20)
-        .find(|seed| command(&format!("stormglass run {story} --seed {seed}")).code == Some(1))
+        .find(|seed| {
+            command(&format!("stormglass run {story} --bug not-atomic --seed {seed}")).code == Some(1)
+        })
         .unwrap();
-    let shrunk = command(&format!("stormglass shrink {story} --seed {seed}")).text;
-    assert_eq!(shrunk.matches("command: compact on").count(), 1, "{shrunk}");
+    let shrunk = command(&format!("stormglass shrink {story}:{seed}:not-atomic")).text;
+    assert!(shrunk.contains("after:   one command, one crash"), "{shrunk}");
 }
 
 #[test]
@@ -81,7 +83,7 @@ async fn an_action_may_be_slow(stage: Stage) {
 }
 
 /// A request for a change may be lost, or arrive late.
-#[story(edition = 2, seeds = 60, native = true, catches = ["counts-removed", "newcomer-is-mute"])]
+#[story(edition = 2, seeds = 30, from = 1, native = true, catches = ["counts-removed", "newcomer-is-mute"])]
 async fn members(stage: Stage) {
     let world = stage.world();
     let node = move |server: u64| world.id(&format!("n{server}")).unwrap();

@@ -23,7 +23,7 @@ fn once(kind: &str, keys: &str) -> String {
 }
 
 fn commands_are_awaited() {
-    let keys = "commands.move = ': >open; sleep 20; rm open'\n\
+    let keys = "commands.move = ['sh', '-c', ': >open; sleep 20; rm open']\n\
                 [[client]]\nname = 'audit'\nphase = 'final'\non = 'db1'\nrun = 'test ! -e open'";
     let Some(ran) = run(&once("commands", keys), SERVER) else { return };
     ran.code(0).stdout("action move: 1 ok, 0 failed, 0 unknown");
@@ -43,7 +43,7 @@ fn a_command_explains_only_some_exits() {
 }
 
 fn random_commands_take_turns_on_their_own_nodes() {
-    let locking = "'mkdir lock && sleep 2 && rmdir lock'";
+    let locking = "['sh', '-c', 'mkdir lock && sleep 2 && rmdir lock']";
     for (limit, overlaps) in [(1, false), (2, true)] {
         let nodes = NODES.replace("count = 3\n", "");
         let toml = format!(
@@ -80,7 +80,9 @@ fn a_member_is_replaced() {
 }
 
 fn a_change_must_finish() {
-    let story = |leave| once("membership", &format!("membership = {{ leave = '{leave}', join = 'true' }}"));
+    let story = |leave| {
+        once("membership", &format!("membership = {{ leave = ['sh', '-c', '{leave}'], join = 'true' }}"))
+    };
     let Some(ran) = run(&story("echo no quorum; false"), SERVER) else { return };
     ran.code(2).stdout("the action `leave` finishes").stdout("no quorum");
     run(&story("sleep 4"), SERVER).unwrap().code(0);
