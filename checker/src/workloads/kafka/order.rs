@@ -1,7 +1,7 @@
 //! The order in which each client sends and polls the messages of a key.
 
 use super::Log;
-use super::steps::{Action, Step};
+use super::steps::{Action, Step, requested_offset};
 use crate::workloads::kind::Kind;
 use crate::workloads::operation::Element;
 use crate::workloads::run::{Case, Entry, Run};
@@ -49,14 +49,29 @@ pub(super) fn check<'a>(run: &mut Run<'_>, steps: &'a [Step<'a>], logs: &BTreeMa
                     last.is_idle = true;
                 }
                 for next in records.iter().filter_map(|record| record.offset).map(at) {
-                    if let Some(last) = polled.insert(key, next) {
-                        next_poll(run, &logs[key], last, next);
+                    match polled.insert(key, next) {
+                        Some(last) => next_poll(run, &logs[key], last, next),
+                        None => first_poll(run, &logs[key], next),
                     }
                 }
             }
         }
     }
     run.key = None;
+}
+
+/// Checks that a poll begins at the offset that it has asked for. What a final one lacks counts as lost instead.
+fn first_poll(run: &mut Run<'_>, log: &Log<'_>, Position { entry, offset, .. }: Position<'_>) {
+    let Some(from) = requested_offset(entry).filter(|from| *from < offset && !entry.is_final) else { return };
+    if let Some((skipped, _)) = log.offsets.range(from..offset).next() {
+        run.found(Kind::PollSkip, format!("[{from} {offset}]"), |run| {
+            let name = run.name(entry);
+            Case::new(
+                &[entry],
+                format!("{name} from {from} begins at {offset}, and so skipped the message at {skipped}"),
+            )
+        });
+    }
 }
 
 /// Checks that `next` is the message after `last`.

@@ -97,3 +97,9 @@ fn assign(keys: &Value) -> Option<Vec<Action>> {
 fn key_of(key: &Value) -> Element {
     Element::Other(key.spelled().into_owned())
 }
+
+/// Returns the least offset that a poll has asked for, if its call names one: `[[:poll key offset]]`.
+pub(super) fn requested_offset(entry: Entry<'_>) -> Option<i64> {
+    let [_, Value::Int(offset)] = arguments(&entry.operation.value, "poll")? else { return None };
+    Some(*offset)
+}
