@@ -31,20 +31,36 @@ fn text_around(text: &[char], at: usize) -> String {
     format!("{}{:?}{}", dots(start > 0), String::from_iter(&text[start..end]), dots(end < text.len()))
 }
 
+/// An operation with which a read can be compared.
+#[derive(Clone, Copy)]
+pub(crate) struct Other<'a> {
+    pub(crate) index: usize,
+    pub(crate) role: Role<'a>,
+}
+
 /// Says where the value of a wrong read first differs from the most similar value of `others`, if it is too long to be
 /// shown in full. `all` are the operations on its key.
-pub(crate) fn describe(read: Role<'_>, others: &[Role<'_>], all: &[Role<'_>]) -> Option<String> {
+pub(crate) fn describe(
+    read: Role<'_>,
+    others: &[Other<'_>],
+    all: &[Other<'_>],
+    name: &dyn Fn(usize) -> String,
+) -> Option<String> {
     if let Some(own) = elements(read).filter(|it| it.len() > MAX_SHOWN) {
         let around =
             |list: &[&str], at| list_around(&Vec::from_iter(list.iter().map(|it| shown(Some(it)))), at);
-        let lists = others.iter().filter_map(|it| elements(*it)).filter(|it| *it != own);
-        if let Some(other) = lists.max_by_key(|it| first_difference(&own, it)) {
-            let at = first_difference(&own, &other);
+        let lists = others.iter().filter_map(|it| Some(Compared::new(it.index, elements(it.role)?, &own)));
+        if let Some(Compared { index, other, at }) = lists.filter(|it| it.other != own).max_by_key(|it| it.at)
+        {
             let [own, other] = [own, other].map(|list| around(&list, at));
-            return Some(format!("the reads first differ at element {}: {own} and {other}", at + 1));
+            return Some(format!(
+                "the reads first differ at element {}: {own}, and {other} in {}",
+                at + 1,
+                name(index)
+            ));
         }
         let mut unread = BTreeMap::<&str, i64>::new();
-        for role in all {
+        for Other { role, .. } in all {
             if let Role::Add(element) | Role::AppendElement(element) = role {
                 *unread.entry(element).or_default() += 1;
             }
@@ -54,11 +70,27 @@ pub(crate) fn describe(read: Role<'_>, others: &[Role<'_>], all: &[Role<'_>]) ->
         return Some(format!("no write explains element {} of the read: {}", at + 1, around(&own, at)));
     }
     let own = text(read).filter(|it| it.len() > MAX_CHARACTERS)?;
-    let texts = if others.is_empty() { all } else { others }.iter().filter_map(|it| text(*it));
-    let other = texts.filter(|it| *it != own).max_by_key(|it| first_difference(&own, it))?;
-    let at = first_difference(&own, &other);
+    let texts = if others.is_empty() { all } else { others }
+        .iter()
+        .filter_map(|it| Some(Compared::new(it.index, text(it.role)?, &own)));
+    let Compared { index, other, at } = texts.filter(|it| it.other != own).max_by_key(|it| it.at)?;
     let [own, other] = [own, other].map(|text| text_around(&text, at));
-    (at > 0).then(|| format!("the values first differ at character {}: {own} and {other}", at + 1))
+    (at > 0).then(|| {
+        format!("the values first differ at character {}: {own}, and {other} in {}", at + 1, name(index))
+    })
+}
+
+/// The value of another operation, and the position of its first difference from that of the read.
+struct Compared<T> {
+    index: usize,
+    other: Vec<T>,
+    at: usize,
+}
+
+impl<T: PartialEq> Compared<T> {
+    fn new(index: usize, other: Vec<T>, own: &[T]) -> Compared<T> {
+        Compared { index, at: first_difference(own, &other), other }
+    }
 }
 
 fn elements(role: Role<'_>) -> Option<Vec<&str>> {

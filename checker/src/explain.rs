@@ -161,9 +161,10 @@ impl<'a, M: Model> Explainer<'a, M> {
         let key = |index: usize| self.model.key(&self.history[index].input);
         let role = |index: usize| self.model.role(&self.history[index].input, self.history[index].output());
         let is_other = |index: &usize| *index != read && key(*index) == key(read);
-        let others = Vec::from_iter(operations.iter().copied().filter(is_other).map(role));
-        let all = Vec::from_iter((0..self.history.len()).filter(is_other).map(role));
-        let line = crate::difference::describe(role(read), &others, &all);
+        let other = |index| crate::difference::Other { index, role: role(index) };
+        let others = Vec::from_iter(operations.iter().copied().filter(is_other).map(other));
+        let all = Vec::from_iter((0..self.history.len()).filter(is_other).map(other));
+        let line = crate::difference::describe(role(read), &others, &all, &|index| self.name(index));
         line.map(|line| format!("\n{}", escaped(&line))).unwrap_or_default()
     }
 
