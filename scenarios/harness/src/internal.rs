@@ -31,6 +31,7 @@ pub use crate::story::starts::SharedStarts;
 pub use crate::support::error::{CommandError, CommandResult};
 pub use crate::support::exit::{USAGE, exit_code};
 pub use crate::support::file_kind::{FileKind, HISTORY_HEADER};
+pub use crate::support::history_file::HistoryNote;
 pub use crate::support::inputs::{Hashes, UNREADABLE, hash_text};
 pub use crate::support::log_line::{Level as LogLevel, Line as LogLine};
 pub use crate::support::os;

@@ -146,7 +146,7 @@ async fn a_store_gets_only_what_it_supports(stage: Stage) {
 }
 
 /// Offsets have gaps, and a poll returns at most two messages. The later messages become visible only during the final reads.
-#[story(edition = 2, seeds = 10, from = 1, native = true, catches = ["skips", "sends-twice", "loses-head", "stays-behind"])]
+#[story(edition = 2, seeds = 10, from = 1, native = true, catches = ["skips", "skips-first", "sends-twice", "loses-head", "stays-behind"])]
 async fn logs(stage: Stage) {
     let mut logs = BTreeMap::<u64, Vec<Message>>::new();
     serve(stage, Workload::logs(), move |stage, server, op| match op {
@@ -160,6 +160,7 @@ async fn logs(stage: Stage) {
         LogOp::Poll { key, offset } => {
             let is_visible = |message: &&Message| match stage.bug() {
                 Some("skips") => message.offset != 3 || is_final(stage),
+                Some("skips-first") => message.offset > 0 || is_final(stage),
                 Some("loses-head") => message.offset > 0 || !is_final(stage),
                 Some("stays-behind") => message.offset < 9 || server != 2,
                 _ => message.offset < 18 || stage.world().now() > 30 * SECOND,
@@ -174,6 +175,7 @@ async fn logs(stage: Stage) {
 #[test]
 fn logs_are_checked() {
     detects("logs", "skips", 1, "poll-skip");
+    detects("logs", "skips-first", 1, "poll-skip");
     detects("logs", "sends-twice", 1, "duplicated");
     detects("logs", "loses-head", 1, "lost: ");
     detects("logs", "stays-behind", 1, "diverged: ");
@@ -319,4 +321,31 @@ async fn budget(stage: Stage) {
 #[test]
 fn a_long_check_stops_and_says_how_to_shorten_it() {
     detects("budget", "many-unknown", 3, "implement `Model::key`");
+}
+
+#[test]
+fn an_exported_history_keeps_its_verdict() {
+    let folder = tempfile::tempdir().unwrap();
+    for (story, bugs) in [
+        ("store", "truncates long-scan"),
+        ("logs", "skips loses-head stays-behind"),
+        ("transactions", "no-conflicts forgets"),
+        ("stale_replicas", "no-wait stays-behind"),
+    ] {
+        for flags in bugs.split(' ').map(|bug| format!(" --bug {bug}")).chain([String::new()]) {
+            let expected = Some((!flags.is_empty()).into());
+            let line = |seed| {
+                format!("stormglass run story/cluster_workloads/{story} --history h --seed {seed}{flags}")
+            };
+            assert!(
+                (1..20)
+                    .any(|seed| run(folder.path(), &Vec::from_iter(line(seed).split(' '))).code == expected)
+            );
+            let file = std::fs::read_to_string(folder.path().join("h")).unwrap();
+            let arguments = file.lines().nth(2).unwrap().replace("# stormglass check FILE", "check h");
+            let mut check = std::process::Command::new(env!("CARGO_BIN_EXE_stormglass"));
+            let checked = check.args(arguments.split(' ')).current_dir(&folder).output().unwrap();
+            assert_eq!(checked.status.code(), expected, "{story}{flags}: {checked:?}");
+        }
+    }
 }

@@ -3,10 +3,12 @@
 use std::cell::Cell;
 use std::io::{BufRead, Cursor, Read};
 
-use stormglass_harness::internal::{CommandError, CommandResult, HISTORY_HEADER, print_json, print_line};
+use stormglass_harness::internal::{
+    CommandError, CommandResult, HISTORY_HEADER, HistoryNote, print_json, print_line,
+};
 
 use super::note::{FORMAT, HEADER};
-use super::{End, Recording, exported};
+use super::{End, Recording};
 use crate::result::{count, safe};
 use crate::source::{name_of, open_argument};
 use crate::workloads::kind;
@@ -77,7 +79,7 @@ impl CheckSpec {
         match recorded {
             Some(1) => self.check_format_1(name, text),
             Some(FORMAT) => self.check_evidence(name, text),
-            None if exported == Some(exported::FORMAT) => self.check_exported(name, &text),
+            None if exported == Some(HistoryNote::FORMAT) => self.check_exported(name, &text),
             _ => Err(CheckError::Invalid { line: 1, why: "this format needs a later Stormglass".to_owned() }),
         }
     }

@@ -39,7 +39,7 @@ fn each_operation_of_a_store_is_checked() {
     for bug in ["truncates", "appends-twice", "no-delete", "no-clear", "blind-cas", "short-scan"] {
         expect(tables, Some("--model kv"), bug, 1, "NOT LINEARIZABLE");
     }
-    expect(tables, None, "long-scan", 1, "has an extra entry");
+    expect(tables, Some("--model kv"), "long-scan", 1, "has an extra entry");
 }
 
 fn logs_are_checked() {

@@ -11,6 +11,7 @@ use super::engine::availability::Access;
 use super::engine::{Effect, Ending, Keep, Purpose};
 use super::workload::{Accesses, Journal, Tally};
 use crate::outcome::{Failure, Verdict, Violation};
+use crate::support::history_file::HistoryNote;
 use crate::support::units::span;
 use crate::{Call, Stage};
 
@@ -69,10 +70,8 @@ pub(super) trait Check<Op, Reply> {
         false
     }
 
-    /// Returns whether `stormglass check` can repeat the check from an export.
-    fn can_export(&self) -> bool {
-        false
-    }
+    /// Returns the file for `--history`.
+    fn export(&self, history: &[Record<Op, Reply>], note: HistoryNote) -> String;
 
     /// Returns the failures, or `None` if the check needs a complete history.
     fn check(&self, stage: &Stage, history: &[Record<Op, Reply>], progress: Progress)
@@ -115,16 +114,24 @@ impl<Op: 'static, Reply: 'static> Records<Op, Reply> {
         });
         let (checked, waited) = (records.clone(), Rc::downgrade(&records));
         stage.add_final_check(move || {
-            // An export captures the history while it is checked.
-            let is_exported = checked.check.can_export() && checked.stage.wants_history();
-            checked
-                .failures
-                .take()
-                .filter(|_| !is_exported)
-                .unwrap_or_else(|| checked.run_check(checked.tally.borrow().is_complete()))
+            let is_complete = checked.tally.borrow().is_complete();
+            checked.stage.keep_history(|| checked.export(is_complete));
+            checked.failures.take().unwrap_or_else(|| checked.run_check(is_complete))
         });
         stage.describe_wait(move |client| waited.upgrade()?.describe_wait(client));
         records
+    }
+
+    fn export(&self, complete: bool) -> String {
+        let history = self.history.borrow();
+        let mut note = HistoryNote { complete, may_lag: !self.is_overdue.get(), ..HistoryNote::default() };
+        for read in history.iter().filter(|record| record.is_final) {
+            note.final_reads
+                .entry(format!("c{}", read.client))
+                .or_default()
+                .insert(read.called_at.as_nanos() as u64);
+        }
+        self.check.export(&history, note)
     }
 
     fn run_check(&self, is_complete: bool) -> Vec<Failure> {

@@ -187,7 +187,8 @@ fn perform(
     let mut check = || failures = self::failures(&record, &ran.findings);
     if unit.traces_history && profile.has_code_in_worker() {
         let checked = export::capture(check);
-        record.borrow_mut().history = checked.map(trace_end::history_file);
+        let history = &mut record.borrow_mut().history;
+        *history = history.take().or(checked.map(trace_end::history_file));
     } else {
         check();
     }

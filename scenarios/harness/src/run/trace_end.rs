@@ -7,9 +7,7 @@ use stormglass_checker::export::Export;
 use super::Unit;
 use crate::dispute::Dispute;
 use crate::outcome::{RunResult, Violation};
-use crate::support::file_kind::HISTORY_HEADER;
-use crate::support::shell::shell_word;
-use crate::support::terminal::printable;
+use crate::support::history_file::HistoryNote;
 
 #[derive(Serialize)]
 struct OrderLine {
@@ -44,12 +42,7 @@ pub(super) fn finish(
 }
 
 /// Returns the file for `--history` of a story in Rust.
-pub(super) fn history_file(Export { arguments, lines, calls, .. }: Export) -> String {
+pub(super) fn history_file(Export { arguments, lines, .. }: Export) -> String {
     let arguments = arguments.unwrap_or_else(|| vec!["--model-program".into(), "PROGRAM".into()]);
-    let arguments = Vec::from_iter(arguments.iter().map(|it| shell_word(it))).join(" ");
-    let arguments = printable(&arguments).replace('\n', " ");
-    let ending = json!({"complete": true, "operations": calls.len()});
-    format!(
-        "{HISTORY_HEADER}1, virtual nanoseconds\n#: {ending}\n# stormglass check FILE {arguments}\n{lines}"
-    )
+    HistoryNote { complete: true, ..HistoryNote::default() }.file(&arguments, &lines)
 }

@@ -12,12 +12,9 @@ impl Stage {
     /// Keeps the file for `--history`, if that is wanted.
     #[doc(hidden)]
     pub fn keep_history(&self, file: impl FnOnce() -> String) {
-        let history = self.wants_history().then(file);
+        let is_wanted = self.record.borrow().wants_history;
+        let history = is_wanted.then(file);
         self.record.borrow_mut().history = history;
-    }
-
-    pub(crate) fn wants_history(&self) -> bool {
-        self.record.borrow().wants_history
     }
 
     #[doc(hidden)]

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use stormglass_checker::workloads::Kind;
 use stormglass_harness::internal::cluster::store::{SCAN_CLAIM, remark_on_parts};
-use stormglass_harness::internal::{Dispute, Failure};
+use stormglass_harness::internal::{Dispute, Failure, HistoryNote};
 use stormglass_harness::{Stage, Verdict, Violation, ViolationKind};
 
-use super::invalid;
 use super::recorded::Recorded;
 use super::weights::Form;
+use super::{invalid, logs};
 use stormglass_check::{
     AnomalyClass, CheckError, CheckSpec, Conclusion, Level, READ_BACK_CLAIM, Replicas, changes,
 };
@@ -23,7 +23,9 @@ pub(super) fn check(
 ) -> Vec<Failure> {
     let check = history.check;
     stage.keep_history(|| {
-        check.export(&history.operations, &history.clients, &history.lines(), is_complete, replicas)
+        let note = check.export_note(&history.operations, &history.clients, replicas);
+        HistoryNote { complete: is_complete, extra_entry: history.extra_entry(), ..note }
+            .file(&[], &history.lines())
     });
     let has_answers = history.operations.iter().any(|operation| operation.answer().is_some());
     if !has_answers || check.needs_complete_history() && !is_complete {
@@ -46,6 +48,9 @@ pub(super) fn check(
             report
                 .remarks
                 .extend(remark_on_parts(&report.contradiction.operations, &calls).map(str::to_owned));
+        }
+        if history.form == Form::Logs {
+            report.remarks.extend(logs::remark_on_failed_sends(&history.operations));
         }
         stage.keep_dispute(Dispute::of_workload(&Vec::from_iter(&checked), report.contradiction));
     }

@@ -1,7 +1,8 @@
-//! The JSON of sends and polls, for adapters and for the checker.
+//! The JSON of sends and polls for adapters.
+
+use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use stormglass_checker::ClientNames;
 use stormglass_checker::workloads::Operation;
 use stormglass_harness::cluster::LogOp;
 
@@ -41,13 +42,13 @@ pub(super) fn offsets(op: LogOp, answer: &Fields) -> Result<Vec<u64>, &'static s
     }
 }
 
-/// Returns the line of an operation that has the checker's form.
-pub(super) fn line(operation: &Operation, clients: &ClientNames) -> String {
-    let Operation { f, value, call, is_final, .. } = operation;
-    let (client, name, value) = (json!(clients.get(operation.client)), json!(f), value.to_json());
-    let end = operation.answer().zip(operation.returned_at());
-    let end = end
-        .map(|(answer, at)| format!(r#","output":{},"return":{at}"#, answer.to_json()))
-        .unwrap_or_default();
-    format!(r#"{{"client":{client},"op":{name},"value":{value},"final":{is_final},"call":{call}{end}}}"#)
+/// Names a polled message whose send has failed. The checker gets no line for that send, and calls it never sent.
+pub(super) fn remark_on_failed_sends(history: &[Operation]) -> Option<String> {
+    let failed = BTreeSet::from_iter(
+        history.iter().filter(|it| it.f == "send" && it.has_failed()).map(|it| it.value.to_json()),
+    );
+    let pairs = history.iter().filter_map(|poll| poll.answer()?.items()).flatten();
+    let message =
+        pairs.filter_map(|pair| Some(pair.items()?.last()?.to_json())).find(|it| failed.contains(it))?;
+    Some(format!("{message} was sent, but its adapter answered that the send had no effect"))
 }

@@ -6,12 +6,11 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use stormglass_checker::ClientNames;
 use stormglass_checker::workloads::{Operation, Outcome};
-use stormglass_harness::internal::cluster::logs::{as_sets, for_checker};
+use stormglass_harness::internal::cluster::logs::{self, as_sets, for_checker};
 use stormglass_harness::internal::span;
 use stormglass_sim::World;
 
 use super::line::{Fields, is_empty, is_read, name_of, without_answer};
-use super::logs;
 use super::store::{self, Scan};
 use super::weights::Form;
 use stormglass_check::{CheckSpec, edn};

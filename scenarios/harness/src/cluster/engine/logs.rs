@@ -4,6 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::json;
+use stormglass_checker::ClientNames;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
 
@@ -210,4 +212,15 @@ pub fn as_sets(history: &[Operation]) -> Vec<Operation> {
         sets[index].outcome = Outcome::Ok { at: *at, answer: read };
     }
     sets
+}
+
+/// Returns the line of an operation that has the checker's form.
+pub fn line(operation: &Operation, clients: &ClientNames) -> String {
+    let Operation { f, value, call, is_final, .. } = operation;
+    let (client, name, value) = (json!(clients.get(operation.client)), json!(f), value.to_json());
+    let end = operation.answer().zip(operation.returned_at());
+    let end = end
+        .map(|(answer, at)| format!(r#","output":{},"return":{at}"#, answer.to_json()))
+        .unwrap_or_default();
+    format!(r#"{{"client":{client},"op":{name},"value":{value},"final":{is_final},"call":{call}{end}}}"#)
 }

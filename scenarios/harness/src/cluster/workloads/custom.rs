@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 use std::marker::PhantomData;
 
+use serde_json::json;
 use stormglass_checker::{Model, Next, Phrase};
 
 use super::phrase;
@@ -12,6 +13,7 @@ use crate::cluster::records::{Check, Progress, Record};
 use crate::cluster::workload::{Accesses, Checking};
 use crate::cluster::{Draw, Workload};
 use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
+use crate::support::history_file::HistoryNote;
 
 /// The most characters of an operation or a reply in the trace.
 const SHOWN: usize = 200;
@@ -83,6 +85,16 @@ impl<Op: Debug, Reply: Debug, F: Fn(&[Record<Op, Reply>]) -> Result<(), String>>
         let (op, reply) =
             (format!("{op:?}"), reply.map(|reply| format!(" -> {reply:?}")).unwrap_or_default());
         phrase(verb, format!("{op:.SHOWN$}{reply:.SHOWN$}"))
+    }
+
+    fn export(&self, history: &[Record<Op, Reply>], mut note: HistoryNote) -> String {
+        let line = |record: &Record<Op, Reply>| {
+            let Record { op, reply, .. } = record;
+            let output = reply.as_ref().map(|reply| format!("{reply:?}"));
+            record.line(json!({"op": self.describe(op, reply.as_ref()).verb, "value": format!("{op:?}"), "output": output}))
+        };
+        note.final_reads.clear();
+        note.file(&[], &String::from_iter(history.iter().filter(|it| !it.is_refused).map(line)))
     }
 
     fn check(&self, _: &Stage, history: &[Record<Op, Reply>], progress: Progress) -> Option<Vec<Failure>> {

@@ -1,8 +1,8 @@
 //! The workload of logs and watches.
 
-use stormglass_checker::Phrase;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{self, Operation, Settings};
+use stormglass_checker::{ClientNames, Phrase};
 
 use super::{check_as, number, phrase, read_back};
 use crate::Stage;
@@ -11,11 +11,12 @@ use crate::cluster::engine::Ending;
 use crate::cluster::engine::availability::{Access, Task};
 use crate::cluster::engine::final_reads::Data;
 use crate::cluster::engine::generator::Bias;
-use crate::cluster::engine::logs::{LogOp, Logs, Message, as_sets, for_checker};
+use crate::cluster::engine::logs::{LogOp, Logs, Message, as_sets, for_checker, line};
 use crate::cluster::engine::values::Values;
 use crate::cluster::records::{Check, Progress, Record};
 use crate::cluster::workload::Generate;
 use crate::outcome::Failure;
+use crate::support::history_file::HistoryNote;
 
 impl Workload<LogOp, Vec<Message>> {
     /// Creates sends and polls on logs that start empty and keep their messages. A watch is a poll whose offset is a
@@ -82,6 +83,15 @@ impl Check<LogOp, Vec<Message>> for Kafka {
             (LogOp::Send { .. }, _) => Err("that one message with its offset"),
             (LogOp::Poll { .. }, _) => Ok(Ending::Answered),
         }
+    }
+
+    fn export(&self, history: &[Record<LogOp, Vec<Message>>], note: HistoryNote) -> String {
+        let mut clients = ClientNames::default();
+        history.iter().for_each(|record| clients.insert(record.client, format!("c{}", record.client)));
+        let operations =
+            for_checker(&Vec::from_iter(history.iter().filter(|it| !it.is_refused).map(untyped)));
+        let lines = String::from_iter(operations.iter().map(|operation| line(operation, &clients) + "\n"));
+        note.file(&["--workload", "kafka"].map(String::from), &lines)
     }
 
     fn check(

@@ -6,6 +6,7 @@ mod store;
 mod transactions;
 mod weak;
 
+use serde_json::json;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{self, Kind, Operation, Settings};
 use stormglass_checker::{ClientNames, Phrase};
@@ -19,6 +20,7 @@ use super::records::{Progress, Record};
 use crate::Stage;
 use crate::dispute::{Contradiction, Dispute};
 use crate::outcome::{Failure, Identity, Verdict, Violation, ViolationKind};
+use crate::support::history_file::HistoryNote;
 
 /// The checker's numbers for sessions begin here, above those of the clients.
 const FIRST_SESSION: u64 = 1 << 20;
@@ -38,6 +40,18 @@ impl<Op, Reply> Record<Op, Reply> {
     /// Returns the checker's number for its session. An operation in flight has a session of its own.
     fn session_number(&self) -> u64 {
         FIRST_SESSION + self.session.map_or(2 * self.client + 1, |session| 2 * session)
+    }
+
+    /// Returns its line in an export, with its session as the client.
+    fn line(&self, mut fields: serde_json::Value) -> String {
+        let session =
+            self.session.map(|number| format!("{}{number}", HistoryNote::SESSION)).unwrap_or_default();
+        fields["client"] = json!(format!("c{}{session}", self.client));
+        fields["call"] = json!(self.call_ns());
+        if self.reply.is_some() || self.is_refused {
+            fields["return"] = json!(self.end_ns());
+        }
+        format!("{fields}\n")
     }
 
     /// Converts it for the checks of models.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use stormglass_checker::format::jsonl;
 use stormglass_checker::models::kv::{Input, Kv, Output};
 use stormglass_checker::{Model, Operation, Phrase};
 
@@ -17,6 +18,7 @@ use crate::cluster::engine::values::Values;
 use crate::cluster::records::{Check, Progress, Record};
 use crate::cluster::workload::Generate;
 use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
+use crate::support::history_file::HistoryNote;
 use crate::{History, Stage};
 
 /// The reply to a [`StoreOp`]. `into` converts the content of each variant to it.
@@ -175,14 +177,17 @@ impl Check<StoreOp, StoreReply> for Kv {
         }
     }
 
-    fn can_export(&self) -> bool {
-        true
+    fn export(&self, history: &[StoreRecord], mut note: HistoryNote) -> String {
+        let mut lines = Vec::new();
+        jsonl::write::<Kv>(&mut lines, &parts(history)).expect("writing to memory cannot fail");
+        // Linearizability covers the final reads.
+        note.final_reads.clear();
+        note.extra_entry = history.iter().find_map(check_scan).map(|failure| failure.violation.witness);
+        note.file(&["--model", "kv"].map(String::from), &String::from_utf8_lossy(&lines))
     }
 
     fn check(&self, stage: &Stage, history: &[StoreRecord], _: Progress) -> Option<Vec<Failure>> {
-        let keys = BTreeSet::from_iter(history.iter().filter_map(|record| key_of(&record.op)));
-        let parts =
-            Vec::from_iter(history.iter().filter(|it| !it.is_refused).flat_map(|it| per_key(it, &keys)));
+        let parts = parts(history);
         let calls = Vec::from_iter(parts.iter().map(|part| part.call));
         let final_from = history.iter().find(|record| record.is_final).map(Record::call_ns);
         let mut remark = None;
@@ -196,6 +201,11 @@ impl Check<StoreOp, StoreReply> for Kv {
         failures.extend(history.iter().find_map(check_scan));
         Some(failures)
     }
+}
+
+fn parts(history: &[StoreRecord]) -> Vec<Operation<Input, Output>> {
+    let keys = BTreeSet::from_iter(history.iter().filter_map(|record| key_of(&record.op)));
+    history.iter().filter(|it| !it.is_refused).flat_map(|it| per_key(it, &keys)).collect()
 }
 
 /// Returns what an operation does to each key. `all` has the keys of the history.

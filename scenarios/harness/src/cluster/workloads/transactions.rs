@@ -1,5 +1,6 @@
 //! The workload of transactions on lists.
 
+use serde_json::json;
 use stormglass_checker::Phrase;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::transactions::Isolation;
@@ -15,6 +16,7 @@ use crate::cluster::engine::final_reads::Data;
 use crate::cluster::engine::generator::{Mix, Op};
 use crate::cluster::records::{Check, Progress, Record};
 use crate::outcome::Failure;
+use crate::support::history_file::HistoryNote;
 
 /// A step of a transaction of [`Workload::transactions`].
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -80,6 +82,21 @@ impl Check<Vec<TxnOp>, Lists> for Isolation {
             history.iter().filter(|it| !it.is_final).map(untyped),
             &untyped(&history[read]),
         )
+    }
+
+    fn export(&self, history: &[Record<Vec<TxnOp>, Lists>], note: HistoryNote) -> String {
+        let line = |record: &Record<Vec<TxnOp>, Lists>| {
+            let steps = encode(&record.op, record.reply.as_deref().unwrap_or_default()).to_json();
+            let steps: serde_json::Value = serde_json::from_str(&steps).expect("`to_json` returns JSON");
+            let outcome = match record.reply {
+                Some(_) => "ok",
+                None if record.is_refused => "fail",
+                None => "info",
+            };
+            record.line(json!({"txn": steps, "type": outcome}))
+        };
+        let arguments = ["--model", "list-append", "--level", self.name()].map(String::from);
+        note.file(&arguments, &String::from_iter(history.iter().map(line)))
     }
 
     fn check(

@@ -1,5 +1,6 @@
 //! Gets and puts at the consistency levels below linearizability.
 
+use serde_json::json;
 use stormglass_checker::consistency::{self, Guarantee, Sessions};
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::models::kv::Kv;
@@ -14,6 +15,7 @@ use crate::cluster::workload::Checking;
 use crate::cluster::{KvOp, Workload};
 use crate::dispute::{Contradiction, Dispute};
 use crate::outcome::{Failure, Verdict};
+use crate::support::history_file::HistoryNote;
 
 /// A consistency level that allows stale reads. A *session* is the operations on one connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,6 +129,18 @@ impl Check<KvOp, Option<String>> for Consistency {
     fn is_behind(&self, history: &[KvRecord], read: usize) -> bool {
         let of_key = history.iter().filter(|record| key_of(record) == key_of(&history[read]));
         is_behind(self.data(), of_key.map(untyped), &untyped(&history[read]))
+    }
+
+    fn export(&self, history: &[KvRecord], note: HistoryNote) -> String {
+        let line = |record: &KvRecord| {
+            record.line(match (&record.op, &record.reply) {
+                (KvOp::Put { key, value }, _) => json!({"op": "put", "key": key, "value": value}),
+                (KvOp::Get { key }, Some(found)) => json!({"op": "get", "key": key, "output": found}),
+                (KvOp::Get { key }, None) => json!({"op": "get", "key": key}),
+            })
+        };
+        let lines = String::from_iter(history.iter().filter(|it| !it.is_refused).map(line));
+        note.file(&["--model", "kv", "--level", self.name()].map(String::from), &lines)
     }
 
     fn check(&self, stage: &Stage, history: &[KvRecord], progress: Progress) -> Option<Vec<Failure>> {
