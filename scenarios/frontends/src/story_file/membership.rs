@@ -46,6 +46,15 @@ pub(super) fn validate_membership(nodes: &[Group]) -> Result<(), Mistake> {
             "`membership` needs a `count` of at least 2, and fewer `spares` than that",
         ));
     }
+    let first = &node.first;
+    if !table.keep_data && (first.setup.is_some() || first.started.is_some() || !first.env.is_empty()) {
+        let why = "the first copy would found a second cluster when it joins with an empty disk: `first` can only have `run` here";
+        return Err(Mistake::at(&table.join, why));
+    }
+    forbid(
+        table.run.as_ref().and(node.upgrade.as_ref()),
+        "`upgrade` would replace the `run` of `membership`, so give only one",
+    )?;
     let namesake = nodes.iter().flat_map(|node| &node.commands).find(|(name, _)| Move::named(name).is_some());
     forbid(
         namesake.map(|(_, words)| words),

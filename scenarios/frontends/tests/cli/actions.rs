@@ -10,11 +10,13 @@ pub(crate) const TESTS: &[Test] = &[
     ("actions::random_commands_take_turns_on_their_own_nodes", random_commands_take_turns_on_their_own_nodes),
     ("actions::a_member_is_replaced", a_member_is_replaced),
     ("actions::a_change_must_finish", a_change_must_finish),
+    ("actions::spares_are_no_copies_of_the_data", spares_are_no_copies_of_the_data),
     ("actions::mistakes_are_named", mistakes_are_named),
 ];
 
 const NODES: &str = "deadline = '30s'\n[[node]]\nname = 'db'\ncount = 3\nready = 'serving'\n\
                      run = ['sh', 'c.sh', '{name}', '{each db}']\n";
+const TRACEBACK: &str = r#"printf 'Traceback (most recent call last):\n  File "db.py", line 1, in run\nAssertionError\n' >&2 && exit 1"#;
 const SERVER: &str = "echo serving; exec sleep 9999";
 
 /// Returns a story in which `db1` gets one fault of this kind after a second.
@@ -87,16 +89,27 @@ fn a_change_must_finish() {
     ran.code(2).stdout("the action `leave` finishes").stdout("no quorum");
     run(&story("sleep 4"), SERVER).unwrap().code(0);
     // Only the server that leaves may exit, and it must not crash.
-    for (server, end, code) in [("db1", "exit 1", 0), ("db2", "exit 1", 1), ("db1", "kill -SEGV $$", 1)] {
+    for (server, end, code) in
+        [("db1", "exit 1", 0), ("db2", "exit 1", 1), ("db1", TRACEBACK, 1), ("db1", "kill -SEGV $$", 1)]
+    {
         let script =
             format!("echo serving; [ $1$(date +%M%S) = {server}0000 ] && sleep 2 && {end}; exec sleep 9999");
         run(&story("sleep 2"), &script).unwrap().code(code);
     }
 }
 
+fn spares_are_no_copies_of_the_data() {
+    let keys = "membership = { leave = 'true', join = 'true', spares = 2 }\n[faults]\nkinds = ['wipes']\nmax-down = 2";
+    let server = format!("[ -e data ] || echo empty; echo 1 >data; {SERVER}");
+    let Some(ran) = run(&(NODES.replace("count = 3", "count = 5") + keys), &server) else { return };
+    let wiped = (1..=5).filter(|number| ran.err.matches(&format!("db{number}: empty")).count() > 1);
+    assert_eq!(wiped.count(), 1, "{}", ran.err);
+}
+
 fn mistakes_are_named() {
     for (keys, text) in [
         ("", "needs `membership` in a [[node]]"),
+        ("membership = { leave = 'true', join = 'true' }\nfirst.setup = 'true'", "a second cluster"),
         ("membership.leave = 'true'", "`join`"),
         ("membership = { leave = 'true', join = 'true', spares = 3 }", "fewer `spares`"),
     ] {

@@ -41,8 +41,9 @@ impl Topology {
     }
 
     /// Returns the servers among which this one has a role. One without replicas counts among all.
-    pub(super) fn peers_of(&self, server: NodeId) -> &[NodeId] {
-        self.groups.iter().find(|group| group.len() > 1 && group.contains(&server)).unwrap_or(&self.servers)
+    pub(super) fn peers_of(&self, server: NodeId) -> impl Iterator<Item = &NodeId> + Clone {
+        let group = self.groups.iter().find(|group| group.len() > 1 && group.contains(&server));
+        group.unwrap_or(&self.servers).iter().filter(|peer| !self.roster.is_absent(**peer))
     }
 
     pub(super) fn are_replicas(&self, one: NodeId, other: NodeId) -> bool {
@@ -66,7 +67,7 @@ impl Topology {
     }
 
     pub(super) fn is_cut_from_majority(&self, world: World, server: NodeId) -> bool {
-        let peers = self.peers_of(server).iter().filter(|peer| !self.roster.is_absent(**peer));
+        let peers = self.peers_of(server);
         is_majority(peers.clone().filter(|peer| world.is_cut(server, **peer)).count(), peers.count())
     }
 

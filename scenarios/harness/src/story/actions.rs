@@ -2,10 +2,8 @@
 
 use std::future::ready;
 use std::rc::Rc;
-use std::time::Duration;
 
 use stormglass_sim::NodeId;
-use stormglass_sim::process::Exit;
 
 use super::stage::Stage;
 use crate::faults::actions::{Action, Changes, Outcome, Perform};
@@ -47,11 +45,10 @@ impl Stage {
         self.shared(|storm| storm.is_stopped(server))
     }
 
-    /// Returns whether a server may have ended like this because the cluster removed it. Other statuses are those of
-    /// panics and crashes.
+    /// Returns whether the cluster may just have removed a server.
     #[doc(hidden)]
-    pub fn is_exit_of_removal(&self, server: NodeId, exit: Exit, at: Duration) -> bool {
-        matches!(exit, Exit::Code(0 | 1)) && self.roster().was_leaving(server, at)
+    pub fn is_leaving(&self, server: NodeId) -> bool {
+        self.roster().was_leaving(server, self.world().now())
     }
 
     pub(crate) fn roster(&self) -> Rc<Roster> {

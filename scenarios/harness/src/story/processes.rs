@@ -166,6 +166,7 @@ impl ProcessLog {
         match self.change(|process| process.node) {
             Some(node) if self.stage.is_damaged(node) => Some(Touch::Damage),
             Some(node) if self.stage.world().had_disk_fault(node) => Some(Touch::DiskError),
+            Some(node) if self.stage.is_leaving(node) => Some(Touch::Removal),
             _ => self.stage.shared(|storm| storm.actions.may_have_removed_member).then_some(Touch::Command),
         }
     }

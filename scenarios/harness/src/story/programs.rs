@@ -314,7 +314,7 @@ impl Stage {
                 Some(Touch::Damage)
             }
             true => Some(Touch::DiskError),
-            false => None,
+            false => self.roster().was_leaving(node, ending.at).then_some(Touch::Removal),
         };
         // If the program called `exit`, its error text begins with the exit status. Strip that.
         let error = ending.error.unwrap_or_default();
@@ -323,9 +323,7 @@ impl Stage {
         end.symptoms.origin.message = error.lines().next_back().map(str::to_owned);
         end.stop_signal = ending.was_terminated.then_some(SIGTERM);
         // A program is allowed to exit after a disk fault.
-        end.is_supervised = ending.had_disk_fault
-            || self.is_exit_of_removal(node, ending.exit, ending.at)
-            || self.roles(|roles| roles.supervised.contains(&node));
+        end.is_supervised = ending.had_disk_fault || self.roles(|roles| roles.supervised.contains(&node));
         Start {
             at: ending.started_at,
             lasted: ending.at - ending.started_at,

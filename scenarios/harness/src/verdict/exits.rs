@@ -57,6 +57,10 @@ pub(super) fn is_failure(process: &Process, start: &Start, end: &End) -> bool {
         _ if end.is_supervised => {
             (is_crash || end.is_programming_error) && start.touch != Some(Touch::DiskError)
         }
+        // Other codes are those of panics.
+        _ if process.subject == Subject::Node && start.touch == Some(Touch::Removal) => {
+            end.exit != Exit::Code(1) || end.is_programming_error
+        }
         // A non-zero exit code is not an immediate failure. Only the rest of the run shows whether
         // the process is a job that needs a retry or a server that died.
         Expectation::Companion => is_crash || matches!(end.exit, Exit::Signal(_)),
@@ -177,6 +181,7 @@ pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = String> {
             _ if end.exit.is_success() && !process.may_be_server() => return None,
             Some(Touch::Damage) => "after a fault had destroyed its data",
             Some(Touch::DiskError) => "after an injected disk error",
+            Some(Touch::Removal) => "while it was being removed",
             _ if end.is_supervised => "and was restarted",
             Some(Touch::Command) => "after one of the story's commands",
             None if matches!(process.expectation, Expectation::Unknown | Expectation::Service) => {

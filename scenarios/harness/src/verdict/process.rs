@@ -54,6 +54,8 @@ pub enum Touch {
     DiskError,
     /// One of the story's commands ran, which may have removed the node from its cluster.
     Command,
+    /// The node was being removed from its cluster.
+    Removal,
 }
 
 /// How one execution of a process ended.

@@ -105,7 +105,8 @@ fn unsettled_start(process: &Process) -> Option<&Start> {
     let start = &process.starts[index];
     // If a fault caused the exit, require only the minimum uptime afterwards, since the failed
     // execution's uptime says nothing about when the process would fail again.
-    let is_explained = start.touch == Some(Touch::DiskError) || start.own_end()?.stop_signal.is_some();
+    let is_explained = matches!(start.touch, Some(Touch::DiskError | Touch::Removal))
+        || start.own_end()?.stop_signal.is_some();
     let needed = if is_explained { MIN_STABLE_UPTIME } else { stable_uptime(start) };
     process.starts[index + 1..].iter().all(|later| later.lasted < needed).then_some(start)
 }

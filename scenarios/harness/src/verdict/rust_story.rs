@@ -111,6 +111,7 @@ impl NodeRecord {
             let reason = match start.touch {
                 Some(Touch::Damage) => "after a fault had destroyed its data",
                 Some(Touch::DiskError) => "after an injected disk error",
+                Some(Touch::Removal) => "while it was being removed",
                 _ => "as the story allows",
             };
             Some(format!(

@@ -202,6 +202,9 @@ impl Reader<'_> {
     fn node(&self, given: &Spanned<String>) -> Result<usize, Mistake> {
         let name = self.fill(given.get_ref(), given)?;
         let position = self.nodes.iter().position(|node| node.name == name);
+        if position.is_some_and(|at| self.nodes[at].is_spare) {
+            return Err(Mistake::at(given, format!("`on`: {name} is a spare, which may never start")));
+        }
         position.ok_or_else(|| Mistake::at(given, format!("`on`: no node is called `{name}`")))
     }
 }

@@ -90,6 +90,10 @@ impl Phases {
             if counts.ok + counts.failed > 0 {
                 let note = (counts.ok == 0).then(|| format!("the action `{name}` never succeeded"));
                 self.require_once(format!("the action `{name}` succeeds"), note);
+            } else {
+                // It may stop its own node on purpose.
+                self.stage
+                    .evidence(|evidence| evidence.note(format!("the action `{name}` was never seen to end")));
             }
         }
     }

@@ -101,7 +101,9 @@ impl Phases {
     async fn read(&self, cast: &Cast, driver: &Driver) -> bool {
         let damaged =
             |servers: &[Rc<dyn Server>]| servers.iter().filter(|it| self.stage.is_damaged(it.id())).count();
-        let lost = Cast::groups(&cast.servers).find(|it| !is_majority(it.len() - damaged(it), it.len()));
+        let members =
+            Vec::from_iter(cast.servers.iter().filter(|it| !self.stage.is_kept_down(it.id())).cloned());
+        let lost = Cast::groups(&members).find(|it| !is_majority(it.len() - damaged(it), it.len()));
         driver.begin_reads(match lost {
             Some(_) => Damage::HalfOrMore,
             None if damaged(&cast.servers) > 0 => Damage::Minority,

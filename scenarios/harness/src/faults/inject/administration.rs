@@ -10,6 +10,7 @@ use crate::faults::actions::Move;
 use crate::faults::administrator::Administrator;
 use crate::faults::record::{Missed, Struck};
 use crate::faults::roster::Status;
+use crate::faults::step::Origin;
 
 /// The longest time for which a change in a fixed sequence waits for the one before it.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -99,8 +100,8 @@ impl Injector {
     }
 
     /// Notes that a fault of a fixed sequence has found no target.
-    fn miss(&self, due: &Due, role: &'static str) {
-        if !due.is_drawn() {
+    pub(super) fn miss(&self, due: &Due, role: &'static str) {
+        if due.fault.origin == Origin::Fixed {
             self.shared.borrow_mut().record.missed.push(Missed::Role(role));
         }
     }

@@ -44,7 +44,7 @@ impl Injector {
     async fn strike_node(self: &Rc<Self>, due: &Due, node: NodeId) {
         let kind = due.fault.kind;
         if self.is_stopped(node) && kind != Kind::Upgrades {
-            return;
+            return self.miss(due, "member that can get the fault");
         }
         if !kind.is_outage() {
             return self.affect(due, node).await;
@@ -154,7 +154,7 @@ impl Injector {
 
     /// Returns whether the servers that lose data stay a minority. No protocol keeps what a majority has lost.
     fn may_lose_data(&self, server: NodeId) -> bool {
-        let most = minority(self.topology.peers_of(server).len()).min(self.max_down).max(1);
+        let most = minority(self.topology.peers_of(server).count()).min(self.max_down).max(1);
         self.shared.borrow().losses.servers().len() < most
     }
 

@@ -89,7 +89,7 @@ impl Responder {
         if kind == Kind::Holds && source == Source::Log && !self.weather.allows_holds_at_lines() {
             return None;
         }
-        let peers = view.topology.peers_of(event.node);
+        let peers = &Vec::from_iter(view.topology.peers_of(event.node).copied());
         let mut targets = vec![event.node];
         match event.action {
             _ if kind.restarts() && dice.percent(15) => {

@@ -181,6 +181,16 @@ impl Planner for Walk {
         if view.left.is_zero() || self.rounds > ROUNDS_PER_SCALE * self.times.repeats() + ROUNDS_AHEAD {
             return None;
         }
+        let roster = &view.topology.roster;
+        if self.servers.iter().all(|server| roster.has(*server)) {
+            self.servers = view
+                .topology
+                .servers
+                .iter()
+                .copied()
+                .filter(|it| roster.has(*it) && !roster.is_absent(*it))
+                .collect();
+        }
         let mut steps = if self.rounds == 0 { Vec::new() } else { self.strike(view) };
         steps.push(Step::Until(
             self.times.scale / ROUNDS_PER_SCALE * self.rounds.saturating_sub(ROUNDS_AHEAD),
@@ -312,7 +322,7 @@ impl Walk {
             && let Some(kind) = dice.pick(&self.absences)
         {
             present.order_by_key(|server| (Some(*server) == victim) != (next == Away::Victim));
-            self.away = present[..self.minority].to_vec();
+            self.away = present.into_iter().take(self.minority).collect();
             // The servers of a minority are cut off together, or each alone.
             for servers in self.away.chunks(if dice.percent(50) { self.minority } else { 1 }) {
                 let fault = Fault::new(kind, Aim::at(view.world, servers), view.left, dice.below(u64::MAX));

@@ -329,25 +329,24 @@ impl Node {
             exit: if was_asked && has_stop_code { Exit::Code(0) } else { end.exit },
             stop_signal: was_asked.then_some(signal),
             is_supervised: self.restarts_after(end.exit) && self.is_set_up.get(),
-            is_programming_error: !self.run.setup.application.is_empty()
+            is_programming_error: (!self.run.setup.application.is_empty()
+                || self.run.stage.is_leaving(self.id) && !self.restarts_after(end.exit))
                 && output::is_programming_error(&end.symptoms.origin),
             output: end.output + self.run.output.advice(),
             ..end
         }
     }
 
-    fn ended(&self, mut end: End) {
-        if self.is_set_up.get() && self.run.stage.is_exit_of_removal(self.id, end.exit, self.run.world.now())
-        {
-            end.exit = Exit::Stopped;
-        }
+    fn ended(&self, end: End) {
         let exit = end.exit;
         let end = self.end(end);
         // A requested stop never counts as quitting, because the storm restarts the node
         // afterwards.
         let has_quit = exit != Exit::Stopped && end.stop_signal.is_none();
         self.has_quit.set(has_quit);
-        self.has_finished.set(has_quit && self.is_set_up.get() && !end.is_supervised);
+        self.has_finished.set(
+            has_quit && self.is_set_up.get() && !end.is_supervised && !self.run.stage.is_leaving(self.id),
+        );
         if (self.member.is_service || self.member.is_job) && self.has_finished.get() && exit.is_success() {
             self.service.is_done.set(true);
             self.run.world.retire(self.id);
