@@ -1,6 +1,7 @@
 //! The replicated list: its stories, `serve raft` and `client raft`.
 
 mod client;
+pub mod generic;
 mod serve;
 mod stories;
 

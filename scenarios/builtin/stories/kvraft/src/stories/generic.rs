@@ -1,24 +1,45 @@
-//! The cluster test that a user would write for this store. It has the default faults and workloads, and sees only what
-//! clients see: no observer checks the servers' states.
+//! The cluster test that a user would write for this store. It sees only what clients and operators see: no observer checks
+//! the servers' states.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
 
-use stormglass_harness::cluster::{KvOp, ListOp, OpError, Workload};
+use stormglass_harness::checker::models::versioned_kv::{Input, Output};
+use stormglass_harness::cluster::{
+    Change, Cluster, Feature, Membership, OpError, PartialOutages, StoreOp, StoreReply,
+};
 use stormglass_harness::{Stage, Story};
 use stormglass_kit as kit;
 use stormglass_kvraft::bugs::Bug;
-use stormglass_kvraft::client::{self, Clerk};
-use stormglass_kvraft::message::ReadPath;
+use stormglass_kvraft::client::{self, Clerk, WriteError};
+use stormglass_kvraft::message::{PAGE_KEYS, ReadPath};
+use stormglass_kvraft::protocol::PutError;
 use stormglass_kvraft::server;
 use stormglass_kvraft::spec::Probe;
 use stormglass_raft as raft;
-use stormglass_raft::server::SnapshotPolicy;
-use stormglass_stories_raft::with_small_limits;
+use stormglass_raft::admin::{Inspect, Obeyed, Order};
+use stormglass_sim::chance::Stream;
+use stormglass_sim::net::rpc;
+use stormglass_stories_raft::generic::{self, Faults, Settings};
 
-const SERVERS: u64 = 3;
+/// The timeout of an operator's request.
+const TIMEOUT: Duration = Duration::from_millis(200);
+
+/// What a run tests besides the history.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Focus {
+    Convergence,
+    Progress,
+    /// Servers leave, and are stopped until they join again.
+    Membership,
+    /// Several operators give any orders at once.
+    Reconfiguration,
+}
 
 pub(super) fn stories() -> Vec<Story> {
-    let story = Story::new("kvraft/generic", "The store passes the default cluster test", generic);
+    let story =
+        Story::new("kvraft/generic", "The store passes a cluster test through its public API", generic);
     vec![story.edition(2).may_plant(raft::bugs::Bug::ALL.iter().map(|bug| bug.name()))]
 }
 
@@ -27,41 +48,156 @@ fn address(id: u64) -> String {
 }
 
 async fn generic(stage: Stage) {
-    let (bugs, raft_bugs) = (kit::planted_bugs::<Bug>(&stage), kit::planted_bugs(&stage));
-    let cluster = stage.cluster().nodes("s", SERVERS, move |id| {
-        let snapshots = SnapshotPolicy { entries: Some(10), bytes: None };
-        let config = server::Config { snapshots, sessions: 8, bugs, probe: Probe::disabled() };
-        let protocol = raft::protocol::Config { bugs: raft_bugs, ..with_small_limits(id) };
-        let peers = BTreeMap::from_iter((1..=SERVERS).map(|id| (id, address(id))));
-        raft::server::run(server::config(config, protocol, peers))
+    use Focus::*;
+    let focus = stage.setting(
+        "focus",
+        [
+            Convergence,
+            Convergence,
+            Convergence,
+            Convergence,
+            Progress,
+            Progress,
+            Membership,
+            Reconfiguration,
+            Reconfiguration,
+        ],
+    );
+    let (count, bugs) = (stage.setting("servers", [3, 3, 4, 5]), kit::planted_bugs::<Bug>(&stage));
+    let (settings, sessions) = (settings(&stage, focus), stage.setting("sessions", [64, 8, 3]));
+    let of_servers = settings.clone();
+    let cluster = stage.cluster().nodes("s", count, move |id| {
+        let peers = BTreeMap::from_iter((1..=count).map(|id| (id, address(id))));
+        let store =
+            server::Config { snapshots: of_servers.snapshots(), sessions, bugs, probe: Probe::disabled() };
+        let mut config = of_servers.apply(server::config(store, of_servers.protocol(id), peers.clone()));
+        let services = [config.serve, raft::admin::serve(peers)];
+        config.serve = Rc::new(move |server, queue| services.iter().for_each(|serve| serve(server, queue)));
+        raft::server::run(config)
     });
-    let draw = stage.world().stream("plan");
-    let reads = [ReadPath::Log, ReadPath::Quorum, ReadPath::Lease][draw.below(3) as usize];
-    let connect = async move |first| {
-        let servers = (0..SERVERS).map(|offset| address((first - 1 + offset) % SERVERS + 1));
-        Ok(Clerk::new(servers.collect(), client::Config { reads, bugs, ..client::Config::default() }))
+    let reads = stage.setting("reads", [ReadPath::Log, ReadPath::Quorum, ReadPath::Lease]);
+    let open = move |first: u64, timeout| {
+        let mut config = client::Config { reads, bugs, ..client::Config::default() };
+        config.retry.patience = timeout;
+        Client(Clerk::new(
+            (0..count).map(|offset| address((first - 1 + offset) % count + 1)).collect(),
+            config,
+        ))
     };
-    match draw.below(2) {
-        0 => cluster.run_with(Workload::kv(), connect, on_keys).await,
-        _ => cluster.run_with(Workload::list(), connect, on_list).await,
+    generic::run(&stage, &settings, operate(&stage, cluster, focus, count), open).await;
+}
+
+fn settings(stage: &Stage, focus: Focus) -> Settings {
+    use Faults::*;
+    // Raft needs both of its extensions to make progress, and does not recognise the copy of an order.
+    if matches!(focus, Focus::Progress | Focus::Membership) {
+        return Settings::draw(stage, Plain);
+    }
+    let mut settings =
+        Settings::draw(stage, stage.setting("faults", [Links, Links, Links, Timing, Timing, Clocks, Disks]));
+    settings.protocol.pre_vote = stage.setting("pre-vote", [true, false]);
+    settings.protocol.check_quorum = stage.setting("check quorum", [true, false]);
+    settings
+}
+
+fn operate(stage: &Stage, cluster: Cluster, focus: Focus, count: u64) -> Cluster {
+    let (applied, draw) = (async |server| Ok(status(server).await?.applied), stage.world().stream("orders"));
+    match focus {
+        Focus::Convergence => cluster.converges(applied),
+        Focus::Progress => cluster.converges(applied).progress(Duration::from_secs(4)),
+        Focus::Membership => cluster.converges(applied).membership(Membership::default().keep_data(), change),
+        Focus::Reconfiguration => cluster
+            .action("transfer", async move |server| {
+                order(server, Order::Transfer(Some(1 + draw.below(count)))).await
+            })
+            .action("replace", async move |server| {
+                order(server, Order::Replace((1..=count).filter(|_| draw.below(3) > 0).collect())).await
+            })
+            .action("change one", async move |server| change_any(server, draw, count).await)
+            .action("change another", async move |server| change_any(server, draw, count).await)
+            .max_actions(4)
+            .partial_outages(PartialOutages::Warn),
     }
 }
 
-async fn on_keys(clerk: &mut Clerk, op: KvOp) -> Result<Option<String>, OpError> {
-    match op {
-        KvOp::Get { key } => Ok(clerk.get(&key).await?.map(|found| found.value)),
-        KvOp::Put { key, value } => Ok(clerk.put(&key, &value).await.map(|()| None)?),
+async fn status(server: u64) -> Result<raft::server::Status, OpError> {
+    rpc::call(&address(server), &Inspect, TIMEOUT).await.ok().flatten().ok_or(OpError::Refused)
+}
+
+async fn order(server: u64, order: Order) -> Result<(), OpError> {
+    match rpc::call(&address(server), &order, TIMEOUT).await {
+        Ok(Obeyed::Done(_)) => Ok(()),
+        Ok(Obeyed::Elsewhere(_) | Obeyed::Refused(_)) => Err(OpError::Refused),
+        Ok(Obeyed::Unknown) | Err(_) => Err(OpError::Unknown),
     }
 }
 
-async fn on_list(clerk: &mut Clerk, op: ListOp) -> Result<Vec<u64>, OpError> {
-    match op {
-        ListOp::Read => {
-            let text = clerk.get("list").await?.map(|found| found.value).unwrap_or_default();
-            Ok(text.split_whitespace().map(|word| word.parse().expect("only numbers are appended")).collect())
-        }
-        ListOp::Append { element } => {
-            Ok(clerk.append("list", &format!("{element} ")).await.map(|()| Vec::new())?)
+/// Returns the order that gives a member its next role: learner, voter, or none.
+fn next_role(status: &raft::server::Status, member: u64) -> Order {
+    match &status.configuration {
+        members if members.learners.contains(&member) => Order::Promote(member),
+        members if members.voters.contains(&member) => Order::Remove(member),
+        _ => Order::AddLearner(member),
+    }
+}
+
+async fn change_any(server: u64, draw: Stream, count: u64) -> Result<(), OpError> {
+    order(server, next_role(&status(server).await?, 1 + draw.below(count))).await
+}
+
+async fn change(server: u64, change: Change) -> Result<(), OpError> {
+    let (Change::Leave(member) | Change::Join(member)) = change;
+    let mut before = status(server).await?;
+    while before.leads && before.configuration.voters.contains(&member) != (change == Change::Join(member)) {
+        order(server, next_role(&before, member)).await?;
+        before = status(server).await?;
+    }
+    if !before.leads {
+        return Err(OpError::Refused);
+    }
+    // A later entry that this leader commits shows that its configuration is committed and current.
+    let mut config = client::Config::default();
+    config.retry.patience = Some(2 * TIMEOUT);
+    _ = Clerk::new(vec![address(server)], config).put("barrier", "").await;
+    let after = status(server).await?;
+    (after.term == before.term && after.commit > before.last_index).then_some(()).ok_or(OpError::Refused)
+}
+
+struct Client(Clerk);
+
+impl generic::Clerk for Client {
+    const FEATURES: &[Feature] = &[Feature::Cas, Feature::Append, Feature::Scan];
+
+    async fn call(&mut self, op: StoreOp) -> Result<StoreReply, OpError> {
+        let written = match op {
+            StoreOp::Get { key } => return Ok(self.0.get(&key).await?.map(|found| found.value).into()),
+            StoreOp::Scan { from, to } => {
+                let entries = self.0.scan(&from, Some(&to), PAGE_KEYS).await?.entries;
+                return Ok(Vec::from_iter(entries.into_iter().map(|(key, found)| (key, found.value))).into());
+            }
+            StoreOp::Put { key, value } => self.0.put(&key, &value).await.map(Into::into),
+            StoreOp::Append { key, value } => self.0.append(&key, &value).await.map(Into::into),
+            StoreOp::Cas { key, from, value } => {
+                self.0.cas(&key, from.as_deref(), &value).await.map(Into::into)
+            }
+            other => unreachable!("the store has no {other:?}"),
+        };
+        written.map_err(|error| if error == WriteError::NotDone { OpError::Refused } else { error.into() })
+    }
+
+    async fn call_versioned(&mut self, op: Input) -> Result<Output, OpError> {
+        match op {
+            Input::Get { key } => Ok(self
+                .0
+                .get(&key)
+                .await?
+                .map_or(Output::NoKey, |it| Output::Value { value: it.value.into(), version: it.version })),
+            Input::Put { key, value, version } => match self.0.put_at(&key, &value, version).await {
+                Ok(()) => Ok(Output::Ok),
+                Err(PutError::Version) => Ok(Output::Version),
+                Err(PutError::NoKey) => Ok(Output::NoKey),
+                Err(other) => Err(other.into()),
+            },
         }
     }
 }

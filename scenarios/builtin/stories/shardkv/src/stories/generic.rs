@@ -1,30 +1,30 @@
-//! The cluster test that a user would write for this store, while an administrator moves its shards. It has the default
-//! faults and workloads, and sees only what clients see: no observer checks the servers' states.
+//! The cluster test that a user would write for this store, while operators move its shards. It sees only what clients and
+//! operators see: no observer checks the servers' states.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use stormglass_harness::cluster::{KvOp, ListOp, OpError, Workload};
+use stormglass_base::retry::Retry;
+use stormglass_harness::checker::models::versioned_kv::{Input, Output};
+use stormglass_harness::cluster::{Cluster, Feature, OpError, StoreOp, StoreReply};
 use stormglass_harness::{Stage, Story};
 use stormglass_kit as kit;
 use stormglass_raft as raft;
 use stormglass_shardkv::bugs::Bug;
-use stormglass_shardkv::client::{self, Clerk, ControllerClient, Directory};
+use stormglass_shardkv::client::{self, Clerk, ControllerClient, ControllerError, Directory, WriteError};
 use stormglass_shardkv::message::{ConfigChange, Gid};
+use stormglass_shardkv::protocol::{Limits, PutError};
 use stormglass_shardkv::server::{ControllerConfig, GroupConfig, run};
-use stormglass_sim::time::sleep;
+use stormglass_stories_raft::generic::{self, Faults, Settings};
 
 use super::cluster::prompt;
-use super::plan::Plan;
 
-/// The number of servers of the controller, and of each group.
-const SERVERS: u64 = 3;
-const GROUPS: [Gid; 2] = [100, 101];
-const CONTROLLER: &str = "m";
+/// The number of servers of the controller.
+const CONTROLLERS: u64 = 3;
+const GROUPS: [Gid; 3] = [100, 101, 102];
 
 pub(super) fn stories() -> Vec<Story> {
-    let story =
-        Story::new("shardkv/generic", "The store passes the default cluster test while shards move", generic);
+    let story = Story::new("shardkv/generic", "The store passes a cluster test while shards move", generic);
     vec![story.edition(2).may_plant(raft::bugs::Bug::ALL.iter().map(|bug| bug.name()))]
 }
 
@@ -32,73 +32,105 @@ fn name(gid: Gid) -> String {
     format!("g{gid}s")
 }
 
-fn peers(name: &str) -> BTreeMap<u64, String> {
-    (1..=SERVERS).map(|id| (id, format!("{name}{id}:7000"))).collect()
+fn peers(name: &str, count: u64) -> BTreeMap<u64, String> {
+    (1..=count).map(|id| (id, format!("{name}{id}:7000"))).collect()
 }
 
-fn addresses(name: &str) -> Vec<String> {
-    peers(name).into_values().collect()
+fn controllers() -> Vec<String> {
+    peers("m", CONTROLLERS).into_values().collect()
 }
 
 async fn generic(stage: Stage) {
-    let (bugs, raft_bugs) = (kit::planted_bugs::<Bug>(&stage), kit::planted_bugs(&stage));
-    let plan = || Plan::followers().snapshots(10);
-    let protocol = move |id| raft::protocol::Config { bugs: raft_bugs, ..plan().protocol(id) };
-    let mut cluster = stage.cluster().nodes(CONTROLLER, SERVERS, move |id| {
-        let controller = ControllerConfig { bugs, ..ControllerConfig::new(plan().shards) };
-        raft::server::run(plan().dress(controller.server(protocol(id), peers(CONTROLLER))))
+    let mut settings =
+        Settings::draw(&stage, stage.setting("faults", [Faults::Links, Faults::Links, Faults::Timing]));
+    settings.protocol.heartbeat = Duration::from_millis(100);
+    let (bugs, shards) = (kit::planted_bugs::<Bug>(&stage), stage.setting("shards", [2, 4, 10]));
+    let (clerks, part) =
+        (stage.setting("clerks per shard", [32, 2, 1]), stage.setting("bytes per part", [4096, 48]));
+    let (size, of_servers) = (stage.setting("servers per group", [1, 1, 3]), settings.clone());
+    let mut cluster = stage.cluster().nodes("m", CONTROLLERS, move |id| {
+        let controller = ControllerConfig { bugs, ..ControllerConfig::new(shards) };
+        let server = of_servers.apply(controller.server(of_servers.protocol(id), peers("m", CONTROLLERS)));
+        raft::server::run(raft::server::Config { snapshots: of_servers.snapshots(), ..server })
     });
     for gid in GROUPS {
-        cluster = cluster.nodes(&name(gid), SERVERS, move |id| {
-            let controller = addresses(CONTROLLER);
-            let group = GroupConfig { controller, bugs, ..GroupConfig::new(gid, plan().shards) };
-            let server = plan().dress(group.server(protocol(id), peers(&name(gid))));
-            run(group, server)
+        let (settings, limits) = (settings.clone(), Limits { clerks, part, ..Limits::default() });
+        cluster = cluster.nodes(&name(gid), size, move |id| {
+            let group =
+                GroupConfig { controller: controllers(), bugs, limits, ..GroupConfig::new(gid, shards) };
+            let server = settings.apply(group.server(settings.protocol(id), peers(&name(gid), size)));
+            run(group, raft::server::Config { snapshots: settings.snapshots(), ..server })
         });
     }
-    stage.client("admin", administer(stage.clone()));
-    let connect = async move |_| {
-        let config = client::Config { retry: prompt(), bugs, ..client::Config::default() };
-        Ok(Clerk::new(Directory::controller(addresses(CONTROLLER)), config))
+    let open = move |_, patience| {
+        let config =
+            client::Config { retry: Retry { patience, ..prompt() }, bugs, ..client::Config::default() };
+        Client(Clerk::new(Directory::controller(controllers()), config))
     };
-    match stage.world().stream("plan").below(2) {
-        0 => cluster.run_with(Workload::kv(), connect, on_keys).await,
-        _ => cluster.run_with(Workload::list(), connect, on_list).await,
-    }
-    stage.clients_finish(Duration::from_secs(60)).await;
+    generic::run(&stage, &settings, operate(&stage, cluster, shards, size), open).await;
 }
 
-/// Keeps shards moving: adds both replica groups, and then removes and re-adds each in turn.
-async fn administer(stage: Stage) {
-    let mut controller = ControllerClient::new(addresses(CONTROLLER), prompt());
-    let join = |gid| ConfigChange::Join([(gid, addresses(&name(gid)))].into());
-    // A change that is refused leaves the configuration valid.
-    for gid in GROUPS {
-        _ = controller.change(join(gid)).await;
-    }
-    for gid in stage.each("admin", GROUPS.into_iter().cycle().take(6)) {
-        for change in [ConfigChange::Leave(vec![gid]), join(gid)] {
-            sleep(Duration::from_millis(800)).await;
-            _ = controller.change(change).await;
+fn operate(stage: &Stage, cluster: Cluster, shards: usize, size: u64) -> Cluster {
+    let draw = stage.world().stream("orders");
+    let any_group = move || GROUPS[draw.below(GROUPS.len() as u64) as usize];
+    let joins = move || {
+        GROUPS.map(|gid| ConfigChange::Join([(gid, peers(&name(gid), size).into_values().collect())].into()))
+    };
+    // All groups join at the end of each action, so one that is cancelled and repeated leaves none out.
+    let rejoin = async move |groups| change([ConfigChange::Leave(groups)].into_iter().chain(joins())).await;
+    cluster
+        .setup(async move |_| change(joins()).await)
+        .action("move", async move |_| {
+            change([ConfigChange::Move(draw.below(shards as u64) as usize, any_group())]).await
+        })
+        .action("rejoin", async move |_| {
+            rejoin(if draw.below(5) == 0 { GROUPS.into() } else { vec![any_group()] }).await
+        })
+}
+
+/// Makes one change after the other. One that is refused leaves the configuration valid.
+async fn change(changes: impl IntoIterator<Item = ConfigChange>) -> Result<(), OpError> {
+    let mut controller = ControllerClient::new(controllers(), prompt());
+    for change in changes {
+        match controller.change(change).await {
+            Ok(_) | Err(ControllerError::Refused(_)) => {}
+            Err(other) => return Err(other.into()),
         }
     }
+    Ok(())
 }
 
-async fn on_keys(clerk: &mut Clerk, op: KvOp) -> Result<Option<String>, OpError> {
-    match op {
-        KvOp::Get { key } => Ok(clerk.get(&key).await?.map(|found| found.value)),
-        KvOp::Put { key, value } => Ok(clerk.set(&key, &value).await.map(|()| None)?),
+struct Client(Clerk);
+
+impl generic::Clerk for Client {
+    const FEATURES: &[Feature] = &[Feature::Cas, Feature::Append];
+
+    async fn call(&mut self, op: StoreOp) -> Result<StoreReply, OpError> {
+        let written = match op {
+            StoreOp::Get { key } => return Ok(self.0.get(&key).await?.map(|found| found.value).into()),
+            StoreOp::Put { key, value } => self.0.set(&key, &value).await.map(Into::into),
+            StoreOp::Append { key, value } => self.0.append(&key, &value).await.map(Into::into),
+            StoreOp::Cas { key, from, value } => {
+                self.0.cas(&key, from.as_deref(), &value).await.map(Into::into)
+            }
+            other => unreachable!("the store has no {other:?}"),
+        };
+        written.map_err(|error| if error == WriteError::NotDone { OpError::Refused } else { error.into() })
     }
-}
 
-async fn on_list(clerk: &mut Clerk, op: ListOp) -> Result<Vec<u64>, OpError> {
-    match op {
-        ListOp::Read => {
-            let text = clerk.get("list").await?.map(|found| found.value).unwrap_or_default();
-            Ok(text.split_whitespace().map(|word| word.parse().expect("only numbers are appended")).collect())
-        }
-        ListOp::Append { element } => {
-            Ok(clerk.append("list", &format!("{element} ")).await.map(|()| Vec::new())?)
+    async fn call_versioned(&mut self, op: Input) -> Result<Output, OpError> {
+        match op {
+            Input::Get { key } => Ok(self
+                .0
+                .get(&key)
+                .await?
+                .map_or(Output::NoKey, |it| Output::Value { value: it.value.into(), version: it.version })),
+            Input::Put { key, value, version } => match self.0.put(&key, &value, version).await {
+                Ok(()) => Ok(Output::Ok),
+                Err(PutError::Version) => Ok(Output::Version),
+                Err(PutError::NoKey) => Ok(Output::NoKey),
+                Err(other) => Err(other.into()),
+            },
         }
     }
 }
