@@ -27,6 +27,8 @@ pub(crate) struct Package {
 
 #[derive(Deserialize)]
 struct Target {
+    name: String,
+    kind: Vec<String>,
     test: bool,
 }
 
@@ -58,6 +60,12 @@ impl Package {
     /// Returns whether `cargo test` builds any test target for this package.
     pub(crate) fn has_tests(&self) -> bool {
         self.targets.iter().any(|target| target.test)
+    }
+
+    /// Returns the names of its targets of one kind, such as `test` or `bin`, that have tests.
+    pub(crate) fn tested(&self, kind: &str) -> impl Iterator<Item = &str> {
+        let targets = self.targets.iter().filter(move |target| target.test && target.kind == [kind]);
+        targets.map(|target| target.name.as_str())
     }
 
     fn depends_on(&self, name: &str) -> bool {

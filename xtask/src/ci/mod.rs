@@ -49,12 +49,14 @@ enum Part {
     Api,
     /// The packages, and the lock files of the separate workspaces
     Packages,
-    /// The tests of the framework, MapReduce, Raft and the key/value stores, as `cargo test-core` runs
-    /// them. With --since, all affected tests
+    /// The tests of the simulator, the checker, the harness, MapReduce, Raft and the key/value stores, as
+    /// `cargo test-core` runs them. With --since, all affected tests
     Core,
+    /// The slow suites: the simulated kernel, the commands, real servers, the reports and the manual
+    EndToEnd,
     /// The tests of the remaining systems, of servers on real sockets, and of the smaller builds
     Systems,
-    /// Both `core` and `systems`
+    /// `core`, `end-to-end` and `systems`
     Test,
     /// The tests of an axum service in `scenarios/external/crates/services/`
     Services,
@@ -91,7 +93,7 @@ impl Ci {
     }
 
     fn includes(&self, part: Part) -> bool {
-        let is_test = matches!(part, Part::Core | Part::Systems);
+        let is_test = matches!(part, Part::Core | Part::EndToEnd | Part::Systems);
         self.parts.is_empty() || self.parts.contains(&part) || (is_test && self.parts.contains(&Part::Test))
     }
 
@@ -119,6 +121,11 @@ impl Ci {
                 )
             }
             (Part::Core, Some(packages)) => self.test_core(packages, scope, skipped),
+            (Part::EndToEnd, _) if self.since.is_none() => {
+                let workspace = Workspace::read()?;
+                self.tests(&split::slow_tests(&workspace)).run_tests(skipped)?;
+                self.tests(&format!("{} --doc", split::core(&workspace))).run_tests(skipped)
+            }
             (Part::Systems, Some(packages)) => self.test_systems(&packages, scope, skipped),
             // Skip this check with `--since`, which reuses development builds. Their compiler
             // settings differ, so their sizes are not comparable with the recorded ones.
@@ -143,7 +150,7 @@ impl Ci {
     }
 
     fn test_core(&self, packages: String, scope: &Scope, skipped: &mut Vec<String>) -> Result<(), String> {
-        let selection = if self.since.is_some() { packages } else { split::core(&Workspace::read()?) };
+        let selection = if self.since.is_some() { packages } else { split::quick_tests(&Workspace::read()?) };
         let mut tests = self.tests(&selection);
         if let Some(systems) = &scope.systems {
             tests = tests.with(SYSTEMS, Vec::from_iter(systems.clone()).join(","));

@@ -1,8 +1,10 @@
-//! Splits the tests into the core, which `cargo test-core` runs, and the remaining systems.
+//! Splits the tests into the core and the remaining systems. `cargo test-core` runs the core without its slow suites.
 //!
 //! Cargo unifies the features of dependencies over the selected packages. Both halves select their
 //! packages so that these features are the same, and the second half reuses what the first has built.
 //! Only the two facade crates, whose features list the systems, and their tests are built for each.
+
+use std::collections::BTreeSet;
 
 use crate::workspace::{Package, STORIES, Workspace};
 
@@ -10,13 +12,41 @@ const CORE_SYSTEMS: [&str; 6] = ["counter", "kv", "kvraft", "mapreduce", "raft",
 
 const CORE_FEATURES: &str = "stormglass/containers,stormglass/kvraft,stormglass/mapreduce,stormglass/shardkv";
 
+/// The integration test targets of `cargo test-core`. They need only Rust and a C compiler.
+const QUICK_TARGETS: &str = "builds checker consistency disk_model guard library portable properties schedules stories streams systems world";
+
 /// The integration test targets, other than `stories`, that gain tests when all systems are
 /// enabled.
 const NEED_ALL_SYSTEMS: [&str; 3] = ["compatibility", "real", "systems"];
 
 /// Returns the arguments with which `cargo test` selects the framework and the core systems.
 pub(super) fn core(workspace: &Workspace) -> String {
-    format!("{} --no-default-features --features {CORE_FEATURES}", all_except(remaining(workspace)))
+    core_except(workspace, |_| false)
+}
+
+fn core_except(workspace: &Workspace, is_left_out: fn(&&Package) -> bool) -> String {
+    let left_out = remaining(workspace).into_iter().chain(workspace.packages.iter().filter(is_left_out));
+    format!("{} --no-default-features --features {CORE_FEATURES}", all_except(left_out))
+}
+
+/// Returns the `cargo test` arguments of `cargo test-core`.
+pub(super) fn quick_tests(workspace: &Workspace) -> String {
+    format!(
+        "{} --lib --test {}",
+        core_except(workspace, lacks_unit_tests),
+        QUICK_TARGETS.replace(' ', " --test ")
+    )
+}
+
+/// Returns the `cargo test` arguments for all other test targets of the core.
+pub(super) fn slow_tests(workspace: &Workspace) -> String {
+    let mut targets = BTreeSet::new();
+    for package in &workspace.packages {
+        let tests = package.tested("test").filter(|name| !QUICK_TARGETS.split(' ').any(|it| it == *name));
+        targets.extend(tests.map(|name| format!(" --test {name}")));
+        targets.extend(package.tested("bin").map(|name| format!(" --bin {name}")));
+    }
+    core(workspace) + &String::from_iter(targets)
 }
 
 /// Returns the `cargo test` arguments for the tests outside the core, except the `stories` target.
@@ -30,9 +60,12 @@ pub(super) fn remaining_tests(workspace: &Workspace) -> String {
 /// Returns the cargo arguments that select only packages with tests. Otherwise `--lib` would
 /// recompile the other packages, despite their `test = false`.
 fn with_tests(workspace: &Workspace) -> String {
-    // Skip `stormglass-test` too: its only test is an integration test that `cargo test-core` runs.
-    let is_skipped = |package: &&Package| !package.has_tests() || package.name == "stormglass-test";
-    all_except(workspace.packages.iter().filter(is_skipped))
+    all_except(workspace.packages.iter().filter(lacks_unit_tests))
+}
+
+fn lacks_unit_tests(package: &&Package) -> bool {
+    // The only test of `stormglass-test` is an integration test.
+    !package.has_tests() || package.name == "stormglass-test"
 }
 
 fn all_except<'a>(packages: impl IntoIterator<Item = &'a Package>) -> String {
@@ -53,7 +86,6 @@ fn remaining(workspace: &Workspace) -> Vec<&Package> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
     use std::fs;
     use std::path::Path;
 
@@ -72,8 +104,19 @@ mod tests {
         let core = built(&core(&workspace));
         let all = built("--workspace");
         assert!(built(&with_tests(&workspace)).is_subset(&all));
+        assert!(built(&core_except(&workspace, lacks_unit_tests)).is_subset(&core));
         let different = Vec::from_iter(core.difference(&all).filter_map(|line| line.split(' ').next()));
         assert_eq!(different, ["stormglass", "stormglass-systems"], "add the features to xtask/Cargo.toml");
+    }
+
+    #[test]
+    fn every_test_target_is_either_quick_or_slow() {
+        let workspace = Workspace::read().unwrap();
+        let both = format!("{} {} ", quick_tests(&workspace), slow_tests(&workspace));
+        for name in workspace.packages.iter().flat_map(|package| package.tested("test")) {
+            assert_eq!(both.matches(&format!("--test {name} ")).count(), 1, "{name}");
+        }
+        assert!(both.contains("--bin xtask "), "{both}");
     }
 
     #[test]
