@@ -140,6 +140,7 @@ pub struct Ghost {
     addresses: BTreeMap<WorkerId, String>,
     buried: Vec<String>,
     counts: Counts,
+    completions: u64,
 }
 
 impl Ghost {
@@ -233,6 +234,11 @@ impl Ghost {
         self.counts
     }
 
+    /// Returns how often a task was completed. A map task whose output is lost completes again.
+    pub fn completions(&self) -> u64 {
+        self.completions
+    }
+
     fn apply(&mut self, record: LogRecord) {
         match record {
             LogRecord::Started { .. } => {}
@@ -246,6 +252,7 @@ impl Ghost {
                 known.running.push((attempt, worker));
             }
             LogRecord::Completed { task, attempt, worker, .. } => {
+                self.completions += 1;
                 let known = self.tasks.entry(task).or_default();
                 *known = TaskState { running: Vec::new(), winner: Some((attempt, worker)) };
             }

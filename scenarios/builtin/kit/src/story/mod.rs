@@ -13,6 +13,7 @@ mod one_server;
 mod servers;
 mod traffic;
 pub mod values;
+mod warm_up;
 
 pub use clients::{ClientHandle, Clients, Work, some_patience};
 pub use cluster::{Cluster, addresses_of};
@@ -25,3 +26,4 @@ pub use observer::{
 pub use one_server::one_server_swarm;
 pub use servers::{Servers, single_server, slow_disks, some_piece, start_server, supervise};
 pub use traffic::{Sizes, idle_traffic};
+pub use warm_up::warm_up;

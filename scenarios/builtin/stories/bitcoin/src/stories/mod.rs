@@ -116,6 +116,7 @@ async fn swarm(stage: Stage) {
         .disks()
         .crash_points()
         .max_down(count);
+    stormglass_kit::warm_up(stage.world()).await;
     cluster.storm_on(weather, &cluster.nodes.nodes()).await;
     cluster.finish().await;
 }

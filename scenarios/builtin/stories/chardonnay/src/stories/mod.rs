@@ -139,5 +139,6 @@ async fn swarm(stage: Stage) {
         .disks()
         .crash_points()
         .max_down(2);
+    stormglass_kit::warm_up(stage.world()).await;
     cluster.storm(weather, Duration::from_secs(60)).await;
 }

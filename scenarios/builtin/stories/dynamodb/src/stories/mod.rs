@@ -127,5 +127,6 @@ async fn swarm(stage: Stage) {
     }
     let weather = Weather::lasting(millis(200), Duration::from_secs(5)).links().partitions().crashes();
     let weather = weather.power_losses().pauses().disks().running_clocks().crash_points();
+    stormglass_kit::warm_up(stage.world()).await;
     cluster.storm(weather.max_down(3), &cluster.servers(), &KEYS).await;
 }

@@ -78,6 +78,7 @@ async fn swarm(stage: Stage) {
         .crash_points()
         .max_down(cluster.machines.len());
     let weather = if has_battery { weather } else { weather.power_losses().disks() };
+    stormglass_kit::warm_up(stage.world()).await;
     cluster.storm_on(weather, &cluster.nodes()).await;
     cluster.finish(keys).await;
 }

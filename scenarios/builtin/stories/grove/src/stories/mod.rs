@@ -39,6 +39,7 @@ async fn swarm(stage: Stage) {
         .disks()
         .crash_points()
         .max_down(cluster.servers.len());
+    stormglass_kit::warm_up(stage.world()).await;
     cluster.storm_on(weather, &cluster.nodes()).await;
     cluster.finish().await;
 }

@@ -79,6 +79,7 @@ async fn swarm(stage: Stage) {
     if drifts {
         weather = weather.running_clocks();
     }
+    stormglass_kit::warm_up(stage.world()).await;
     cluster.storm(weather).await;
     cluster.finish(Duration::from_secs(60)).await;
 }

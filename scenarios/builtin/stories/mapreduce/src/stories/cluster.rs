@@ -10,6 +10,7 @@ use stormglass_kit as kit;
 use stormglass_mapreduce::bugs::{Bug, Bugs};
 use stormglass_mapreduce::spec::{self, Counts, Observation, Probe};
 use stormglass_mapreduce::{coordinator, store, worker};
+use stormglass_sim::activity::count_operation;
 use stormglass_sim::fs::{Calm, OpenOptions};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World};
@@ -78,7 +79,11 @@ impl Cluster {
                 .for_each(|worker| put_files(world, workers[worker], std::slice::from_ref(file)));
         }
         let (watched, reduces, shown) = (probe.clone(), setup.reduces, RefCell::new(Shown::default()));
+        let counted = Cell::new(0);
         stage.watch(move || {
+            // The results count each completed task as an operation.
+            let completions = watched.ghost(spec::Ghost::completions).unwrap_or_default();
+            (counted.replace(completions)..completions).for_each(|_| count_operation(0, "return"));
             observe_outputs(world, store, reduces, &watched, &mut shown.borrow_mut());
             kit::check_properties(&watched)
         });

@@ -70,7 +70,7 @@ async fn run(stage: Stage) {
     if checkpoint {
         strikes.push(cluster.coordinator);
     }
-    let weather = Weather::lasting(Duration::from_millis(200), Duration::from_secs(20))
+    let weather = Weather::lasting(Duration::from_millis(600), Duration::from_secs(20))
         .links()
         .partitions()
         .pauses()
@@ -80,5 +80,6 @@ async fn run(stage: Stage) {
         .crash_points()
         .disks()
         .max_down(2);
+    stormglass_kit::warm_up(stage.world()).await;
     cluster.storm(weather, &strikes, Duration::from_secs(240)).await;
 }

@@ -179,6 +179,7 @@ async fn swarm(stage: Stage) {
             stage.world().resume(*client);
         }
     };
+    stormglass_kit::warm_up(stage.world()).await;
     join!(stage.storm(weather, &servers, &clients), paused_clients);
     cluster.finish().await;
 }

@@ -165,6 +165,7 @@ async fn swarm(stage: Stage) {
     if drifts {
         weather = weather.running_clocks();
     }
+    stormglass_kit::warm_up(stage.world()).await;
     group.storm(weather).await;
     group.finish(Duration::from_secs(60)).await;
 }

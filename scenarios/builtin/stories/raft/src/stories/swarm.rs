@@ -63,7 +63,7 @@ async fn swarm(stage: Stage) {
     let cluster = RaftCluster::with_list(&stage, plan);
     for _ in 0..1 + draw.below(5) {
         // Leases rely on the bound on clock drift, which the weather respects.
-        let (lease, operations) = (draw.below(2) == 0, 1 + draw.below(12));
+        let (lease, operations) = (draw.below(2) == 0, 4 + draw.below(12));
         cluster.client(lease, move |mut client| async move {
             for _ in client.steps(0..operations) {
                 if chance(Ratio::percent(60)) {
@@ -71,12 +71,12 @@ async fn swarm(stage: Stage) {
                 } else {
                     client.read().await;
                 }
-                sleep(millis(below(60))).await;
+                sleep(millis(below(150))).await;
             }
         });
     }
     drop(spawn(operate(cluster.clone(), changes)));
-    let mut weather = Weather::lasting(millis(200), Duration::from_secs(6))
+    let mut weather = Weather::lasting(millis(600), Duration::from_secs(6))
         .links()
         .partitions()
         .crashes()
@@ -88,6 +88,7 @@ async fn swarm(stage: Stage) {
     if drifts {
         weather = weather.running_clocks();
     }
+    stormglass_kit::warm_up(stage.world()).await;
     cluster.storm(weather).await;
     stage.clients_finish(RECOVERY).await;
     cluster.settle(&cluster.all(), RECOVERY).await;

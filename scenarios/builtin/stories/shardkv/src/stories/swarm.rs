@@ -51,7 +51,7 @@ fn plan(stage: &Stage, draw: Stream, design: Design) -> Plan {
 }
 
 fn weather(plan: &Plan) -> Weather {
-    Weather::lasting(millis(200), Duration::from_secs(3))
+    Weather::lasting(millis(600), Duration::from_secs(3))
         .links()
         .partitions()
         .crashes()
@@ -66,7 +66,7 @@ fn weather(plan: &Plan) -> Weather {
 fn clients(cluster: &Cluster, draw: Stream) {
     let versions = draw.below(2) == 0;
     for _ in 0..1 + draw.below(4) {
-        let (operations, pace) = (1 + draw.below(25) as usize, millis(draw.below(60)));
+        let (operations, pace) = (5 + draw.below(21) as usize, millis(draw.below(120)));
         let some = 1 + draw.below(cluster.plan.shards as u64) as usize;
         cluster.client(move |client| async move {
             let keys = client.keys()[..some].to_vec();
@@ -81,6 +81,7 @@ fn clients(cluster: &Cluster, draw: Stream) {
 
 async fn storm(cluster: &Cluster, weather: Weather) {
     let clients = cluster.clients.nodes().clone();
+    stormglass_kit::warm_up(cluster.world).await;
     cluster.stage.storm(weather, &cluster.servers(), &clients).await;
     cluster.finish(CALM).await;
 }

@@ -89,5 +89,6 @@ async fn swarm(stage: Stage) {
         .disks()
         .crash_points()
         .max_down(5);
+    stormglass_kit::warm_up(stage.world()).await;
     cluster.storm(weather, Duration::from_secs(120)).await;
 }
