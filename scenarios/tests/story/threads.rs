@@ -80,8 +80,35 @@ async fn a_node_waits_for_another_in_a_channel_of_std(stage: Stage) {
 }
 
 #[story(edition = 2, seeds = 2)]
-async fn a_node_finds_its_runtime(stage: Stage) {
-    stage.client("client", async { assert!(tokio::runtime::Handle::try_current().is_ok()) });
+async fn a_node_finds_a_runtime_that_runs_its_task(stage: Stage) {
+    static HAS_RUN: AtomicBool = AtomicBool::new(false);
+    stage.client("client", async {
+        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+            runtime.spawn(async { HAS_RUN.store(true, Relaxed) });
+        }
+        sim::time::sleep(SECOND).await;
+        assert!(HAS_RUN.load(Relaxed));
+    });
+}
+
+#[story(edition = 2, seeds = 2)]
+async fn a_thread_local_that_is_restored_later_stays_private(stage: Stage) {
+    thread_local!(static IS_BUSY: Cell<bool> = const { Cell::new(false) });
+    stage.client("client", async {
+        IS_BUSY.set(true);
+        sim::time::sleep(2 * SECOND).await;
+        IS_BUSY.set(false);
+    });
+    sim::time::sleep(SECOND).await;
+    let was_busy = IS_BUSY.get();
+    sim::time::sleep(2 * SECOND).await;
+    assert!(!was_busy);
+}
+
+#[story(edition = 2, seeds = 2)]
+async fn a_run_that_reaches_the_host_is_no_trial(_: Stage) {
+    sim::guard::suspend(|| ());
+    assert!(has_threads().await);
 }
 
 #[story(edition = 2, seeds = 2)]

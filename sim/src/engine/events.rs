@@ -130,7 +130,7 @@ pub fn include_native_nodes() {
         world.event_waiters.is_used = true;
         world.event_waiters.covers_native = true;
     });
-    guard::suspend(logs::begin_on_world_thread);
+    guard::unguarded(logs::begin_on_world_thread);
 }
 
 /// Calls `listener` with each later line of any node, down to the level `DEBUG`, while the node prints it. The listener may use the world.

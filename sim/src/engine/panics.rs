@@ -48,7 +48,7 @@ pub(crate) fn install() {
         }
         guard::Needs::record(|needs| needs.has_panicked = true);
         let message = message(info.payload());
-        guard::trial::abandon_if(|| lacks_runtime(&message));
+        guard::trial::abandon_if(|| lacks_runtime(&message) || lacks_driver(&message));
         // std panics again before it aborts. The first panic is the reason.
         if ABORTS.contains(&message.as_str()) && NOTE.with_borrow(Option::is_some) {
             if message == DOUBLE_PANIC {
@@ -62,7 +62,7 @@ pub(crate) fn install() {
             CONTEXT.with(|context| context.has_backtraces.get()).then(capture).unwrap_or_default();
         let previous = take().map(|note| Box::new(Note { previous: None, ..note }));
         let note = Note { message, location, backtrace, previous };
-        guard::suspend(|| super::caught::record(&note));
+        guard::unguarded(|| super::caught::record(&note));
         put(Some(note));
     });
 }
@@ -93,4 +93,9 @@ pub(crate) fn message(payload: &(dyn Any + Send)) -> String {
 /// Returns whether a message is what tokio says outside of a runtime.
 pub(crate) fn lacks_runtime(message: &str) -> bool {
     ["context of a Tokio", "context of Tokio"].iter().any(|text| message.contains(text))
+}
+
+/// Returns whether a message is what tokio says in a runtime without timers and sockets.
+fn lacks_driver(message: &str) -> bool {
+    message.contains("Tokio 1.x context was found")
 }

@@ -5,13 +5,13 @@
 use std::panic::PanicHookInfo;
 use std::sync::{OnceLock, PoisonError, RwLock, RwLockWriteGuard};
 
-use super::suspend;
+use super::unguarded;
 
 static LOCK: RwLock<()> = RwLock::new(());
 
 /// Calls `f`, which may make a backtrace, while no thread forks.
 pub(crate) fn without_forks<R>(f: impl FnOnce() -> R) -> R {
-    suspend(|| {
+    unguarded(|| {
         let _no_fork = LOCK.read().unwrap_or_else(PoisonError::into_inner);
         f()
     })

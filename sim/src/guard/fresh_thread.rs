@@ -5,7 +5,7 @@ use std::hint::black_box;
 use std::panic::resume_unwind;
 use std::thread;
 
-use super::{HASH_SEED, Restored, ThreadRole, suspend};
+use super::{HASH_SEED, Restored, ThreadRole, unguarded};
 
 /// Runs `f` on a new thread with a stack of `stack_size` bytes and waits for it. A panic of `f` is
 /// propagated.
@@ -17,7 +17,7 @@ use super::{HASH_SEED, Restored, ThreadRole, suspend};
 /// # Panics
 /// If the operating system cannot start another thread.
 pub fn on_fresh_thread<R: Send>(hash_seed: u64, stack_size: usize, f: impl FnOnce() -> R + Send) -> R {
-    suspend(|| {
+    unguarded(|| {
         thread::scope(|scope| {
             let started = builder(stack_size).spawn_scoped(scope, move || {
                 fix_hash_keys(hash_seed);

@@ -22,7 +22,7 @@ pub(crate) fn collect_with(sink: Sink) {
 
 /// Passes the running node's stdout or stderr to its world. Prints it directly if no world takes it.
 pub(crate) fn write(stream: Standard, bytes: &[u8]) {
-    super::suspend(|| {
+    super::unguarded(|| {
         if !SINK.get().is_some_and(|sink| sink(stream, bytes)) {
             print(stream, bytes);
         }
@@ -36,7 +36,7 @@ pub(crate) fn print(stream: Standard, mut bytes: &[u8]) {
     while !bytes.is_empty() {
         // SAFETY: a valid slice.
         let count =
-            super::suspend(|| unsafe { libc::write(stream as i32, bytes.as_ptr().cast(), bytes.len()) });
+            super::unguarded(|| unsafe { libc::write(stream as i32, bytes.as_ptr().cast(), bytes.len()) });
         let Some(rest) = usize::try_from(count).ok().and_then(|count| bytes.get(count..)) else { return };
         bytes = rest;
     }
@@ -66,7 +66,7 @@ pub fn without_capture<R: Send>(f: impl FnOnce() -> R + Send) -> R {
     let mut work: &mut (dyn FnMut() + Send) =
         &mut || result = f.take().map(|f| catch_unwind(AssertUnwindSafe(f)));
     // SAFETY: the thread is joined before what it borrows is used again, and all of that is `Send`.
-    super::suspend(|| unsafe {
+    super::unguarded(|| unsafe {
         let mut thread = std::mem::zeroed();
         if libc::pthread_create(&raw mut thread, std::ptr::null(), begin, (&raw mut work).cast()) == 0 {
             libc::pthread_join(thread, std::ptr::null_mut());

@@ -93,10 +93,17 @@ pub fn inside<R>(f: impl FnOnce() -> R) -> R {
 }
 
 /// Runs `f` with interception turned off, so that its libc calls reach the host. This is for
-/// simulator code that node code calls (a panic hook, a backtrace, a log), and for test code that
-/// needs the host. The previous state is restored afterwards, even after a panic.
-#[inline]
+/// test code that needs the host. The previous state is restored afterwards, even after a panic.
 pub fn suspend<R>(f: impl FnOnce() -> R) -> R {
+    // A trial that is abandoned later would repeat the effects on the host.
+    super::trial::abandon();
+    unguarded(f)
+}
+
+/// Does the same for framework code that node code calls, such as a panic hook, a backtrace or a log.
+#[doc(hidden)]
+#[inline]
+pub fn unguarded<R>(f: impl FnOnce() -> R) -> R {
     let _restored = Restored::after(ThreadRole::Outside);
     f()
 }

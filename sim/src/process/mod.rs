@@ -81,7 +81,7 @@ where
     T: Future<Output: IntoExit>,
 {
     fn run(&self) -> Result<(), String> {
-        let chosen = guard::suspend(|| is_simulated().then(|| with_world(|world| world.main_runtime)));
+        let chosen = guard::unguarded(|| is_simulated().then(|| with_world(|world| world.main_runtime)));
         let mut builder = chosen.flatten().unwrap_or(tokio::runtime::Builder::new_current_thread)();
         let runtime = builder.enable_all().build().map_err(|error| format!("no tokio runtime: {error}"))?;
         if runtime.handle().runtime_flavor() == tokio::runtime::RuntimeFlavor::CurrentThread {

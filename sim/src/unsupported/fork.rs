@@ -74,9 +74,14 @@ pub(crate) mod progress {
 
 /// On this platform tasks never have threads, so no trial is abandoned.
 pub(crate) mod trial {
-    /// Calls `run`.
-    pub fn as_trial<R>(run: impl FnOnce() -> R) -> R {
-        run()
+    use crate::{Outcome, Sim, World};
+
+    /// Runs the test.
+    pub fn run_trial<F: Future<Output = ()> + 'static>(
+        sim: &mut Sim,
+        test: impl FnOnce(World) -> F,
+    ) -> Outcome<()> {
+        sim.run(test)
     }
 
     pub(crate) fn abandon() {}

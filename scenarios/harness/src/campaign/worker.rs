@@ -50,9 +50,17 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
     let trunks = Arc::new(Mutex::new(Trunks::default()));
     let used = trunks.clone();
     let thread = |name: &str| std::thread::Builder::new().name(name.into());
+    // The threads get their arenas of malloc in a fixed order, because the heap addresses of a fork depend on it.
+    let (has_allocated, first_allocation) = channel();
     let started = thread("timeout")
-        .spawn(move || check_time(&checked))
-        .and_then(|_| thread("runner").spawn(move || work(&stories, &queue, &begun, &used, limits)));
+        .spawn(move || {
+            _ = has_allocated.send(());
+            check_time(&checked)
+        })
+        .and_then(|_| {
+            _ = first_allocation.recv();
+            thread("runner").spawn(move || work(&stories, &queue, &begun, &used, limits))
+        });
     if let Err(error) = started {
         return Err(CommandError::Internal(format!("a worker could not start its thread: {error}")));
     }

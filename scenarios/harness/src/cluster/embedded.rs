@@ -37,7 +37,7 @@ struct Inboxes<H>(Mutex<BTreeMap<u64, Arc<Inbox<H>>>>);
 impl<H> Inboxes<H> {
     /// Calls `act` as code of the simulator, so that a thread is neither preempted nor crashed while it has the lock.
     fn with<R>(&self, act: impl FnOnce(&mut BTreeMap<u64, Arc<Inbox<H>>>) -> R) -> R {
-        guard::suspend(|| act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner)))
+        guard::unguarded(|| act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner)))
     }
 }
 

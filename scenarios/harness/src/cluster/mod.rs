@@ -276,7 +276,7 @@ impl<A> Cluster<A> {
         let seen = RefCell::new(Vec::new());
         let describe = on_server(async move |server| {
             let state = state(server).await?;
-            Ok(stormglass_sim::guard::suspend(|| {
+            Ok(stormglass_sim::guard::unguarded(|| {
                 let mut seen = seen.borrow_mut();
                 let index = seen.iter().position(|other| *other == state).unwrap_or(seen.len());
                 if index == seen.len() {

@@ -193,7 +193,7 @@ impl<Op: Clone + 'static, Reply: 'static> Journal<Op, Reply> for Rc<Records<Op, 
     }
 
     fn call(&self, client: &str, op: &Op, purpose: Purpose) -> Call {
-        guard::suspend(|| {
+        guard::unguarded(|| {
             let (called_at, mut tally) = (self.timestamp(), self.tally.borrow_mut());
             if purpose == Purpose::Workload {
                 tally.call(self.check.describe(op, None).verb, self.access(op) != Access::Read, called_at);
@@ -216,11 +216,11 @@ impl<Op: Clone + 'static, Reply: 'static> Journal<Op, Reply> for Rc<Records<Op, 
     }
 
     fn set_session(&self, call: &Call, session: u64, purpose: Purpose) {
-        guard::suspend(|| self.history_for(purpose).borrow_mut()[call.0].session = Some(session));
+        guard::unguarded(|| self.history_for(purpose).borrow_mut()[call.0].session = Some(session));
     }
 
     fn answer(&self, call: Call, op: &Op, reply: Reply, purpose: Purpose) -> Ending {
-        guard::suspend(|| {
+        guard::unguarded(|| {
             let ending = match self.check.accept(op, &reply) {
                 Ok(ending) => ending,
                 Err(expected) => {
@@ -244,7 +244,7 @@ impl<Op: Clone + 'static, Reply: 'static> Journal<Op, Reply> for Rc<Records<Op, 
     }
 
     fn fail(&self, call: Call, purpose: Purpose) {
-        guard::suspend(|| {
+        guard::unguarded(|| {
             let record = &mut self.history_for(purpose).borrow_mut()[call.0];
             (record.is_refused, record.ended_at) = (true, Some(self.timestamp()));
             self.trace("fail", record);
@@ -252,7 +252,7 @@ impl<Op: Clone + 'static, Reply: 'static> Journal<Op, Reply> for Rc<Records<Op, 
     }
 
     fn is_behind(&self, client: &str) -> bool {
-        guard::suspend(|| {
+        guard::unguarded(|| {
             self.latest_of(client).is_some_and(|read| self.check.is_behind(&self.history.borrow(), read))
         })
     }

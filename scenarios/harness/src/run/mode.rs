@@ -49,7 +49,7 @@ impl ExecutionMode {
     {
         let _entered = match self {
             ExecutionMode::Threads => return sim.run(|world| process::on_threads(test(world))),
-            ExecutionMode::Trial => return guard::as_trial(|| sim.run(test)),
+            ExecutionMode::Trial => return guard::run_trial(sim, test),
             ExecutionMode::Probe { runtime, .. } => runtime.as_ref().map(Handle::enter),
             ExecutionMode::Tasks => None,
         };

@@ -61,7 +61,7 @@ impl Stage {
         if !std::mem::take(&mut self.record.borrow_mut().shares_start) {
             return;
         }
-        let own = guard::suspend(super::branch::end_start).unwrap_or_else(|| self.record.borrow().course);
+        let own = guard::unguarded(super::branch::end_start).unwrap_or_else(|| self.record.borrow().course);
         self.record.borrow_mut().course = own;
         reseed(Seed(own.seed), own.schedule).await;
     }

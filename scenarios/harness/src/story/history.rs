@@ -115,7 +115,7 @@ impl<M: Model> History<M> {
 
     /// Calls `f` as code of the simulator, so that a thread is neither preempted nor crashed while it has the lock.
     fn with<R>(&self, f: impl FnOnce(&mut Shared<M>) -> R) -> R {
-        guard::suspend(|| f(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner)))
+        guard::unguarded(|| f(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner)))
     }
 
     pub(crate) fn with_model<R>(&self, f: impl FnOnce(&M) -> R) -> R {

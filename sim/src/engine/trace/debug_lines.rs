@@ -124,5 +124,5 @@ fn with_statement<R>(
         })?
     };
     // The allocator's system calls must not reach the simulated kernel while the world is borrowed.
-    guard::suspend(|| STATEMENTS.try_with(call).ok()?)
+    guard::unguarded(|| STATEMENTS.try_with(call).ok()?)
 }

@@ -75,7 +75,7 @@ impl OfProcess {
     #[inline]
     pub(crate) fn continue_thread(&self) {
         if self.is_replaced.load(Ordering::Relaxed) {
-            guard::suspend(give_way);
+            guard::unguarded(give_way);
         }
     }
 }
@@ -133,7 +133,7 @@ fn end_statement(level: LogLevel, site: Site, file: Option<&str>) {
 }
 
 fn write(level: LogLevel, level_name: &str, target: &str, message: &str) {
-    guard::suspend(|| {
+    guard::unguarded(|| {
         CONTEXT.if_used(|context| {
             // The simulator may log while it borrows the state of the world; such events are dropped.
             let Ok(mut world) = context.world.try_borrow_mut() else { return };

@@ -50,7 +50,7 @@ struct Symbols {
 
 fn symbols() -> &'static Symbols {
     static SYMBOLS: OnceLock<Symbols> = OnceLock::new();
-    SYMBOLS.get_or_init(|| crate::guard::suspend(|| read().unwrap_or_default()))
+    SYMBOLS.get_or_init(|| crate::guard::unguarded(|| read().unwrap_or_default()))
 }
 
 /// Returns the variables of this program by address; none if its file has no symbols or cannot be read.
@@ -121,7 +121,7 @@ pub(super) fn thread_local_block() -> usize {
 /// logger are called through pointers, so the optimiser keeps their symbols.
 pub(crate) fn may_have_logger() -> bool {
     static ANSWER: OnceLock<bool> = OnceLock::new();
-    *ANSWER.get_or_init(|| crate::guard::suspend(|| find_logger().unwrap_or(true)))
+    *ANSWER.get_or_init(|| crate::guard::unguarded(|| find_logger().unwrap_or(true)))
 }
 
 fn find_logger() -> io::Result<bool> {

@@ -132,7 +132,7 @@ pub fn processor_time_of_children() -> Duration {
 
 /// Returns the real CPU time of this process, also inside a world.
 pub(crate) fn processor_time() -> Duration {
-    crate::guard::suspend(|| time_used(libc::RUSAGE_SELF))
+    crate::guard::unguarded(|| time_used(libc::RUSAGE_SELF))
 }
 
 fn time_used(by: libc::c_int) -> Duration {
@@ -178,7 +178,7 @@ fn end(child: libc::pid_t, is_complete: bool) -> i32 {
             if let Some(status) = ended(libc::WNOHANG) {
                 return status;
             }
-            crate::guard::suspend(|| std::thread::park_timeout(Duration::from_millis(10)));
+            crate::guard::unguarded(|| std::thread::park_timeout(Duration::from_millis(10)));
         }
         // SAFETY: the child has not ended, so the number is its own.
         unsafe { libc::kill(child, libc::SIGKILL) };

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use rustc_hash::FxBuildHasher;
 
-use crate::guard::suspend;
+use crate::guard::unguarded;
 
 /// The hashes of the notes that were given, then zeros.
 type Given = [AtomicU64; 512];
@@ -38,5 +38,5 @@ pub(crate) fn note_once(text: &str) {
         }
     }
     // A test harness would capture `eprintln!` in the memory of the fork.
-    suspend(|| _ = std::io::stderr().write_all(line.as_bytes()));
+    unguarded(|| _ = std::io::stderr().write_all(line.as_bytes()));
 }

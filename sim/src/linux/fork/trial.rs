@@ -5,29 +5,28 @@
 
 use std::cell::Cell;
 use std::ffi::{CStr, c_char, c_int, c_long};
+use std::mem::MaybeUninit;
 
 use super::executable::{self, Variable};
 use super::progress;
-use crate::guard::suspend;
+use crate::guard::unguarded;
 use crate::linux::syscall::{Call, OVERCOMMIT};
+use crate::{Outcome, Sim, World};
 
 /// The crates whose thread-local variables tasks may share, because they hold only caches, counters and generators, or
 /// are restored before a step ends.
-const SHAREABLE: [&str; 14] = [
+const SHAREABLE: [&str; 11] = [
     "fastrand",
     "futures_util",
     "parking_lot_core",
     "rand",
     "regex_automata",
-    "sharded_slab",
     "std",
     "stormglass_checker",
     "stormglass_harness",
     "stormglass_sim",
-    "thread_local",
     "tokio",
     "tracing_core",
-    "tracing_subscriber",
 ];
 
 thread_local! {
@@ -35,29 +34,56 @@ thread_local! {
 }
 
 /// Runs a world in this fork as a trial. If its tasks need threads, the fork ends with [`EXIT`](crate::guard::EXIT).
-pub fn as_trial<R>(run: impl FnOnce() -> R) -> R {
+pub fn run_trial<F: Future<Output = ()> + 'static>(
+    sim: &mut Sim,
+    test: impl FnOnce(World) -> F,
+) -> Outcome<()> {
     IS_TRIAL.set(true);
+    let block = executable::thread_local_block();
     // Without symbols, the use of a thread-local variable would go unnoticed.
-    abandon_if(|| executable::thread_locals().is_empty());
-    let is_private = |variable: &&Variable| !SHAREABLE.contains(&&*variable.crate_name);
-    let private = Vec::from_iter(executable::thread_locals().iter().filter(is_private));
-    let before = values(&private);
-    let result = run();
-    abandon_if(|| values(&private) != before);
+    abandon_if(|| executable::thread_locals().is_empty() || block == 0);
+    // Code that looks for a runtime must find one. This one never runs, and panics when it is asked for a timer or a socket.
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().build().expect("it has no driver that could fail");
+    let (_entered, metrics) = (runtime.enter(), runtime.metrics());
+    let private = executable::thread_locals().iter().filter(|it| !SHAREABLE.contains(&&*it.crate_name));
+    let snapshots = Vec::from_iter(private.map(|variable| Snapshot::of(variable, block)));
+    let check =
+        move || abandon_if(|| metrics.num_alive_tasks() > 0 || snapshots.iter().any(Snapshot::is_outdated));
+    let outcome = sim.run(|world| {
+        let check = check.clone();
+        world.watch("tasks can share a thread", move || {
+            check();
+            Ok(())
+        });
+        test(world)
+    });
+    check();
     IS_TRIAL.set(false);
-    result
+    outcome
 }
 
-/// Returns the bytes that thread-local variables have on this thread.
-fn values(variables: &[&Variable]) -> Vec<u8> {
-    let block = executable::thread_local_block();
-    let mut bytes = Vec::new();
-    for Variable { memory, .. } in variables {
+/// The bytes that a variable of this thread had at the start. They may include padding.
+#[derive(Clone)]
+struct Snapshot {
+    address: *const MaybeUninit<u8>,
+    bytes: Vec<MaybeUninit<u8>>,
+}
+
+impl Snapshot {
+    fn of(variable: &Variable, block: usize) -> Snapshot {
+        let address = (block + variable.memory.start) as *const MaybeUninit<u8>;
         // SAFETY: the symbol lies within this thread's block, and its bytes are copied at once.
-        bytes
-            .extend(unsafe { std::slice::from_raw_parts((block + memory.start) as *const u8, memory.len()) });
+        Snapshot {
+            address,
+            bytes: unsafe { std::slice::from_raw_parts(address, variable.memory.len()) }.to_vec(),
+        }
     }
-    bytes
+
+    fn is_outdated(&self) -> bool {
+        // SAFETY: both ranges have this length, and a snapshot cannot leave its thread.
+        unsafe { libc::memcmp(self.address.cast(), self.bytes.as_ptr().cast(), self.bytes.len()) != 0 }
+    }
 }
 
 /// Ends this fork if this thread runs a trial.
@@ -68,7 +94,7 @@ pub(crate) fn abandon() {
 /// Ends this fork if this thread runs a trial and `needs_threads` holds.
 pub(crate) fn abandon_if(needs_threads: impl FnOnce() -> bool) {
     if IS_TRIAL.get() && needs_threads() {
-        suspend(progress::exit);
+        unguarded(progress::exit);
     }
 }
 

@@ -13,7 +13,7 @@ use libc::pthread_t;
 use super::is_fork;
 use super::meter::{Excess, Meter};
 use super::progress::{self, State, Step};
-use crate::guard::{EXIT, fresh_thread, on_fresh_thread, suspend};
+use crate::guard::{EXIT, fresh_thread, on_fresh_thread, unguarded};
 use crate::linux::host_proc;
 
 /// The watchdog's polling interval.
@@ -41,7 +41,7 @@ pub fn on_watched_thread<R: Send + 'static>(
             f()
         }));
     }
-    suspend(|| {
+    unguarded(|| {
         let state = Arc::new(State::default());
         let (own_state, (begins, events)) = (Arc::clone(&state), mpsc::channel());
         let started = fresh_thread::builder(stack_size).spawn(move || {

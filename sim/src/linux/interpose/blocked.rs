@@ -3,7 +3,7 @@
 use std::ffi::c_long;
 use std::time::Duration;
 
-use super::{suspend, time};
+use super::{time, unguarded};
 use crate::guard::{is_fork, is_guarded, progress};
 use crate::linux::syscall::Call;
 
@@ -26,7 +26,7 @@ pub(super) unsafe fn wait(call: Call) -> c_long {
     let limit = Duration::from_secs(if is_fork() { 1 } else { 3 });
     let bits = if operation as i32 & 0x7f == libc::FUTEX_WAIT { u64::from(u32::MAX) } else { bits };
     let operation = operation as i32 & libc::FUTEX_PRIVATE_FLAG | libc::FUTEX_WAIT_BITSET;
-    suspend(|| {
+    unguarded(|| {
         loop {
             let used = now(libc::CLOCK_PROCESS_CPUTIME_ID);
             let deadline = time::as_timespec((now(libc::CLOCK_MONOTONIC) + limit).as_nanos() as u64);

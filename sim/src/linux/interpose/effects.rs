@@ -7,7 +7,7 @@ use std::ffi::{c_char, c_int, c_long};
 
 use super::entrance::Origin;
 use super::files::{FACTORY, FILES, change_by_open, permission};
-use super::{refuse_confined, suspend};
+use super::{refuse_confined, unguarded};
 use crate::guard::changes::Change::{self, Add, Remove, Write};
 use crate::guard::changes::Permission;
 use crate::linux::syscall::{Call, SYS_RENAMEAT};
@@ -71,7 +71,7 @@ unsafe fn decide(call: Call) -> Permission {
         libc::SYS_kill if b as c_int == 0 => Permission::Granted,
         // A signal to this program is how `abort` ends it.
         libc::SYS_kill | libc::SYS_tgkill | libc::SYS_rt_sigqueueinfo | libc::SYS_rt_tgsigqueueinfo => {
-            if a as u32 == suspend(std::process::id) { Permission::Granted } else { Permission::Refused }
+            if a as u32 == unguarded(std::process::id) { Permission::Granted } else { Permission::Refused }
         }
         // libc lists the network interfaces in this way.
         libc::SYS_socket if a as c_int == libc::AF_NETLINK => Permission::Granted,

@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use super::{ROLE, ThreadRole, suspend};
+use super::{ROLE, ThreadRole, unguarded};
 use crate::guard::changes::{self, Change, Permission, RealFile};
 
 pub(super) const FILES: &str =
@@ -42,7 +42,7 @@ pub(super) unsafe fn permission(folder: c_int, path: *const c_char, change: Chan
     match ROLE.get() {
         ThreadRole::Outside | ThreadRole::Seeding => Permission::Granted,
         ThreadRole::Ended => Permission::Denied,
-        ThreadRole::Inside | ThreadRole::Process => suspend(|| {
+        ThreadRole::Inside | ThreadRole::Process => unguarded(|| {
             // SAFETY: not null, so it ends in a zero byte by this function's contract.
             let path = if path.is_null() { c"" } else { unsafe { CStr::from_ptr(path) } };
             changes::decide(change, &|| locate(folder, Path::new(OsStr::from_bytes(path.to_bytes()))))

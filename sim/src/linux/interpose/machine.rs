@@ -6,7 +6,7 @@ use std::slice;
 
 use libc::{cpu_set_t, pid_t, size_t, utsname};
 
-use super::{fail, interpose, suspend, world};
+use super::{fail, interpose, unguarded, world};
 use crate::linux::syscall::RELEASE;
 
 /// The number of CPUs that nodes see. A larger one would be capped by the host's cgroup limits, which
@@ -44,7 +44,7 @@ interpose! {
             slice::from_raw_parts_mut(name.cast::<u8>(), size)
         };
         let (room, end) = bytes.split_at_mut(size - 1);
-        let length = suspend(|| (hooks.host_name)(room));
+        let length = unguarded(|| (hooks.host_name)(room));
         end[0] = 0;
         if length > room.len() { fail(libc::ENAMETOOLONG) } else { 0 }
     };
@@ -67,7 +67,7 @@ interpose! {
         // Keep the terminating NUL.
         let mut name = [0; size_of::<utsname>()];
         let room = &mut name[..names.nodename.len() - 1];
-        suspend(|| (hooks.host_name)(room));
+        unguarded(|| (hooks.host_name)(room));
         set(&mut names.nodename, room);
         0
     };

@@ -35,7 +35,7 @@ use std::ptr::null_mut;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
 use crate::guard::role::{ROLE, ThreadRole};
-use crate::guard::{HASH_SEED, HOOKS, Hooks, Needs, SKIPPED, suspend, trial};
+use crate::guard::{HASH_SEED, HOOKS, Hooks, Needs, SKIPPED, trial, unguarded};
 
 /// Returns the hooks if this thread is running code of a node.
 #[inline]
@@ -61,7 +61,7 @@ pub(crate) fn refuse_confined(what: &'static str) {
 pub(crate) fn refuse(hooks: &Hooks, what: &'static str) {
     trial::abandon();
     Needs::record(|needs| needs.kernel = true);
-    suspend(|| (hooks.refused)(what));
+    unguarded(|| (hooks.refused)(what));
 }
 
 /// Reports a refused wait, and advances the clocks that the running step sees by its timeout.

@@ -5,7 +5,7 @@ use std::slice;
 
 use libc::{size_t, ssize_t};
 
-use super::{HASH_SEED, HOOKS, Hooks, ROLE, ThreadRole, fail, interpose, suspend};
+use super::{HASH_SEED, HOOKS, Hooks, ROLE, ThreadRole, fail, interpose, unguarded};
 
 /// The most bytes that one `getentropy` returns.
 const ENTROPY_LIMIT: size_t = 256;
@@ -88,7 +88,7 @@ impl Source {
         // SAFETY: initialized above, and the caller lends the bytes for the duration of the call.
         let bytes = unsafe { slice::from_raw_parts_mut(buffer.cast::<u8>(), length) };
         match self {
-            Self::World(hooks) => suspend(|| (hooks.fill_random)(bytes)),
+            Self::World(hooks) => unguarded(|| (hooks.fill_random)(bytes)),
             Self::Seed(seed) => split_mix(*seed, bytes),
         }
     }

@@ -4,7 +4,7 @@
 use std::mem::MaybeUninit;
 use std::ptr::null_mut;
 
-use super::suspend;
+use super::unguarded;
 
 const SIZE: usize = 64 << 10;
 
@@ -28,5 +28,5 @@ impl Drop for Stack {
 fn set(start: *mut MaybeUninit<u8>, flags: i32) {
     let stack = libc::stack_t { ss_sp: start.cast(), ss_flags: flags, ss_size: SIZE };
     // SAFETY: only handlers use the memory, and the stack is disabled before it is freed.
-    suspend(|| unsafe { libc::sigaltstack(&raw const stack, null_mut()) });
+    unguarded(|| unsafe { libc::sigaltstack(&raw const stack, null_mut()) });
 }

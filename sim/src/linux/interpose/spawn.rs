@@ -6,7 +6,7 @@ use std::ffi::{c_char, c_int, c_ulong, c_void};
 use libc::{pid_t, pthread_attr_t, pthread_t};
 
 use super::process::{ThreadMain, process};
-use super::{confined, fail, interpose, refuse_confined, suspend};
+use super::{confined, fail, interpose, refuse_confined, unguarded};
 use crate::guard::is_fork;
 
 const THREAD: &str = "std::thread::spawn (pthread_create): a world has one thread; use sim::task::spawn";
@@ -76,7 +76,7 @@ starting! {
 pub(crate) fn with_counter<R>(f: impl FnOnce() -> R) -> R {
     let mut mode = libc::PR_TSC_ENABLE;
     // SAFETY: writes a number.
-    suspend(|| unsafe { libc::prctl(libc::PR_GET_TSC, &raw mut mode) });
+    unguarded(|| unsafe { libc::prctl(libc::PR_GET_TSC, &raw mut mode) });
     if mode == libc::PR_TSC_ENABLE {
         return f();
     }
@@ -88,5 +88,5 @@ pub(crate) fn with_counter<R>(f: impl FnOnce() -> R) -> R {
 
 pub(crate) fn set_counter_mode(mode: c_int) -> bool {
     // SAFETY: changes only whether the instructions fault.
-    suspend(|| unsafe { libc::prctl(libc::PR_SET_TSC, mode as c_ulong) == 0 })
+    unguarded(|| unsafe { libc::prctl(libc::PR_SET_TSC, mode as c_ulong) == 0 })
 }

@@ -6,7 +6,7 @@ use libc::{clockid_t, timespec, timeval};
 
 use super::entrance::{Origin, answer};
 use super::process::process;
-use super::{Hooks, SKIPPED, fail, interpose, refuse, suspend, world};
+use super::{Hooks, SKIPPED, fail, interpose, refuse, unguarded, world};
 use crate::guard::trial;
 use crate::linux::syscall::Call;
 
@@ -31,13 +31,13 @@ interpose! {
     fn gettimeofday(out: *mut timeval, zone: *mut c_void) -> c_int, absent fail(libc::ENOSYS);
     if let Some(hooks) = world() => {
         // SAFETY: the caller's pointer is null or valid for a write.
-        unsafe { put(out, as_timeval(suspend(hooks.wall_now))) }
+        unsafe { put(out, as_timeval(unguarded(hooks.wall_now))) }
     };
 
     // `time_t` is i64 on all covered platforms. musl's binding of that name is deprecated.
     fn time(out: *mut i64) -> i64, absent fail(libc::ENOSYS).into();
     if let Some(hooks) = world() => {
-        let seconds = (suspend(hooks.wall_now) / NANOS) as i64;
+        let seconds = (unguarded(hooks.wall_now) / NANOS) as i64;
         if !out.is_null() {
             // SAFETY: not null, so the caller's pointer is valid for a write.
             unsafe { out.write(seconds) };
@@ -108,20 +108,20 @@ fn read_any(hooks: &Hooks, clock: clockid_t) -> Result<u64, c_int> {
         | libc::CLOCK_MONOTONIC_RAW
         | libc::CLOCK_MONOTONIC_COARSE
         | libc::CLOCK_BOOTTIME
-        | libc::CLOCK_BOOTTIME_ALARM => Ok(suspend(hooks.monotonic_now).saturating_add(SKIPPED.get())),
+        | libc::CLOCK_BOOTTIME_ALARM => Ok(unguarded(hooks.monotonic_now).saturating_add(SKIPPED.get())),
         libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_REALTIME_ALARM | libc::CLOCK_TAI => {
-            Ok(suspend(hooks.wall_now).saturating_add(SKIPPED.get()))
+            Ok(unguarded(hooks.wall_now).saturating_add(SKIPPED.get()))
         }
         // As if a process computed all the time.
         libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID if process().is_some() => {
-            Ok(suspend(hooks.monotonic_now))
+            Ok(unguarded(hooks.monotonic_now))
         }
         libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => {
             refuse(hooks, "clock_gettime of used CPU time: it differs between runs; use sim::time::Instant");
             Err(libc::EINVAL)
         }
         // A negative id denotes the CPU-time clock of a specific thread or process.
-        ..0 if process().is_some() => Ok(suspend(hooks.monotonic_now)),
+        ..0 if process().is_some() => Ok(unguarded(hooks.monotonic_now)),
         _ => {
             refuse(hooks, "clock_gettime of a clock that nodes do not have; use sim::time::Instant");
             Err(libc::EINVAL)

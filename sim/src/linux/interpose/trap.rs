@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 pub(crate) use super::arch::{dispatch, dispatch_on_carrier};
-use super::{arch, signal_stack, suspend};
+use super::{arch, signal_stack, unguarded};
 
 /// Returns whether this program can trap system calls. The first call installs the trap, or says why not.
 pub(crate) fn is_available() -> bool {
@@ -11,7 +11,7 @@ pub(crate) fn is_available() -> bool {
     let say = |why: &&str| {
         eprintln!("stormglass: {why}, so system calls that bypass the simulator can change the host");
     };
-    *IS_INSTALLED.get_or_init(|| suspend(|| arch::install().inspect_err(say).is_ok()))
+    *IS_INSTALLED.get_or_init(|| unguarded(|| arch::install().inspect_err(say).is_ok()))
 }
 
 /// Prepares this thread for a world whose system calls are trapped.

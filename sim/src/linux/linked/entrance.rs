@@ -15,7 +15,7 @@ use super::waiting::{answer, answer_at_once, wait};
 use super::{LINKED, faults, life, names, points, thread};
 use crate::NodeId;
 use crate::engine::{CONTEXT, events};
-use crate::guard::{is_inside, suspend};
+use crate::guard::{is_inside, unguarded};
 use crate::linux::interpose::process::{self, ProcessCalls, run_code};
 use crate::linux::interpose::refuse_confined;
 use crate::linux::kernel::{self, Action, Call, Caller, Delivery, Failure, Key, Result, Signal};
@@ -152,7 +152,7 @@ unsafe fn enter_kernel(call: &Call) -> Option<c_long> {
         unsafe { as_caller(own, |caller| make(caller, call)) }
     }));
     // SAFETY: the process has asked for this change of its own memory.
-    answered.or_else(|| suspend(|| unsafe { thread::current().running.blocks.change(*call) }))
+    answered.or_else(|| unguarded(|| unsafe { thread::current().running.blocks.change(*call) }))
 }
 
 /// Makes a call once, and blocks the running thread until it has a result.
@@ -247,7 +247,7 @@ unsafe fn from_outside(call: Call) -> Option<c_long> {
     let [first, operation, count, ..] = call.arguments;
     if call.number == libc::SYS_futex && operation as c_int & !libc::FUTEX_PRIVATE_FLAG == libc::FUTEX_WAKE {
         let key = Key { space: 0, address: first };
-        let woken = suspend(|| LINKED.kernel.futexes.wake(key, count as u32 as usize, u32::MAX));
+        let woken = unguarded(|| LINKED.kernel.futexes.wake(key, count as u32 as usize, u32::MAX));
         return (woken > 0).then_some(woken);
     }
     let waits = matches!(operation as c_int & 0x7f, libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET);
@@ -261,7 +261,7 @@ unsafe fn from_outside(call: Call) -> Option<c_long> {
     if CONTEXT.try_with(|_| ()).is_err() {
         return Some(if call.number == libc::SYS_close { 0 } else { -c_long::from(libc::EBADF) });
     }
-    as_number(suspend(|| {
+    as_number(unguarded(|| {
         let statics = Statics::default();
         // SAFETY: only used for this call, whose pointers are valid.
         let memory = unsafe { OwnMemory::new(NodeId::WORLD, &statics) };

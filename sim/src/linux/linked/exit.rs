@@ -10,7 +10,7 @@ use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::statics::{Objects, writable_parts};
-use crate::guard::suspend;
+use crate::guard::unguarded;
 use crate::linux::interpose::signal_stack;
 
 thread_local! {
@@ -26,7 +26,7 @@ pub(super) fn clean_up() {
         std::process::exit(0)
     }
     // SAFETY: starts a thread without an argument, and joins it. It is not one of std, which would miss its end.
-    suspend(|| unsafe {
+    unguarded(|| unsafe {
         let mut thread = std::mem::zeroed();
         let code = libc::pthread_create(&raw mut thread, null(), exit, null_mut());
         assert_eq!(code, 0, "cannot start a thread for a world");

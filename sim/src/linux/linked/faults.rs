@@ -13,7 +13,7 @@ use super::thread::{self, Thread};
 use crate::engine::lifecycle::{self, StopKind};
 use crate::engine::property::found;
 use crate::engine::{panics, with_world};
-use crate::guard::{self, suspend};
+use crate::guard::{self, unguarded};
 use crate::linux::interpose::process::process;
 use crate::outcome::FindingKind;
 
@@ -48,7 +48,7 @@ pub(super) fn install() {
             previous
         }
     };
-    PREVIOUS.get_or_init(|| suspend(|| FAULTS.map(replace)));
+    PREVIOUS.get_or_init(|| unguarded(|| FAULTS.map(replace)));
 }
 
 extern "C" fn handle(signal: c_int, info: *mut siginfo_t, context: *mut c_void) {
@@ -65,7 +65,7 @@ extern "C" fn handle(signal: c_int, info: *mut siginfo_t, context: *mut c_void) 
         // SAFETY: Linux has saved this state for the handler, and the thread is never resumed.
         unsafe { leave_wild_call(&mut (*context.cast::<ucontext_t>()).uc_mcontext, address) };
     }
-    suspend(|| match signal {
+    unguarded(|| match signal {
         // Its backtrace would have many thousand calls.
         libc::SIGSEGV if address.abs_diff(stack) < NEAR => {
             end(Fatal { what: "has overflowed its stack".to_owned(), backtrace: None, panic: None })
@@ -92,7 +92,7 @@ pub(super) fn pass_on(
                 transmute::<usize, WithCause>(it.sa_sigaction)(signal, info, context);
             }
             Some(it) => transmute::<usize, extern "C" fn(c_int)>(it.sa_sigaction)(signal),
-            None => suspend(|| {
+            None => unguarded(|| {
                 libc::signal(signal, libc::SIG_DFL);
                 libc::raise(signal);
             }),

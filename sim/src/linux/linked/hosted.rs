@@ -72,7 +72,7 @@ fn host(node: NodeId, task: Pin<Box<dyn Runnable>>) -> Pin<Box<dyn Runnable>> {
     let shared = Arc::new(unsafe { Shared::new(state) });
     let running = Running::of(node);
     let (thread, state) = (Thread::new(running.clone(), None), shared.clone());
-    let started = guard::suspend(|| {
+    let started = guard::unguarded(|| {
         std::thread::Builder::new().name("task".to_owned()).stack_size(STACK).spawn(move || {
             thread.begin();
             thread::end_after_destructors();
@@ -112,7 +112,7 @@ fn run(state: &State) {
             }
             // While the step was blocked, the task may have been woken.
             if thread::pauses() == pauses {
-                guard::suspend(thread::pause);
+                guard::unguarded(thread::pause);
             }
         }
     }));

@@ -47,9 +47,9 @@ impl Running {
         let earlier = LINKED.processes.borrow_mut().remove(&node);
         if let Some(earlier) = earlier {
             earlier.release();
-            guard::suspend(|| earlier.blocks.evict());
+            guard::unguarded(|| earlier.blocks.evict());
         }
-        let process = guard::suspend(|| LINKED.kernel.start_process(node, command_line));
+        let process = guard::unguarded(|| LINKED.kernel.start_process(node, command_line));
         // As the runtime of Rust does before `main`.
         process.signals.ignore(libc::SIGPIPE);
         let running = Rc::new(Running {
@@ -81,7 +81,7 @@ impl Running {
             let node = self.process.node;
             let is_host_up = context.world.borrow().nodes[node.index()].life == NodeStatus::Down;
             let fenced = context.fenced.replace(context.fenced.get() && !is_host_up);
-            guard::suspend(|| kernel::on_node(node, || LINKED.kernel.end_process(&self.process)));
+            guard::unguarded(|| kernel::on_node(node, || LINKED.kernel.end_process(&self.process)));
             context.fenced.set(fenced);
         });
     }
@@ -99,11 +99,11 @@ pub(crate) fn add_process(name: &str, command_line: Vec<u8>, main: AnyMain) -> N
 
 /// Starts a process. It runs when its task is polled.
 fn start(node: NodeId, command_line: Vec<u8>, main: AnyMain) -> Pin<Box<dyn Runnable>> {
-    let statics = guard::suspend(|| LINKED.initial_statics.get_or_init(Initial::new).start(&main));
+    let statics = guard::unguarded(|| LINKED.initial_statics.get_or_init(Initial::new).start(&main));
     let running = Running::new(node, command_line, statics);
     let thread = Thread::new(running.clone(), None);
     thread.points.are_on.set(true);
-    let started = guard::suspend(|| {
+    let started = guard::unguarded(|| {
         std::thread::Builder::new().name("main".to_owned()).stack_size(STACK).spawn(move || {
             thread.begin();
             run(&main)

@@ -91,11 +91,11 @@ fn install() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         LazyLock::force(&LINKED);
-        guard::suspend(kernel::raise_file_limit);
+        guard::unguarded(kernel::raise_file_limit);
         entrance::install();
-        guard::suspend(crate::engine::trace::logs::begin_on_world_thread);
-        guard::suspend(points::install);
-        guard::suspend(parked::install);
+        guard::unguarded(crate::engine::trace::logs::begin_on_world_thread);
+        guard::unguarded(points::install);
+        guard::unguarded(parked::install);
         guard::refuse_files();
         exit::clean_up();
         faults::install();

@@ -73,7 +73,7 @@ mod tests {
     #[test]
     fn inlined_functions_are_told_apart_by_their_files() {
         let backtrace = concat!(
-            "0: 0x1 - suspend<std::backtrace::Backtrace>\n at ",
+            "0: 0x1 - unguarded<std::backtrace::Backtrace>\n at ",
             env!("CARGO_MANIFEST_DIR"),
             "/src/guard/mod.rs:1:1\n1: 0x1 - abort\n at ./stdlib/abort.c:79:7\n2: 0x1 - serve\n at /shop/src/main.rs:7:5"
         );

@@ -166,7 +166,7 @@ pub(super) fn run_on(is_meant: impl Fn(&Thread) -> bool) -> bool {
     if LINKED.preempted.borrow().is_empty() || !is_world_free() {
         return false;
     }
-    guard::suspend(|| {
+    guard::unguarded(|| {
         let threads: Vec<_> = LINKED.preempted.borrow_mut().extract_if(.., |it| is_meant(it)).collect();
         for thread in &threads {
             thread.points.run_on.set(Some(RUN_ON));

@@ -125,7 +125,7 @@ impl Thread {
 
     /// Waits until the new thread has parked. Until then it runs concurrently with this one.
     pub(super) fn await_begin(&self) {
-        guard::suspend(|| self.turn.await_begin());
+        guard::unguarded(|| self.turn.await_begin());
     }
 }
 
@@ -188,7 +188,7 @@ pub(super) fn pause() {
     thread.paused.set(Some(CONTEXT.with(|context| context.task.get())));
     thread.turn.pause();
     while !is_simulated() {
-        guard::suspend(|| {
+        guard::unguarded(|| {
             let name = std::thread::current().name().map(str::to_owned);
             let tasks = Handle::try_current().map_or(0, |runtime| runtime.metrics().num_alive_tasks());
             thread.answer.set(Some(Answer { name, backtrace: Backtrace::force_capture(), tasks }));
@@ -212,7 +212,7 @@ pub(crate) fn stacks(places: bool) -> Vec<Stack> {
     let threads: Vec<&Thread> = LINKED.threads.borrow().values().copied().collect();
     let stack = |thread: &Thread| {
         let task = thread.paused.get().filter(|task| is_live(*task))?;
-        guard::suspend(|| thread.turn.give());
+        guard::unguarded(|| thread.turn.give());
         let Answer { name, backtrace, tasks } = thread.answer.take()?;
         let backtrace = if places { backtrace.to_string() } else { String::new() };
         Some(Stack { task, name, backtrace, tasks })
@@ -266,7 +266,7 @@ impl Future for Turns {
 
     fn poll(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<()> {
         let thread: &'static Thread = self.thread;
-        let ended = guard::suspend(|| {
+        let ended = guard::unguarded(|| {
             progress::begin(&self.description);
             CONTEXT.with(|context| context.foreign_statics.set(None));
             LINKED.statics_in_place.replace(Some(&thread.running.statics));

@@ -42,6 +42,6 @@ pub(super) fn answer<R>(f: impl FnOnce() -> R) -> R {
 /// hold a lock.
 #[inline]
 pub(super) fn answer_at_once<R>(f: impl FnOnce() -> R) -> R {
-    let answered: Result<R, Box<dyn Any + Send>> = guard::suspend(|| catch_unwind(AssertUnwindSafe(f)));
-    answered.unwrap_or_else(|payload| guard::suspend(|| life::end_by_panic(payload)))
+    let answered: Result<R, Box<dyn Any + Send>> = guard::unguarded(|| catch_unwind(AssertUnwindSafe(f)));
+    answered.unwrap_or_else(|payload| guard::unguarded(|| life::end_by_panic(payload)))
 }

@@ -86,7 +86,7 @@ impl Future for Main {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         if self.machine.is_none() {
-            match guard::suspend(|| Machine::boot(self.node, &self.handle)) {
+            match guard::unguarded(|| Machine::boot(self.node, &self.handle)) {
                 Ok(machine) => self.machine = Some(machine),
                 Err(failure) => found(FindingKind::Refused, describe(failure), None),
             }
@@ -102,7 +102,7 @@ impl Future for Main {
             machine.first.send(Signal { number, code: libc::SI_USER, sender: 1, value: 0 }, None);
         }
         machine.streams.feed(cx.waker());
-        if let Err(failure) = guard::suspend(|| machine.serve_jobs(cx.waker())) {
+        if let Err(failure) = guard::unguarded(|| machine.serve_jobs(cx.waker())) {
             found(FindingKind::Refused, describe(failure), None);
         }
         CONTEXT.with(|context| context.wait.set(Wait::Signal));
@@ -115,7 +115,7 @@ impl Drop for Main {
         _ = CONTEXT.try_with(|context| {
             let life = context.world.borrow().nodes[self.node.index()].life;
             if let Some(machine) = self.machine.as_ref().filter(|_| life == NodeStatus::Up) {
-                guard::suspend(|| machine.cores.write_all());
+                guard::unguarded(|| machine.cores.write_all());
             }
             if life == NodeStatus::Off {
                 self.handle.is_booted.set(false);
@@ -123,9 +123,9 @@ impl Drop for Main {
             // The host closes the connections of a process that has crashed. After a power loss nothing does.
             let fenced = context.fenced.replace(context.fenced.get() && life != NodeStatus::Down);
             let was_running =
-                self.machine.as_ref().is_none_or(|machine| guard::suspend(|| machine.shut_down()));
+                self.machine.as_ref().is_none_or(|machine| guard::unguarded(|| machine.shut_down()));
             context.fenced.set(fenced);
-            guard::suspend(|| self.machine = None);
+            guard::unguarded(|| self.machine = None);
             // A node that is still up is dropped with its world.
             if was_running && life != NodeStatus::Up {
                 self.handle.finish(Exit::Stopped);
@@ -248,7 +248,7 @@ impl Machine {
         let task = Rc::new(Task { process, future: Some(future).into(), waker: OnceCell::new() });
         self.tasks.borrow_mut().push(task.clone());
         let machine = self.clone();
-        let future = poll_fn(move |cx| guard::suspend(|| machine.poll(&task, cx)));
+        let future = poll_fn(move |cx| guard::unguarded(|| machine.poll(&task, cx)));
         let site = with_world(|world| world.nodes[self.node.index()].site);
         executor::detach(executor::spawn_boxed(self.node, Box::pin(maybe_done(future)), site));
     }

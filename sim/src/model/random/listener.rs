@@ -17,7 +17,7 @@ impl DecisionListener {
     }
 
     pub(super) fn call(&self, decision: &Decision) {
-        crate::guard::suspend(|| (self.0)(decision));
+        crate::guard::unguarded(|| (self.0)(decision));
     }
 }
 

@@ -50,7 +50,7 @@ pub(crate) trait Inspect {
 impl World {
     fn inspect<T: Default>(self, node: NodeId, look: impl FnOnce(&dyn Inspect) -> T) -> T {
         let machine = self.executable(node).machine.borrow().as_ref().and_then(std::rc::Weak::upgrade);
-        guard::suspend(|| machine.map(|machine| look(&*machine)).unwrap_or_default())
+        guard::unguarded(|| machine.map(|machine| look(&*machine)).unwrap_or_default())
     }
 
     /// Returns the threads of all processes of a node.

@@ -44,7 +44,7 @@ pub fn write_cores_to(folder: &Path) {
 /// # Errors
 /// The reason why it cannot: the platform is not Linux on x86-64 or arm64, or the host forbids tracing.
 pub fn check_tracing() -> Result<(), String> {
-    guard::suspend(traced::check)
+    guard::unguarded(traced::check)
 }
 
 impl World {

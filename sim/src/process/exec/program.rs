@@ -312,7 +312,7 @@ impl Program {
         if self.files.iter().any(|file| self.on_node(&file.path) == own) {
             return Ok(own);
         }
-        guard::suspend(|| {
+        guard::unguarded(|| {
             if !self.name.as_os_str().as_encoded_bytes().contains(&b'/') {
                 let folders = inputs::var("PATH").unwrap_or_default();
                 let mut paths = std::env::split_paths(&folders).map(|it| on_machine(&it).join(&self.name));
@@ -349,7 +349,7 @@ fn check_executable(path: &Path) -> Result<(), String> {
 
 /// Returns the absolute path that a path means for the test.
 fn on_machine(path: &Path) -> PathBuf {
-    normalized(&guard::suspend(inputs::current_dir).unwrap_or_default().join(path))
+    normalized(&guard::unguarded(inputs::current_dir).unwrap_or_default().join(path))
 }
 
 /// Removes `.` and `..` from an absolute path.

@@ -12,7 +12,7 @@ use std::sync::OnceLock;
 use libc::{siginfo_t, ucontext_t};
 
 use super::entrance::{Origin, answer};
-use super::{ROLE, suspend};
+use super::{ROLE, unguarded};
 use crate::linux::syscall::{Call, on_host};
 
 const PR_SET_SYSCALL_USER_DISPATCH: c_int = 59;
@@ -77,7 +77,7 @@ fn is_debugged() -> bool {
 pub(crate) fn dispatch() {
     let Some(restorer) = RESTORER.get() else { return };
     // SAFETY: the role is valid for as long as the thread lives, and its first byte is always 0 or 1.
-    suspend(|| unsafe {
+    unguarded(|| unsafe {
         // Linux ends a program that has blocked the signal.
         let mut only: libc::sigset_t = zeroed();
         libc::sigaddset(&raw mut only, libc::SIGSYS);
@@ -96,7 +96,7 @@ extern "C" fn handle(_: c_int, info: *mut siginfo_t, context: *mut c_void) {
         unsafe { ((*info).si_code, &mut *context.cast::<ucontext_t>(), *libc::__errno_location()) };
     if cause != SYS_USER_DISPATCH {
         // SAFETY: ends the program, as the signal would without this handler.
-        suspend(|| unsafe {
+        unguarded(|| unsafe {
             libc::signal(libc::SIGSYS, libc::SIG_DFL);
             libc::raise(libc::SIGSYS);
         });
@@ -115,7 +115,7 @@ extern "C" fn handle(_: c_int, info: *mut siginfo_t, context: *mut c_void) {
     // SAFETY: the arguments of the interrupted code, for its own call.
     let answered = unsafe { answer(call, Origin::Trap) };
     // SAFETY: makes the call that the interrupted code was about to make, with its context.
-    let result = answered.unwrap_or_else(|| suspend(|| unsafe { pass(call, context) }));
+    let result = answered.unwrap_or_else(|| unguarded(|| unsafe { pass(call, context) }));
     context.uc_mcontext.gregs[libc::REG_RAX as usize] = result;
     // SAFETY: this thread's `errno` lives as long as the thread.
     unsafe { *libc::__errno_location() = errno };

@@ -3,7 +3,7 @@
 use std::ffi::c_int;
 use std::io::Write;
 
-use crate::guard::{progress, suspend};
+use crate::guard::{progress, unguarded};
 use crate::linux::interpose::process::process;
 use crate::linux::interpose::{confined, fail, interpose, world};
 use crate::linux::linked::waiting::answer;
@@ -17,7 +17,7 @@ interpose! {
         if exit::cleaning().is_some() {
             exit::end_cleaning();
         }
-        suspend(exit::forget_exit);
+        unguarded(exit::forget_exit);
         end(code)
     };
 
@@ -40,7 +40,7 @@ interpose! {
 /// if all its tests had passed.
 fn leave() -> ! {
     let is_running = world().is_some();
-    suspend(|| {
+    unguarded(|| {
         if is_running {
             progress::exit();
         }

@@ -83,7 +83,7 @@ thread_local! {
 /// Returns whether a key is an address. Other users of `parking_lot_core` may choose any number.
 fn is_mapped(key: usize) -> bool {
     let is_mapped = MAPPED_KEY.get() == Some(key)
-        || guard::suspend(|| {
+        || guard::unguarded(|| {
             let page = key & !(page_size() as usize - 1);
             // SAFETY: only looks the page up, and writes one byte.
             unsafe { libc::mincore(page as *mut c_void, 1, [0].as_mut_ptr()) == 0 }

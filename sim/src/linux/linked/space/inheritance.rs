@@ -166,7 +166,7 @@ impl Changed {
 
 /// Returns the name of the crate of this program. Cargo may have added a hash to that of its file.
 fn crate_of_test() -> String {
-    let path = crate::guard::suspend(std::env::current_exe).unwrap_or_default();
+    let path = crate::guard::unguarded(std::env::current_exe).unwrap_or_default();
     let file = path.file_name().unwrap_or_default().to_string_lossy();
     let is_hash = |text: &str| text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     file.rsplit_once('-').filter(|(_, hash)| is_hash(hash)).map_or(&*file, |(name, _)| name).replace('-', "_")
@@ -180,7 +180,7 @@ fn is_constructed(variable: &Variable) -> bool {
 /// Returns whether a number is an address in memory that belongs to neither the program nor a library.
 fn is_heap(address: usize) -> bool {
     // SAFETY: both only look the address up, and write to local variables.
-    crate::guard::suspend(|| unsafe {
+    crate::guard::unguarded(|| unsafe {
         let page = address & !(libc::sysconf(libc::_SC_PAGESIZE) as usize - 1);
         let mut object = std::mem::zeroed();
         address >= 1 << 16

@@ -22,7 +22,7 @@ pub(super) fn install() {
     // Without the trap, which has said so, a system call tells the machine's time too.
     if crate::linux::interpose::trap::is_available() {
         // The functions of the vDSO read the counter themselves.
-        if let Err(why) = guard::suspend(|| vdso::redirect().and_then(|()| trap_counter())) {
+        if let Err(why) = guard::unguarded(|| vdso::redirect().and_then(|()| trap_counter())) {
             crate::linux::fork::notes::note_once(&format!(
                 "this host does not let a program {why}, so processes that bypass libc can read the machine's clock"
             ));
@@ -32,7 +32,7 @@ pub(super) fn install() {
 
 /// Gives the running process its arguments and its environment. It has only one thread yet.
 pub(crate) fn begin(name: &str, options: &Options) {
-    guard::suspend(|| {
+    guard::unguarded(|| {
         arguments::set(name, &options.arguments);
         for change in &options.environment {
             // SAFETY: threads take turns, and the environment is that of this process.
