@@ -89,7 +89,7 @@ fn a_run_continues_and_its_finding_does_too() {
     call(folder, &format!("shrink {finding} --budget 12 --jobs 1 -o min.json")).code(1);
     call(folder, "replay min.json").code(1).stdout("FAILED: c ended with exit code 9");
     fuzz_edited(folder, assertion).code(0);
-    call(folder, "replay min.json --tries 3 --jobs 1").code(0).stdout("not seen in 3 tries");
+    call(folder, "replay min.json --tries 3 --jobs 1").code(0).stdout("not seen in 3 runs");
 }
 
 fn a_history_has_an_id_for_each_symptom() {

@@ -81,7 +81,7 @@ fn a_fix_is_tried() {
         .code(0)
         .stderr("using the current")
         .stderr("data/code\n")
-        .stdout("not seen in 18 tries; it failed in 8 of 8 before");
+        .stdout("not seen in 18 runs; it failed in 8 of 8 before");
     call(folder, &format!("{replay} --inputs recorded")).code(1).stderr("data/code\n");
     call(folder, "replay s.toml:1 --inputs recorded").code(64).stderr("has no recorded inputs");
 

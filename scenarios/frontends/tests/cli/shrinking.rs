@@ -34,10 +34,10 @@ fn small() {
     let folder = tempfile::tempdir().unwrap();
     let report = shrunk(folder.path(), FAILS);
     assert!(report["before"].as_str().unwrap().contains("two extra servers"), "{report}");
-    assert_eq!(report["after"], "one crash, two clients, three steps", "{report}");
+    assert_eq!(report["after"], "one crash, two clients, three operations", "{report}");
     assert_eq!((&report["faults"], &report["finished"]), (&1.into(), &true.into()), "{report}");
     let said = call(folder.path(), "replay min.json").code(1).stdout("VIOLATED: the count never goes back");
-    assert!(said.out.contains("all it takes: one crash, two clients, three steps"), "{}", said.out);
+    assert!(said.out.contains("all it takes: one crash, two clients, three operations"), "{}", said.out);
     assert_eq!(said.err, "", "no warning about a difference");
 }
 
@@ -188,11 +188,11 @@ fn death() {
     let found = call(folder.path(), "fuzz rough/falls --from 0 --seeds 40 --json r.json").code(1);
     let replay = found.out.lines().find_map(|line| line.trim().strip_prefix("replay:  rough replay "));
     let report = shrunk(folder.path(), replay.expect("a replay command"));
-    assert_eq!(report["after"], "one crash, one step", "{report}");
+    assert_eq!(report["after"], "one crash, one operation", "{report}");
     call(folder.path(), "replay min.json")
         .code(1)
         .stdout("ABORT")
-        .stdout("all it takes: one crash, one step");
+        .stdout("all it takes: one crash, one operation");
     call(folder.path(), "explain --when min.json").code(64).stderr("it ended its process");
 }
 

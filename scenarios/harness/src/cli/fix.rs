@@ -159,7 +159,7 @@ impl Verification {
             };
         }
         match answer {
-            Answer::Undecided { needed: None, .. } => format!("{answer}; --tries N accepts N passing tries"),
+            Answer::Undecided { needed: None, .. } => format!("{answer}; --tries N accepts N passing runs"),
             Answer::Undecided { .. } => {
                 format!("{answer}; the others had no verdict or other failures, or --time was too short")
             }

@@ -119,7 +119,7 @@ impl Progress {
     /// Calls `work`, whose output appears above the bar.
     pub fn aside<T>(&self, work: impl FnOnce() -> T) -> T {
         match &self.bar {
-            Some(bar) => bar.unguarded(work),
+            Some(bar) => bar.suspend(work),
             None => work(),
         }
     }

@@ -202,7 +202,7 @@ impl Shrink {
                     "fewer may be enough: shrink the result again, or give more --time"
                 }
                 Minimal::Operations => {
-                    "no fault and no step can be removed; for the rest the budget was too small, try a larger --budget"
+                    "no fault and no operation can be removed; for the rest the budget was too small, try a larger --budget"
                 }
                 _ => "the budget was too small, try a larger --budget",
             };

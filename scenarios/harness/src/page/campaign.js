@@ -61,7 +61,7 @@ for (const part of data.open_parts) $('title').after(element('p', { class: 'unsu
 fill('failures', 'Failures', ...data.stories.flatMap(story => story.failures.map(failure => failureItem(story, failure))));
 fill('failures', 'Earlier failures', ...data.stories.flatMap(story => story.gone.map(failure => failureItem(story, failure, true))));
 fill('failures', 'Warnings', ...data.stories.flatMap(story => story.warnings.map(warning => element('p', {}, element('b', {}, story.name), ` ${warning}`))));
-fill('stories', 'Stories', table(['story', 'result', 'runs', 'tested something', 'failed', 'rate', 'undecided', 'inconclusive', 'recovered within'], data.stories.map(storyRow)));
+fill('stories', 'Stories', table(['story', 'result', 'runs', 'tested something', 'failed', 'rate', 'undecided', 'inconclusive', 'final checks within'], data.stories.map(storyRow)));
 fill('tested', 'What was tested', ...data.stories.filter(story => story.coverage.length).map(coverageItem));
 const events = data.stories.flatMap(eventRows);
 if (events.length) fill('events', 'Assertions and events', table(['story', 'event', 'times', 'per run'], events));

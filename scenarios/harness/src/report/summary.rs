@@ -208,7 +208,7 @@ fn extras(tally: &StoryTally) -> String {
     // A run that is undecided may not have recovered at all.
     if tally.slowest_convergence_ns > 0 && tally.undecided == 0 {
         let slowest = span(Duration::from_nanos(tally.slowest_convergence_ns));
-        extras.push_str(&format!("  recovered within {slowest}"));
+        extras.push_str(&format!("  final checks within {slowest}"));
     }
     extras
 }

@@ -91,9 +91,9 @@ pub(super) fn coverage_lines(tally: &StoryTally) -> String {
     let (runs, tested) = (tally.runs, &tally.tested);
     let starts = match tested.shared_starts.len() {
         0 => String::new(),
-        1 => ", all from one shared start".to_owned(),
-        Tested::MAX_STARTS => format!(", from at least {} distinct starts", Tested::MAX_STARTS),
-        count => format!(", from {count} distinct starts"),
+        1 => ", all from one boot snapshot".to_owned(),
+        Tested::MAX_STARTS => format!(", from at least {} boot snapshots", Tested::MAX_STARTS),
+        count => format!(", from {count} boot snapshots"),
     };
     let mut lines = format!("  {} of {runs} runs tested something{starts}\n", tally.tested_runs());
     // Omit the reasons if most runs tested nothing, because the campaign's warnings already list

@@ -160,5 +160,5 @@ pub(crate) fn verdict_line(outcome: &RunResult) -> String {
 
 /// Returns the lines about the random faults of a run.
 pub(crate) fn weather(outcome: &RunResult) -> String {
-    outcome.weather.iter().map(|line| format!("  weather: {line}\n")).collect()
+    outcome.weather.iter().map(|line| format!("  fault: {line}\n")).collect()
 }

@@ -59,7 +59,7 @@ impl Costs {
             Vec::from_iter(named.map(|(program, share)| format!("{share:.0}% {}", printable(program))));
         let saving = match self.branches {
             0 => String::new(),
-            runs => format!("; shared starts saved {:.1} s in {runs} of the runs", self.saved),
+            runs => format!("; boot snapshots saved {:.1} s in {runs} of the runs", self.saved),
         };
         (!named.is_empty()).then(|| format!("CPU time: {}{saving}", named.join(", ")))
     }

@@ -214,7 +214,7 @@ impl fmt::Display for Size {
             (self.extra_servers, "extra server"),
             (self.clients, "client"),
             (self.extra_clients, "extra client"),
-            (self.operations, "step"),
+            (self.operations, "operation"),
             (self.switches, "preemption"),
             (self.choices, "choice of the schedule"),
         ] {
@@ -223,7 +223,7 @@ impl fmt::Display for Size {
             }
         }
         match parts.as_slice() {
-            [] => f.write_str("no faults and no optional steps"),
+            [] => f.write_str("no faults and no optional operations"),
             parts => f.write_str(&parts.join(", ")),
         }
     }
@@ -274,10 +274,10 @@ mod tests {
         let size = Size::of(&run);
         assert_eq!(
             size.to_string(),
-            "two crashes, one lost message, one delayed message, one step, one choice of the schedule"
+            "two crashes, one lost message, one delayed message, one operation, one choice of the schedule"
         );
         assert_eq!((size.faults(), size.operations), (3, 1));
-        assert_eq!(Size::default().to_string(), "no faults and no optional steps");
+        assert_eq!(Size::default().to_string(), "no faults and no optional operations");
         let servers =
             Size::of(&[decision("story/servers", "happens", 1), decision("story/servers", "happens", 1)]);
         assert_eq!((servers.to_string().as_str(), servers.operations), ("two extra servers", 0));

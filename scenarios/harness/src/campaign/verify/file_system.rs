@@ -77,10 +77,10 @@ impl fmt::Display for OnExt4 {
         match self {
             OnExt4::Fails => f.write_str("the same failure occurs under the ext4 model"),
             OnExt4::NotSeen { passed } => {
-                write!(f, "the failure appears to need the posix model: {passed} tries passed under ext4")
+                write!(f, "the failure appears to need the posix model: {passed} runs passed under ext4")
             }
             OnExt4::Undecided { passed } => {
-                write!(f, "{passed} tries passed under ext4, too few to tell whether the failure needs posix")
+                write!(f, "{passed} runs passed under ext4, too few to tell whether the failure needs posix")
             }
         }
     }

@@ -89,28 +89,28 @@ impl Answer {
 impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Answer::StillFails { tries, .. } => write!(f, "still fails: try {tries} has the same failure"),
+            Answer::StillFails { tries, .. } => write!(f, "still fails: run {tries} has the same failure"),
             Answer::FailsDifferently { tries, .. } => {
-                write!(f, "undecided: none of {tries} tries has this failure, but there is another one")
+                write!(f, "undecided: none of {tries} runs has this failure, but there is another one")
             }
             Answer::NotSeen { passed, baseline: Baseline { tries: 0, .. }, coverage } => {
-                write!(f, "not seen in {passed} tries; its rate before is unknown\n  {coverage}")
+                write!(f, "not seen in {passed} runs; its rate before is unknown\n  {coverage}")
             }
             Answer::NotSeen { passed, baseline: Baseline { failed, tries, .. }, coverage } => {
-                write!(f, "not seen in {passed} tries; it failed in {failed} of {tries} before\n  {coverage}")
+                write!(f, "not seen in {passed} runs; it failed in {failed} of {tries} before\n  {coverage}")
             }
             Answer::Unchanged { passed } => {
                 write!(
                     f,
-                    "undecided: {passed} tries have passed, but the programs are those that had the failure"
+                    "undecided: {passed} runs have passed, but the programs are those that had the failure"
                 )
             }
             Answer::Undecided { passed, needed: Some(needed) } => {
-                write!(f, "undecided: only {passed} of the necessary {needed} tries have passed")
+                write!(f, "undecided: only {passed} of the necessary {needed} runs have passed")
             }
             Answer::Undecided { passed, needed: None } => write!(
                 f,
-                "undecided: {passed} tries have passed, but such tries are not known to fail on the original program"
+                "undecided: {passed} runs have passed, but such runs are not known to fail on the original program"
             ),
         }
     }
@@ -157,7 +157,7 @@ pub(crate) fn verify(
     let mut seen = Tries::default();
     search(finding, Recipe::nth, pool, goal.saturating_mul(MAX_WASTE), time, &mut |unit, outcome| {
         seen.add(finding, baseline, Recipe::is_plain(unit.tag), unit, outcome);
-        progress(format!("searching around the finding: {} of {goal} tries have passed", seen.passed));
+        progress(format!("searching around the finding: {} of {goal} runs have passed", seen.passed));
         let is_over =
             seen.same.is_some() || seen.passed >= goal || seen.other.is_some() && seen.count >= goal;
         if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
@@ -184,7 +184,7 @@ impl Answer {
         let mut seen = Tries { count: passed, coverage, ..Tries::default() };
         search(finding, Recipe::plain, pool, missing, time, &mut |unit, outcome| {
             seen.add(finding, &baseline, true, unit, outcome);
-            progress(format!("the tries have passed, and so have {} plain seeds", seen.coverage.plain_seeds));
+            progress(format!("the runs have passed, and so have {} plain seeds", seen.coverage.plain_seeds));
             if seen.same.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
         Ok(seen.failure_or(|coverage| Answer::NotSeen { passed, baseline, coverage }))

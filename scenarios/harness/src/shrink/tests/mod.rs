@@ -207,7 +207,7 @@ fn check(here: &mut LocalCandidates, shrunk: &Shrunk) -> Result<(), String> {
 fn the_result_has_the_same_failure_and_nothing_unnecessary() {
     let (mut here, shrunk) = shrink(Mistake::None);
     assert_eq!(check(&mut here, &shrunk), Ok(()));
-    assert_eq!(shrunk.after.to_string(), "one crash, two steps");
+    assert_eq!(shrunk.after.to_string(), "one crash, two operations");
     assert!(shrunk.minimal == Minimal::Everything && shrunk.runs < 60, "{} runs", shrunk.runs);
 }
 
@@ -227,7 +227,7 @@ fn a_run_with_a_redraw_is_reduced_as_far() {
     for salt in (0..).filter(fails).take(5) {
         let (mut here, shrunk) = shrink_from(Mistake::None, redrawn(salt));
         assert_eq!(check(&mut here, &shrunk), Ok(()));
-        assert_eq!(shrunk.after.to_string(), "one crash, two steps");
+        assert_eq!(shrunk.after.to_string(), "one crash, two operations");
         assert!(shrunk.finding.overrides.redraws.is_empty());
     }
 }
