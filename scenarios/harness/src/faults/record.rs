@@ -188,6 +188,11 @@ impl Applied {
         self.after.as_ref().is_some_and(|wait| wait.to.writes.is_some())
     }
 
+    /// Replaces its waits for acknowledged writes by their times.
+    pub(crate) fn forget_progress(&mut self) {
+        self.after.iter_mut().chain(&mut self.until).for_each(|wait| wait.from.writes = None);
+    }
+
     /// Replaces its waits for disk changes and messages, which a real cluster does not show, by their times.
     /// Returns whether the fault began at such an event.
     pub(crate) fn forget_hidden_events(&mut self) -> bool {

@@ -27,6 +27,9 @@ type Pass = fn(&mut Search<'_>) -> Done;
 /// These fix the faults of a strategy, so that removing one does not change the others.
 const STEPS: &[Pass] = &[|it| it.pin_scripts(), |it| it.cut_tail(), |it| it.delete_steps()];
 
+/// This lets later passes remove more operations. A costly run has no time for that, and recurs more often with its waits.
+const TIMES: &[Pass] = &[|it| it.detach_from_writes()];
+
 /// These remove the most with the fewest candidates: what follows the violation, faults, operations, and then the timing.
 const COARSE: &[Pass] = &[
     |it| it.cut_after_violation(),
@@ -62,8 +65,8 @@ pub(super) fn search(
 ) -> Result<Shrunk, CommandError> {
     let passes = match cost {
         Cost::High => [STEPS, COARSE].concat(),
-        Cost::HighAtFirst => [STEPS, COARSE, THOROUGH].concat(),
-        Cost::Low => [STEPS, THOROUGH].concat(),
+        Cost::HighAtFirst => [STEPS, TIMES, COARSE, THOROUGH].concat(),
+        Cost::Low => [STEPS, TIMES, THOROUGH].concat(),
     };
     let mut search = Search::new(candidates, progress)?;
     search.replace_redraws()?;

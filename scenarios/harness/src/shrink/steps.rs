@@ -5,6 +5,7 @@ use std::ops::Range;
 use super::search::{Done, Search, keep_only};
 use crate::campaign::{Recipe, Unit};
 use crate::faults::Applied;
+use crate::support::error::CommandError;
 use crate::support::fault_table::FaultName;
 use crate::support::streams::RandomStream;
 
@@ -57,7 +58,7 @@ impl Search<'_> {
         let recipe = Recipe::new(self.unit(), &self.decisions, Vec::new());
         let (mut attempt, mut seeds) = (0, 0);
         while attempt < SEEDS_PER_PART && self.outcome.steps.len() > 1 && !self.candidates.is_exhausted() {
-            let (subject, steps) = (self.unit(), &self.outcome.steps);
+            let (subject, steps) = (self.unit(), self.outcome.steps.clone());
             let parts = parts(steps.len(), attempt);
             let candidate = |nth: usize| {
                 let Range { start, end } = parts[nth];
@@ -65,18 +66,37 @@ impl Search<'_> {
                 let unit = if attempt == 0 { subject.clone() } else { recipe.with_other_seed(seeds + nth) };
                 unit.with_steps([&steps[..start], &steps[end..]].concat())
             };
-            attempt = match self.candidates.switch_to_first(parts.len(), &candidate)? {
-                Some(outcome) => {
-                    self.outcome = outcome;
-                    self.overrides.clone_from(&self.candidates.subject().overrides);
-                    0
-                }
-                None => attempt + 1,
-            };
+            attempt = if self.switch_to_first(parts.len(), &candidate)? { 0 } else { attempt + 1 };
             seeds += parts.len();
         }
         self.candidates.reserve(0);
         self.refresh()
+    }
+
+    /// Lets the faults of a walk wait for times instead of writes. Otherwise removing any write would move them.
+    pub(super) fn detach_from_writes(&mut self) -> Done {
+        if !self.is_walk() || self.candidates.is_exhausted() {
+            return Ok(());
+        }
+        let (subject, mut steps) = (self.unit(), self.outcome.steps.clone());
+        steps.iter_mut().for_each(Applied::forget_progress);
+        let recipe = Recipe::new(subject.clone(), &self.decisions, Vec::new());
+        let candidate = |nth| {
+            if nth == 0 { subject.clone() } else { recipe.with_other_seed(nth) }.with_steps(steps.clone())
+        };
+        if self.switch_to_first(SEEDS_PER_PART, &candidate)? { self.refresh() } else { Ok(()) }
+    }
+
+    /// Continues with the first of these runs that has the failure. Returns whether there is one.
+    fn switch_to_first(
+        &mut self,
+        count: usize,
+        candidate: &dyn Fn(usize) -> Unit,
+    ) -> Result<bool, CommandError> {
+        let Some(outcome) = self.candidates.switch_to_first(count, candidate)? else { return Ok(false) };
+        self.outcome = outcome;
+        self.overrides.clone_from(&self.candidates.subject().overrides);
+        Ok(true)
     }
 }
 

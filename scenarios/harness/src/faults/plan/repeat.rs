@@ -33,10 +33,12 @@ pub(crate) fn stretch(faults: &mut Vec<Applied>, Stretch { factor, per_mille }: 
     let lead = first.min(storm.saturating_sub(span).max(storm / 10)).mul_f64(1.0 - share * share / 5.0);
     let skipped = ((last - first) * factor).min(span.saturating_sub(storm)).mul_f64(share);
     for fault in faults.iter_mut() {
+        // A wait for progress would end as early as before.
+        if factor > 1 {
+            fault.forget_progress();
+        }
         let mut times = vec![&mut fault.at, &mut fault.end];
         for wait in fault.after.iter_mut().chain(&mut fault.until) {
-            // A wait for progress would end as early as before.
-            wait.from.writes.take_if(|_| factor > 1);
             times.extend([&mut wait.from.at, &mut wait.to.at]);
         }
         for time in times {
