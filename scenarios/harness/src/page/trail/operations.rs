@@ -183,7 +183,13 @@ fn outcome(run: &Run<'_, '_>, span: &Span, reply: Option<&Message>, is_write: bo
 
 /// Says how the sender of a reply relates to the latest known leader.
 fn role(run: &Run<'_, '_>, reply: &Message) -> &'static str {
-    let mut leaders = run.spans.iter().rev().filter(|it| it.is_leader && it.first < reply.sent);
+    // Numbered servers whose names differ otherwise, such as `a1` and `b1`, belong to groups with their own leaders.
+    let group = |node| {
+        let name = run.trace.called(node).to_string();
+        Some(name.strip_suffix(char::is_numeric)?.trim_end_matches(char::is_numeric).to_owned())
+    };
+    let leaders = run.spans.iter().rev().filter(|it| it.is_leader && it.first < reply.sent);
+    let mut leaders = leaders.filter(|it| group(it.node).zip(group(reply.from)).is_none_or(|(a, b)| a == b));
     let Some(latest) = leaders.next() else { return "" };
     if latest.node == reply.from && latest.last.is_none_or(|last| last > reply.sent) {
         ", the latest leader"
