@@ -1,5 +1,5 @@
-//! Tests the `stormglass` command in four builds: with no built-in systems (as the README installs
-//! it), only `kv`, the core systems, and all systems. `cargo xtask ci` runs all four.
+//! Tests the `stormglass` command in four builds: with no built-in systems,
+//! only `kv`, the core systems, and all systems. `cargo xtask ci` runs all four.
 
 use std::process::Command;
 
@@ -73,16 +73,24 @@ fn a_command_that_needs_one_system_names_its_feature() {
 fn the_demo_finds_its_bug() {
     let folder = tempfile::tempdir().unwrap();
     let mut demo = Command::new(env!("CARGO_BIN_EXE_stormglass"));
-    let output = demo.args(["demo", "--seeds", "3"]).current_dir(&folder).output().unwrap();
+    let output =
+        demo.args(["demo", "--seeds", "3"]).env_remove("CARGO").current_dir(&folder).output().unwrap();
     let printed = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success() && printed.contains("shrunk and replayed"), "{output:?}");
     assert_eq!(printed.contains("fuzz mapreduce/"), cfg!(feature = "mapreduce"));
     assert_eq!(printed.contains("fuzz shardkv/"), cfg!(feature = "shardkv"));
+    assert!(printed.contains("demo.jsonl  NOT LINEARIZABLE") && !printed.contains("runs. 0 "), "{printed}");
+    assert!(
+        printed.lines().count() <= 60 && printed.lines().all(|line| line.chars().count() <= 100),
+        "{printed}"
+    );
+    // A walk finds the bug, and its faults wait for writes until the shrinker detaches them.
+    assert!(printed.contains("one client, two operations") || !cfg!(feature = "raft"), "{printed}");
     let report = std::fs::read_to_string(folder.path().join("findings/demo.html")).unwrap();
     assert!(report.contains(if cfg!(feature = "raft") {
         "reads-without-quorum"
     } else {
-        "maybe-takes-lock"
+        "refuses-when-full"
     }));
 }
 

@@ -8,6 +8,7 @@ pub(crate) mod background;
 mod checksum_machine;
 pub(crate) mod cluster;
 mod costs;
+mod generic;
 pub(crate) mod lab;
 mod leaders;
 mod losses;
@@ -41,6 +42,7 @@ pub(crate) fn stories() -> Vec<Story> {
     stories.extend(losses::stories());
     stories.extend(scripted::stories());
     stories.extend(swarm::stories());
+    stories.push(generic::story());
     stories.extend(stormglass_labs::raft::stories::<lab::LabRaft>("raft"));
     stories
 }

@@ -51,7 +51,7 @@ fn plan(stage: &Stage, draw: Stream, design: Design) -> Plan {
 }
 
 fn weather(plan: &Plan) -> Weather {
-    Weather::lasting(millis(600), Duration::from_secs(3))
+    Weather::lasting(Duration::from_secs(1), Duration::from_secs(4))
         .links()
         .partitions()
         .crashes()
