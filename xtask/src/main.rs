@@ -17,6 +17,8 @@ mod packages;
 mod page;
 mod platforms;
 mod program;
+#[cfg(test)]
+mod readme_tests;
 mod real_bugs;
 mod search;
 mod servers;

@@ -110,7 +110,15 @@ fn sentinel_loses_writes() {
         return println!("SKIPPED: Debian's redis-server and python3 are not installed");
     }
     let Some(folder) = story("", "") else { return };
-    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/examples/servers/sentinel.toml");
-    let mut fuzz = command(folder.path(), "fuzz --from 1 --seeds 20 --fail-fast -j1");
-    finish(fuzz.arg(example).env("PATH", "/usr/bin")).code(1).stdout("NOT LINEARIZABLE").stdout(" lost");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    symlink(root.join("docs"), folder.path().join("docs")).unwrap();
+    let readme = fs::read_to_string(root.join("README.md")).unwrap();
+    let [line] = Vec::from_iter(readme.lines().filter_map(|line| line.strip_prefix("stormglass ")))[..]
+    else {
+        panic!("the README has one command without its output")
+    };
+    finish(command(folder.path(), line).env("PATH", "/usr/bin"))
+        .code(1)
+        .stdout("NOT LINEARIZABLE")
+        .stdout(" lost");
 }
