@@ -82,6 +82,8 @@ struct Application {
     host: String,
     port: Option<u16>,
     mocks: Vec<String>,
+    /// Whether a node has `commands`.
+    has_actions: bool,
     /// The shell command that builds the application.
     build: Option<String>,
 }
@@ -154,6 +156,7 @@ impl Application {
             let run = toml_list([&without_wrapper(starter.interpreter), starter.file, role]);
             format!("[[client]]\nname = \"{name}\"\nrun = {run}")
         };
+        let actions = if self.has_actions { r#", "commands""# } else { "" };
         format!(
             r#"application = {}  # Your own servers. Most seeds strike only what they depend on.
 deadline = "5m"  # The audit waits four minutes of virtual time for missing work.
@@ -169,7 +172,8 @@ phase = "final"
 stdin-from = "{}"  # It reads the ids that the workload has printed.
 
 [faults]
-kinds = ["links", "partitions", "crashes", "power-losses", "pauses", "resets", "slow-nodes"]
+kinds = ["links", "partitions", "crashes", "power-losses", "pauses", "resets", "slow-nodes"{actions}]
+max-down = {}  # Outages may overlap. Use 1 if replicas keep their data only in memory.
 storm = "20s"  # Virtual time with faults. Some seeds have one longer outage instead.
 recovery = "5s"  # The time before the audit. Raise it if work may be late after a fault.
 exempt = {}  # List the mocks of external services, which must not lose their state.
@@ -179,6 +183,7 @@ exempt = {}  # List the mocks of external services, which must not lose their st
             client("workload"),
             client("audit"),
             name("workload"),
+            self.names.len(),
             toml_list(&self.mocks)
         )
     }

@@ -125,6 +125,7 @@ fn application(folder: &Path, words: &[String], port: Option<u16>, build: Option
         own: vec![NAME.to_owned()],
         port,
         mocks: Vec::new(),
+        has_actions: false,
         build: build.map(str::to_owned),
     }
 }
