@@ -35,7 +35,7 @@ impl Step {
     }
 
     /// Runs the step without announcing it, and returns its standard output.
-    pub(super) fn output(&self) -> Result<String, String> {
+    pub(crate) fn output(&self) -> Result<String, String> {
         let output = self.command().stderr(Stdio::inherit()).output();
         let output = output.map_err(|error| format!("cargo does not start: {error}"))?;
         succeeded(Ok(output.status)).map(|()| String::from_utf8_lossy(&output.stdout).into_owned())

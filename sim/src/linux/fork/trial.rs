@@ -74,10 +74,8 @@ impl Snapshot {
     fn of(variable: &Variable, block: usize) -> Snapshot {
         let address = (block + variable.memory.start) as *const MaybeUninit<u8>;
         // SAFETY: the symbol lies within this thread's block, and its bytes are copied at once.
-        Snapshot {
-            address,
-            bytes: unsafe { std::slice::from_raw_parts(address, variable.memory.len()) }.to_vec(),
-        }
+        let bytes = unsafe { std::slice::from_raw_parts(address, variable.memory.len()) }.to_vec();
+        Snapshot { address, bytes }
     }
 
     fn is_outdated(&self) -> bool {
