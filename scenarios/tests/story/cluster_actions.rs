@@ -82,6 +82,28 @@ async fn an_action_may_be_slow(stage: Stage) {
     run_list(cluster, List::default(), |_| true).await;
 }
 
+#[story(edition = 2, seeds = 4, from = 1, native = true)]
+async fn a_cancelled_action_may_block_writes_until_it_is_repeated(stage: Stage) {
+    let (list, is_frozen) = (List::default(), Rc::new(Cell::new(false)));
+    let freezes = is_frozen.clone();
+    let cluster = idle_servers(&stage).action("move", async move |_| {
+        freezes.set(true);
+        sleep(5 * SECOND).await;
+        freezes.set(false);
+        Ok(())
+    });
+    let call = async move |_, op| {
+        match op {
+            ListOp::Append { .. } if is_frozen.get() => return Err(OpError::Unknown),
+            ListOp::Append { element } => list.borrow_mut().push(element),
+            ListOp::Read => {}
+        }
+        Ok(list.borrow().clone())
+    };
+    cluster.run(Workload::list(), call).await;
+    assert!(stage.world().now() < 60 * SECOND, "the test has waited for a write first");
+}
+
 /// A request for a change may be lost, or arrive late.
 #[story(edition = 2, seeds = 30, from = 1, native = true, catches = ["counts-removed", "newcomer-is-mute"])]
 async fn members(stage: Stage) {

@@ -157,7 +157,7 @@ pub struct Process {
     pub(crate) expectation: Expectation,
     pub(crate) node: Option<NodeId>,
     pub(crate) starts: Vec<Start>,
-    is_optional: bool,
+    pub(super) is_optional: bool,
 }
 
 impl Process {

@@ -132,11 +132,14 @@ impl Phases {
         if front_end.has_final_phase() {
             self.storm(cast, front_end).await;
             front_end.end_storm().await;
-            if let Some(driver) = &cast.driver {
-                self.wait_for_write(cast).await;
-                driver.pause();
-            }
-            self.finish_actions(cast).await;
+            let end_operations = async {
+                if let Some(driver) = &cast.driver {
+                    self.wait_for_write(cast).await;
+                    driver.pause();
+                }
+            };
+            // Writes may fail until an action that was cancelled has been repeated.
+            futures::future::join(end_operations, self.finish_actions(cast)).await;
             let others = Vec::from_iter(cast.clients.iter().filter(|it| it.work == Work::Own).cloned());
             self.clients_finish(&others).await;
             let Some(has_read) = self.read_back(cast, front_end).await else {

@@ -84,17 +84,21 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
                 storm.progress.stalled_for += INTERVAL;
             });
         } else {
-            let names = Vec::from_iter(group.iter().map(|node| world.name(*node))).join(", ");
             let waiting = Vec::from_iter(running.iter().map(|client| client.name.clone()));
-            let witness = format!(
-                "no write was acknowledged for {}, although {names} have been up and connected since {}{}",
-                span(limit),
-                span(since),
-                (phases.last_lines)(&waiting)
-            );
-            return stage.stall_now("a connected majority acknowledges a write", witness, &waiting);
+            return report(&phases, &group, &waiting, limit, since);
         }
     }
+}
+
+fn report(phases: &Phases, majority: &[NodeId], waiting: &[String], limit: Duration, since: Duration) {
+    let names = Vec::from_iter(majority.iter().map(|node| phases.world.name(*node))).join(", ");
+    let witness = format!(
+        "no write was acknowledged for {}, although {names} have been up and connected since {}{}",
+        span(limit),
+        span(since),
+        (phases.last_lines)(waiting)
+    );
+    phases.stage.stall_now("a connected majority acknowledges a write", witness, waiting);
 }
 
 /// Returns working servers that all reach each other, and are a majority of each group of replicas.
