@@ -107,15 +107,9 @@ fn operate(stage: &Stage, cluster: Cluster, focus: Focus, count: u64) -> Cluster
         Focus::Progress => cluster.converges(applied).progress(Duration::from_secs(4)),
         Focus::Membership => cluster.converges(applied).membership(Membership::default().keep_data(), change),
         Focus::Reconfiguration => cluster
-            .action("transfer", async move |server| {
-                order(server, Order::Transfer(Some(1 + draw.below(count)))).await
-            })
-            .action("replace", async move |server| {
-                order(server, Order::Replace((1..=count).filter(|_| draw.below(3) > 0).collect())).await
-            })
-            .action("change one", async move |server| change_any(server, draw, count).await)
-            .action("change another", async move |server| change_any(server, draw, count).await)
-            .max_actions(4)
+            .action("first operator", async move |_| order_any(draw, count).await)
+            .action("second operator", async move |_| order_any(draw, count).await)
+            .max_actions(2)
             .partial_outages(PartialOutages::Warn),
     }
 }
@@ -141,8 +135,20 @@ fn next_role(status: &raft::server::Status, member: u64) -> Order {
     }
 }
 
-async fn change_any(server: u64, draw: Stream, count: u64) -> Result<(), OpError> {
-    order(server, next_role(&status(server).await?, 1 + draw.below(count))).await
+/// Gives a few random orders to servers that believe they lead.
+async fn order_any(draw: Stream, count: u64) -> Result<(), OpError> {
+    let (any, mut result) = (|| 1 + draw.below(count), Err(OpError::Unknown));
+    for _ in 0..2 * count {
+        let server = any();
+        let Some(leader) = status(server).await.ok().filter(|status| status.leads) else { continue };
+        let next = match draw.below(5) {
+            0 => Order::Transfer(Some(any())),
+            1 => Order::Replace((0..count).map(|_| any()).collect()),
+            _ => next_role(&leader, any()),
+        };
+        result = order(server, next).await.or(result);
+    }
+    result
 }
 
 async fn change(server: u64, change: Change) -> Result<(), OpError> {

@@ -1,5 +1,6 @@
 //! What the generic cluster tests of the stores on Raft share: their settings, faults and workloads.
 
+mod versions;
 mod workloads;
 
 use std::time::Duration;
@@ -17,15 +18,15 @@ pub use self::workloads::{Clerk, run};
 /// The faults of a run besides partitions, crashes and power losses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Faults {
-    /// None.
+    /// None. Disks and snapshot transfers are also fast, so that a server catches up soon, even under load.
     Plain,
     /// Lost, late and copied messages.
     Links,
-    /// Pauses, slow nodes and crash points.
+    /// Pauses, slow nodes, stalled disks and crash points.
     Timing,
     /// Pauses and drifting clocks.
     Clocks,
-    /// Disk errors and crash points.
+    /// Disk errors and stalled disks.
     Disks,
 }
 
@@ -54,8 +55,9 @@ impl Settings {
         let protocol = protocol::Config {
             batch_entries: stage.setting("batch", [64, 3, 1]),
             pipeline: stage.setting("pipeline", [4, 1]),
-            chunk: stage.setting("chunk", [4096, 512, 96]),
+            chunk: if faults == Faults::Plain { 4096 } else { stage.setting("chunk", [4096, 512, 96]) },
             election: Duration::from_millis(300)..=millis(stage, "longest election timeout", [600, 360]),
+            heartbeat: Duration::from_millis(100),
             drift_ppm: if faults == Faults::Clocks { 210_000 } else { 1000 },
             bugs: kit::planted_bugs(stage),
             ..crate::with_small_limits(1)
@@ -98,11 +100,12 @@ impl Settings {
         let weather = match self.faults {
             Faults::Plain => plain,
             Faults::Links => plain.links().pauses(),
-            Faults::Timing => plain.pauses().crash_points().with(Kind::SlowNodes),
+            Faults::Timing => plain.pauses().crash_points().with(Kind::SlowNodes).with(Kind::Stalls),
             Faults::Clocks => plain.pauses().running_clocks(),
-            Faults::Disks => plain.disks().crash_points(),
+            Faults::Disks => plain.disks().with(Kind::SyncErrors).with(Kind::Stalls),
         };
-        let sync = millis(stage, "longest sync", [2, 2, 40]);
+        let sync =
+            millis(stage, "longest sync", if self.faults == Faults::Plain { [2; 3] } else { [2, 2, 40] });
         for node in stage.world().all_nodes() {
             stage.world().disk(node, |disk| disk.configure(|it| it.sync = Latency::Uniform(sync / 20, sync)));
         }

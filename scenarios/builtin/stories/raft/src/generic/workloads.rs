@@ -1,15 +1,12 @@
 //! The workloads of the generic cluster tests.
 
-use std::cell::RefCell;
-use std::collections::BTreeMap;
-use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_harness::Stage;
-use stormglass_harness::checker::models::versioned_kv::{Input, Output, VersionedKv};
+use stormglass_harness::checker::models::versioned_kv::{Input, Output};
 use stormglass_harness::cluster::{Cluster, Feature, ListOp, OpError, StoreOp, StoreReply, Workload};
 
-use super::{Faults, Settings};
+use super::{Faults, Settings, versions};
 
 /// The client of a store.
 pub trait Clerk: 'static {
@@ -40,8 +37,8 @@ pub async fn run<C: Clerk>(
     let timeout = stage.setting("client timeout", [None, None, Some(Duration::from_millis(700))]);
     let (cluster, connect) =
         (settings.surround(stage, cluster).keep_sessions(), async move |first| Ok(open(first, timeout)));
-    // A copy of a request may still be executed after the stores have refused it.
-    let has_copies = settings.faults == Faults::Links;
+    // A copy of a request may still be executed after its client has given up on a refusal.
+    let has_copies = settings.faults == Faults::Links && timeout.is_some();
     let call = async move |clerk: &mut C, op| match clerk.call(op).await {
         Err(OpError::Refused) if has_copies => Err(OpError::Unknown),
         result => result,
@@ -54,7 +51,7 @@ pub async fn run<C: Clerk>(
             let call = async move |clerk: &mut C, op| Ok(elements(call(clerk, on_text(op)).await?));
             cluster.run_with(Workload::list(), connect, call).await;
         }
-        Operations::Versions => with_versions(cluster, connect).await,
+        Operations::Versions => versions::run(cluster, connect).await,
     }
 }
 
@@ -68,33 +65,4 @@ fn on_text(op: ListOp) -> StoreOp {
 fn elements(reply: StoreReply) -> Vec<u64> {
     let StoreReply::Value(Some(text)) = reply else { return Vec::new() };
     text.split_whitespace().map(|word| word.parse().expect("only numbers are appended")).collect()
-}
-
-/// Runs puts that expect the version that a client has last seen.
-async fn with_versions<C: Clerk>(
-    cluster: Cluster,
-    connect: impl AsyncFn(u64) -> Result<C, OpError> + 'static,
-) {
-    let seen = Rc::<RefCell<BTreeMap<_, u64>>>::default();
-    let latest = seen.clone();
-    let workload = Workload::new(VersionedKv, move |draw| {
-        let key = format!("k{}", draw.below(3)).into();
-        if draw.is_read() {
-            return Input::Get { key };
-        }
-        let version = latest.borrow().get(&key).copied().unwrap_or(0);
-        Input::Put { key, value: draw.unique().to_string().into(), version }
-    });
-    let call = async move |clerk: &mut C, op: Input| {
-        let output = clerk.call_versioned(op.clone()).await?;
-        match (op, &output) {
-            (Input::Get { key }, Output::Value { version, .. }) => {
-                _ = seen.borrow_mut().insert(key, *version)
-            }
-            (Input::Put { key, version, .. }, Output::Ok) => _ = seen.borrow_mut().insert(key, version + 1),
-            _ => {}
-        }
-        Ok(output)
-    };
-    cluster.run_with(workload, connect, call).await;
 }

@@ -2,11 +2,10 @@
 //! operators see: no observer checks the servers' states.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use stormglass_base::retry::Retry;
 use stormglass_harness::checker::models::versioned_kv::{Input, Output};
-use stormglass_harness::cluster::{Cluster, Feature, OpError, StoreOp, StoreReply};
+use stormglass_harness::cluster::{Cluster, Feature, OpError, PartialOutages, StoreOp, StoreReply};
 use stormglass_harness::{Stage, Story};
 use stormglass_kit as kit;
 use stormglass_raft as raft;
@@ -41,9 +40,8 @@ fn controllers() -> Vec<String> {
 }
 
 async fn generic(stage: Stage) {
-    let mut settings =
+    let settings =
         Settings::draw(&stage, stage.setting("faults", [Faults::Links, Faults::Links, Faults::Timing]));
-    settings.protocol.heartbeat = Duration::from_millis(100);
     let (bugs, shards) = (kit::planted_bugs::<Bug>(&stage), stage.setting("shards", [2, 4, 10]));
     let (clerks, part) =
         (stage.setting("clerks per shard", [32, 2, 1]), stage.setting("bytes per part", [4096, 48]));
@@ -61,6 +59,10 @@ async fn generic(stage: Stage) {
             let server = settings.apply(group.server(settings.protocol(id), peers(&name(gid), size)));
             run(group, raft::server::Config { snapshots: settings.snapshots(), ..server })
         });
+    }
+    if clerks < 3 {
+        // Three clients that take turns push each other out of the table, so all their writes have unknown outcomes.
+        cluster = cluster.partial_outages(PartialOutages::Warn);
     }
     let open = move |_, patience| {
         let config =
