@@ -90,7 +90,7 @@ pub(crate) use remains::{Owner, as_owner, dropped, end_world, is_guarded};
 use role::{Restored, ThreadRole};
 pub use role::{enter, inside, is_inside, leave, suspend, unguarded};
 #[doc(hidden)]
-pub use trial::run_trial;
+pub use trial::as_trial;
 pub(crate) use watcher::{as_watcher, running_watcher};
 pub(crate) use {remains::join_guarded_world, role::Carrier};
 

@@ -74,14 +74,9 @@ pub(crate) mod progress {
 
 /// On this platform tasks never have threads, so no trial is abandoned.
 pub(crate) mod trial {
-    use crate::{Outcome, Sim, World};
-
-    /// Runs the test.
-    pub fn run_trial<F: Future<Output = ()> + 'static>(
-        sim: &mut Sim,
-        test: impl FnOnce(World) -> F,
-    ) -> Outcome<()> {
-        sim.run(test)
+    /// Calls `run` with a check that does nothing.
+    pub fn as_trial<R>(run: impl FnOnce(Box<dyn Fn()>) -> R) -> R {
+        run(Box::new(|| ()))
     }
 
     pub(crate) fn abandon() {}

@@ -7,7 +7,19 @@ use std::time::Duration;
 use futures::future::LocalBoxFuture;
 use stormglass_sim::NodeId;
 
-use crate::outcome::ActionCounts;
+/// How often an action has run, by its outcomes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
+pub struct ActionCounts {
+    /// The times that it succeeded.
+    pub ok: u64,
+    /// The times that it reported an error.
+    pub failed: u64,
+    /// The times that it timed out, or that its end was not seen.
+    pub unknown: u64,
+    /// The times that a fault began while it ran, whatever its outcome.
+    pub struck: u64,
+}
 
 /// The timeout of the first attempt. A longer one would let an attempt that a fault has cut off use up the storm.
 const FIRST_TIMEOUT: Duration = Duration::from_secs(3);

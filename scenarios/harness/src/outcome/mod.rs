@@ -34,7 +34,9 @@ pub use profile::{COMMAND_SUFFIX, Profile, names_story_file};
 pub use result::RunResult;
 pub(crate) use rules::{FINDING_FORMAT, Rules};
 pub use symptoms::{FailedTest, Identified, Origin, Symptoms, TestReport};
-pub use tested::{ActionCounts, Operations, Tested};
+pub use tested::{Operations, Tested};
+
+pub use crate::faults::actions::ActionCounts;
 
 /// The name of the check that finds a run to have tested nothing.
 pub const UNTESTED: &str = ViolationKind::Untested.name();

@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::activity::{Activity, Phase};
 use stormglass_sim::fs::FileSystem;
 
+use crate::faults::actions::ActionCounts;
+
 /// What a run or a campaign has tested: the key `tested` of its JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -80,20 +82,6 @@ pub struct Operations {
     pub failed: u64,
     /// Those that were called and never ended.
     pub unknown: u64,
-}
-
-/// How often an action has run, by its outcomes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct ActionCounts {
-    /// The times that it succeeded.
-    pub ok: u64,
-    /// The times that it reported an error.
-    pub failed: u64,
-    /// The times that it timed out, or that its end was not seen.
-    pub unknown: u64,
-    /// The times that a fault began while it ran, whatever its outcome.
-    pub struck: u64,
 }
 
 impl Tested {

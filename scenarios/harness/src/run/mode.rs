@@ -49,7 +49,17 @@ impl ExecutionMode {
     {
         let _entered = match self {
             ExecutionMode::Threads => return sim.run(|world| process::on_threads(test(world))),
-            ExecutionMode::Trial => return guard::run_trial(sim, test),
+            ExecutionMode::Trial => {
+                return guard::as_trial(|check| {
+                    sim.run(|world| {
+                        world.watch("tasks can share a thread", move || {
+                            check();
+                            Ok(())
+                        });
+                        test(world)
+                    })
+                });
+            }
             ExecutionMode::Probe { runtime, .. } => runtime.as_ref().map(Handle::enter),
             ExecutionMode::Tasks => None,
         };

@@ -11,7 +11,6 @@ use super::executable::{self, Variable};
 use super::progress;
 use crate::guard::unguarded;
 use crate::linux::syscall::{Call, OVERCOMMIT};
-use crate::{Outcome, Sim, World};
 
 /// The crates whose thread-local variables tasks may share, because they hold only caches, counters and generators, or
 /// are restored before a step ends.
@@ -34,10 +33,8 @@ thread_local! {
 }
 
 /// Runs a world in this fork as a trial. If its tasks need threads, the fork ends with [`EXIT`](crate::guard::EXIT).
-pub fn run_trial<F: Future<Output = ()> + 'static>(
-    sim: &mut Sim,
-    test: impl FnOnce(World) -> F,
-) -> Outcome<()> {
+/// `run` gets a check, which it must call after every step.
+pub fn as_trial<R>(run: impl FnOnce(Box<dyn Fn()>) -> R) -> R {
     IS_TRIAL.set(true);
     let block = executable::thread_local_block();
     // Without symbols, the use of a thread-local variable would go unnoticed.
@@ -50,14 +47,7 @@ pub fn run_trial<F: Future<Output = ()> + 'static>(
     let snapshots = Vec::from_iter(private.map(|variable| Snapshot::of(variable, block)));
     let check =
         move || abandon_if(|| metrics.num_alive_tasks() > 0 || snapshots.iter().any(Snapshot::is_outdated));
-    let outcome = sim.run(|world| {
-        let check = check.clone();
-        world.watch("tasks can share a thread", move || {
-            check();
-            Ok(())
-        });
-        test(world)
-    });
+    let outcome = run(Box::new(check.clone()));
     check();
     IS_TRIAL.set(false);
     outcome
