@@ -21,6 +21,7 @@ use stormglass_raft as raft;
 use stormglass_raft::admin::{Inspect, Obeyed, Order};
 use stormglass_sim::chance::Stream;
 use stormglass_sim::net::rpc;
+use stormglass_sim::time::sleep;
 use stormglass_stories_raft::generic::{self, Faults, Settings};
 
 /// The timeout of an operator's request.
@@ -57,14 +58,14 @@ async fn generic(stage: Stage) {
             Convergence,
             Convergence,
             Progress,
-            Progress,
             Membership,
+            Reconfiguration,
             Reconfiguration,
             Reconfiguration,
         ],
     );
-    let (count, bugs) = (stage.setting("servers", [3, 3, 4, 5]), kit::planted_bugs::<Bug>(&stage));
-    let (settings, sessions) = (settings(&stage, focus), stage.setting("sessions", [64, 8, 3]));
+    let (count, bugs) = (stage.setting("servers", [3, 3, 3, 4, 5]), kit::planted_bugs::<Bug>(&stage));
+    let (settings, sessions) = (settings(&stage, focus), stage.setting("sessions", [64, 6, 3]));
     let of_servers = settings.clone();
     let cluster = stage.cluster().nodes("s", count, move |id| {
         let peers = BTreeMap::from_iter((1..=count).map(|id| (id, address(id))));
@@ -93,8 +94,10 @@ fn settings(stage: &Stage, focus: Focus) -> Settings {
     if matches!(focus, Focus::Progress | Focus::Membership) {
         return Settings::draw(stage, Plain);
     }
-    let mut settings =
-        Settings::draw(stage, stage.setting("faults", [Links, Links, Links, Timing, Timing, Clocks, Disks]));
+    let mut settings = Settings::draw(
+        stage,
+        stage.setting("faults", [Links, Links, Distance, Distance, Timing, Clocks, Disks]),
+    );
     settings.protocol.pre_vote = stage.setting("pre-vote", [true, false]);
     settings.protocol.check_quorum = stage.setting("check quorum", [true, false]);
     settings
@@ -138,8 +141,9 @@ fn next_role(status: &raft::server::Status, member: u64) -> Order {
 /// Gives a few random orders to servers that believe they lead.
 async fn order_any(draw: Stream, count: u64) -> Result<(), OpError> {
     let (any, mut result) = (|| 1 + draw.below(count), Err(OpError::Unknown));
-    for _ in 0..2 * count {
+    for _ in 0..4 * count {
         let server = any();
+        sleep(TIMEOUT / 4).await;
         let Some(leader) = status(server).await.ok().filter(|status| status.leads) else { continue };
         let next = match draw.below(5) {
             0 => Order::Transfer(Some(any())),

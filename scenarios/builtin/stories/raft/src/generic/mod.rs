@@ -11,7 +11,10 @@ use stormglass_harness::{Stage, Weather};
 use stormglass_kit as kit;
 use stormglass_raft::server::SnapshotPolicy;
 use stormglass_raft::{protocol, server};
-use stormglass_sim::net::Latency;
+use stormglass_sim::chance::Ratio;
+use stormglass_sim::net::{Latency, LinkConfig};
+use stormglass_sim::time::sleep;
+use stormglass_sim::{NodeId, World, task};
 
 pub use self::workloads::{Clerk, run};
 
@@ -28,6 +31,8 @@ pub enum Faults {
     Clocks,
     /// Disk errors and stalled disks.
     Disks,
+    /// Pauses. The servers are far apart, so that some replies outlast an election.
+    Distance,
 }
 
 /// The settings of Raft in one run.
@@ -67,7 +72,7 @@ impl Settings {
             faults,
             snapshots: stage.setting("entries per snapshot", [None, Some(40), Some(10), Some(3)]),
             segment: stage.setting("log segment", [8192, 512]),
-            peer_timeout: millis(stage, "peer timeout", [300, 1000, 4000]),
+            peer_timeout: millis(stage, "peer timeout", [1000, 4000]),
             apply_pause: millis(stage, "apply pause", [0, 0, 0, 15]),
             queue: stage.setting("queue", [1024, 1024, 1024, 6]),
         }
@@ -103,13 +108,34 @@ impl Settings {
             Faults::Timing => plain.pauses().crash_points().with(Kind::SlowNodes).with(Kind::Stalls),
             Faults::Clocks => plain.pauses().running_clocks(),
             Faults::Disks => plain.disks().with(Kind::SyncErrors).with(Kind::Stalls),
+            Faults::Distance => plain.pauses(),
         };
+        if self.faults == Faults::Distance {
+            move_apart(stage.world());
+        }
         let sync =
-            millis(stage, "longest sync", if self.faults == Faults::Plain { [2; 3] } else { [2, 2, 40] });
-        for node in stage.world().all_nodes() {
+            millis(stage, "longest sync", if self.faults == Faults::Plain { [2; 3] } else { [2, 40, 120] });
+        // The other disks stay fast, so that a follower may sync before its leader.
+        for node in stage.world().all_nodes().skip(1).step_by(2) {
             stage.world().disk(node, |disk| disk.configure(|it| it.sync = Latency::Uniform(sync / 20, sync)));
         }
         let weather = weather.max_down(stage.setting("max down", [1, 9, 9]));
-        cluster.weather(weather).pause(millis(stage, "pause", [200, 200, 60]))
+        cluster.weather(weather).pause(millis(stage, "pause", [200, 80]))
     }
+}
+
+/// Slows the links between the existing nodes for the length of a storm.
+fn move_apart(world: World) {
+    let nodes = Vec::from_iter(world.all_nodes().filter(|node| *node != NodeId::WORLD));
+    let set = move |link: LinkConfig| {
+        nodes.iter().for_each(|from| nodes.iter().for_each(|to| world.link(*from, *to, link.clone())))
+    };
+    let [near, far, late, latest] = [2, 60, 200, 1200].map(Duration::from_millis);
+    let latency =
+        Latency::TwoHumped { fast: (near, far), slow: (late, latest), slow_share: Ratio::percent(25) };
+    set(LinkConfig { latency, ..LinkConfig::default() });
+    drop(task::spawn(async move {
+        sleep(DEFAULT_STORM).await;
+        set(LinkConfig::default());
+    }));
 }

@@ -40,12 +40,14 @@ fn controllers() -> Vec<String> {
 }
 
 async fn generic(stage: Stage) {
-    let settings =
-        Settings::draw(&stage, stage.setting("faults", [Faults::Links, Faults::Links, Faults::Timing]));
-    let (bugs, shards) = (kit::planted_bugs::<Bug>(&stage), stage.setting("shards", [2, 4, 10]));
+    let settings = Settings::draw(
+        &stage,
+        stage.setting("faults", [Faults::Links, Faults::Links, Faults::Links, Faults::Timing]),
+    );
+    let (bugs, shards) = (kit::planted_bugs::<Bug>(&stage), stage.setting("shards", [2, 3, 6]));
     let (clerks, part) =
-        (stage.setting("clerks per shard", [32, 2, 1]), stage.setting("bytes per part", [4096, 48]));
-    let (size, of_servers) = (stage.setting("servers per group", [1, 1, 3]), settings.clone());
+        (stage.setting("clerks per shard", [32, 32, 2, 1]), stage.setting("bytes per part", [4096, 48]));
+    let (size, of_servers) = (stage.setting("servers per group", [1, 1, 1, 1, 3]), settings.clone());
     let mut cluster = stage.cluster().nodes("m", CONTROLLERS, move |id| {
         let controller = ControllerConfig { bugs, ..ControllerConfig::new(shards) };
         let server = of_servers.apply(controller.server(of_servers.protocol(id), peers("m", CONTROLLERS)));
