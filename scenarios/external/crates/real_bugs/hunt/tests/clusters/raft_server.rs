@@ -106,8 +106,8 @@ impl Replica {
                 self.advance()?;
             }
             tokio::select! {
-                _ = tick.tick() => _ = self.node.tick(),
-                Ok(length) = inbox.recv(&mut buffer) => _ = self.node.step(Message::parse_from_bytes(&buffer[..length])?),
+                _ = tick.tick() => { self.node.tick(); }
+                Ok(length) = inbox.recv(&mut buffer) => drop(self.node.step(Message::parse_from_bytes(&buffer[..length])?)),
                 Some(call) = queue.recv() => self.propose(call)?,
             }
         }
