@@ -29,9 +29,9 @@ fn run(folder: &Path, arguments: &[&str], code: i32) -> String {
 fn a_failure_is_shrunk_reported_and_replayed() {
     let folder = tempfile::tempdir().unwrap();
     let first = run(folder.path(), &["--ignored"], 101);
-    for text in ["an unlucky step", "one step", "report:  file://", "kept:"] {
+    for text in ["an unlucky step", "one operation", "report:  file://", "kept:"] {
         assert!(first.contains(text), "{first}");
     }
     let second = run(folder.path(), &["--ignored"], 101);
-    assert!(second.contains("one step") && !second.contains("kept:"), "{second}");
+    assert!(second.contains("one operation") && !second.contains("kept:"), "{second}");
 }

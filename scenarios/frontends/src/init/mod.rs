@@ -84,6 +84,8 @@ struct Application {
     mocks: Vec<String>,
     /// Whether a node has `commands`.
     has_actions: bool,
+    /// Whether nodes may depend on each other for their data, and so must not be down together.
+    may_have_replicas: bool,
     /// The shell command that builds the application.
     build: Option<String>,
 }
@@ -173,7 +175,7 @@ stdin-from = "{}"  # It reads the ids that the workload has printed.
 
 [faults]
 kinds = ["links", "partitions", "crashes", "power-losses", "pauses", "resets", "slow-nodes"{actions}]
-max-down = {}  # Outages may overlap. Use 1 if replicas keep their data only in memory.
+max-down = {}  # Nodes that may be down at once. Allow all, unless replicas keep data only in memory.
 storm = "20s"  # Virtual time with faults. Some seeds have one longer outage instead.
 recovery = "5s"  # The time before the audit. Raise it if work may be late after a fault.
 exempt = {}  # List the mocks of external services, which must not lose their state.
@@ -183,7 +185,7 @@ exempt = {}  # List the mocks of external services, which must not lose their st
             client("workload"),
             client("audit"),
             name("workload"),
-            self.names.len(),
+            if self.may_have_replicas { 1 } else { self.names.len() },
             toml_list(&self.mocks)
         )
     }

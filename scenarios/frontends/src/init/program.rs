@@ -126,6 +126,7 @@ fn application(folder: &Path, words: &[String], port: Option<u16>, build: Option
         port,
         mocks: Vec::new(),
         has_actions: false,
+        may_have_replicas: false,
         build: build.map(str::to_owned),
     }
 }

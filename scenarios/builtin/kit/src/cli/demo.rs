@@ -186,8 +186,8 @@ fn show(arguments: &[&str], output_options: &[&str], expected: Verdict) -> Resul
     os::pass_program_name(&mut command);
     let output = command.args(arguments).args(output_options).output()?;
     if output.status.code() != Some(expected.exit_code().into()) {
-        let errors = String::from_utf8_lossy(&output.stderr);
-        return Err(CommandError::Internal(format!("`{line}` ended with {}\n{errors}", output.status)));
+        let printed = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+        return Err(CommandError::Internal(format!("`{line}` ended with {}\n{printed}", output.status)));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

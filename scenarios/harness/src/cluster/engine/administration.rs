@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use stormglass_sim::time::{sleep, timeout};
 
+use super::recovery::READY_AGAIN;
 use super::{Cast, Phases};
 use crate::faults::actions::{Outcome, Running};
 use crate::faults::roster::Status;
@@ -33,6 +34,9 @@ impl Phases {
         // Only an attempt without faults shows whether an action hangs.
         for (name, target) in self.stage.shared(|storm| std::mem::take(&mut storm.actions.timed_out)) {
             if self.world.is_up(target) {
+                // A server that has just restarted would refuse it.
+                self.wait_until_ready(&cast.servers, READY_AGAIN).await;
+                sleep(self.plan.recovery).await;
                 administrator.repeat(&name, target);
                 self.await_actions(cast).await;
             }

@@ -67,13 +67,16 @@ impl Plan {
             plan.script.strategies.insert(0, name.into());
             plan
         };
-        let planned = match dice.below(15) {
+        let mut planned = match dice.below(15) {
             0..5 => long_outage(&weather, dice, aim).map(|it| named("long-outage", Plan::of_timeline(it))),
             5..12 => {
                 interruptions(&weather, dice, aim).map(|it| named("interruptions", Plan::of_timeline(it)))
             }
             _ => None,
         };
+        if let Some(plan) = planned.as_mut().filter(|_| mix != Mix::default()) {
+            plan.remark = Some("--strategy does not apply to the seeds that interrupt a dependency".into());
+        }
         planned.or_else(|| {
             let spared = topology.servers.iter().filter(|node| !dependencies.contains(node));
             let spared = Vec::from_iter(spared.map(|node| world.name(*node)));
