@@ -62,7 +62,7 @@ impl Package {
         self.targets.iter().any(|target| target.test)
     }
 
-    /// Returns the names of its targets of one kind, such as `test` or `bin`, that have tests.
+    /// Returns the names of the package's targets that `cargo test` runs. `kind` is a target kind, such as `test` or `bin`.
     pub(crate) fn tested(&self, kind: &str) -> impl Iterator<Item = &str> {
         let targets = self.targets.iter().filter(move |target| target.test && target.kind == [kind]);
         targets.map(|target| target.name.as_str())

@@ -70,7 +70,7 @@ pub(super) trait Check<Op, Reply> {
         false
     }
 
-    /// Returns the file for `--history`.
+    /// Formats the history as the text that `--history` writes.
     fn export(&self, history: &[Record<Op, Reply>], note: HistoryNote) -> String;
 
     /// Returns the failures, or `None` if the check needs a complete history.

@@ -60,7 +60,7 @@ impl Outcome {
 /// Work that an operator may start at any time.
 #[derive(Clone)]
 pub struct Action {
-    /// The servers that can be its target. If it is empty, all can.
+    /// The servers on which the action can run. An empty list means all servers.
     pub servers: Vec<NodeId>,
     /// Whether it may remove a member without saying which.
     pub may_remove_members: bool,

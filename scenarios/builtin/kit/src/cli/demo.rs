@@ -153,7 +153,7 @@ fn heading(title: &str) -> std::io::Result<()> {
     print_line(&title.bold().to_string())
 }
 
-/// Prints a text. Long lines are broken at spaces, except the deeply indented rows of an excerpt, which are cut.
+/// Prints text wrapped to [`WIDTH`] columns. Trace rows, which are indented by four spaces, are truncated instead.
 fn print_wrapped(text: &str) -> Result<(), CommandError> {
     for line in text.lines() {
         let mut row = String::new();

@@ -24,7 +24,7 @@ use stormglass_sim::net::rpc;
 use stormglass_sim::time::sleep;
 use stormglass_stories_raft::generic::{self, Faults, Settings};
 
-/// The timeout of an operator's request.
+/// The timeout of an administrative RPC, such as a status query or a change of members.
 const TIMEOUT: Duration = Duration::from_millis(200);
 
 /// What a run tests besides the history.

@@ -31,7 +31,7 @@ pub enum Faults {
     Clocks,
     /// Disk errors and stalled disks.
     Disks,
-    /// Pauses. The servers are far apart, so that some replies outlast an election.
+    /// Pauses, and a high latency between the servers, so that some replies arrive after the next election.
     Distance,
 }
 

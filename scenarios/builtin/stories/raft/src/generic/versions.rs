@@ -1,4 +1,5 @@
-//! A workload with its own model: every write raises the version of its key, and some expect the version last seen.
+//! A workload and a model for versioned keys. Every write increments the version of its key. A conditional put succeeds
+//! only if the key still has the version that the clients last saw.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

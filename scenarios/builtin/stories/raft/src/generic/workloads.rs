@@ -27,7 +27,8 @@ enum Operations {
     Versions,
 }
 
-/// Runs one of the workloads. `open` gets the number of the first server to ask, and the timeout of the client library.
+/// Draws a workload and runs the test. `open(server, timeout)` creates a client that asks `server` first, and gives up an
+/// operation after `timeout`.
 pub async fn run<C: Clerk>(
     stage: &Stage,
     settings: &Settings,

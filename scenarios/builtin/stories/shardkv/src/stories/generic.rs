@@ -18,7 +18,7 @@ use stormglass_stories_raft::generic::{self, Faults, Settings};
 
 use super::cluster::prompt;
 
-/// The number of servers of the controller.
+/// The number of replicas of the shard controller.
 const CONTROLLERS: u64 = 3;
 const GROUPS: [Gid; 3] = [100, 101, 102];
 
@@ -66,9 +66,12 @@ async fn generic(stage: Stage) {
         // Three clients that take turns push each other out of the table, so all their writes have unknown outcomes.
         cluster = cluster.partial_outages(PartialOutages::Warn);
     }
-    let open = move |_, patience| {
-        let config =
-            client::Config { retry: Retry { patience, ..prompt() }, bugs, ..client::Config::default() };
+    let open = move |_, timeout| {
+        let config = client::Config {
+            retry: Retry { patience: timeout, ..prompt() },
+            bugs,
+            ..client::Config::default()
+        };
         Client(Clerk::new(Directory::controller(controllers()), config))
     };
     generic::run(&stage, &settings, operate(&stage, cluster, shards, size), open).await;

@@ -42,8 +42,9 @@ pub(super) struct Node {
     position: usize,
     is_set_up: Cell<bool>,
     is_upgraded: Cell<bool>,
-    /// Whether it has been started as a new member, and the variables that `join` has printed for that.
+    /// Whether the node has been started as a new member, and so uses the `run` of `membership`.
     has_joined: Cell<bool>,
+    /// The environment variables that the `join` command has printed for this node.
     join_environment: RefCell<BTreeMap<String, String>>,
     /// Whether it was wiped and has not been ready since.
     is_wiped: Cell<bool>,
