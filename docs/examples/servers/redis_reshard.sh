@@ -1,6 +1,11 @@
 # Moves the slot of a random key from this primary to another one.
 set -e
-ask() { timeout 2 redis-cli -e "$@"; }
+
+# A server may be down, and refuses keys for two seconds after its start.
+ask() {
+  for _ in 1 2 3 4 5 6; do timeout 2 redis-cli -e "$@" && return; sleep 1; done
+  return 1
+}
 
 # An interrupted move must be finished first. Its slot is listed as [slot->-target].
 nodes=$(ask cluster nodes)

@@ -12,7 +12,7 @@ use stormglass_kit as kit;
 use stormglass_raft::server::SnapshotPolicy;
 use stormglass_raft::{protocol, server};
 use stormglass_sim::chance::Ratio;
-use stormglass_sim::net::{Latency, LinkConfig};
+use stormglass_sim::net::{Bandwidth, Latency, LinkConfig};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World, task};
 
@@ -33,7 +33,12 @@ pub enum Faults {
     Disks,
     /// Pauses, and a high latency between the servers, so that some replies arrive after the next election.
     Distance,
+    /// None, but the links between the servers carry only [`BANDWIDTH`] bytes per second.
+    Bandwidth,
 }
+
+/// The bytes per second of a narrow link.
+pub const BANDWIDTH: usize = 32 << 10;
 
 /// The settings of Raft in one run.
 #[derive(Clone)]
@@ -54,13 +59,19 @@ pub fn millis<const N: usize>(stage: &Stage, name: &str, values: [u64; N]) -> Du
     stage.setting(name, values.map(Duration::from_millis))
 }
 
+impl Faults {
+    fn are_plain(self) -> bool {
+        matches!(self, Faults::Plain | Faults::Bandwidth)
+    }
+}
+
 impl Settings {
     /// Draws them.
     pub fn draw(stage: &Stage, faults: Faults) -> Settings {
         let protocol = protocol::Config {
             batch_entries: stage.setting("batch", [64, 3, 1]),
             pipeline: stage.setting("pipeline", [4, 1]),
-            chunk: if faults == Faults::Plain { 4096 } else { stage.setting("chunk", [4096, 512, 96]) },
+            chunk: if faults.are_plain() { 4096 } else { stage.setting("chunk", [4096, 512, 96]) },
             election: Duration::from_millis(300)..=millis(stage, "longest election timeout", [600, 360]),
             heartbeat: Duration::from_millis(100),
             drift_ppm: if faults == Faults::Clocks { 210_000 } else { 1000 },
@@ -103,7 +114,7 @@ impl Settings {
     pub fn surround(&self, stage: &Stage, cluster: Cluster) -> Cluster {
         let plain = Weather::lasting(DEFAULT_STORM, DEFAULT_STORM).partitions().crashes().power_losses();
         let weather = match self.faults {
-            Faults::Plain => plain,
+            Faults::Plain | Faults::Bandwidth => plain,
             Faults::Links => plain.links().pauses(),
             Faults::Timing => plain.pauses().crash_points().with(Kind::SlowNodes).with(Kind::Stalls),
             Faults::Clocks => plain.pauses().running_clocks(),
@@ -112,9 +123,11 @@ impl Settings {
         };
         if self.faults == Faults::Distance {
             move_apart(stage.world());
+        } else if self.faults == Faults::Bandwidth {
+            limit_bandwidth(stage.world());
         }
         let sync =
-            millis(stage, "longest sync", if self.faults == Faults::Plain { [2; 3] } else { [2, 40, 120] });
+            millis(stage, "longest sync", if self.faults.are_plain() { [2; 3] } else { [2, 40, 120] });
         // The other disks stay fast, so that a follower may sync before its leader.
         for node in stage.world().all_nodes().skip(1).step_by(2) {
             stage.world().disk(node, |disk| disk.configure(|it| it.sync = Latency::Uniform(sync / 20, sync)));
@@ -124,12 +137,15 @@ impl Settings {
     }
 }
 
+/// Returns a function that configures the links between the existing nodes.
+fn links(world: World) -> impl Fn(LinkConfig) {
+    let nodes = Vec::from_iter(world.all_nodes().filter(|node| *node != NodeId::WORLD));
+    move |link| nodes.iter().for_each(|from| nodes.iter().for_each(|to| world.link(*from, *to, link.clone())))
+}
+
 /// Slows the links between the existing nodes for the length of a storm.
 fn move_apart(world: World) {
-    let nodes = Vec::from_iter(world.all_nodes().filter(|node| *node != NodeId::WORLD));
-    let set = move |link: LinkConfig| {
-        nodes.iter().for_each(|from| nodes.iter().for_each(|to| world.link(*from, *to, link.clone())))
-    };
+    let set = links(world);
     let [near, far, late, latest] = [2, 60, 200, 1200].map(Duration::from_millis);
     let latency =
         Latency::TwoHumped { fast: (near, far), slow: (late, latest), slow_share: Ratio::percent(25) };
@@ -137,5 +153,18 @@ fn move_apart(world: World) {
     drop(task::spawn(async move {
         sleep(DEFAULT_STORM).await;
         set(LinkConfig::default());
+    }));
+}
+
+/// Limits the bandwidth between the existing nodes for the whole run.
+fn limit_bandwidth(world: World) {
+    let (set, rate) = (links(world), BANDWIDTH as u64);
+    let bandwidth = Some(Bandwidth { bytes_per_second: rate, queue_bytes: 2 * rate });
+    drop(task::spawn(async move {
+        // The end of a storm resets all links.
+        loop {
+            set(LinkConfig { bandwidth, ..LinkConfig::default() });
+            sleep(Duration::from_millis(50)).await;
+        }
     }));
 }

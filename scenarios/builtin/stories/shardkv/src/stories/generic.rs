@@ -14,7 +14,7 @@ use stormglass_shardkv::client::{self, Clerk, ControllerClient, ControllerError,
 use stormglass_shardkv::message::{ConfigChange, Gid};
 use stormglass_shardkv::protocol::{Limits, PutError};
 use stormglass_shardkv::server::{ControllerConfig, GroupConfig, run};
-use stormglass_stories_raft::generic::{self, Faults, Settings};
+use stormglass_stories_raft::generic::{self, BANDWIDTH, Faults, Settings};
 
 use super::cluster::prompt;
 
@@ -39,22 +39,45 @@ fn controllers() -> Vec<String> {
     peers("m", CONTROLLERS).into_values().collect()
 }
 
+struct Sizes {
+    shards: usize,
+    /// The servers of each group.
+    servers: u64,
+    limits: Limits,
+}
+
+impl Sizes {
+    fn draw(stage: &Stage, faults: Faults) -> Sizes {
+        if faults == Faults::Bandwidth {
+            // The replication of a part must take less than an election timeout.
+            let servers = stage.setting("servers per group", [1, 3]);
+            let part = if servers == 1 { BANDWIDTH } else { BANDWIDTH / 16 };
+            return Sizes { shards: 1, servers, limits: Limits { part, ..Limits::default() } };
+        }
+        Sizes {
+            shards: stage.setting("shards", [2, 3, 6]),
+            servers: stage.setting("servers per group", [1, 1, 1, 1, 1, 1, 1, 3]),
+            limits: Limits {
+                clerks: stage.setting("clerks per shard", [32, 32, 2, 1]),
+                part: stage.setting("bytes per part", [4096, 48]),
+                ..Limits::default()
+            },
+        }
+    }
+}
+
 async fn generic(stage: Stage) {
-    let settings = Settings::draw(
-        &stage,
-        stage.setting("faults", [Faults::Links, Faults::Links, Faults::Links, Faults::Timing]),
-    );
-    let (bugs, shards) = (kit::planted_bugs::<Bug>(&stage), stage.setting("shards", [2, 3, 6]));
-    let (clerks, part) =
-        (stage.setting("clerks per shard", [32, 32, 2, 1]), stage.setting("bytes per part", [4096, 48]));
-    let (size, of_servers) = (stage.setting("servers per group", [1, 1, 1, 1, 3]), settings.clone());
+    use Faults::*;
+    let faults = stage.setting("faults", [Links, Links, Links, Links, Links, Timing, Bandwidth]);
+    let (settings, bugs) = (Settings::draw(&stage, faults), kit::planted_bugs::<Bug>(&stage));
+    let (Sizes { shards, servers: size, limits }, of_servers) = (Sizes::draw(&stage, faults), settings.clone());
     let mut cluster = stage.cluster().nodes("m", CONTROLLERS, move |id| {
         let controller = ControllerConfig { bugs, ..ControllerConfig::new(shards) };
         let server = of_servers.apply(controller.server(of_servers.protocol(id), peers("m", CONTROLLERS)));
         raft::server::run(raft::server::Config { snapshots: of_servers.snapshots(), ..server })
     });
     for gid in GROUPS {
-        let (settings, limits) = (settings.clone(), Limits { clerks, part, ..Limits::default() });
+        let settings = settings.clone();
         cluster = cluster.nodes(&name(gid), size, move |id| {
             let group =
                 GroupConfig { controller: controllers(), bugs, limits, ..GroupConfig::new(gid, shards) };
@@ -62,7 +85,7 @@ async fn generic(stage: Stage) {
             run(group, raft::server::Config { snapshots: settings.snapshots(), ..server })
         });
     }
-    if clerks < 3 {
+    if limits.clerks < 3 {
         // Three clients that take turns push each other out of the table, so all their writes have unknown outcomes.
         cluster = cluster.partial_outages(PartialOutages::Warn);
     }
@@ -74,10 +97,10 @@ async fn generic(stage: Stage) {
         };
         Client(Clerk::new(Directory::controller(controllers()), config))
     };
-    generic::run(&stage, &settings, operate(&stage, cluster, shards, size), open).await;
+    generic::run(&stage, &settings, operate(&stage, cluster, faults, shards, size), open).await;
 }
 
-fn operate(stage: &Stage, cluster: Cluster, shards: usize, size: u64) -> Cluster {
+fn operate(stage: &Stage, cluster: Cluster, faults: Faults, shards: usize, size: u64) -> Cluster {
     let draw = stage.world().stream("orders");
     let any_group = move || GROUPS[draw.below(GROUPS.len() as u64) as usize];
     let joins = move || {
@@ -86,13 +109,25 @@ fn operate(stage: &Stage, cluster: Cluster, shards: usize, size: u64) -> Cluster
     // All groups join at the end of each action, so one that is cancelled and repeated leaves none out.
     let rejoin = async move |groups| change([ConfigChange::Leave(groups)].into_iter().chain(joins())).await;
     cluster
-        .setup(async move |_| change(joins()).await)
+        .setup(async move |_| {
+            change(joins()).await?;
+            if faults == Faults::Bandwidth { preload().await } else { Ok(()) }
+        })
         .action("move", async move |_| {
             change([ConfigChange::Move(draw.below(shards as u64) as usize, any_group())]).await
         })
         .action("rejoin", async move |_| {
             rejoin(if draw.below(5) == 0 { GROUPS.into() } else { vec![any_group()] }).await
         })
+}
+
+/// Stores more data than a narrow link carries in a second.
+async fn preload() -> Result<(), OpError> {
+    let mut clerk = Clerk::new(Directory::controller(controllers()), client::Config::default());
+    for number in 0..20 {
+        clerk.set(&format!("large{number}"), &"x".repeat(BANDWIDTH / 16)).await?;
+    }
+    Ok(())
 }
 
 /// Makes one change after the other. One that is refused leaves the configuration valid.
