@@ -110,6 +110,7 @@ fn operate(stage: &Stage, cluster: Cluster, focus: Focus, count: u64) -> Cluster
         Focus::Progress => cluster.converges(applied).progress(Duration::from_secs(4)),
         Focus::Membership => cluster.converges(applied).membership(Membership::default().keep_data(), change),
         Focus::Reconfiguration => cluster
+            .converges(async move |server| Ok(status_of_member(server, count).await?.configuration))
             .action("first operator", async move |_| order_any(draw, count).await)
             .action("second operator", async move |_| order_any(draw, count).await)
             .max_actions(2)
@@ -119,6 +120,20 @@ fn operate(stage: &Stage, cluster: Cluster, focus: Focus, count: u64) -> Cluster
 
 async fn status(server: u64) -> Result<raft::server::Status, OpError> {
     rpc::call(&address(server), &Inspect, TIMEOUT).await.ok().flatten().ok_or(OpError::Refused)
+}
+
+/// Returns the status of a server, or that of the leader if the leader has removed it.
+async fn status_of_member(server: u64, count: u64) -> Result<raft::server::Status, OpError> {
+    let mut leaders = Vec::new();
+    for id in 1..=count {
+        leaders.extend(status(id).await.ok().filter(|status| status.leads));
+    }
+    let leader = leaders.into_iter().max_by_key(|status| status.term).ok_or(OpError::Refused)?;
+    let members = &leader.configuration;
+    if members.voters.contains(&server) || members.learners.contains(&server) {
+        return status(server).await;
+    }
+    Ok(leader)
 }
 
 async fn order(server: u64, order: Order) -> Result<(), OpError> {

@@ -12,9 +12,10 @@ use stormglass_kit as kit;
 use stormglass_raft::server::SnapshotPolicy;
 use stormglass_raft::{protocol, server};
 use stormglass_sim::chance::Ratio;
+use stormglass_sim::fs::{Fault, FaultRule};
 use stormglass_sim::net::{Bandwidth, Latency, LinkConfig};
 use stormglass_sim::time::sleep;
-use stormglass_sim::{NodeId, World, task};
+use stormglass_sim::{World, task};
 
 pub use self::workloads::{Clerk, run};
 
@@ -111,7 +112,7 @@ impl Settings {
     }
 
     /// Sets the faults, the load and the speed of the disks, for a cluster whose servers have started.
-    pub fn surround(&self, stage: &Stage, cluster: Cluster) -> Cluster {
+    pub fn surround(&self, stage: &Stage, mut cluster: Cluster) -> Cluster {
         let plain = Weather::lasting(DEFAULT_STORM, DEFAULT_STORM).partitions().crashes().power_losses();
         let weather = match self.faults {
             Faults::Plain | Faults::Bandwidth => plain,
@@ -121,13 +122,13 @@ impl Settings {
             Faults::Disks => plain.disks().with(Kind::SyncErrors).with(Kind::Stalls),
             Faults::Distance => plain.pauses(),
         };
-        if self.faults == Faults::Distance {
-            move_apart(stage.world());
-        } else if self.faults == Faults::Bandwidth {
-            limit_bandwidth(stage.world());
+        match self.faults {
+            Faults::Distance => cluster = move_apart(stage.world(), cluster),
+            Faults::Bandwidth => limit_bandwidth(stage.world()),
+            Faults::Disks => cluster = wear_out_disks(stage.world(), cluster),
+            _ => {}
         }
-        let sync =
-            millis(stage, "longest sync", if self.faults.are_plain() { [2; 3] } else { [2, 40, 120] });
+        let sync = millis(stage, "longest sync", if self.faults.are_plain() { [2; 3] } else { [2, 40, 120] });
         // The other disks stay fast, so that a follower may sync before its leader.
         for node in stage.world().all_nodes().skip(1).step_by(2) {
             stage.world().disk(node, |disk| disk.configure(|it| it.sync = Latency::Uniform(sync / 20, sync)));
@@ -137,23 +138,32 @@ impl Settings {
     }
 }
 
+/// Adds an action after which some syncs of its server fail, until the end of the storm.
+fn wear_out_disks(world: World, cluster: Cluster) -> Cluster {
+    let nodes = Vec::from_iter(world.all_nodes());
+    cluster.action("wear out a disk", async move |server| {
+        let rule = FaultRule::new(Fault::SyncError).rate(Ratio::percent(4));
+        world.disk(nodes[server as usize - 1], |disk| disk.fault(rule));
+        Ok(())
+    })
+}
+
 /// Returns a function that configures the links between the existing nodes.
 fn links(world: World) -> impl Fn(LinkConfig) {
-    let nodes = Vec::from_iter(world.all_nodes().filter(|node| *node != NodeId::WORLD));
+    let nodes = Vec::from_iter(world.all_nodes());
     move |link| nodes.iter().for_each(|from| nodes.iter().for_each(|to| world.link(*from, *to, link.clone())))
 }
 
-/// Slows the links between the existing nodes for the length of a storm.
-fn move_apart(world: World) {
+/// Adds an action that slows the links between the existing nodes until the end of the storm.
+fn move_apart(world: World, cluster: Cluster) -> Cluster {
     let set = links(world);
     let [near, far, late, latest] = [2, 60, 200, 1200].map(Duration::from_millis);
     let latency =
         Latency::TwoHumped { fast: (near, far), slow: (late, latest), slow_share: Ratio::percent(25) };
-    set(LinkConfig { latency, ..LinkConfig::default() });
-    drop(task::spawn(async move {
-        sleep(DEFAULT_STORM).await;
-        set(LinkConfig::default());
-    }));
+    cluster.action("slow the links", async move |_| {
+        set(LinkConfig { latency, ..LinkConfig::default() });
+        Ok(())
+    })
 }
 
 /// Limits the bandwidth between the existing nodes for the whole run.

@@ -70,7 +70,8 @@ async fn generic(stage: Stage) {
     use Faults::*;
     let faults = stage.setting("faults", [Links, Links, Links, Links, Links, Timing, Bandwidth]);
     let (settings, bugs) = (Settings::draw(&stage, faults), kit::planted_bugs::<Bug>(&stage));
-    let (Sizes { shards, servers: size, limits }, of_servers) = (Sizes::draw(&stage, faults), settings.clone());
+    let (Sizes { shards, servers: size, limits }, of_servers) =
+        (Sizes::draw(&stage, faults), settings.clone());
     let mut cluster = stage.cluster().nodes("m", CONTROLLERS, move |id| {
         let controller = ControllerConfig { bugs, ..ControllerConfig::new(shards) };
         let server = of_servers.apply(controller.server(of_servers.protocol(id), peers("m", CONTROLLERS)));
