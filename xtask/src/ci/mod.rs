@@ -52,7 +52,7 @@ enum Part {
     /// The tests of the simulator, the checker, the harness, MapReduce, Raft and the key/value stores, as
     /// `cargo test-core` runs them. With --since, all affected tests
     Core,
-    /// The slow suites: the simulated kernel, the commands, real servers, the reports and the manual
+    /// The slow suites: long campaigns, the simulated kernel, the commands, real servers, the reports and the manual
     EndToEnd,
     /// The tests of the remaining systems, of servers on real sockets, and of the smaller builds
     Systems,
@@ -123,6 +123,7 @@ impl Ci {
             (Part::Core, Some(packages)) => self.test_core(packages, scope, skipped),
             (Part::EndToEnd, _) if self.since.is_none() => {
                 let workspace = Workspace::read()?;
+                self.tests(&split::long_tests(&workspace)).run_tests(skipped)?;
                 self.tests(&split::slow_tests(&workspace)).run_tests(skipped)?;
                 self.tests(&format!("{} --doc", split::core(&workspace))).run_tests(skipped)
             }

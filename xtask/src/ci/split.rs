@@ -15,6 +15,15 @@ const CORE_FEATURES: &str = "stormglass/containers,stormglass/kvraft,stormglass/
 /// The integration test targets of `cargo test-core`. They need only Rust and a C compiler.
 const QUICK_TARGETS: &str = "builds checker consistency disk_model guard library portable properties schedules stories streams systems world";
 
+/// The long campaigns in those targets, which run with the slow suites.
+const LONG_TESTS: [&str; 5] = [
+    "all_histories_of_three_operations",
+    "every_bug_is_caught_by_its_story",
+    "every_story_is_deterministic",
+    "random_histories_of_up_to_eight_operations",
+    "the_rare_events_of_a_sample_of_stories_occur",
+];
+
 /// The integration test targets, other than `stories`, that gain tests when all systems are
 /// enabled.
 const NEED_ALL_SYSTEMS: [&str; 3] = ["compatibility", "real", "systems"];
@@ -31,6 +40,15 @@ fn core_except(workspace: &Workspace, is_left_out: fn(&&Package) -> bool) -> Str
 
 /// Returns the `cargo test` arguments of `cargo test-core`.
 pub(super) fn quick_tests(workspace: &Workspace) -> String {
+    format!("{} -- --skip {}", quick_targets(workspace), LONG_TESTS.join(" --skip "))
+}
+
+/// Returns the `cargo test` arguments for the tests that `cargo test-core` skips.
+pub(super) fn long_tests(workspace: &Workspace) -> String {
+    format!("{} -- {}", quick_targets(workspace), LONG_TESTS.join(" "))
+}
+
+fn quick_targets(workspace: &Workspace) -> String {
     format!(
         "{} --lib --test {}",
         core_except(workspace, lacks_unit_tests),
