@@ -349,3 +349,23 @@ fn an_exported_history_keeps_its_verdict() {
         }
     }
 }
+
+/// With its bug, this store cannot delete a value that has been left alone for 100 operations.
+#[story(edition = 2, seeds = 20, from = 1, native = true, catches = ["loses-tombstones"])]
+async fn old_keys(stage: Stage) {
+    let (mut data, mut used, mut count) = (BTreeMap::new(), BTreeMap::new(), 0);
+    let perform = move |stage: &Stage, _, op: StoreOp| {
+        count += 1;
+        let (StoreOp::Get { key } | StoreOp::Put { key, .. } | StoreOp::Delete { key }) = &op else {
+            unreachable!("{op:?}")
+        };
+        let is_old = used.insert(key.clone(), count).is_some_and(|last| last + 100 < count);
+        Ok(apply(&mut data, op, if is_old && stage.bug().is_some() { "no-delete" } else { "" }))
+    };
+    serve(stage, Workload::store([Feature::Delete]), perform).await;
+}
+
+#[test]
+fn old_keys_are_deleted_too() {
+    detects("old_keys", "loses-tombstones", 1, "NOT LINEARIZABLE");
+}

@@ -149,6 +149,8 @@ impl Store {
         let Some(expected) = self.expected.get(&key) else { return StoreOp::Put { key, value } };
         if self.draws(Feature::Clear, 5, dice) {
             StoreOp::Clear
+        } else if let Some(key) = self.old_key_to_delete(dice) {
+            StoreOp::Delete { key }
         } else if self.draws(Feature::Delete, 20, dice) {
             StoreOp::Delete { key }
         } else if self.draws(Feature::Append, 40, dice) {
@@ -159,6 +161,15 @@ impl Store {
         } else {
             StoreOp::Put { key, value }
         }
+    }
+
+    /// Sometimes returns a key of any age, whose value a compaction may have moved. Odd keys stay, to show lost writes.
+    fn old_key_to_delete(&self, dice: &mut Dice) -> Option<u64> {
+        if !self.features.contains(&Feature::Delete) || !dice.percent(8) {
+            return None;
+        }
+        let key = dice.below(self.expected.last_key_value()?.0 + 1) & !1;
+        self.expected.get(&key)?.current.as_ref().map(|_| key)
     }
 
     fn expect(&mut self, op: &StoreOp<u64>) {
