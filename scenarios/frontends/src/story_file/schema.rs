@@ -110,7 +110,7 @@ pub(super) struct Group {
     /// The environment variables of this node or client.
     #[serde(default)]
     pub(super) env: BTreeMap<String, Spanned<String>>,
-    /// The host paths that this node or client may read directly, without copying them.
+    /// The host paths that this node or client may read, and the programs in `PATH` that its scripts start.
     #[serde(default)]
     pub(super) readable: Vec<Spanned<String>>,
     /// The number of CPUs that this node or client sees.

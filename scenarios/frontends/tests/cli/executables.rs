@@ -17,6 +17,7 @@ use crate::shell::{Finished, call, command, finish};
 
 pub(crate) const TESTS: &[Test] = &[
     ("executables::a_file_is_a_story", a_file_is_a_story),
+    ("executables::a_script_finds_a_readable_program", a_script_finds_a_readable_program),
     ("executables::a_wrong_file_is_named", a_wrong_file_is_named),
     ("executables::a_program_that_fails_is_a_failure", a_program_that_fails_is_a_failure),
     ("executables::a_node_with_restart_starts_again", a_node_with_restart_starts_again),
@@ -194,6 +195,18 @@ fn exec_finds_and_repeats_a_seed() {
     let late = finish(command(folder, "exec --seeds 1 --from 5 --deadline 1s -- sh -c").arg("sleep 2"));
     late.code(2).stdout("exec --seed 5 --deadline=1s -- sh -c 'sleep 2'");
     call(folder, "exec -- ./gone").code(64).stderr("cannot run");
+}
+
+fn a_script_finds_a_readable_program() {
+    let installation = tempfile::tempdir().unwrap();
+    let bin = installation.path().join("bin");
+    fs::create_dir(&bin).unwrap();
+    fs::copy("/bin/sh", bin.join("tool")).unwrap();
+    for (key, code) in [("readable = 'tool'", 0), ("", 1), ("readable = 'no-tool'", 64)] {
+        let Some(folder) = story(&format!("{CLIENT}{key}"), "tool -c true") else { return };
+        let path = format!("/usr/bin:/bin:{}", bin.display());
+        finish(command(folder.path(), "run s.toml --seed 1").env("PATH", path)).code(code);
+    }
 }
 
 /// A constantly changing host file serves as the source of nondeterminism, because a shell script

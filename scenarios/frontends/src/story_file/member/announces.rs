@@ -85,7 +85,8 @@ impl Member {
         for word in BTreeSet::from_iter(words) {
             let path = Path::new(word);
             contents.extend(self.files.get(&on_node(None, path)).map(|file| file.content.clone()));
-            paths.extend(self.readable.iter().any(|top| path.starts_with(top)).then(|| path.to_owned()));
+            paths
+                .extend(self.readable.paths.iter().any(|top| path.starts_with(top)).then(|| path.to_owned()));
             paths.extend(self.base.iter().flat_map(|base| base.stored(word)));
         }
         paths.retain(|path| inputs::metadata(path).is_ok_and(|found| found.is_file() && found.size <= most));

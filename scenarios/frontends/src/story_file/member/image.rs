@@ -34,7 +34,7 @@ impl Member {
                     .map_err(|it| it.to_string())?,
             )?;
         }
-        self.readable.iter().try_for_each(|path| base.add_file(path, path))?;
+        self.readable.paths.iter().try_for_each(|path| base.add_file(path, path))?;
         let host_name = base.container.host_name.as_ref().unwrap_or(&self.host.name);
         for (name, value) in base.environment.iter().chain([(&"HOSTNAME".to_owned(), host_name)]) {
             self.environment.entry(name.clone()).or_insert_with(|| value.clone());

@@ -52,7 +52,7 @@ pub(super) struct Member {
     pub(super) files: BTreeMap<PathBuf, Copied>,
     /// The modification times to set on copied files, so that Python accepts their cached bytecode.
     file_times: BTreeMap<PathBuf, Duration>,
-    readable: Vec<PathBuf>,
+    readable: Readable,
     processors: u32,
     pub(super) memory: Option<u64>,
     user: Option<u32>,
@@ -89,6 +89,14 @@ pub(super) struct Command {
     /// The program's path on the host, or `None` if it comes from `files` or a container image.
     pub(super) executable: Option<PathBuf>,
     pub(super) arguments: Vec<String>,
+}
+
+/// What a member may use of the host, besides the system and the installations of its commands.
+#[derive(Default)]
+struct Readable {
+    paths: Vec<PathBuf>,
+    /// Programs in `PATH` that its scripts start.
+    programs: Vec<Command>,
 }
 
 /// A host name that moves between the copies of a node, and the commands that change their roles.
@@ -193,10 +201,22 @@ impl Reader<'_> {
         }))
     }
 
-    fn readable(&self, given: &Spanned<String>) -> Result<PathBuf, Mistake> {
-        let path = self.fill(given.get_ref(), given)?;
-        inputs::canonicalize(self.folder.join(&path))
-            .map_err(|error| Mistake::at(given, format!("`readable`: {path}: {error}")))
+    fn readable(&self, entries: &[Spanned<String>]) -> Result<Readable, Mistake> {
+        let mut readable = Readable::default();
+        for given in entries {
+            let name = self.fill(given.get_ref(), given)?;
+            match inputs::canonicalize(self.folder.join(&name)) {
+                Ok(path) => readable.paths.push(path),
+                Err(error) => {
+                    let executable = find_program(&name, self.folder).ok().filter(|_| self.base.is_none());
+                    if executable.is_none() {
+                        return Err(Mistake::at(given, format!("`readable`: {name}: {error}")));
+                    }
+                    readable.programs.push(Command { name, executable, arguments: Vec::new() });
+                }
+            }
+        }
+        Ok(readable)
     }
 
     fn node(&self, given: &Spanned<String>) -> Result<usize, Mistake> {
@@ -257,7 +277,7 @@ impl Member {
                 .collect::<Result<_, _>>()?,
             failover: group.failover.as_ref().map(|table| reader.failover(table)).transpose()?,
             membership: reader.membership(group)?,
-            readable: group.readable.iter().map(|path| reader.readable(path)).collect::<Result<_, _>>()?,
+            readable: reader.readable(&group.readable)?,
             on,
             base: None,
             is_service: group.is_service,
@@ -303,6 +323,7 @@ impl Member {
             .chain(optional)
             .chain(tests)
             .chain(self.commands.values())
+            .chain(&self.readable.programs)
     }
 
     /// Builds the program for `command`, with this member's environment variables and files.
@@ -331,7 +352,10 @@ impl Member {
                 self.file_times.get(path).copied().filter(|_| keeps_times),
             );
         }
-        self.readable.iter().fold(program, Program::readable)
+        let others = self.readable.programs.iter().flat_map(|it| &it.executable).map(Program::new);
+        program = others
+            .fold(program, |program, other| program.with_files_of(&other.current_dir(WORKING_DIRECTORY)));
+        self.readable.paths.iter().fold(program, Program::readable)
     }
 }
 
