@@ -252,7 +252,9 @@ impl FileResult {
             true => format!("{:?}", self.file),
             false => safe(&self.file),
         };
-        let headline = format!("{file}  {verdict}  ({})", safe(&self.remark));
+        let remark =
+            if self.remark.is_empty() { String::new() } else { format!("  ({})", safe(&self.remark)) };
+        let headline = format!("{file}  {verdict}{remark}");
         let mut lines = Vec::from_iter((!self.is_announced).then_some(headline));
         for part in
             self.sentence.iter().chain(&self.lost_writes).chain(&self.drawing).chain(&self.all_remarks())

@@ -8,6 +8,10 @@ pub(crate) const TESTS: &[Test] = &[
     ("inputs::each_operation_of_a_store_is_checked", each_operation_of_a_store_is_checked),
     ("inputs::logs_are_checked", logs_are_checked),
     ("inputs::values_are_distinctive_on_request", values_are_distinctive_on_request),
+    (
+        "inputs::an_operation_that_keeps_failing_has_its_error_quoted",
+        an_operation_that_keeps_failing_has_its_error_quoted,
+    ),
     ("inputs::replicas_must_come_to_agree", replicas_must_come_to_agree),
     ("inputs::settings_are_drawn_and_shrunk", settings_are_drawn_and_shrunk),
     ("inputs::mistakes_are_named", mistakes_are_named),
@@ -59,6 +63,17 @@ fn values_are_distinctive_on_request() {
     }
 }
 
+fn an_operation_that_keeps_failing_has_its_error_quoted() {
+    let toml = "[[node]]\nname = 'db'\nrun = 'sleep 999'\n[[client]]\nname = 'c'\non = 'db'\nadapter = 'sh c.sh'\n\
+                [workload]\nsteady = true\n[check]\nmodel = 'kv'";
+    let adapter = r#"while read -r op; do
+        case $op in *put*) echo '{"error": "warming up"}';; *) echo '{"output": null}';; esac
+    done"#;
+    let Some(ran) = run(toml, adapter) else { return };
+    let ran = ran.stdout("no `put` succeeded in the storm; the last error was \"warming up\"");
+    assert!(!ran.out.contains("no `get`"), "{}", ran.out);
+}
+
 fn replicas_must_come_to_agree() {
     let nodes =
         "deadline = '10s'\n[[node]]\nname = 'db'\ncount = 3\nrun = 'sleep 999'\nstate = 'sh c.sh {index}'\n";
@@ -69,6 +84,7 @@ fn replicas_must_come_to_agree() {
         run(&toml, late).map(|ran| ran.code(0).stdout("the convergence of `db`"));
         run(&toml, "echo $(($1 / 3))").map(|ran| ran.code(2).stdout("db2 has 0").stdout("db3 has 1"));
     }
+    run(nodes, r#"echo "\"$(seq -s '' 22)<$1>$(seq -s '' 30)\"""#).map(|ran| ran.code(2).stdout("22<3>1"));
     run(nodes, "echo no socket >&2; exit 1").map(|ran| ran.code(3).stdout("no socket"));
     story(nodes, "").map(|folder| call(folder.path(), "fuzz s.toml --seeds 3").code(3));
 }

@@ -100,6 +100,8 @@ fn a_broken_test_is_named() {
     call(folder.path(), "fuzz s.toml --from 1 --fail-fast -j1").code(1).stdout(WARNING);
     fs::write(folder.path().join("c.sh"), "[ $(wc -l <starts) = 1 ]").unwrap();
     assert!(!call(folder.path(), "fuzz s.toml --from 1 --seeds 3 -j1").code(1).out.contains(WARNING));
+    let folder = story(&toml.replace("sleep 999']", "exec no-such-server']\nready = 80"), "").unwrap();
+    call(folder.path(), "fuzz s.toml --from 1 --seeds 3 -j1").code(1).stdout("the test itself may be broken");
 }
 
 fn a_pass_lists_a_dead_thread() {

@@ -23,10 +23,9 @@ impl ControlRuns {
     }
 
     /// Repeats a seed without faults if all runs of a story file have failed. Returns a warning if
-    /// that run fails too.
+    /// that run fails too, or if the runs have failed before they did anything.
     pub(super) fn check(&mut self, tally: &StoryTally) -> Option<String> {
         if tally.safety_violated + tally.liveness_violated < tally.runs
-            || tally.tested.faults.is_empty() && tally.tested.strategies.is_empty()
             || self.warnings.contains_key(&tally.story)
         {
             return None;
@@ -35,9 +34,19 @@ impl ControlRuns {
         if !failed.profile.is_loaded_from_file() {
             return None;
         }
+        let (story, tested) = (printable(&tally.story), &tally.tested);
+        if tested.faults.is_empty() && tested.strategies.is_empty() {
+            let warning = (tested.before_storm.ok == 0 && tally.runs >= FIRST_RUNS).then(|| {
+                format!(
+                    "{story} fails before any fault or operation, so the test itself may be broken\n  \
+                     make `run --seed {} --logs` pass first",
+                    failed.seed
+                )
+            });
+            return self.warnings.entry(tally.story.clone()).or_insert(warning).clone();
+        }
         let unit =
             Unit { omits_faults: true, ..Unit::new(&tally.story, failed.seed, None).under(failed.schedule) };
-        let story = printable(&tally.story);
         let warning = match self.workers.one().run_all(vec![unit]) {
             Ok(runs) => runs.iter().find(|run| run.failures.iter().any(|it| it.is_of_system())).map(|run| {
                 format!(

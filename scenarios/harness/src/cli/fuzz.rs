@@ -43,7 +43,7 @@ pub(crate) struct Fuzz {
     /// Stop after this much real time. Runs in flight, up to two per job, still finish
     #[arg(long, value_name = "TIME", value_parser = crate::support::units::duration)]
     time: Option<Duration>,
-    /// Stop after the runs have used this much CPU time, on all cores together
+    /// Stop after the runs have used this much CPU time, on all cores together. Runs in flight still finish
     #[arg(long, value_name = "TIME", value_parser = crate::support::units::duration)]
     cpu: Option<Duration>,
     /// Stop at the first failure that is not a known one

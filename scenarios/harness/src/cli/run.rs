@@ -134,7 +134,7 @@ pub(super) fn run_traced(unit: Unit, limits: Limits, path: &Path) -> Result<RunR
 pub fn describe(outcome: &RunResult, replay: &str) -> String {
     let tested = &outcome.tested;
     // If the run killed its worker process, there are no statistics to show.
-    let lines = if outcome.digest.is_some() { report::tested_lines(tested) } else { String::new() };
+    let lines = if outcome.digest.is_some() { report::tested_lines(tested, 1) } else { String::new() };
     if outcome.violation().is_some() {
         return format!("{}\n{}{lines}", report::failure(outcome, replay), report::weather(outcome));
     }

@@ -88,8 +88,8 @@ impl Tested {
     /// The maximum number of seeds in `shared_starts`.
     pub(crate) const MAX_STARTS: usize = 64;
 
-    /// The maximum number of descriptions in `exits`, which quote what programs have printed.
-    const MAX_EXITS: usize = 1000;
+    /// The maximum number of texts in `exits` and in `notes`, which quote what programs have printed.
+    const MAX_TEXTS: usize = 1000;
 
     /// Returns the number of runs that tested nothing.
     pub fn untested_runs(&self) -> u64 {
@@ -120,8 +120,11 @@ impl Tested {
     /// Adds the counts of another run.
     pub fn add(&mut self, other: &Tested) {
         other.for_each(|group, name, count| self.count(group, name, count));
-        while self.exits.len() > Tested::MAX_EXITS {
+        while self.exits.len() > Tested::MAX_TEXTS {
             self.exits.pop_last();
+        }
+        while self.notes.len() > Tested::MAX_TEXTS {
+            self.notes.pop_last();
         }
     }
 

@@ -68,8 +68,11 @@ impl<'a> StoryOverview<'a> {
     fn new(tally: &'a StoryTally, folder: &Path) -> StoryOverview<'a> {
         let mut reports = Vec::from_iter(tally.failure_reports());
         reports.order_by_key(|it| (it.known.is_some(), Reverse(it.runs.map(|runs| runs.count))));
-        let tested =
-            if tally.runs > 0 { coverage_lines(tally) + &tested_lines(&tally.tested) } else { String::new() };
+        let tested = if tally.runs > 0 {
+            coverage_lines(tally) + &tested_lines(&tally.tested, tally.runs)
+        } else {
+            String::new()
+        };
         StoryOverview {
             tally,
             verdict: match tally.verdict() {

@@ -49,7 +49,10 @@ pub(crate) fn summary(Overview { result, stories }: &Overview<'_>, took: Option<
     if !is_detailed {
         let mut all = Tested::default();
         tallies.iter().for_each(|tally| all.add(&tally.tested));
-        text.push_str(&format!("all stories\n{}", tested_lines(&all)));
+        text.push_str(&format!(
+            "all stories\n{}",
+            tested_lines(&all, tallies.iter().map(|it| it.runs).sum())
+        ));
     }
     text.push_str(&schedules(tallies));
     text.push_str(&known_lines(result));

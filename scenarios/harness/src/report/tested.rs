@@ -1,5 +1,7 @@
 //! The lines that say what a run or a campaign has tested.
 
+use std::collections::BTreeMap;
+
 use crate::campaign::StoryTally;
 use crate::outcome::{ActionCounts, Operations, Tested};
 use crate::support::terminal::printable;
@@ -13,7 +15,7 @@ const MAX_SERVERS: usize = 7;
 
 /// Formats what the runs tested as indented lines: the injected faults, the client operations and
 /// any unsupported Linux features.
-pub(crate) fn tested_lines(tested: &Tested) -> String {
+pub(crate) fn tested_lines(tested: &Tested, runs: u64) -> String {
     let count = |number: u64, noun: &str| {
         format!("{number} {}", if number == 1 { noun.into() } else { plural(noun) })
     };
@@ -42,7 +44,7 @@ pub(crate) fn tested_lines(tested: &Tested) -> String {
         .into_iter()
         .chain(servers_line(tested))
         .chain(tested.actions.iter().take(MAX_LINES).map(|(name, counts)| action_line(name, *counts)))
-        .chain(evidence_lines(tested))
+        .chain(evidence_lines(tested, runs))
         .chain(absent_line(tested))
         .map(|line| format!("  {}\n", printable(&line)))
         .collect()
@@ -67,18 +69,22 @@ fn action_line(name: &str, ActionCounts { ok, failed, unknown, struck }: ActionC
 }
 
 /// Returns report lines that list the checks performed, the tolerated process exits and any notes.
-fn evidence_lines(tested: &Tested) -> Vec<String> {
-    let repeated =
-        |text: &str, times: u64| if times == 1 { text.to_owned() } else { format!("{text} ({times} times)") };
+fn evidence_lines(tested: &Tested, runs: u64) -> Vec<String> {
+    let times = |count| if count == 1 { String::new() } else { format!(" ({count} times)") };
+    // A note about one run must not read as one about the campaign.
+    let share = |count| if count < runs { format!(" (in {count} of {runs} runs)") } else { times(count) };
     let mut lines = Vec::new();
-    for (label, counts) in [("checked", &tested.checks), ("exit", &tested.exits), ("note", &tested.notes)] {
+    let mut list = |label: &str, counts: &BTreeMap<String, u64>, suffix: &dyn Fn(u64) -> String| {
         lines.extend(
-            counts.iter().take(MAX_LINES).map(|(text, times)| format!("{label}: {}", repeated(text, *times))),
+            counts.iter().take(MAX_LINES).map(|(text, count)| format!("{label}: {text}{}", suffix(*count))),
         );
         if counts.len() > MAX_LINES {
             lines.push(format!("{label}: {} more are in the output of --json", counts.len() - MAX_LINES));
         }
-    }
+    };
+    list("checked", &tested.checks, &times);
+    list("exit", &tested.exits, &times);
+    list("note", &tested.notes, &share);
     if tested.unread_writes > 0 {
         lines.push(format!("acknowledged writes that were not read back: {}", tested.unread_writes));
     }
@@ -118,4 +124,16 @@ fn absent_line(tested: &Tested) -> Option<String> {
 /// fault and operation counts.
 pub fn remark_lines(tested: &Tested) -> Vec<String> {
     tested.notes.keys().map(|note| format!("note: {}", printable(note))).chain(absent_line(tested)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_note_says_that_it_is_about_some_runs() {
+        let tested = Tested { notes: [("it never succeeded".into(), 1)].into(), ..Tested::default() };
+        assert_eq!(evidence_lines(&tested, 1), ["note: it never succeeded"]);
+        assert_eq!(evidence_lines(&tested, 8), ["note: it never succeeded (in 1 of 8 runs)"]);
+    }
 }

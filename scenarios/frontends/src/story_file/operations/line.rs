@@ -22,6 +22,7 @@ pub(crate) struct Line {
     pub(crate) role: Role,
     /// The fields of the operation itself.
     pub(crate) fields: Fields,
+    pub(crate) error: Option<Value>,
 }
 
 impl Line {
@@ -47,11 +48,12 @@ impl Line {
             fields.entry("op").or_insert_with(|| "txn".into());
         }
         let role = role(&fields, usual)?;
-        fields.retain(|name, _| !["type", "call", "return", "time", "error"].contains(&name.as_str()));
+        let error = fields.remove("error");
+        fields.retain(|name, _| !["type", "call", "return", "time"].contains(&name.as_str()));
         if role == Role::Call && !fields.contains_key("op") {
             return Err("expected a call, with \"op\", or an answer, such as {\"return\":true}".to_owned());
         }
-        Ok(Line { client, role, fields })
+        Ok(Line { client, role, fields, error })
     }
 
     /// Parses the line with which an adapter has ended `operation`.

@@ -18,6 +18,7 @@ use stormglass_sim::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use stormglass_sim::time::timeout;
 
 use super::Run;
+use super::adapter_errors::Errors;
 use super::adapter_startup::Startup;
 use crate::output;
 use crate::story_file::member::Member;
@@ -29,6 +30,8 @@ pub(super) struct Workload {
     generator: RefCell<Generator>,
     /// Maps each custom `[workload]` operation that was attempted to whether it was ever answered.
     own: RefCell<BTreeMap<&'static str, bool>>,
+    /// It is taken when the first client has finished its work.
+    errors: RefCell<Option<Errors>>,
 }
 
 impl Workload {
@@ -36,7 +39,12 @@ impl Workload {
     pub(super) fn new(run: &Run) -> Option<Rc<Workload>> {
         run.setup.clients.iter().find_map(|client| client.adapter)?;
         let generator = Generator::new(run.setup.check.as_ref()?, &run.setup.weights).ok()?.into();
-        Some(Rc::new(Workload { driver: Driver::new(&run.phases), generator, own: RefCell::default() }))
+        Some(Rc::new(Workload {
+            driver: Driver::new(&run.phases),
+            generator,
+            own: RefCell::default(),
+            errors: Some(Errors::default()).into(),
+        }))
     }
 }
 
@@ -178,6 +186,9 @@ impl Adapter {
         for (name, is_answered) in workload.own.take() {
             self.run.phases.record_rare_operation(name, is_answered);
         }
+        for note in workload.errors.take().into_iter().flat_map(Errors::into_notes) {
+            self.run.stage.evidence(|evidence| evidence.note(note));
+        }
         workload.driver.finish(&self.member.host.name, &mut self, pace, orders).await;
     }
 
@@ -198,6 +209,7 @@ impl Adapter {
             Some(line) => {
                 let ended = Line::answer(name, &line, operation).and_then(|line| {
                     let role = line.role;
+                    self.workload.errors.borrow_mut().iter_mut().for_each(|it| it.add(operation, &line));
                     let fields = self.workload.generator.borrow_mut().recorded_end(name, operation, line)?;
                     world.as_node(self.host, || log.end(open, role, fields))
                 });

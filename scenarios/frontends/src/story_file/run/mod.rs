@@ -5,6 +5,7 @@
 //! ```
 
 mod adapter;
+mod adapter_errors;
 mod adapter_startup;
 mod announcement;
 mod clients;

@@ -117,7 +117,8 @@ fn witness(all: &[Description], states: &[&str]) -> String {
             }
             Err(why) => format!("{server} {why:.SHOWN$}"),
         };
-        format!("\n{}", printable(&text.replace('\n', "\\n")))
+        // Reports would shorten a line that is not quoted, and could cut out the difference.
+        format!("\n| {}", printable(&text.replace('\n', "\\n")))
     };
     all.iter().map(line).collect()
 }
