@@ -73,8 +73,11 @@ fn a_command_that_needs_one_system_names_its_feature() {
 fn the_demo_finds_its_bug() {
     let folder = tempfile::tempdir().unwrap();
     let mut demo = Command::new(env!("CARGO_BIN_EXE_stormglass"));
-    let output =
-        demo.args(["demo", "--seeds", "3"]).env_remove("CARGO").current_dir(&folder).output().unwrap();
+    demo.args(["demo", "--seeds", "3", "--findings", "out"])
+        .env_remove("CARGO")
+        .env("STORMGLASS_SHARD", "12/16");
+    let output = demo.current_dir(&folder).output().unwrap();
+    assert!(!folder.path().join("findings").exists());
     let printed = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success() && printed.contains("shrunk and replayed"), "{output:?}");
     assert_eq!(printed.contains("fuzz mapreduce/"), cfg!(feature = "mapreduce"));
@@ -86,12 +89,25 @@ fn the_demo_finds_its_bug() {
     );
     // A walk finds the bug, and its faults wait for writes until the shrinker detaches them.
     assert!(printed.contains("one client, two operations") || !cfg!(feature = "raft"), "{printed}");
-    let report = std::fs::read_to_string(folder.path().join("findings/demo.html")).unwrap();
+    let report = std::fs::read_to_string(folder.path().join("out/demo.html")).unwrap();
     assert!(report.contains(if cfg!(feature = "raft") {
         "reads-without-quorum"
     } else {
         "refuses-when-full"
     }));
+}
+
+#[cfg(all(feature = "mapreduce", feature = "shardkv"))]
+#[test]
+fn the_tutorial_of_the_built_in_systems_works() {
+    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/start/built-in-systems.md");
+    let (page, folder) = (std::fs::read_to_string(page).unwrap(), tempfile::tempdir().unwrap());
+    let run = |line: &str| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+        command.args(line.split(' ')).current_dir(&folder).output().unwrap().status.code().unwrap()
+    };
+    let codes = Vec::from_iter(page.lines().filter_map(|line| line.strip_prefix("$ stormglass ")).map(run));
+    assert_eq!(codes, [0, 1, 1, 1, 1]);
 }
 
 #[cfg(any(feature = "default", feature = "containers"))]

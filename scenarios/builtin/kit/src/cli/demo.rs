@@ -93,10 +93,11 @@ impl Demo {
         if campaigns.is_empty() {
             campaigns.push(Campaign { story: "kv/swarm_durable", work: "reads and writes" });
         }
-        std::fs::create_dir_all(&self.findings)?;
+        std::fs::create_dir_all(&self.findings)
+            .map_err(|error| CommandError::usage(format!("--findings {}: {error}", self.findings)))?;
 
         heading(
-            "1. Test the systems. Each seed injects other faults of the network, the machines and the disks",
+            "1. Test the systems. Each seed injects different faults of the network, machines and disks",
         )?;
         for campaign in campaigns {
             self.fuzz(&campaign, named(campaign.story).map_or("", Story::claim))?;
@@ -112,7 +113,9 @@ impl Demo {
 
     fn fuzz(&self, Campaign { story, work }: &Campaign, claim: &str) -> Result<(), CommandError> {
         let command = ["fuzz", story, "--from", "0", "--seeds", &self.seeds.to_string()];
-        let printed = show(&command, &["--findings", &self.findings, "--json", "-"], Verdict::Holds)?;
+        // The environment of a CI job could select a shard.
+        let printed =
+            show(&command, &["--findings", &self.findings, "--json", "-", "--shard", "1/1"], Verdict::Holds)?;
         let Fuzzed { stories: [Tally { holds, tested }] } = parse(&printed)?;
         let (during, faults) = (tested.during_storm.ok, tested.faults.values().sum::<u64>());
         print_wrapped(&format!(
@@ -122,12 +125,12 @@ impl Demo {
     }
 
     fn investigate(&self, bug: &PlantedBug, failure: &RunResult) -> Result<(), CommandError> {
-        let [finding, history, report] =
-            ["json", "jsonl", "html"].map(|it| format!("{}/demo.{it}", self.findings));
+        let [finding, history, report, trace] =
+            ["json", "jsonl", "html", "trace.jsonl"].map(|it| format!("{}/demo.{it}", self.findings));
         let (seed, verdict) = (format!("{}:{}:{}", bug.story, failure.seed, bug.name), failure.verdict);
 
         heading("\n3. Replay it by its seed")?;
-        let Replayed { digest } = parse(&show(&["replay", &seed], &["--json"], verdict)?)?;
+        let Replayed { digest } = parse(&show(&["replay", &seed], &["--json", "--trace", &trace], verdict)?)?;
         if u64::from_str_radix(digest.trim_start_matches("0x"), 16).ok() != failure.digest {
             return Err(CommandError::Internal(format!("the replay of {seed} is another run")));
         }
@@ -137,10 +140,14 @@ impl Demo {
         ))?;
 
         heading("\n4. Shrink it to the faults and operations that it needs")?;
-        print_wrapped(&show(&["shrink", &seed, "-o", &finding], &[], verdict)?)?;
+        let shrunk = show(&["shrink", &seed, "-o", &finding], &[], verdict)?;
+        // The next step prints the failure itself.
+        print_wrapped(&shrunk[shrunk.find("  before:").unwrap_or(0)..])?;
 
-        heading("\n5. Export what the clients saw, and check it without the simulator")?;
-        show(&["replay", &finding, "--history", &history], &["--html", &report], verdict)?;
+        heading(
+            "\n5. Export all that the clients saw, with their first reads, and check it without the simulator",
+        )?;
+        show(&["replay", &finding, "--history", &history], &["--html", &report, "--trace", &trace], verdict)?;
         print_wrapped(&show(&["check", &history, "--model", bug.model], &[], verdict)?)?;
         Ok(print_line(&format!(
             "\nThe bug was found, shrunk and replayed. Open {} to see the whole run.",
