@@ -72,6 +72,7 @@ fn how_to_get(system: &str) -> String {
     let feature = if system == "counter" { "kv" } else { system };
     format!(
         "this build leaves out the built-in system `{system}`. To install it, run in a clone of Stormglass:\n  \
-         {INSTALL} --no-default-features --features {feature} --features containers --locked\nor, for all systems:\n  {INSTALL}"
+         {INSTALL} --no-default-features --features {feature} -F containers,mapreduce,raft,shardkv --profile command --locked\n\
+         or, for all systems:\n  {INSTALL}"
     )
 }

@@ -34,10 +34,8 @@ runs:
       working-directory: ${{ github.action_path }}/../../..
       env:
         FEATURES: ${{ inputs.features }}
-      # The profile `command` builds faster, but does not suit the built-in systems.
       run: |
-        case "$FEATURES" in "" | containers) profile=command ;; *) profile=release ;; esac
-        cargo install --locked --force --path scenarios --no-default-features --features "$FEATURES" --profile $profile \
+        cargo install --locked --force --path scenarios --no-default-features --features "$FEATURES" --profile command \
           --root "$RUNNER_TEMP/stormglass" --target-dir "$RUNNER_TEMP/stormglass/target"
     # Saving is a step of its own, because `actions/cache` saves nothing if the job finds a failure.
     - if: steps.cache.outputs.cache-hit != 'true'

@@ -65,7 +65,7 @@ fn waits() {
     alone("fuzz rough/waits --from 0 --seeds 20 --jobs 2 --timeout 200ms")
         .code(2)
         .stdout(&format!("rough/waits  seed {FATAL}  "))
-        .stdout("HANG\n  the run had not ended after 2 s of real time: it is slow (raise the limit with --cpu-limit), or a step waits for something outside the run; killed");
+        .stdout("HANG\n  the run had not ended after 2 s of real time: it is slow (raise the limit with --cpu-limit), or a task waits for something outside the run; killed");
 }
 
 fn starves() {

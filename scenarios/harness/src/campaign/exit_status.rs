@@ -60,11 +60,11 @@ pub(super) enum Hang {
 pub(super) fn hung(hang: Hang, output: &str) -> Violation {
     let mut witness = match hang {
         Hang::Cpu(used) => format!(
-            "the run had not ended after {} s of CPU time: it is slow (raise the limit with --cpu-limit), or one of its steps does not return",
+            "the run had not ended after {} s of CPU time: it is slow (raise the limit with --cpu-limit), or a task never yields",
             used.as_secs_f64()
         ),
         Hang::RealTime(passed) => format!(
-            "the run had not ended after {} s of real time: it is slow (raise the limit with --cpu-limit), or a step waits for something outside the run",
+            "the run had not ended after {} s of real time: it is slow (raise the limit with --cpu-limit), or a task waits for something outside the run",
             passed.as_secs_f64()
         ),
     };

@@ -25,7 +25,7 @@ const FEW_FAILURES: u64 = 3;
 
 const DEFAULT_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(180));
 
-/// The part of the default time that a fix gets although enough tries have passed.
+/// The part of the default time that a fix gets although enough runs have passed.
 const PLAIN_SEEDS_UNTIL: TimeBudget = TimeBudget::Cpu(Duration::from_secs(60));
 
 /// The `replay` options for verifying a fix with runs similar to the finding.
@@ -35,7 +35,7 @@ pub(super) struct FixSearch {
     /// computed from how often such runs failed before the change]
     #[arg(long, value_name = "N")]
     tries: Option<u64>,
-    /// Real time for all runs together; if it ends before enough tries have passed, the result is undecided
+    /// Real time for all runs together; if it ends before enough runs have passed, the result is undecided
     /// [default: 3m of CPU time per job]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     time: Option<Duration>,
