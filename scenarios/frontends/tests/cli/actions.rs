@@ -9,6 +9,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("actions::a_command_explains_only_some_exits", a_command_explains_only_some_exits),
     ("actions::random_commands_take_turns_on_their_own_nodes", random_commands_take_turns_on_their_own_nodes),
     ("actions::a_member_is_replaced", a_member_is_replaced),
+    ("actions::a_member_that_quits_has_not_converged", a_member_that_quits_has_not_converged),
     ("actions::a_change_must_finish", a_change_must_finish),
     ("actions::spares_are_no_copies_of_the_data", spares_are_no_copies_of_the_data),
     ("actions::mistakes_are_named", mistakes_are_named),
@@ -35,6 +36,10 @@ fn commands_are_awaited() {
         .stdout("`move` of db1 has not finished");
     let folder = story(&once("commands", "commands.move = 'false'"), SERVER).unwrap();
     call(folder.path(), "fuzz s.toml --from 1 --seeds 2").code(3).stdout("the action `move` never succeeded");
+    let admin =
+        "commands.move = 'true'\n[[node]]\nname = 'admin'\nrun = 'sleep 999'\ncommands.drain = 'true'";
+    let toml = format!("{NODES}{admin}\n[faults]\nkinds = ['commands']\nexempt = 'admin'");
+    run(&toml, SERVER).unwrap().stdout("the action `drain` never runs");
 }
 
 fn a_command_explains_only_some_exits() {
@@ -79,6 +84,19 @@ fn a_member_is_replaced() {
     run(&keeping.replace("['db1']", "['db3']"), server).unwrap().code(0).stderr("db3: serving");
     let folder = story(&format!("{NODES}{table}[faults]"), server).unwrap();
     call(folder.path(), "fuzz s.toml --from 1 --seeds 8").code(0).stdout("action leave: ");
+}
+
+fn a_member_that_quits_has_not_converged() {
+    for (seconds, passes) in [(9999, true), (1, false)] {
+        let toml = format!(
+            "{NODES}state = 'echo same'\n[node.membership]\nleave = 'true'\njoin = 'true'\n\
+             run = ['sh', '-c', 'echo serving; sleep {seconds}']\n[[client]]\nname = 'c'\nrun = 'sleep 5'\n\
+             [faults]\nsequence = [{{ at = '4s', kind = 'membership', command = 'leave', nodes = ['db3'] }}]"
+        );
+        let Some(ran) = run(&toml, SERVER) else { return };
+        assert_eq!(ran.out.contains("checked: the convergence"), passes, "{}", ran.out);
+        assert_eq!(ran.out.contains("holds"), passes, "{}", ran.out);
+    }
 }
 
 fn a_change_must_finish() {

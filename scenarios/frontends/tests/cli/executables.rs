@@ -199,13 +199,20 @@ fn exec_finds_and_repeats_a_seed() {
 
 fn a_script_finds_a_readable_program() {
     let installation = tempfile::tempdir().unwrap();
-    let bin = installation.path().join("bin");
-    fs::create_dir(&bin).unwrap();
-    fs::copy("/bin/sh", bin.join("tool")).unwrap();
-    for (key, code) in [("readable = 'tool'", 0), ("", 1), ("readable = 'no-tool'", 64)] {
-        let Some(folder) = story(&format!("{CLIENT}{key}"), "tool -c true") else { return };
-        let path = format!("/usr/bin:/bin:{}", bin.display());
-        finish(command(folder.path(), "run s.toml --seed 1").env("PATH", path)).code(code);
+    let root = installation.path().display();
+    for file in ["new/bin/tool", "old/bin/tool", "old/bin/other"].map(|it| installation.path().join(it)) {
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::copy("/bin/sh", file).unwrap();
+    }
+    let path = format!("/usr/bin:/bin:{root}/new/bin:{root}/old/bin");
+    for (entries, code) in [
+        ("'$PATH/tool', '$PATH/other'", 0),
+        ("", 1),
+        ("'$PATH/none'", 64),
+        ("'$PATH/other', '$PATH/tool'", 64),
+    ] {
+        let Some(folder) = story(&format!("{CLIENT}readable = [{entries}]"), "tool -c true") else { return };
+        finish(command(folder.path(), "run s.toml --seed 1").env("PATH", &path)).code(code);
     }
 }
 

@@ -67,10 +67,10 @@ fn an_operation_that_keeps_failing_has_its_error_quoted() {
     let toml = "[[node]]\nname = 'db'\nrun = 'sleep 999'\n[[client]]\nname = 'c'\non = 'db'\nadapter = 'sh c.sh'\n\
                 [workload]\nsteady = true\n[check]\nmodel = 'kv'";
     let adapter = r#"while read -r op; do
-        case $op in *put*) echo '{"error": "warming up"}';; *) echo '{"output": null}';; esac
+        case $op in *put*) echo '{"error": "db7 is warming up"}';; *) echo '{"output": null}';; esac
     done"#;
     let Some(ran) = run(toml, adapter) else { return };
-    let ran = ran.stdout("no `put` succeeded in the storm; the last error was \"warming up\"");
+    let ran = ran.stdout("no `put` succeeded; the last error was \"# is warming up\"");
     assert!(!ran.out.contains("no `get`"), "{}", ran.out);
 }
 

@@ -23,7 +23,7 @@ impl ControlRuns {
     }
 
     /// Repeats a seed without faults if all runs of a story file have failed. Returns a warning if
-    /// that run fails too, or if the runs have failed before they did anything.
+    /// that run fails too, or if the runs had neither faults nor operations.
     pub(super) fn check(&mut self, tally: &StoryTally) -> Option<String> {
         if tally.safety_violated + tally.liveness_violated < tally.runs
             || self.warnings.contains_key(&tally.story)
@@ -38,7 +38,7 @@ impl ControlRuns {
         if tested.faults.is_empty() && tested.strategies.is_empty() {
             let warning = (tested.before_storm.ok == 0 && tally.runs >= FIRST_RUNS).then(|| {
                 format!(
-                    "{story} fails before any fault or operation, so the test itself may be broken\n  \
+                    "{story} always fails without a fault or a recorded operation, so the test itself may be broken\n  \
                      make `run --seed {} --logs` pass first",
                     failed.seed
                 )

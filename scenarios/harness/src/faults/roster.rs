@@ -76,7 +76,7 @@ impl Roster {
         self.seats.borrow().len() - self.rules.spares
     }
 
-    pub(super) fn has(&self, server: NodeId) -> bool {
+    pub(crate) fn has(&self, server: NodeId) -> bool {
         self.seats.borrow().contains_key(&server)
     }
 

@@ -6,6 +6,7 @@
 mod announces;
 mod bytecode;
 mod image;
+mod readable;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -20,6 +21,7 @@ use stormglass_sim::process::Program;
 use toml::Spanned;
 
 pub(super) use self::announces::Announces;
+use self::readable::Readable;
 use super::failover::FailoverTable;
 use super::placeholders::{Host, fill};
 use super::schema::{Condition, File, Group, Mistake, Phase, Words};
@@ -89,14 +91,6 @@ pub(super) struct Command {
     /// The program's path on the host, or `None` if it comes from `files` or a container image.
     pub(super) executable: Option<PathBuf>,
     pub(super) arguments: Vec<String>,
-}
-
-/// What a member may use of the host, besides the system and the installations of its commands.
-#[derive(Default)]
-struct Readable {
-    paths: Vec<PathBuf>,
-    /// Programs in `PATH` that its scripts start.
-    programs: Vec<Command>,
 }
 
 /// A host name that moves between the copies of a node, and the commands that change their roles.
@@ -199,24 +193,6 @@ impl Reader<'_> {
             join: self.command("join", &table.join)?,
             run: self.optional("run", table.run.as_ref().or(group.run.as_ref()))?,
         }))
-    }
-
-    fn readable(&self, entries: &[Spanned<String>]) -> Result<Readable, Mistake> {
-        let mut readable = Readable::default();
-        for given in entries {
-            let name = self.fill(given.get_ref(), given)?;
-            match inputs::canonicalize(self.folder.join(&name)) {
-                Ok(path) => readable.paths.push(path),
-                Err(error) => {
-                    let executable = find_program(&name, self.folder).ok().filter(|_| self.base.is_none());
-                    if executable.is_none() {
-                        return Err(Mistake::at(given, format!("`readable`: {name}: {error}")));
-                    }
-                    readable.programs.push(Command { name, executable, arguments: Vec::new() });
-                }
-            }
-        }
-        Ok(readable)
     }
 
     fn node(&self, given: &Spanned<String>) -> Result<usize, Mistake> {

@@ -35,7 +35,16 @@ impl Errors {
     pub(super) fn into_notes(self) -> impl Iterator<Item = String> {
         let failing = self.0.into_iter().filter(|(_, it)| !it.has_answer && it.errors >= MIN_ERRORS);
         failing.map(|(name, it)| {
-            format!("no `{name}` succeeded in the storm; the last error was {}", it.last_error)
+            format!(
+                "while the storm lasted, no `{name}` succeeded; the last error was {}",
+                without_numbers(&it.last_error)
+            )
         })
     }
+}
+
+/// Replaces each word that has a digit, so that the notes of different runs are equal.
+fn without_numbers(text: &str) -> String {
+    let word = regex_lite::Regex::new(r"\w*\d\w*").expect("the pattern is valid");
+    word.replace_all(text, "#").into_owned()
 }

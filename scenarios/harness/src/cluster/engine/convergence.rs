@@ -40,8 +40,10 @@ impl Phases {
 
     /// Returns whether a server must have the state of its group.
     fn must_agree(&self, server: &dyn Server) -> bool {
-        self.stage.roster().is_member(server.id())
-            && !(server.is_spare() || server.has_finished() || self.stage.is_damaged(server.id()))
+        let (roster, id) = (self.stage.roster(), server.id());
+        // Without a roster, an action may have removed the server.
+        let has_left = !roster.is_member(id) || server.has_finished() && !roster.has(id);
+        !(has_left || server.is_spare() || self.stage.is_damaged(id))
     }
 
     async fn compare(&self, group: &[Rc<dyn Server>]) -> Option<Failure> {

@@ -86,6 +86,10 @@ pub(super) fn declare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
             run.stage.evidence(|evidence| evidence.note(note));
         }
     }
+    for name in nodes.iter().flat_map(|node| node.member.commands.keys()).filter(|it| !names.contains(it)) {
+        let note = format!("the action `{name}` never runs, because [faults] leaves out its nodes");
+        run.stage.evidence(|evidence| evidence.note(note));
+    }
     for name in names {
         let all = all.clone();
         // Killing a command could leave its work half done, so it has no timeout.
