@@ -2,6 +2,7 @@
 //! operators see: no observer checks the servers' states.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use stormglass_base::retry::Retry;
 use stormglass_harness::checker::models::versioned_kv::{Input, Output};
@@ -14,6 +15,7 @@ use stormglass_shardkv::client::{self, Clerk, ControllerClient, ControllerError,
 use stormglass_shardkv::message::{ConfigChange, Gid};
 use stormglass_shardkv::protocol::{Limits, PutError};
 use stormglass_shardkv::server::{ControllerConfig, GroupConfig, run};
+use stormglass_sim::time::sleep;
 use stormglass_stories_raft::generic::{self, BANDWIDTH, Faults, Settings};
 
 use super::cluster::prompt;
@@ -109,16 +111,25 @@ fn operate(stage: &Stage, cluster: Cluster, faults: Faults, shards: usize, size:
     };
     // All groups join at the end of each action, so one that is cancelled and repeated leaves none out.
     let rejoin = async move |groups| change([ConfigChange::Leave(groups)].into_iter().chain(joins())).await;
+    // Over narrow links, moves in quick succession would queue up until long after the storm.
+    let pause = async move || {
+        if faults == Faults::Bandwidth {
+            sleep(Duration::from_secs(2)).await;
+        }
+        Ok(())
+    };
     cluster
         .setup(async move |_| {
             change(joins()).await?;
             if faults == Faults::Bandwidth { preload().await } else { Ok(()) }
         })
         .action("move", async move |_| {
-            change([ConfigChange::Move(draw.below(shards as u64) as usize, any_group())]).await
+            change([ConfigChange::Move(draw.below(shards as u64) as usize, any_group())]).await?;
+            pause().await
         })
         .action("rejoin", async move |_| {
-            rejoin(if draw.below(5) == 0 { GROUPS.into() } else { vec![any_group()] }).await
+            rejoin(if draw.below(5) == 0 { GROUPS.into() } else { vec![any_group()] }).await?;
+            pause().await
         })
 }
 
