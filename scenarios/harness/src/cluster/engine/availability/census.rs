@@ -25,6 +25,8 @@ pub(super) struct Record {
     pub(super) has_recovered: bool,
     /// The number of attempts that began after the recovery.
     pub(super) tries: u64,
+    /// The number of those that have failed. A declined one has not.
+    failures: u64,
     /// The end of the latest failed attempt that began after the recovery.
     failed_at: Option<Duration>,
 }
@@ -48,6 +50,7 @@ impl Record {
             Ending::Declined => {}
             Ending::Failed | Ending::Unknown => {
                 self.has_failed_last = true;
+                self.failures += u64::from(counts);
                 self.failed_at = self.failed_at.max(counts.then_some(end));
             }
         }
@@ -56,6 +59,7 @@ impl Record {
     pub(super) fn forget_recovery(&mut self) {
         self.has_recovered = false;
         self.tries = 0;
+        self.failures = 0;
         self.failed_at = None;
     }
 
@@ -75,7 +79,7 @@ impl Record {
     }
 
     pub(super) fn is_down(&self) -> bool {
-        self.is_fruitless() && self.is_suspect()
+        self.failures >= MIN_TRIES && !self.has_recovered
     }
 
     pub(super) fn has_failed_since(&self, time: Duration) -> bool {

@@ -123,3 +123,18 @@ fn a_client_that_had_not_tried_makes_up_for_no_other() {
     ["c2", "c3", "c2", "c3"].into_iter().for_each(|client| run.write(client, "a", WORKS));
     assert_eq!(run.probe(&|client, _| client != "c2"), clients(&["c2"], false));
 }
+
+#[test]
+fn declined_writes_do_not_turn_one_failure_into_an_outage() {
+    for (ending, outages) in [(Ending::Declined, 0), (Ending::Unknown, 1)] {
+        let mut run = auto(WORKS);
+        run.availability.begin_recovered(run.now);
+        CLIENTS.iter().for_each(|client| run.write(client, "b", WORKS));
+        for ending in [ending, ending, Ending::Unknown] {
+            let attempt =
+                Attempt { access: Access::Write(vec!["a".into()]), during: run.now..run.now, ending };
+            run.availability.add_operation("c1", &attempt);
+        }
+        assert_eq!(run.availability.outages().len(), outages);
+    }
+}
