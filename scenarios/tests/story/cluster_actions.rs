@@ -154,3 +154,21 @@ fn majorities_follow_the_members() {
     search("cluster_actions/members", "counts-removed", 2)
         .has(2, &["a connected majority acknowledges a write"]);
 }
+
+/// A server that joins becomes the leader before the change is acknowledged.
+#[story(edition = 2, seeds = 5, from = 1, native = true)]
+async fn a_newcomer_leads(stage: Stage) {
+    let leader = Cell::new(None);
+    let change = async move |server, change| match (change, leader.get()) {
+        (Change::Join(newcomer), None) => {
+            leader.set(Some(newcomer));
+            Err(OpError::Unknown)
+        }
+        (_, Some(leader)) if leader != server => Err(OpError::Refused),
+        _ => {
+            leader.set(None);
+            Ok(())
+        }
+    };
+    run_list(idle_servers(&stage).membership(Membership::default(), change), List::default(), |_| true).await;
+}

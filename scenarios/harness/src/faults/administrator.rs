@@ -74,8 +74,11 @@ impl Administrator {
         let (this, job) = (self.clone(), self.begin(name, target, None));
         let action = self.actions().all[name].clone();
         drop(task::spawn(async move {
-            let outcome =
-                this.insist(job, &action.perform, &|| vec![target], &|it, _| *it != Outcome::TimedOut).await;
+            let outcome = this
+                .insist(job, &action.perform, &|| this.reachable(vec![target]), &|it, _| {
+                    *it != Outcome::TimedOut
+                })
+                .await;
             this.end(job, outcome);
         }));
     }
@@ -118,8 +121,15 @@ impl Administrator {
     /// Repeats a change until it succeeds, so that its outcome is known in the end.
     async fn request(&self, job: Job, direction: Move) {
         let (perform, roster) = ((self.changes().request)(direction, job.target), self.roster());
-        // The member that leaves may be the leader, which alone accepts the change.
-        let servers = || [roster.all(Status::Member), roster.all(Status::Leaving)].concat();
+        // The leader alone may accept the change. That may be the member that leaves, or the one that joins if an earlier
+        // attempt has taken effect.
+        let servers = || {
+            let may_have_joined = direction == Move::Join && roster.is_doubtful(job.target);
+            let mut servers =
+                self.reachable([roster.all(Status::Member), roster.all(Status::Leaving)].concat());
+            servers.extend(Some(job.target).filter(|it| may_have_joined && self.is_running(*it)));
+            servers
+        };
         let is_done = |outcome: &Outcome, took: Duration| {
             match outcome {
                 Outcome::Done | Outcome::Refused => {}
@@ -142,7 +152,7 @@ impl Administrator {
         let (mut limit, mut pause) = (self.actions().first_timeout, FIRST_PAUSE);
         loop {
             let mut has_timed_out = false;
-            for server in self.reachable(servers()) {
+            for server in servers() {
                 let since = self.world.now();
                 let outcome = perform(server, limit).await;
                 has_timed_out |= outcome == Outcome::TimedOut;
@@ -165,11 +175,13 @@ impl Administrator {
     /// Returns the servers that run and may be members. Those that are cut off come last.
     fn reachable(&self, mut servers: Vec<NodeId>) -> Vec<NodeId> {
         let (world, topology) = (self.world, &self.shared.borrow().topology);
-        servers.retain(|it| {
-            world.is_up(*it) && !world.is_paused(*it) && topology.roster.status(*it) != Status::Joining
-        });
+        servers.retain(|it| self.is_running(*it) && topology.roster.status(*it) != Status::Joining);
         servers.order_by_key(|server| topology.is_cut_from_majority(world, *server));
         servers
+    }
+
+    fn is_running(&self, server: NodeId) -> bool {
+        self.world.is_up(server) && !self.world.is_paused(server)
     }
 
     fn stop(&self, server: NodeId) {
