@@ -172,20 +172,21 @@ async fn order_any(draw: Stream, count: u64) -> Result<(), OpError> {
 
 async fn change(server: u64, change: Change) -> Result<(), OpError> {
     let (Change::Leave(member) | Change::Join(member)) = change;
-    let mut before = status(server).await?;
+    let (mut before, mut error) = (status(server).await?, OpError::Refused);
     while before.leads && before.configuration.voters.contains(&member) != (change == Change::Join(member)) {
         order(server, next_role(&before, member)).await?;
-        before = status(server).await?;
+        error = OpError::Unknown;
+        before = status(server).await.or(Err(OpError::Unknown))?;
     }
     if !before.leads {
-        return Err(OpError::Refused);
+        return Err(error);
     }
     // A later entry that this leader commits shows that its configuration is committed and current.
     let mut config = client::Config::default();
     config.retry.patience = Some(2 * TIMEOUT);
     _ = Clerk::new(vec![address(server)], config).put("barrier", "").await;
-    let after = status(server).await?;
-    (after.term == before.term && after.commit > before.last_index).then_some(()).ok_or(OpError::Refused)
+    let after = status(server).await.map_err(|_| error.clone())?;
+    (after.term == before.term && after.commit > before.last_index).then_some(()).ok_or(error)
 }
 
 struct Client(Clerk);
