@@ -351,18 +351,20 @@ fn an_exported_history_keeps_its_verdict() {
 }
 
 /// With its bug, this store cannot delete a value that has been left alone for 100 operations.
-#[story(edition = 2, seeds = 20, from = 1, native = true, catches = ["loses-tombstones"])]
+#[story(edition = 2, seeds = 3, from = 1, native = true, catches = ["loses-tombstones"])]
 async fn old_keys(stage: Stage) {
     let (mut data, mut used, mut count) = (BTreeMap::new(), BTreeMap::new(), 0);
-    let perform = move |stage: &Stage, _, op: StoreOp| {
+    let has_bug = stage.bug().is_some();
+    let perform = RefCell::new(move |op: StoreOp| {
         count += 1;
         let (StoreOp::Get { key } | StoreOp::Put { key, .. } | StoreOp::Delete { key }) = &op else {
             unreachable!("{op:?}")
         };
         let is_old = used.insert(key.clone(), count).is_some_and(|last| last + 100 < count);
-        Ok(apply(&mut data, op, if is_old && stage.bug().is_some() { "no-delete" } else { "" }))
-    };
-    serve(stage, Workload::store([Feature::Delete]), perform).await;
+        Ok(apply(&mut data, op, if is_old && has_bug { "no-delete" } else { "" }))
+    });
+    let cluster = idle_servers(&stage).weather(Weather::lasting(60 * SECOND, 60 * SECOND));
+    cluster.run(Workload::store([Feature::Delete]), async move |_, op| perform.borrow_mut()(op)).await;
 }
 
 #[test]

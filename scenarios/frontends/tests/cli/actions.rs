@@ -87,10 +87,10 @@ fn a_member_is_replaced() {
 }
 
 fn a_member_that_quits_has_not_converged() {
-    for (seconds, passes) in [(9999, true), (1, false)] {
+    for (work, passes) in [("sleep 9999", true), (": >diverged; sleep 1", false)] {
         let toml = format!(
-            "{NODES}state = 'echo same'\n[node.membership]\nleave = 'true'\njoin = 'true'\n\
-             run = ['sh', '-c', 'echo serving; sleep {seconds}']\n[[client]]\nname = 'c'\nrun = 'sleep 5'\n\
+            "{NODES}state = 'ls'\n[node.membership]\nleave = 'true'\njoin = 'true'\n\
+             run = ['sh', '-c', 'echo serving; {work}']\n[[client]]\nname = 'c'\nrun = 'sleep 5'\n\
              [faults]\nsequence = [{{ at = '4s', kind = 'membership', command = 'leave', nodes = ['db3'] }}]"
         );
         let Some(ran) = run(&toml, SERVER) else { return };
