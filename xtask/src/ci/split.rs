@@ -15,7 +15,7 @@ const CORE_FEATURES: &str = "stormglass/containers,stormglass/kvraft,stormglass/
 /// The integration test targets of `cargo test-core`. They need only Rust and a C compiler.
 const QUICK_TARGETS: &str = "builds checker consistency disk_model guard library portable properties schedules stories streams systems world";
 
-/// The long campaigns in those targets, which run with the slow suites.
+/// The slowest tests of `QUICK_TARGETS`. `cargo test-core` skips them, and `ci end-to-end` runs them.
 const LONG_TESTS: [&str; 5] = [
     "all_histories_of_three_operations",
     "every_bug_is_caught_by_its_story",

@@ -16,7 +16,8 @@ pub(super) struct Readable {
 }
 
 impl Readable {
-    /// Returns a listed program whose folder has another file of this name, which a script would find first.
+    /// Returns an earlier entry whose folder contains a different program called `name`. That folder comes first in the
+    /// node's `PATH`, so a script would start that program instead of `executable`.
     fn shadow_of(&self, name: &str, executable: &Path) -> Option<&Command> {
         let own = inputs::canonicalize(executable).ok()?;
         let has_other =

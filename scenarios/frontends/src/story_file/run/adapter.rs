@@ -30,7 +30,7 @@ pub(super) struct Workload {
     generator: RefCell<Generator>,
     /// Maps each custom `[workload]` operation that was attempted to whether it was ever answered.
     own: RefCell<BTreeMap<&'static str, bool>>,
-    /// It is taken when the first client has finished its work.
+    /// The adapters' errors so far. The first client that finishes its operations turns them into notes, and leaves `None`.
     errors: RefCell<Option<Errors>>,
 }
 

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::story_file::operations::{Line, Role};
 
-/// Fewer errors may all be due to faults.
+/// An operation gets a note only after this many errors, because faults alone can cause a few.
 const MIN_ERRORS: u64 = 10;
 const MAX_SHOWN: usize = 120;
 

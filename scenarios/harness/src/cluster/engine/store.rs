@@ -163,7 +163,8 @@ impl Store {
         }
     }
 
-    /// Sometimes returns a key of any age, whose value a compaction may have moved. Odd keys stay, to show lost writes.
+    /// Sometimes picks a key that may have been written long ago, to test deletes of compacted data. It picks only even
+    /// keys, so that the final reads of the odd ones can still reveal lost writes.
     fn old_key_to_delete(&self, dice: &mut Dice) -> Option<u64> {
         if !self.features.contains(&Feature::Delete) || !dice.percent(8) {
             return None;

@@ -25,7 +25,7 @@ pub(super) struct Record {
     pub(super) has_recovered: bool,
     /// The number of attempts that began after the recovery.
     pub(super) tries: u64,
-    /// The number of those that have failed. A declined one has not.
+    /// The number of those attempts that failed or had an unknown outcome. A declined compare-and-set does not count.
     failures: u64,
     /// The end of the latest failed attempt that began after the recovery.
     failed_at: Option<Duration>,

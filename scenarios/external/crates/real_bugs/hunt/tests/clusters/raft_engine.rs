@@ -12,9 +12,9 @@ use stormglass::{Stage, Weather};
 #[derive(Clone, Copy, PartialEq)]
 enum Calls {
     Neither,
-    /// `Engine::sync`, which does nothing.
+    /// The test relies on `Engine::sync`, which in this version returns without syncing.
     Sync,
-    /// `LogBatch::delete`, whose tombstone a purge drops.
+    /// The test calls `LogBatch::delete`, whose tombstone a purge drops.
     Delete,
 }
 
@@ -28,7 +28,7 @@ impl MessageExt for Log {
     }
 }
 
-/// Reads, or adds a write to the batch.
+/// Performs a read at once. A write is only added to `batch`, which the caller commits.
 fn perform(
     engine: &Engine,
     layout: &str,
