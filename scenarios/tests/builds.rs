@@ -87,6 +87,7 @@ fn the_demo_finds_its_bug() {
         printed.lines().count() <= 60 && printed.lines().all(|line| line.chars().count() <= 100),
         "{printed}"
     );
+    assert!(printed.lines().all(|line| !line.ends_with('…') || line.starts_with("    [")), "{printed}");
     // A walk finds the bug, and its faults wait for writes until the shrinker detaches them.
     assert!(printed.contains("one client, two operations") || !cfg!(feature = "raft"), "{printed}");
     let report = std::fs::read_to_string(folder.path().join("out/demo.html")).unwrap();
@@ -104,10 +105,12 @@ fn the_tutorial_of_the_built_in_systems_works() {
     let (page, folder) = (std::fs::read_to_string(page).unwrap(), tempfile::tempdir().unwrap());
     let run = |line: &str| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
-        command.args(line.split(' ')).current_dir(&folder).output().unwrap().status.code().unwrap()
+        command.args(line.split(' ')).current_dir(&folder).output().unwrap()
     };
-    let codes = Vec::from_iter(page.lines().filter_map(|line| line.strip_prefix("$ stormglass ")).map(run));
-    assert_eq!(codes, [0, 1, 1, 1, 1]);
+    let outputs = Vec::from_iter(page.lines().filter_map(|line| line.strip_prefix("$ stormglass ")).map(run));
+    assert_eq!(Vec::from_iter(outputs.iter().flat_map(|it| it.status.code())), [0, 1, 1, 1, 1]);
+    let legend = page.lines().find(|line| line.contains("In the history,")).unwrap();
+    assert!(String::from_utf8_lossy(&outputs[2].stdout).contains(legend), "{:?}", outputs[2]);
 }
 
 #[cfg(any(feature = "default", feature = "containers"))]

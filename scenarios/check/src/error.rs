@@ -62,7 +62,7 @@ impl SpecError {
                 levels(*model)
             ),
             Self::LevelOfOtherModel { level: Level::Convergence, model } if model.keys().is_none() => {
-                format!("{dash}level convergence goes with {dash}model append-list and set only")
+                format!("{dash}level convergence goes with {dash}model list and set only")
             }
             Self::LevelOfOtherModel { level, model } => format!(
                 "{dash}level {} does not go with {dash}model {}, whose levels are: {}",

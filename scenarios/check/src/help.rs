@@ -13,7 +13,7 @@ Operations of each model, without "client", "key", "call" and "return":
   kv              {"op":"put","value":"a"}   {"op":"get","output":"a"}   {"op":"delete"}
                   {"op":"append","value":"b"}   {"op":"cas","from":"a","value":"b","ok":false}
   versioned-kv    {"op":"put","value":"a","version":0,"result":"ok"}   {"op":"get","output":"a","version":1}
-  append-list     {"op":"append","value":1}   {"op":"read","output":[1]}
+  list            {"op":"append","value":1}   {"op":"read","output":[1]}
   set             {"op":"add","value":1}   {"op":"remove","value":1}   {"op":"contains","value":1,"ok":false}
                   {"op":"read","output":[]}
   counter         {"op":"inc","value":3}   {"op":"read","output":3}

@@ -67,7 +67,7 @@ fn a_lost_job_is_followed_to_its_fault() {
     ];
     assert_eq!(column(&trails[0]["rows"], "text"), expected);
     call(folder.path(), "shrink s.toml:1 --jobs 1 --budget 2")
-        .stdout("worker] calling <b>the bank</b> (last step of worker before the fault)");
+        .stdout("worker] calling <b>the bank</b> (last event of worker before the fault)");
 }
 
 fn each_runner_yields_its_assertion() {

@@ -169,7 +169,7 @@ fn combinations() {
             "--model kv --level serializable",
             "whose levels are: linearizable, sequential, fork-linearizable, read-your-writes, ",
         ),
-        ("--model kv --level convergence", "--model append-list and set only"),
+        ("--model kv --level convergence", "--model list and set only"),
         ("--model kv --initial a=1 --level sequential", "--initial goes with the levels linearizable and"),
         ("--model kv --initial a=1,a=2", "a has two values"),
         ("--model kv --initial @absent.json", "absent.json"),

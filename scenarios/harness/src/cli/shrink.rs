@@ -206,7 +206,8 @@ impl Shrink {
                 }
                 _ => "the budget was too small, try a larger --budget",
             };
-            print_line(&format!("  {} runs; {remaining}", shrunk.runs))?;
+            let noun = if shrunk.runs == 1 { "run" } else { "runs" };
+            print_line(&format!("  {} {noun}; {remaining}", shrunk.runs))?;
             print_limit(shrunk.ended_by)?;
         }
         if self.sequence {

@@ -125,7 +125,7 @@ impl TraceDiff {
                 let drawn: Vec<String> = side.drawn.iter().take(SHOWN).map(draw).collect();
                 let more = side.drawn.len().saturating_sub(SHOWN);
                 let more = if more > 0 { format!(", and {more} more") } else { String::new() };
-                text.push_str(&format!("    in this step it drew {}{more}\n", drawn.join(", ")));
+                text.push_str(&format!("    at this point it drew {}{more}\n", drawn.join(", ")));
             }
             if let Some(event) = &side.event {
                 text.push_str(&format!("    {event}\n"));
@@ -217,7 +217,7 @@ mod tests {
             "line 3: node a, task 3 spawned at src/a.rs:7:9",
             "the first run: at 0 ns a sent Put to b",
             "the second run: at 0 ns a sent Put to c",
-            "in this step it drew 1 from `x` (decision 0, u64), 7 from `a>b/link`",
+            "at this point it drew 1 from `x` (decision 0, u64), 7 from `a>b/link`",
             "1 decisions are the same; then 7 from `a>b/link` (decision 0, u64), and 8 from `a>c/link`",
         ] {
             assert!(text.contains(part), "{part}: {text}");

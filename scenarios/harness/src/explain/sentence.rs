@@ -60,9 +60,8 @@ pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &Trace) -> 
         RandomStream::Clients => format!("client number {} {took_part}", index + 1),
         RandomStream::Servers => format!("extra server number {} {took_part}", index + 1),
         RandomStream::Setting(name) => format!("the story chose its setting `{name}`"),
-        RandomStream::Step(step) | RandomStream::StoryFault(step) => {
-            format!("step {index} of `{step}` {happened}")
-        }
+        RandomStream::Step(name) => format!("operation {index} of `{name}` {happened}"),
+        RandomStream::StoryFault(name) => format!("fault {index} of `{name}` {happened}"),
         RandomStream::Lie { from, to } if value == calm => format!("{from} told {to} the truth"),
         RandomStream::Lie { from, to } => format!("{from} lied to {to}"),
         RandomStream::Switches(thread) if value == calm => format!("the thread {thread} was not preempted"),
@@ -257,7 +256,7 @@ mod tests {
             text(&decision("world/schedule", 0, "task", 2)),
             "task 3 of b ran before 2 that had been ready for longer"
         );
-        assert_eq!(text(&decision("story/c1", 4, "happens", 0)), "step 4 of `c1` did not happen");
+        assert_eq!(text(&decision("story/c1", 4, "happens", 0)), "operation 4 of `c1` did not happen");
         assert_eq!(text(&decision("a/disk", 4, "sync error", 1)), "on the disk of a a sync error happened");
         assert_eq!(text(&decision("a/rand", 4, "u64", 17)), "a made a random choice, followed by crash of b");
         assert_eq!(text(&decision("weather/loss", 0, "chance", 1)), "the weather chose its loss");

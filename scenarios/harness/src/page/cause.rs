@@ -52,6 +52,14 @@ pub(super) fn of_linked_run(
     }
 }
 
+/// Returns a line that maps the clients of the failure's message to their nodes, or nothing if their names agree.
+pub(super) fn legend(run: &Run<'_, '_>) -> String {
+    // A `History` numbers its operations, and puts a legend into the message itself.
+    let is_needed = run.spans.iter().any(|it| it.client.is_some() && run.trace.events[it.first].id == 0);
+    let names = super::client_names(run).filter(|_| is_needed);
+    names.map(|names| format!("In the history, {}.\n", one_line(&names))).unwrap_or_default()
+}
+
 /// Formats the trail of a violated history.
 pub(super) fn dispute(trace: &Trace<'_>, trail: &Trail) -> String {
     let row = |row: &Row| {

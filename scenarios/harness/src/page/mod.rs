@@ -205,12 +205,9 @@ impl Page<'_> {
             let mut steps = steps(run);
             let Some(cluster) = self.cluster(run, None, &mut steps) else {
                 let timeline = Cluster::without_logs(run, self.outcome);
-                return cause::of_linked_run(
-                    run,
-                    &steps,
-                    &waits(run.trace, run.witness),
-                    timeline.disputed_trail(),
-                );
+                let waits = waits(run.trace, run.witness);
+                let events = cause::of_linked_run(run, &steps, &waits, timeline.disputed_trail());
+                return cause::legend(run) + &events;
             };
             match cluster.disputed_trail() {
                 Some(trail) if run.past.explained.is_some() => cause::dispute(run.trace, trail),

@@ -85,7 +85,7 @@ function foldText(view, { fold, gap }) {
   const most = [...sorts].sort((a, b) => b[1] - a[1]);
   const parts = most.slice(0, 3).map(([sort, times]) => sort.startsWith('×') ? `${count(times)} ${sort}` : plural(times, ...NOUNS[sort] || [sort]));
   if (most.length > 3) parts.push(`${count(most.slice(3).reduce((sum, [, times]) => sum + times, 0))} more`);
-  if (gap) parts.push(`${plural(gap, 'step')} not on this page`);
+  if (gap) parts.push(`${plural(gap, 'row')} not on this page`);
   return '⋯ ' + parts.join(', ');
 }
 

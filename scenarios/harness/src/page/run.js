@@ -7,7 +7,7 @@ function drawAll() {
   align();
   const [first] = views, { steps, left_out } = first.run, isOwn = step => step && step.look !== 'difference';
   const shown = first.rows.filter(row => isOwn(row.step)).length;
-  $('shown').textContent = `${count(shown)} of ${plural(steps.filter(isOwn).length + left_out, 'step')}`;
+  $('shown').textContent = `${count(shown)} of ${plural(steps.filter(isOwn).length + left_out, 'row')}`;
   overview(first);
 }
 

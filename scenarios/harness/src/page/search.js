@@ -19,7 +19,7 @@ function search(text) {
     view.hits = new Set(found);
     hits.push(...found.map(step => ({ view, step })));
   }
-  $('hits').textContent = wanted ? `${plural(hits.length, 'step')}${hits.length ? ': Enter for the next' : ''}` : '';
+  $('hits').textContent = wanted ? `${plural(hits.length, 'row')}${hits.length ? ': Enter for the next' : ''}` : '';
   drawAll();
 }
 
@@ -29,5 +29,5 @@ function nextHit(by) {
   hit = (hit + by + hits.length) % hits.length;
   reveal(hits[hit].view, hits[hit].step);
   $('search').focus({ preventScroll: true });
-  $('hits').textContent = `${count(hit + 1)} of ${plural(hits.length, 'step')}`;
+  $('hits').textContent = `${count(hit + 1)} of ${plural(hits.length, 'row')}`;
 }

@@ -160,18 +160,18 @@ fn heading(title: &str) -> std::io::Result<()> {
     print_line(&title.bold().to_string())
 }
 
-/// Prints text wrapped to [`WIDTH`] columns. Trace rows, which are indented by four spaces, are truncated instead.
+/// Prints text wrapped to [`WIDTH`] columns. Events, which begin with their time in brackets, are truncated instead.
 fn print_wrapped(text: &str) -> Result<(), CommandError> {
     for line in text.lines() {
         let mut row = String::new();
         for word in line.split_inclusive(' ') {
             if row.chars().count() + word.chars().count() >= WIDTH {
-                if line.starts_with("    ") {
+                if line.starts_with("    [") {
                     row.push('…');
                     break;
                 }
                 print_line(row.trim_end())?;
-                row = "   ".to_owned();
+                row = " ".repeat(line.len() - line.trim_start().len() + 2);
             }
             row.push_str(word);
         }

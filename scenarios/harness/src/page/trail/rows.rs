@@ -123,7 +123,7 @@ pub(super) fn rows(
         if let Some(step) = steps.max_by_key(before) {
             let row = rows.entry(step.event).or_insert_with(|| Row::of(run, step, value));
             row.rank = Rank::LastStep;
-            row.remarks.push(format!("last step of {} before the fault", run.trace.called(*node)));
+            row.remarks.push(format!("last event of {} before the fault", run.trace.called(*node)));
             row.remarks.dedup();
         }
         let text = describe_fault(run, fault);
