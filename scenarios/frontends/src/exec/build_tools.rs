@@ -11,6 +11,7 @@ use std::process::{self, Stdio};
 use std::{env, fs};
 
 use serde::{Deserialize, Serialize};
+use stormglass_checker::Sort;
 use stormglass_harness::internal::{command_line, hash_text, os, print_note, shell_word, write_atomically};
 
 use super::story::{Command, Variable};
@@ -197,7 +198,7 @@ fn record(
     }
     let calls = fs::read_dir(calls)?.map(|call| recorded(typed, manifest, &call?.path()));
     let mut commands = calls.collect::<io::Result<Vec<_>>>()?;
-    commands.sort_by_key(|it| [it.folder.clone(), it.program.clone()]);
+    commands.order_by_key(|it| [it.folder.clone(), it.program.clone()]);
     if commands.is_empty() { Err(io::Error::other("the command has no test programs")) } else { Ok(commands) }
 }
 

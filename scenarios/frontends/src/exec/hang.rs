@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_checker::Sort;
 use stormglass_harness::internal::verdict::{Hang, HangCause};
 use stormglass_sim::process::{Program, ThreadState};
 use stormglass_sim::time::sleep;
@@ -126,7 +127,7 @@ fn stacks(threads: &[ThreadState]) -> Vec<String> {
         groups.entry(lines.collect()).or_default().push(thread);
     }
     let mut groups = Vec::from_iter(groups);
-    groups.sort_by_key(|(_, threads)| threads[0].tid);
+    groups.order_by_key(|(_, threads)| threads[0].tid);
     let mut all = Vec::new();
     for (lines, threads) in groups {
         let head = |it: &&ThreadState| {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use owo_colors::OwoColorize;
 use serde::Serialize;
+use stormglass_checker::Sort;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::{
     Catalog, CommandError, Identity, Progress, Saved, Tested, TimeBudget, Unit, command_line,
@@ -162,7 +163,7 @@ impl Exec {
     ) -> Result<(), CommandError> {
         kinds.iter_mut().for_each(|kind| kind.seeds.sort_unstable());
         // A test that always fails is not the flaky one.
-        kinds.sort_by_key(|kind| (kind.seeds.len() as u64 == self.seeds, kind.seeds[0], kind.name.clone()));
+        kinds.order_by_key(|kind| (kind.seeds.len() as u64 == self.seeds, kind.seeds[0], kind.name.clone()));
         for (index, kind) in kinds.iter_mut().enumerate() {
             self.say(&format!(
                 "\n{} of {} seeds  {}",

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use stormglass_checker::Sort;
 use stormglass_sim::process::ThreadState;
 use stormglass_sim::{NodeId, World, guard};
 
@@ -85,7 +86,7 @@ fn stacks(output: &[String]) -> Vec<Vec<Frame>> {
             stacks.push(frames);
         }
     }
-    stacks.sort_by_key(|frames| !frames.iter().any(|frame| frame.is_own));
+    stacks.order_by_key(|frames| !frames.iter().any(|frame| frame.is_own));
     stacks
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use stormglass_checker::Sort;
 use stormglass_harness::Weather;
 use stormglass_harness::internal::cluster::Move;
 use stormglass_harness::weather::{DEFAULT_KINDS, DEFAULT_STORM, Kind, Strike, Target};
@@ -111,7 +112,7 @@ impl Storm {
     /// `printer` means the node that printed the awaited line, so there is no such node yet.
     fn check_printers(&self, steps: &[Step]) -> Result<(), Mistake> {
         let mut ordered = Vec::from_iter(self.sequence.iter().zip(steps));
-        ordered.sort_by_key(|(fault, _)| fault.at);
+        ordered.order_by_key(|(fault, _)| fault.at);
         let names_printer = |fault: &Fault| {
             fault.nodes.iter().chain(&fault.from).any(|it| matches!(it, Named::Role(Target::Printer)))
         };

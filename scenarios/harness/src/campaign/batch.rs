@@ -7,6 +7,7 @@ use stormglass_sim::chance::Decision;
 use super::{Pool, Unit};
 use crate::outcome::RunResult;
 use crate::support::error::CommandError;
+use crate::support::json::from_bytes;
 
 impl Pool {
     /// Runs all units. Returns the outcomes in the same order.
@@ -35,7 +36,7 @@ pub(crate) fn read_decisions(file: &Path) -> Result<Vec<Decision>, CommandError>
     let text = std::fs::read(file).unwrap_or_default();
     // An incomplete last line is ignored: the worker died before making that decision.
     let lines = text.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n"));
-    Ok(lines.map(serde_json::from_slice).collect::<Result<_, _>>()?)
+    Ok(lines.map(from_bytes).collect::<Result<_, _>>()?)
 }
 
 /// Returns the file to which a worker writes its decisions.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use stormglass_checker::CollectByInsert;
 
 use crate::support::inputs::hash_text;
 use crate::support::terminal::printable;
@@ -35,7 +36,7 @@ impl Environment {
             |name: &str| VOLATILE.contains(&name) || VOLATILE_PREFIXES.iter().any(|it| name.starts_with(it));
         let hashed =
             |(name, value): (String, String)| (name, format!("{:.DIGITS$}", hash_text(value.as_bytes())));
-        Environment(variables.filter(|(name, _)| !is_volatile(name)).map(hashed).collect())
+        Environment(variables.filter(|(name, _)| !is_volatile(name)).map(hashed).collect_by_insert())
     }
 
     /// Lists the variables that differ `now`. Returns `None` if none does.

@@ -10,6 +10,7 @@ use super::program::both_builds;
 use super::state::State;
 use super::{CampaignResult, Plan, Shard};
 use crate::support::error::CommandError;
+use crate::support::json::from_bytes;
 
 /// The result of one shard, loaded from its result file or, if it is unfinished, its state file.
 pub(crate) struct Part {
@@ -33,8 +34,7 @@ impl Part {
 
     /// Fails if the file is the result of a shard, of which there may be no other copy.
     pub(crate) fn refuse_as_output(path: &Path) -> Result<(), CommandError> {
-        let content =
-            path.is_file().then(|| serde_json::from_slice::<Value>(&fs::read(path).ok()?).ok()).flatten();
+        let content = path.is_file().then(|| from_bytes::<Value>(&fs::read(path).ok()?).ok()).flatten();
         if content.is_some_and(|content| !content["shard"].is_null()) {
             return Err(CommandError::usage(format!(
                 "--json {}: this is the result of a shard, so it is not replaced; to print the merged result, put --json after the files",
@@ -96,7 +96,7 @@ impl Part {
 
 /// Reads a result, or a state with the number of runs that are done.
 fn read(text: &[u8]) -> Result<(CampaignResult, Option<u64>), String> {
-    let content: Value = serde_json::from_slice(text).map_err(|error| error.to_string())?;
+    let content: Value = from_bytes(text).map_err(|error| error.to_string())?;
     if content.get("tallies").is_none() {
         return Ok((CampaignResult::read(content)?, None));
     }

@@ -11,6 +11,7 @@ use super::program;
 use super::protocol::{self, MARK};
 use crate::outcome::RunResult;
 use crate::run::Unit;
+use crate::support::json::from_bytes;
 
 pub(super) struct Relay {
     /// It ends with its stdin.
@@ -43,7 +44,7 @@ impl Relay {
             // Its other messages are of no interest: it watches the time of its forks itself.
             if let Some(answer) = message.strip_prefix(MARK.as_bytes()).filter(|rest| rest.starts_with(b"["))
             {
-                return Ok(serde_json::from_slice(answer)?);
+                return Ok(from_bytes(answer)?);
             }
         }
     }

@@ -15,6 +15,7 @@ use stormglass_sim::inputs::hash;
 use super::format::{FORMAT, ensure_known, first_format};
 use super::{CampaignResult, Plan, StoryTally, write_atomically};
 use crate::support::error::CommandError;
+use crate::support::json::from_bytes;
 use crate::support::wall::Stopwatch;
 
 /// Real time between two writes of the state.
@@ -74,7 +75,7 @@ impl State {
     pub(super) fn load(path: &Path) -> Result<State, CommandError> {
         let shown = path.display();
         let text = fs::read(path).map_err(|error| CommandError::usage(format!("{shown}: {error}")))?;
-        let state = serde_json::from_slice(&text).map_err(|error| error.to_string());
+        let state = from_bytes(&text).map_err(|error| error.to_string());
         let mut state = state.and_then(State::read).map_err(|error| {
             CommandError::usage(format!("{shown}: not the state of a campaign ({error}); remove it"))
         })?;

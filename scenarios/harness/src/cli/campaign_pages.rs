@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use stormglass_checker::Sort;
+
 use super::html::{Comparison, WITHOUT_FAULTS, page_html, repeat_with_trace, save};
 use crate::campaign::{FailureReport, Finding, Limits, Unit, Workers, write_atomically};
 use crate::outcome::{Tolerance, ViolationKind};
@@ -69,7 +71,7 @@ fn write_failure(
     let unit = shrunk.map_or(unit, |shrunk| shrunk.finding.unit());
     let comparison = Comparison::new(true)?;
     let (mut outcome, trace) = repeat_with_trace(comparison.recording(&unit), Limits::default(), None)?;
-    outcome.failures.sort_by_key(|it| !failure.recurs_as(it, Tolerance::SameBuild));
+    outcome.failures.order_by_key(|it| !failure.recurs_as(it, Tolerance::SameBuild));
     let other = comparison.run_if_needed(&unit, Limits::default(), &outcome, trace.as_deref())?;
     let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
     let trace = trace.ok_or_else(|| match outcome.violation() {

@@ -18,6 +18,7 @@ use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
+use crate::support::json::from_bytes;
 use crate::support::os::{self, FileId};
 use crate::support::terminal::{print_line, print_note};
 use crate::support::test_program::TestProgram;
@@ -226,7 +227,7 @@ impl Mutants {
         if !output.status.success() {
             return Err(CommandError::usage("no program with mutants was built"));
         }
-        let built: Built = serde_json::from_slice(&output.stdout)?;
+        let built: Built = from_bytes(&output.stdout)?;
         restore(&this)?;
         Ok((built.program, built.catalogue))
     }

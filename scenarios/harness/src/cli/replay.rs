@@ -23,6 +23,7 @@ use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::exit::INTERNAL;
 use crate::support::file_kind::FileKind;
+use crate::support::json::from_bytes;
 use crate::support::terminal::{print_json, print_line, print_note};
 use crate::support::unguarded::LIKELY_CAUSE;
 use crate::support::units::span;
@@ -239,7 +240,7 @@ fn trace_lines(outcome: &RunResult, trace: &Path) -> Result<String, CommandError
 
 /// Returns the schedule that the file names, if this version has replaced it by another.
 fn removed_schedule(path: &Path, finding: &Finding) -> Option<String> {
-    let file: serde_json::Value = serde_json::from_slice(&std::fs::read(path).ok()?).ok()?;
+    let file: serde_json::Value = from_bytes(&std::fs::read(path).ok()?).ok()?;
     let name = file["schedule"].as_str()?;
     (name != finding.schedule.to_string()).then(|| name.to_owned())
 }

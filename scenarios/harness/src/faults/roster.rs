@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
+use stormglass_checker::CollectByInsert;
 use stormglass_sim::NodeId;
 
 /// How the servers of a cluster leave and join. By default, a server joins with an empty disk, and is started first.
@@ -68,7 +69,7 @@ impl Roster {
             let status = if from_end < rules.spares { Status::Spare } else { Status::Member };
             (*server, Seat { status, is_doubtful: false, leaves: Vec::new() })
         });
-        Roster { rules, seats: RefCell::new(seats.collect()) }
+        Roster { rules, seats: RefCell::new(seats.collect_by_insert()) }
     }
 
     /// Returns the number of members at the beginning.

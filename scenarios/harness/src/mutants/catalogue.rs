@@ -6,6 +6,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::support::error::CommandError;
+use crate::support::json::from_bytes;
 
 /// The environment variable that gives a program built with mutants the path of their catalogue.
 pub(crate) const CATALOGUE: &str = "STORMGLASS_MUTANTS";
@@ -51,7 +52,7 @@ impl Catalogue {
         let error =
             |error: &dyn std::fmt::Display| CommandError::Internal(format!("{}: {error}", path.display()));
         let text = fs::read(path).map_err(|cause| error(&cause))?;
-        let catalogue: Catalogue = serde_json::from_slice(&text).map_err(|cause| error(&cause))?;
+        let catalogue: Catalogue = from_bytes(&text).map_err(|cause| error(&cause))?;
         if catalogue.format != FORMAT {
             return Err(CommandError::usage(
                 "`stormglass-mutants` is of another version than this program; install it again",

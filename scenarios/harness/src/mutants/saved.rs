@@ -5,6 +5,8 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use stormglass_checker::CollectByInsert;
+
 use super::Answer;
 use crate::campaign::{build, seed_of};
 use crate::support::claims::refuse_link;
@@ -27,7 +29,7 @@ impl Saved {
         let text = fs::read_to_string(&path).unwrap_or_default();
         // The last line is incomplete if the command was killed while it wrote.
         let answers: BTreeMap<u32, Answer> =
-            text.lines().map_while(|line| serde_json::from_str(line).ok()).collect();
+            text.lines().map_while(|line| serde_json::from_str(line).ok()).collect_by_insert();
         let whole: usize = text.split_inclusive('\n').take(answers.len()).map(str::len).sum();
         let file = OpenOptions::new().create(true).append(true).open(&path).map_err(error)?;
         file.set_len(whole as u64).map_err(error)?;

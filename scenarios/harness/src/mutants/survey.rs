@@ -7,6 +7,7 @@ use stormglass_sim::Schedule;
 
 use crate::campaign::{Pool, Unit};
 use crate::support::error::CommandError;
+use crate::support::json::from_bytes;
 
 /// A run without a mutant.
 #[derive(Clone, Debug)]
@@ -72,5 +73,5 @@ pub(crate) fn survey(pool: &mut Pool, units: Vec<Unit>, step: &dyn Fn()) -> Resu
 fn read(file: &Path) -> Result<(u64, Vec<u32>), CommandError> {
     let text = std::fs::read(file)?;
     std::fs::remove_file(file)?;
-    Ok(serde_json::from_slice(&text)?)
+    Ok(from_bytes(&text)?)
 }

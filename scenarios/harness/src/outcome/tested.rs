@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use stormglass_checker::CollectByInsert;
 use stormglass_sim::activity::{Activity, Phase};
 use stormglass_sim::fs::FileSystem;
 
@@ -106,7 +107,8 @@ impl Tested {
         let [before_storm, during_storm, after_storm] = [Phase::Before, Phase::Storm, Phase::Calm]
             .map(|phase| activity.operations(phase))
             .map(|it| Operations { ok: it.ok, failed: it.failed, unknown: it.unknown });
-        let faults = activity.faults.iter().map(|(kind, count)| ((*kind).to_owned(), *count)).collect();
+        let faults =
+            activity.faults.iter().map(|(kind, count)| ((*kind).to_owned(), *count)).collect_by_insert();
         Tested {
             faults,
             restarts: activity.restarts,

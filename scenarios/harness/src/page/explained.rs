@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use stormglass_checker::Sort;
+use stormglass_checker::{CollectByInsert, Sort};
 
 use super::spans::{Answer, Span, What};
 use super::trace::{Kind, Trace};
@@ -34,7 +34,7 @@ impl Explained {
         let spans = if dispute.stamps.is_empty() {
             let is_checked =
                 |it: &usize| all[*it].what == What::Operation && all[*it].answer != Answer::Failed;
-            (0..all.len()).filter(is_checked).enumerate().collect()
+            (0..all.len()).filter(is_checked).enumerate().collect_by_insert()
         } else {
             by_time(trace, all, &dispute.stamps)
         };
@@ -86,5 +86,5 @@ fn by_time(trace: &Trace<'_>, spans: &[Span], stamps: &[Stamp]) -> BTreeMap<usiz
             .min_by_key(|it| (is_foreign(it), it.time.abs_diff(stamp.at)))?;
         Some((stamp.operation, edge.span))
     };
-    stamps.iter().filter_map(find).collect()
+    stamps.iter().filter_map(find).collect_by_insert()
 }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use stormglass_checker::Sort;
+use stormglass_checker::{CollectByInsert, Sort};
 
 use super::data::MAX_EVENTS;
 use super::drawn::{Events, RunData, StepData};
@@ -122,7 +122,11 @@ impl HistoryPage<'_> {
         let distance = |index: &usize| (!first.contains(index), call(*index).abs_diff(middle));
         let mut all: Vec<usize> = (0..self.operations.len()).collect();
         all.order_by_key(distance);
-        all.into_iter().take(MAX_EVENTS / 2).enumerate().map(|(rank, index)| (index, rank)).collect()
+        all.into_iter()
+            .take(MAX_EVENTS / 2)
+            .enumerate()
+            .map(|(rank, index)| (index, rank))
+            .collect_by_insert()
     }
 
     fn timeline(&self, ranks: &BTreeMap<usize, usize>) -> Timeline {
@@ -244,7 +248,7 @@ impl HistoryPage<'_> {
             latest = latest.max(*call);
             Some((*index, (number + 1, if self.keeps_time { latest } else { *call })))
         };
-        self.order.iter().enumerate().filter_map(place).collect()
+        self.order.iter().enumerate().filter_map(place).collect_by_insert()
     }
 }
 

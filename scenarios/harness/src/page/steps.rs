@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use stormglass_checker::Sort;
+use stormglass_checker::{CollectByInsert, Sort};
 
 use super::disk_steps::disk_steps;
 use super::exchange_steps::exchange_steps;
@@ -230,7 +230,7 @@ fn places(run: &Run<'_, '_>) -> BTreeMap<usize, (usize, usize)> {
         latest = run.spans[*span].first.max(latest);
         (*span, (number + 1, latest))
     };
-    explained.order.iter().enumerate().map(place).collect()
+    explained.order.iter().enumerate().map(place).collect_by_insert()
 }
 
 /// Returns how informative a state is: leading or holding something ranks above following.

@@ -11,6 +11,7 @@ use stormglass_sim::inputs::hash;
 use stormglass_sim::inputs::{self, Answer, Kind, Metadata, Query, Recording};
 
 use crate::support::claims::refuse_link;
+use crate::support::json::from_bytes;
 use crate::support::os;
 
 /// The name of a store, which lies next to its findings.
@@ -196,13 +197,13 @@ impl Manifest {
             )));
         }
         let bytes = fs::read(path)?;
-        let Header { format } = serde_json::from_slice(&bytes)?;
+        let Header { format } = from_bytes(&bytes)?;
         if format != FORMAT {
             return Err(io::Error::other(format!(
                 "its inputs have format {format}, this version reads format {FORMAT}"
             )));
         }
-        let Stored { machine, architecture, inputs, .. } = serde_json::from_slice(&bytes)?;
+        let Stored { machine, architecture, inputs, .. } = from_bytes(&bytes)?;
         let manifest = Manifest {
             store: Store(path.parent().unwrap_or(path).to_owned()),
             hash: path.file_name().unwrap_or_default().display().to_string(),

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use stormglass_checker::Sort;
+
 use crate::campaign::StoryTally;
 use crate::outcome::{ActionCounts, Operations, Tested};
 use crate::support::terminal::printable;
@@ -55,7 +57,7 @@ fn servers_line(tested: &Tested) -> Option<String> {
     let mut servers = Vec::from_iter(&tested.servers);
     let omitted = servers.len().saturating_sub(MAX_SERVERS);
     if omitted > 0 {
-        servers.sort_by_key(|(_, outcomes)| outcomes.ok);
+        servers.order_by_key(|(_, outcomes)| outcomes.ok);
     }
     let describe =
         |(name, it): &(&String, &Operations)| format!("{name} {}/{}/{}", it.ok, it.failed, it.unknown);

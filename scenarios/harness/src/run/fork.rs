@@ -8,6 +8,7 @@ use stormglass_sim::guard::{self, ForkError};
 use crate::outcome::{RunResult, Verdict, Violation, ViolationKind};
 use crate::run::held_output::HeldOutput;
 use crate::run::mode::{self, Attempt, ExecutionMode};
+use crate::support::json::from_bytes;
 use crate::support::os;
 
 /// How long code may run without blocking or yielding.
@@ -97,7 +98,7 @@ impl Forks<'_> {
         let sent =
             guard::in_fork(STEP, || serde_json::to_vec(&run()).expect("an outcome can be written as JSON"));
         Attempt::from(match sent {
-            Ok(json) => match serde_json::from_slice(&json) {
+            Ok(json) => match from_bytes(&json) {
                 Ok(attempt) => return attempt,
                 Err(error) => failed(Verdict::Broken, "process", &error),
             },
@@ -162,7 +163,7 @@ pub(crate) fn run_alone(
         serde_json::to_vec(&run()).expect("an outcome can be written as JSON")
     };
     match guard::in_fork(STEP, limited) {
-        Ok(json) => serde_json::from_slice(&json).unwrap_or_else(|error| {
+        Ok(json) => from_bytes(&json).unwrap_or_else(|error| {
             lost(Verdict::Broken, Violation::new("process", "the world runs to its end", error.to_string()))
         }),
         Err(error) if error.signal() == Some(SIGXCPU) => {

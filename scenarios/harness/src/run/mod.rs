@@ -23,7 +23,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_checker::export;
+use stormglass_checker::{CollectByInsert, export};
 use stormglass_sim::activity::SimulatorRules;
 use stormglass_sim::chance::DecisionListener;
 use stormglass_sim::schedule::search::Run;
@@ -210,7 +210,7 @@ fn perform(
         inconclusive: record.inconclusive.take(),
     });
     let tested = &mut conclusion.tested;
-    tested.absent = executables.absent.into_iter().map(|absent| (absent.feature, 1)).collect();
+    tested.absent = executables.absent.into_iter().map(|absent| (absent.feature, 1)).collect_by_insert();
     tested.file_systems.extend(file_system.map(|model| (model.name().to_owned(), 1)));
     tested.notes.extend(executables.throttled.iter().map(|node| (limits::throttle_note(node), 1)));
     tested.shared_starts.extend(start.map(|start| start.seed.to_string()));
@@ -297,7 +297,7 @@ fn result_of<T>(
             .settings
             .iter()
             .map(|(name, drawn)| (name.clone(), drawn.value().to_owned()))
-            .collect(),
+            .collect_by_insert(),
         file: None,
     }
 }

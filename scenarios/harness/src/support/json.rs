@@ -1,4 +1,11 @@
-//! Helpers for the fields of stored files.
+//! Helpers for JSON and the fields of stored files.
+
+use serde::de::{DeserializeOwned, Error};
+
+/// Like `serde_json::from_slice`, which would compile a second parser for each type that is also read from a string.
+pub(crate) fn from_bytes<T: DeserializeOwned>(json: &[u8]) -> serde_json::Result<T> {
+    serde_json::from_str(str::from_utf8(json).map_err(serde_json::Error::custom)?)
+}
 
 /// Returns whether a field can be left out.
 pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {

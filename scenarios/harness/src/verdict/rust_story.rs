@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use stormglass_checker::Sort;
 use stormglass_sim::activity::{Activity, FailedAttempt, Phase, Traffic};
 
 use super::{Answers, End, Expectation, Extent, Gap, Process, Subject, Touch, exits};
@@ -198,7 +199,7 @@ impl RustStory {
     /// Returns the failures of all exits, the earliest first.
     fn failed_exits(&self) -> Vec<Failure> {
         let mut all = Vec::from_iter(self.nodes.iter().flat_map(NodeRecord::failures));
-        all.sort_by_key(|exit| exit.at);
+        all.order_by_key(|exit| exit.at);
         let failures = |FailedExit { process, end, .. }| {
             let mut violation = exits::violation(process, end);
             violation.witness.push_str("\nif the story expects this, call `stage.allow_exits` for the node");

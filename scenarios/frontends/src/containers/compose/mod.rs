@@ -16,6 +16,7 @@ use std::net::Ipv4Addr;
 use std::path::{Component, Path, PathBuf};
 
 use serde::Serialize;
+use stormglass_checker::Sort;
 use stormglass_sim::inputs;
 
 use crate::base::Selection;
@@ -122,7 +123,7 @@ impl Project {
                 break;
             }
         }
-        all.sort_by_key(|mistake| mistake.line);
+        all.order_by_key(|mistake| mistake.line);
         Err(all)
     }
 

@@ -5,6 +5,7 @@ mod failures;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use stormglass_checker::CollectByInsert;
 use stormglass_sim::Schedule;
 
 use self::failures::{Counted, Group, MAX_FAILURES};
@@ -115,7 +116,7 @@ impl StoryTally {
             simulated_ns: 0,
             schedules: BTreeMap::new(),
             slowest_convergence_ns: 0,
-            seen: story.expected().iter().map(|event| ((*event).to_owned(), 0)).collect(),
+            seen: story.expected().iter().map(|event| ((*event).to_owned(), 0)).collect_by_insert(),
             tested: Tested::default(),
             failures: BTreeMap::new(),
             uncounted_failures: 0,

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use stormglass_checker::{Answer, Model, Operation, Role};
+use stormglass_checker::{Answer, CollectByInsert, Model, Operation, Role};
 
 use super::{Failure, Identity};
 
@@ -292,13 +292,13 @@ impl<'a> Index<'a> {
         };
         Index {
             key,
-            put_ends: key.puts.iter().map(|(value, puts)| (*value, ends(puts))).collect(),
+            put_ends: key.puts.iter().map(|(value, puts)| (*value, ends(puts))).collect_by_insert(),
             latest_call: Totals::new(writes.map(|it| (it.end, it.call)), u64::max),
             lasting: lasting
                 .filter_map(|(added, spans)| {
                     Some((spans.iter().filter(counts).map(|it| it.end).min()?, *added))
                 })
-                .collect(),
+                .collect_by_insert(),
             least: sum(|it| (it.span.end, it.what.max(0))),
             decrements: sum(|it| (it.span.call, it.what.min(0))),
             most: sum(|it| (it.span.call, it.what.max(0))),

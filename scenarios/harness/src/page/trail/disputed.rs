@@ -69,7 +69,7 @@ pub(in crate::page) fn disputed_trail(
     let mut steps = joined(steps, &operations);
     let mut removals = Vec::from_iter(steps.extract_if(.., |row| row.rank == Rank::Removal));
     removals.iter_mut().for_each(|row| row.remarks.extend(warning_near(logs, row)));
-    steps.sort_by_key(|row| (row.rank == Rank::Mention, !scene.events.contains(&row.event)));
+    steps.order_by_key(|row| (row.rank == Rank::Mention, !scene.events.contains(&row.event)));
     let mut faults = scene.faults(&servers);
     // The row of a removal already names the power loss or the wipe that caused it.
     repeats.extend(
@@ -123,13 +123,13 @@ fn choose<const N: usize>(groups: [Group; N]) -> Vec<Row> {
     for Group { rows, reserved } in groups {
         ranked.extend((1_usize..).map(|place| place.saturating_sub(reserved)).zip(rows));
     }
-    ranked.sort_by_key(|(turn, _)| *turn);
+    ranked.order_by_key(|(turn, _)| *turn);
     ranked.into_iter().enumerate().map(|(place, (_, row))| Row { is_shown: place < SHOWN, ..row }).collect()
 }
 
 /// Joins the consecutive steps of each server, unless an operation ends between them.
 fn joined(mut steps: Vec<Row>, operations: &[Operation<'_>]) -> Vec<Row> {
-    steps.sort_by_key(|row| row.event);
+    steps.order_by_key(|row| row.event);
     let mut rows: Vec<Row> = Vec::new();
     for step in steps {
         let continues = |row: &&mut Row| {

@@ -11,6 +11,7 @@ use stormglass_sim::process::EndlessLoop;
 
 use crate::run::mode::Attempt;
 use crate::run::start::Course;
+use crate::support::json::from_bytes;
 use crate::support::os;
 
 /// How often, in real time, a blocked receiver wakes up to run its periodic callback.
@@ -60,7 +61,7 @@ impl Channel {
         while self.0.read_until(b'\n', &mut line).is_err_and(|error| error.kind() == ErrorKind::WouldBlock) {
             chore();
         }
-        serde_json::from_slice(&line).ok()
+        from_bytes(&line).ok()
     }
 
     pub(super) fn answer(&mut self, chore: &dyn Fn()) -> Answer {

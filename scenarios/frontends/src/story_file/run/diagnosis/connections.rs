@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use stormglass_checker::Sort;
 use stormglass_sim::activity::ConnectionEnd;
 
 use super::bystanders::{is_idle, verb};
@@ -27,7 +28,7 @@ const MAX_SHOWN: usize = 36;
 impl Diagnosis {
     pub(super) fn dead_connections(&self) -> Vec<Observation> {
         let mut ends = self.ends();
-        ends.sort_by_key(|end| Reverse(if self.is_stranded(end) { end.requests + end.pushes } else { 0 }));
+        ends.order_by_key(|end| Reverse(if self.is_stranded(end) { end.requests + end.pushes } else { 0 }));
         ends.iter().filter_map(|end| self.half_open(end).or_else(|| self.abandoned(end, &ends))).collect()
     }
 
@@ -41,7 +42,7 @@ impl Diagnosis {
     fn ends(&self) -> Vec<ConnectionEnd> {
         let mut ends = self.world.connection_ends();
         ends.retain(|end| self.world.is_up(end.node));
-        ends.sort_by_key(|end| (end.unread == 0, Reverse(end.similar.count)));
+        ends.order_by_key(|end| (end.unread == 0, Reverse(end.similar.count)));
         ends
     }
 

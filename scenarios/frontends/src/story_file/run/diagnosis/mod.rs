@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_checker::Sort;
 use stormglass_harness::internal::verdict::End;
 use stormglass_harness::internal::{Clue, Failure, Identity, Origin, span};
 use stormglass_harness::{Stage, Verdict};
@@ -124,7 +125,7 @@ impl Diagnosis {
     fn snapshot(&self) -> Snapshot {
         let mut all = self.uncaught_exceptions();
         all.extend(self.dead_connections());
-        all.sort_by_key(|it| it.sign);
+        all.order_by_key(|it| it.sign);
         let mut seen = BTreeSet::new();
         all.retain(|it| seen.insert(it.what.clone()));
         let former_state = self.former_state_of_threads().or_else(|| self.former_state_of_connections());

@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
+use stormglass_checker::Sort;
+
 use self::census::{Census, Record};
 pub use self::probes::{Next, Probe, Probes, Task};
 use crate::outcome::{Ability, Gap, Operations};
@@ -139,7 +141,7 @@ impl Availability {
         self.keys.values_mut().chain([&mut self.writes]).for_each(Record::forget_recovery);
         // No write may have met the outage of a key yet, if the last fault has caused it.
         let mut keys = Vec::from_iter(&self.keys);
-        keys.sort_by_key(|(_, key)| std::cmp::Reverse(key.successes));
+        keys.order_by_key(|(_, key)| std::cmp::Reverse(key.successes));
         let is_due = |rank, key: &Record| !key.works() || rank < SAMPLED_KEYS && key.successes > 1;
         let due = keys.into_iter().enumerate().filter(|(rank, (_, key))| is_due(*rank, key));
         self.due_keys = due.map(|(_, (name, _))| name.clone()).collect();

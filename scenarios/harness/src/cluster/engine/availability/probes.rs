@@ -3,6 +3,8 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
+use stormglass_checker::Sort;
+
 use super::{Availability, Census};
 use crate::outcome::Ability;
 
@@ -171,7 +173,8 @@ impl Probes {
         // The clients that have written last come first, since the others may wait for a follower.
         let writers = availability.censuses.get(&Ability::ClientWrites);
         let mut clients = self.clients.clone();
-        clients.sort_by_key(|name| !writers.and_then(|it| it.members.get(name)).is_some_and(|it| it.works()));
+        clients
+            .order_by_key(|name| !writers.and_then(|it| it.members.get(name)).is_some_and(|it| it.works()));
         for task in [Task::Write].into_iter().chain(keys.cloned().map(Task::WriteKey)) {
             all.extend(clients.iter().map(|it| Probe {
                 client: it.clone(),
