@@ -212,7 +212,7 @@ fn a_story_adds_its_own_operations() {
     run(&toml, &script).map(|ran| ran.stdout("no `compact` was ever answered"));
     // A campaign is undecided if a custom operation fails in every run, but passes if the operation
     // succeeds in some runs.
-    for (test, code) in [("false", 3), ("[ $((luck % 4)) = 0 ]", 0)] {
+    for (test, code) in [("false", 3), ("[ $((luck % 2)) = 0 ]", 0)] {
         let script = script.replace("*compact*)", &format!("*compact*) {test} && echo {{}} ||"));
         let Some(folder) = story(&toml, &format!("luck=$(od -An -N1 -tu1 /dev/urandom)\n{script}")) else {
             return;
