@@ -131,6 +131,10 @@ fn sequence(outcome: &RunResult) -> String {
     )
 }
 
+fn runs(count: u64) -> String {
+    if count == 1 { "1 run".to_owned() } else { format!("{count} runs") }
+}
+
 fn print_limit(ended_by: Option<Limit>) -> Result<(), CommandError> {
     match ended_by {
         Some(Limit::Time) => print_line("  shrinking ran out of time (--time)")?,
@@ -206,8 +210,7 @@ impl Shrink {
                 }
                 _ => "the budget was too small, try a larger --budget",
             };
-            let noun = if shrunk.runs == 1 { "run" } else { "runs" };
-            print_line(&format!("  {} {noun}; {remaining}", shrunk.runs))?;
+            print_line(&format!("  {}; {remaining}", runs(shrunk.runs)))?;
             print_limit(shrunk.ended_by)?;
         }
         if self.sequence {
