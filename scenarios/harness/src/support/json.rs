@@ -2,7 +2,8 @@
 
 use serde::de::{DeserializeOwned, Error};
 
-/// Like `serde_json::from_slice`, which would compile a second parser for each type that is also read from a string.
+/// Parses JSON from bytes. Use it instead of `serde_json::from_slice` to save build time: serde_json compiles one
+/// parser per type for strings and another for bytes, and this function needs only the first.
 pub(crate) fn from_bytes<T: DeserializeOwned>(json: &[u8]) -> serde_json::Result<T> {
     serde_json::from_str(str::from_utf8(json).map_err(serde_json::Error::custom)?)
 }

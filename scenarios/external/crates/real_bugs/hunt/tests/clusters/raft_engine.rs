@@ -14,7 +14,7 @@ enum Calls {
     Neither,
     /// The test relies on `Engine::sync`, which in this version returns without syncing.
     Sync,
-    /// The test calls `LogBatch::delete`, whose tombstone a purge drops.
+    /// The test calls `LogBatch::delete`. In this version, purging old log files can drop the record of a deletion.
     Delete,
 }
 
