@@ -21,6 +21,7 @@ use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_json, print_line};
 use crate::support::unguarded::LIKELY_CAUSE;
+use crate::support::units::counted;
 
 #[derive(Args)]
 pub(crate) struct Determinism {
@@ -123,12 +124,12 @@ impl Determinism {
         if self.json {
             return Ok(print_json(&serde_json::json!({ "runs": runs, "digest": digest }))?);
         }
-        let noun = if runs == 1 { "run" } else { "runs" };
+        let runs = counted(runs as u64, "run");
         let places = match self.against.len() {
             0 => "twice, in two processes".to_owned(),
             others => format!("in each of {} builds", others + 1),
         };
-        Ok(print_line(&format!("{runs} {noun} {places}: {}, digest {digest}", "no difference".green()))?)
+        Ok(print_line(&format!("{runs} {places}: {}, digest {digest}", "no difference".green()))?)
     }
 
     /// Returns the runs to compare.

@@ -24,7 +24,7 @@ use crate::report;
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::terminal::{print_line, print_note};
-use crate::support::units::span;
+use crate::support::units::{counted, span};
 
 /// The number of seeds per story without `--seeds` and `--time`.
 const SEEDS: u64 = 1000;
@@ -206,8 +206,8 @@ fn findings_text(result: &CampaignResult, folder: &Path) -> Option<String> {
     let failures = result.stories.iter().flat_map(|tally| tally.failures.values());
     let unsaved = failures.map(|failure| failure.count.saturating_sub(FILES_PER_FAILURE as u64)).sum::<u64>();
     let more = if unsaved > 0 {
-        let runs = if unsaved == 1 { "run" } else { "runs" };
-        format!(", the {FILES_PER_FAILURE} lowest seeds of each failure; {unsaved} more {runs} failed")
+        let runs = counted(unsaved, "more run");
+        format!(", the {FILES_PER_FAILURE} lowest seeds of each failure; {runs} failed")
     } else {
         String::new()
     };

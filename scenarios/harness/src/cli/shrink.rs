@@ -18,7 +18,7 @@ use crate::shrink::{Effort, Limit, Minimal, shrink};
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
 use crate::support::terminal::{print_json, print_line};
-use crate::support::units::duration;
+use crate::support::units::{counted, duration};
 use crate::{page, report};
 
 #[derive(Args)]
@@ -131,10 +131,6 @@ fn sequence(outcome: &RunResult) -> String {
     )
 }
 
-fn runs(count: u64) -> String {
-    if count == 1 { "1 run".to_owned() } else { format!("{count} runs") }
-}
-
 fn print_limit(ended_by: Option<Limit>) -> Result<(), CommandError> {
     match ended_by {
         Some(Limit::Time) => print_line("  shrinking ran out of time (--time)")?,
@@ -210,7 +206,7 @@ impl Shrink {
                 }
                 _ => "the budget was too small, try a larger --budget",
             };
-            print_line(&format!("  {}; {remaining}", runs(shrunk.runs)))?;
+            print_line(&format!("  {}; {remaining}", counted(shrunk.runs, "run")))?;
             print_limit(shrunk.ended_by)?;
         }
         if self.sequence {

@@ -51,12 +51,12 @@ pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &Trace) -> 
     match RandomStream::from(stream.as_str()) {
         RandomStream::Happens(fault) => format!("a {} {happened}", weather_fault(fault, decision, trace)),
         RandomStream::Timing(fault) => {
-            format!("the weather chose when, where or for how long a {} strikes", fault.noun)
+            format!("the fault plan chose when, where or for how long a {} strikes", fault.noun)
         }
         RandomStream::Kind(fault) => {
-            format!("the weather chose whether and how often a {} strikes", fault.noun)
+            format!("the fault plan chose whether and how often a {} strikes", fault.noun)
         }
-        RandomStream::Weather(property) => format!("the weather chose its {property}"),
+        RandomStream::Weather(property) => format!("the fault plan chose its {property}"),
         RandomStream::Clients => format!("client number {} {took_part}", index + 1),
         RandomStream::Servers => format!("extra server number {} {took_part}", index + 1),
         RandomStream::Setting(name) => format!("the story chose its setting `{name}`"),
@@ -259,7 +259,7 @@ mod tests {
         assert_eq!(text(&decision("story/c1", 4, "happens", 0)), "operation 4 of `c1` did not happen");
         assert_eq!(text(&decision("a/disk", 4, "sync error", 1)), "on the disk of a a sync error happened");
         assert_eq!(text(&decision("a/rand", 4, "u64", 17)), "a made a random choice, followed by crash of b");
-        assert_eq!(text(&decision("weather/loss", 0, "chance", 1)), "the weather chose its loss");
+        assert_eq!(text(&decision("weather/loss", 0, "chance", 1)), "the fault plan chose its loss");
         assert!(
             text(&decision("weather/crashes/when", 4, "below", 17)).ends_with("for how long a crash strikes")
         );

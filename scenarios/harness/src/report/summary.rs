@@ -29,13 +29,8 @@ pub(crate) fn summary(Overview { result, stories }: &Overview<'_>, took: Option<
             Verdict::Undecided => shown.yellow().to_string(),
             _ => shown.red().to_string(),
         };
-        let runs = if tally.runs == 1 { "run " } else { "runs" };
-        text.push_str(&format!(
-            "{:width$}  {:>7} {runs}  {shown}{}\n",
-            tally.story,
-            tally.runs,
-            extras(tally)
-        ));
+        let runs = runs_column(tally.runs);
+        text.push_str(&format!("{:width$}  {runs}  {shown}{}\n", tally.story, extras(tally)));
         text.extend(tested.iter().filter(|_| is_detailed).map(|line| format!("  {line}\n")));
         for (replay, outcome) in &tally.corpus_failures {
             text.push_str(&format!("  still fails: {}  ({})\n", titles(outcome), printable(replay)));
@@ -153,6 +148,10 @@ pub(crate) fn standing(tallies: &[StoryTally], took: Option<Duration>) -> String
     format!("{} simulated{pace}; {distinct} distinct {failures}", span(simulated))
 }
 
+fn runs_column(runs: u64) -> String {
+    format!("{runs:>7} {}", if runs == 1 { "run " } else { "runs" })
+}
+
 /// Returns one line per schedule with its runs and failures, if there are several schedules.
 fn schedules(tallies: &[StoryTally]) -> String {
     let shares = shares(tallies);
@@ -164,7 +163,8 @@ fn schedules(tallies: &[StoryTally]) -> String {
         let alone =
             if *alone > 0 { format!(", {alone} of them under no other schedule") } else { String::new() };
         let failures = if *found == 1 { "failure" } else { "failures" };
-        text.push_str(&format!("  under {schedule:8}{runs:>8} runs  {found} distinct {failures}{alone}\n"));
+        let runs = runs_column(*runs);
+        text.push_str(&format!("  under {schedule:8} {runs}  {found} distinct {failures}{alone}\n"));
     }
     text
 }

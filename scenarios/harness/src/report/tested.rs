@@ -7,7 +7,7 @@ use stormglass_checker::Sort;
 use crate::campaign::StoryTally;
 use crate::outcome::{ActionCounts, Operations, Tested};
 use crate::support::terminal::printable;
-use crate::support::units::plural;
+use crate::support::units::counted;
 
 /// The maximum number of checks, of exits and of notes that are printed.
 const MAX_LINES: usize = 30;
@@ -18,14 +18,11 @@ const MAX_SERVERS: usize = 7;
 /// Formats what the runs tested as indented lines: the injected faults, the client operations and
 /// any unsupported Linux features.
 pub(crate) fn tested_lines(tested: &Tested, runs: u64) -> String {
-    let count = |number: u64, noun: &str| {
-        format!("{number} {}", if number == 1 { noun.into() } else { plural(noun) })
-    };
     let list = |parts: Vec<String>, joint, empty: &str| {
         if parts.is_empty() { empty.into() } else { parts.join(joint) }
     };
     let faults =
-        list(tested.faults.iter().map(|(kind, number)| count(*number, kind)).collect(), ", ", "none");
+        list(tested.faults.iter().map(|(kind, number)| counted(*number, kind)).collect(), ", ", "none");
     let has_storm = [tested.during_storm, tested.after_storm] != [Operations::default(); 2];
     let phase = |when: &str, Operations { ok, failed, unknown }| {
         format!("{when}{ok} ok, {failed} failed, {unknown} unknown")
@@ -39,7 +36,7 @@ pub(crate) fn tested_lines(tested: &Tested, runs: u64) -> String {
             .extend([phase("in the storm ", tested.during_storm), phase("after it ", tested.after_storm)]);
     }
     let lines = [
-        format!("faults: {faults}; {}", count(tested.restarts, "restart")),
+        format!("faults: {faults}; {}", counted(tested.restarts, "restart")),
         format!("operations: {}", list(operations, "; ", "none recorded")),
     ];
     lines

@@ -60,6 +60,11 @@ pub(crate) fn plural(noun: &str) -> String {
     if noun.ends_with("sh") || noun.ends_with("ss") { format!("{noun}es") } else { format!("{noun}s") }
 }
 
+/// Returns a number with a noun: "1 run", "2 crashes".
+pub(crate) fn counted(number: u64, noun: &str) -> String {
+    if number == 1 { format!("1 {noun}") } else { format!("{number} {}", plural(noun)) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
