@@ -110,7 +110,19 @@ fn the_tutorial_of_the_built_in_systems_works() {
     let outputs = Vec::from_iter(page.lines().filter_map(|line| line.strip_prefix("$ stormglass ")).map(run));
     assert_eq!(Vec::from_iter(outputs.iter().flat_map(|it| it.status.code())), [0, 1, 1, 1, 1]);
     let legend = page.lines().find(|line| line.contains("In the history,")).unwrap();
-    assert!(String::from_utf8_lossy(&outputs[2].stdout).contains(legend), "{:?}", outputs[2]);
+    let shown = [
+        "20 runs  holds",
+        "NOT LINEARIZABLE",
+        legend,
+        "after:   two clients, three operations",
+        "(120 operations",
+    ];
+    for (output, text) in outputs.iter().zip(shown) {
+        assert!(
+            page.contains(text) && String::from_utf8_lossy(&output.stdout).contains(text),
+            "{text}: {output:?}"
+        );
+    }
 }
 
 #[cfg(any(feature = "default", feature = "containers"))]

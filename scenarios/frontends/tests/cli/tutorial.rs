@@ -121,4 +121,10 @@ fn sentinel_loses_writes() {
         .code(1)
         .stdout("NOT LINEARIZABLE")
         .stdout(" lost");
+    let files = fs::read_dir(folder.path().join("findings")).unwrap();
+    let names = files.map(|file| file.unwrap().file_name().into_string().unwrap());
+    let finding = names.filter(|name| name.ends_with(".json")).min().unwrap();
+    finish(command(folder.path(), &format!("shrink findings/{finding} --budget 2")).env("PATH", "/usr/bin"))
+        .code(1)
+        .stdout("  after:   ");
 }
