@@ -41,9 +41,29 @@ fn chosen_systems() -> String {
     Vec::from_iter(stories.iter().map(Story::system).collect::<BTreeSet<_>>()).join(" ")
 }
 
+/// The tests of the MIT labs have the longest runs.
+fn is_lab(story: &Story) -> bool {
+    story.name().contains("/lab_")
+}
+
+fn fuzz(is_included: fn(&Story) -> bool, options: &str) {
+    let stories = chosen_stories();
+    let names = Vec::from_iter(stories.iter().filter(|story| is_included(story)).map(Story::name));
+    // Some systems have no lab, and without a name the command would run all stories.
+    if !names.is_empty() {
+        stormglass(&format!("fuzz {} {options}", names.join(" ")));
+    }
+}
+
 #[test]
 fn every_story_holds() {
-    stormglass(&format!("fuzz {} --from 1000 --seeds 6", chosen_systems()));
+    fuzz(|story| !is_lab(story), "--from 1000 --seeds 6");
+    fuzz(is_lab, "--from 1000 --seeds 1");
+}
+
+#[test]
+fn every_lab_holds_with_more_seeds() {
+    fuzz(is_lab, "--from 1001 --seeds 5");
 }
 
 #[test]
@@ -88,6 +108,23 @@ fn the_rare_events_of_a_sample_of_stories_occur() {
         for event in events {
             assert!(report["stories"][0]["seen"][event].as_u64() > Some(0), "{name}: never seen: {event}");
         }
+    }
+}
+
+#[test]
+fn work_completes_during_most_storms() {
+    const NAMES: [&str; 3] = ["mapreduce/swarm", "raft/swarm", "shardkv/swarm"];
+    for name in chosen_stories().iter().map(Story::name).filter(|name| NAMES.contains(name)) {
+        let (mut with_work, mut during_startup) = (0, 0);
+        for seed in 0..100 {
+            let run: Value =
+                serde_json::from_str(&stormglass(&format!("run {name} --seed {seed} --json"))).unwrap();
+            let has_work = |phase: &str| run["tested"][phase]["ok"].as_u64().expect(phase) > 0;
+            with_work += u32::from(has_work("during_storm"));
+            during_startup += u32::from(!has_work("before_storm"));
+        }
+        assert!(with_work >= 80, "{name}: work completed in {with_work} of 100 storms");
+        assert!(during_startup > 0, "{name}: no storm began during the startup");
     }
 }
 

@@ -8,7 +8,7 @@ use stormglass_sim::chance::Ratio;
 use stormglass_sim::time::sleep;
 
 /// The percentage of seeds that wait. The faults of the others strike during the startup.
-const WAITING_SEEDS: u64 = 90;
+const WAITING_SEEDS: u64 = 95;
 
 /// The longest wait. A shrunk run may have no client.
 const TIMEOUT: Duration = Duration::from_secs(5);
