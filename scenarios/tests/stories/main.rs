@@ -41,7 +41,7 @@ fn chosen_systems() -> String {
     Vec::from_iter(stories.iter().map(Story::system).collect::<BTreeSet<_>>()).join(" ")
 }
 
-/// The tests of the MIT labs have the longest runs.
+/// Returns whether a story is one of the MIT 6.5840 lab tests. They are slow, so `cargo test-core` runs only one seed of each.
 fn is_lab(story: &Story) -> bool {
     story.name().contains("/lab_")
 }
@@ -113,8 +113,8 @@ fn the_rare_events_of_a_sample_of_stories_occur() {
 
 #[test]
 fn work_completes_during_most_storms() {
-    const NAMES: [&str; 3] = ["mapreduce/swarm", "raft/swarm", "shardkv/swarm"];
-    for name in chosen_stories().iter().map(Story::name).filter(|name| NAMES.contains(name)) {
+    for system in chosen_systems().split(' ').filter(|it| ["mapreduce", "raft", "shardkv"].contains(it)) {
+        let name = format!("{system}/swarm");
         let (mut with_work, mut during_startup) = (0, 0);
         for seed in 0..100 {
             let run: Value =
