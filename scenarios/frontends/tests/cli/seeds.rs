@@ -123,6 +123,6 @@ fn maelstrom_nodes_need_not_talk_to_each_other() {
     let test =
         "maelstrom test -w echo --bin ./c.sh --node-count 3 --time-limit 30 --rate 1 --nemesis partition";
     for seeds in ["--seed 1", "--seed 1 --seeds 2"] {
-        call(folder.path(), &format!("{test} {seeds}")).code(0).stdout("note: no partition blocked");
+        call(folder.path(), &format!("{test} {seeds}")).code(0).stdout("warning: no partition blocked");
     }
 }

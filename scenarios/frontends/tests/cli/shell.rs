@@ -41,6 +41,12 @@ pub(crate) fn alone(line: &str) -> Finished {
     call(tempfile::tempdir().unwrap().path(), line)
 }
 
+/// Returns whether an output has a text, which may be wrapped.
+fn has(output: &str, text: &str) -> bool {
+    output.contains(text)
+        || output.split("\n    ").map(str::trim_start).collect::<Vec<_>>().join(" ").contains(text)
+}
+
 impl Finished {
     /// Expects this exit code.
     #[track_caller]
@@ -52,14 +58,14 @@ impl Finished {
     /// Expects this text on stdout.
     #[track_caller]
     pub(crate) fn stdout(self, text: &str) -> Finished {
-        assert!(self.out.contains(text), "no {text:?} in stdout:\n{}\nstderr:\n{}", self.out, self.err);
+        assert!(has(&self.out, text), "no {text:?} in stdout:\n{}\nstderr:\n{}", self.out, self.err);
         self
     }
 
     /// Expects this text on stderr.
     #[track_caller]
     pub(crate) fn stderr(self, text: &str) -> Finished {
-        assert!(self.err.contains(text), "no {text:?} in stderr:\n{}\nstdout:\n{}", self.err, self.out);
+        assert!(has(&self.err, text), "no {text:?} in stderr:\n{}\nstdout:\n{}", self.err, self.out);
         self
     }
 }

@@ -109,7 +109,9 @@ fn a_pass_lists_a_dead_thread() {
         "echo 'Exception in thread \"expiry-3\" java.lang.IllegalStateException: lease 17' >&2; sleep 99";
     for table in ["node", "client"] {
         let Some(ran) = run(&format!("[[{table}]]\nname = 'db'\nrun = 'sh c.sh'"), script) else { return };
-        ran.code(0).stdout("note: db: an uncaught exception ended the thread `expiry`: ").stdout("lease #");
+        ran.code(0)
+            .stdout("warning: db: an uncaught exception ended the thread `expiry`: ")
+            .stdout("lease #");
     }
 }
 

@@ -15,6 +15,7 @@ use super::program;
 use crate::outcome::{RunResult, Verdict};
 use crate::run::Unit;
 use crate::run::costs::Costs;
+use crate::support::interrupt;
 use crate::support::terminal::print_note;
 use crate::support::wall::Stopwatch;
 
@@ -115,6 +116,7 @@ impl Pool {
     /// Runs the units that `next` returns, until it returns `None` and every unit has an outcome.
     ///
     /// `next` is called again after each outcome, so it may return another unit after `None`.
+    /// If the command has caught a signal, this fails without waiting for the runs in flight.
     pub fn drive(
         &mut self,
         next: &mut dyn FnMut() -> Option<Unit>,
@@ -131,6 +133,7 @@ impl Pool {
     ) -> io::Result<()> {
         let mut busy = 1;
         loop {
+            self.stop_if_interrupted()?;
             self.assign(next)?;
             busy = busy.max(self.workers.values().filter(|worker| !worker.is_idle()).count());
             let before = self.cpu_seconds.get();
@@ -152,6 +155,12 @@ impl Pool {
             let share = Duration::from_secs_f64((self.cpu_seconds.get() - before) / busy as f64);
             self.cpu_per_worker.update(|sum| sum + share);
         }
+    }
+
+    fn stop_if_interrupted(&mut self) -> io::Result<()> {
+        let Some(signal) = interrupt::signal() else { return Ok(()) };
+        self.workers.values_mut().for_each(Worker::dismiss);
+        Err(io::Error::other(format!("interrupted by {signal}")))
     }
 
     /// Gives units to the workers that hold the fewest. Starts another worker before a unit has to wait.
@@ -202,6 +211,7 @@ impl Pool {
     }
 
     fn handle(&mut self, event: Event, done: &mut dyn FnMut(&Unit, RunResult)) -> io::Result<()> {
+        self.stop_if_interrupted()?;
         self.show(&event);
         let id = event.worker();
         let Some(worker) = self.workers.get_mut(&id) else { return Ok(()) };

@@ -48,6 +48,9 @@ pub struct Tested {
     /// status, why the exit was tolerated, and its error message.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub exits: BTreeMap<String, u64>,
+    /// The part of `exits` that no injected fault or action explains. Reports warn of these.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub unexplained_exits: BTreeMap<String, u64>,
     /// The number of runs that produced each note, such as a warning about an allowed anomaly.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub notes: BTreeMap<String, u64>,
@@ -122,11 +125,10 @@ impl Tested {
     /// Adds the counts of another run.
     pub fn add(&mut self, other: &Tested) {
         other.for_each(|group, name, count| self.count(group, name, count));
-        while self.exits.len() > Tested::MAX_TEXTS {
-            self.exits.pop_last();
-        }
-        while self.notes.len() > Tested::MAX_TEXTS {
-            self.notes.pop_last();
+        for texts in [&mut self.exits, &mut self.unexplained_exits, &mut self.notes] {
+            while texts.len() > Tested::MAX_TEXTS {
+                texts.pop_last();
+            }
         }
     }
 
@@ -142,6 +144,7 @@ impl Tested {
             ("nothing", &self.nothing),
             ("checks", &self.checks),
             ("exits", &self.exits),
+            ("unexplained exits", &self.unexplained_exits),
             ("file systems", &self.file_systems),
             ("notes", &self.notes),
             ("missed", &self.missed),
@@ -189,6 +192,7 @@ impl Tested {
             "checks" => self.checks.entry(name.to_owned()).or_default(),
             "file systems" => self.file_systems.entry(name.to_owned()).or_default(),
             "exits" => self.exits.entry(name.to_owned()).or_default(),
+            "unexplained exits" => self.unexplained_exits.entry(name.to_owned()).or_default(),
             "missed" => self.missed.entry(name.to_owned()).or_default(),
             "notes" => self.notes.entry(name.to_owned()).or_default(),
             "strategies" => self.strategies.entry(name.to_owned()).or_default(),

@@ -24,7 +24,7 @@ pub(crate) use overview::{FailureOverview, Overview, Status, StoryOverview};
 pub(crate) use publish::{annotations, markdown};
 pub(crate) use summary::{open_parts, standing, summary};
 pub use tested::remark_lines;
-pub(crate) use tested::tested_lines;
+pub(crate) use tested::{brief_lines, tested_lines};
 pub use text::{details, failure, headline};
 pub(crate) use text::{other_failures, verdict_line, weather};
 pub(crate) use witness::witness;

@@ -1,5 +1,6 @@
 //! The lines that say what a run or a campaign has tested.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use stormglass_checker::Sort;
@@ -8,6 +9,7 @@ use crate::campaign::StoryTally;
 use crate::outcome::{ActionCounts, Operations, Tested};
 use crate::support::terminal::printable;
 use crate::support::units::counted;
+use crate::support::wrap::wrapped;
 
 /// The maximum number of checks, of exits and of notes that are printed.
 const MAX_LINES: usize = 30;
@@ -18,6 +20,22 @@ const MAX_SERVERS: usize = 7;
 /// Formats what the runs tested as indented lines: the injected faults, the client operations and
 /// any unsupported Linux features.
 pub(crate) fn tested_lines(tested: &Tested, runs: u64) -> String {
+    indented(detail_lines(tested).into_iter().chain(warning_lines(tested, runs)))
+}
+
+/// Formats only the checks, faults, operations and warnings.
+pub(crate) fn brief_lines(tested: &Tested, runs: u64) -> String {
+    let checks = Vec::from_iter(tested.checks.keys().map(String::as_str));
+    let checked = (!checks.is_empty()).then(|| format!("checked: {}", checks.join("; ")));
+    indented(checked.into_iter().chain(activity_lines(tested)).chain(warning_lines(tested, runs)))
+}
+
+fn indented(lines: impl Iterator<Item = String>) -> String {
+    lines.map(|line| wrapped(&printable(&line), 2) + "\n").collect()
+}
+
+/// Returns a line for the faults, and one for the operations.
+fn activity_lines(tested: &Tested) -> [String; 2] {
     let list = |parts: Vec<String>, joint, empty: &str| {
         if parts.is_empty() { empty.into() } else { parts.join(joint) }
     };
@@ -35,18 +53,25 @@ pub(crate) fn tested_lines(tested: &Tested, runs: u64) -> String {
         operations
             .extend([phase("in the storm ", tested.during_storm), phase("after it ", tested.after_storm)]);
     }
-    let lines = [
+    [
         format!("faults: {faults}; {}", counted(tested.restarts, "restart")),
         format!("operations: {}", list(operations, "; ", "none recorded")),
-    ];
+    ]
+}
+
+/// Returns a line for each subject that the runs tested.
+pub(super) fn detail_lines(tested: &Tested) -> Vec<String> {
+    let mut lines = Vec::from(activity_lines(tested));
+    lines.extend(servers_line(tested));
+    lines.extend(tested.actions.iter().take(MAX_LINES).map(|(name, counts)| action_line(name, *counts)));
+    lines.extend(listed(&tested.checks, &times).map(|check| format!("checked: {check}")));
+    let mut exits = tested.exits.clone();
+    exits.retain(|exit, _| !tested.unexplained_exits.contains_key(exit));
+    lines.extend(listed(&exits, &times).map(|exit| format!("exit: {exit}")));
+    if tested.unread_writes > 0 {
+        lines.push(format!("acknowledged writes that were not read back: {}", tested.unread_writes));
+    }
     lines
-        .into_iter()
-        .chain(servers_line(tested))
-        .chain(tested.actions.iter().take(MAX_LINES).map(|(name, counts)| action_line(name, *counts)))
-        .chain(evidence_lines(tested, runs))
-        .chain(absent_line(tested))
-        .map(|line| format!("  {}\n", printable(&line)))
-        .collect()
 }
 
 /// Returns the line with the outcomes of the requests to each server, if there are several.
@@ -67,27 +92,39 @@ fn action_line(name: &str, ActionCounts { ok, failed, unknown, struck }: ActionC
     format!("action {name}: {ok} ok, {failed} failed, {unknown} unknown; a fault struck during {struck}")
 }
 
-/// Returns report lines that list the checks performed, the tolerated process exits and any notes.
-fn evidence_lines(tested: &Tested, runs: u64) -> Vec<String> {
-    let times = |count| if count == 1 { String::new() } else { format!(" ({count} times)") };
-    // A note about one run must not read as one about the campaign.
-    let share = |count| if count < runs { format!(" (in {count} of {runs} runs)") } else { times(count) };
-    let mut lines = Vec::new();
-    let mut list = |label: &str, counts: &BTreeMap<String, u64>, suffix: &dyn Fn(u64) -> String| {
-        lines.extend(
-            counts.iter().take(MAX_LINES).map(|(text, count)| format!("{label}: {text}{}", suffix(*count))),
-        );
-        if counts.len() > MAX_LINES {
-            lines.push(format!("{label}: {} more are in the output of --json", counts.len() - MAX_LINES));
-        }
-    };
-    list("checked", &tested.checks, &times);
-    list("exit", &tested.exits, &times);
-    list("note", &tested.notes, &share);
-    if tested.unread_writes > 0 {
-        lines.push(format!("acknowledged writes that were not read back: {}", tested.unread_writes));
+fn times(count: u64) -> String {
+    if count == 1 { String::new() } else { format!(" ({count} times)") }
+}
+
+/// Lists texts with their counts, the most frequent first.
+fn listed(counts: &BTreeMap<String, u64>, suffix: &dyn Fn(u64) -> String) -> std::vec::IntoIter<String> {
+    let mut sorted = Vec::from_iter(counts);
+    sorted.order_by_key(|(_, count)| Reverse(**count));
+    let mut lines = Vec::from_iter(
+        sorted.iter().take(MAX_LINES).map(|(text, count)| format!("{text}{}", suffix(**count))),
+    );
+    if counts.len() > MAX_LINES {
+        lines.push(format!("{} more are in the output of --json", counts.len() - MAX_LINES));
     }
-    lines
+    lines.into_iter()
+}
+
+/// Returns the notes that the runs have recorded.
+pub(super) fn notes(tested: &Tested, runs: u64) -> Vec<String> {
+    // A note about one run must not read as one about the campaign.
+    let share = |count: u64| if runs > 1 { format!(" (in {count} of {runs} runs)") } else { String::new() };
+    listed(&tested.notes, &share).collect()
+}
+
+/// Returns what users should know although it changes no verdict: notes, exits that no fault explains, and
+/// unsupported Linux features.
+pub(super) fn warnings(tested: &Tested, runs: u64) -> Vec<String> {
+    let exits = listed(&tested.unexplained_exits, &times);
+    notes(tested, runs).into_iter().chain(exits).chain(absent_line(tested)).collect()
+}
+
+fn warning_lines(tested: &Tested, runs: u64) -> impl Iterator<Item = String> {
+    warnings(tested, runs).into_iter().map(|text| format!("warning: {text}"))
 }
 
 /// Returns the indented lines that say how many runs of a campaign tested something, and why the
@@ -119,10 +156,9 @@ fn absent_line(tested: &Tested) -> Option<String> {
         .then(|| format!("unsupported, as in a kernel without them: {}", features.join(", ")))
 }
 
-/// Returns only the lines for notes and unsupported Linux features, for commands that do not print
-/// fault and operation counts.
+/// Returns only the warnings of one run, for commands that do not print fault and operation counts.
 pub fn remark_lines(tested: &Tested) -> Vec<String> {
-    tested.notes.keys().map(|note| format!("note: {}", printable(note))).chain(absent_line(tested)).collect()
+    warning_lines(tested, 1).map(|line| printable(&line)).collect()
 }
 
 #[cfg(test)]
@@ -132,7 +168,7 @@ mod tests {
     #[test]
     fn a_note_says_that_it_is_about_some_runs() {
         let tested = Tested { notes: [("it never succeeded".into(), 1)].into(), ..Tested::default() };
-        assert_eq!(evidence_lines(&tested, 1), ["note: it never succeeded"]);
-        assert_eq!(evidence_lines(&tested, 8), ["note: it never succeeded (in 1 of 8 runs)"]);
+        assert_eq!(notes(&tested, 1), ["it never succeeded"]);
+        assert_eq!(notes(&tested, 8), ["it never succeeded (in 1 of 8 runs)"]);
     }
 }

@@ -18,6 +18,7 @@ pub fn exit_code(result: CommandResult) -> ExitCode {
 
 /// Does the same as [`exit_code`], for a program that calls `exit`.
 pub(crate) fn report_error(result: CommandResult) -> u8 {
+    super::interrupt::end_if_caught();
     let (code, text) = match result {
         Ok(code) => return code,
         // The code that a shell shows for a process ended by SIGPIPE.

@@ -95,7 +95,10 @@ impl Evidence {
         for exit in
             self.processes.iter().flat_map(|it| exits::tolerated(it).chain(exits::tolerated_children(it)))
         {
-            *tested.exits.entry(exit).or_default() += 1;
+            if !exit.is_explained {
+                *tested.unexplained_exits.entry(exit.text.clone()).or_default() += 1;
+            }
+            *tested.exits.entry(exit.text).or_default() += 1;
         }
         tested
             .checks

@@ -145,14 +145,25 @@ pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Fai
     })
 }
 
+/// An exit that does not fail the run.
+pub(super) struct Tolerated {
+    pub(super) text: String,
+    /// Whether a fault or an action has caused it.
+    pub(super) is_explained: bool,
+}
+
 /// Describes each abnormal end of a child that does not fail the run.
-pub(super) fn tolerated_children(process: &Process) -> impl Iterator<Item = String> {
+pub(super) fn tolerated_children(process: &Process) -> impl Iterator<Item = Tolerated> {
     children(process).filter(|record| unexplained_crash(process, record).is_none()).filter_map(|record| {
         let Child { name, exit, origin } = &record.child;
         let is_routine = matches!(exit, Exit::Signal(signal) if ROUTINE_SIGNALS.contains(signal));
         let title = process.title(&process.role);
-        (!is_routine).then(|| {
-            format!("the process `{name}` of {title} ended with {exit}{}", quoted(origin.message.as_deref()))
+        (!is_routine).then(|| Tolerated {
+            text: format!(
+                "the process `{name}` of {title} ended with {exit}{}",
+                quoted(origin.message.as_deref())
+            ),
+            is_explained: matches!(record.touch, Some(Touch::Damage | Touch::DiskError)),
         })
     })
 }
@@ -164,17 +175,18 @@ pub(super) fn quoted(message: Option<&str>) -> String {
 }
 
 /// Describes each exit of a process that was tolerated, with the reason.
-pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = String> {
+pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = Tolerated> {
     process.starts.iter().filter_map(|start| {
         let (end, title) = (start.end.as_ref()?, process.title(&process.role));
         if start.ignored_stop {
             let last_line = quoted(end.output.lines().rev().find_map(|line| line.strip_prefix("| ")));
-            return Some(format!(
-                "{title} was killed because it still ran long after its stop signal{last_line}"
-            ));
+            let text =
+                format!("{title} was killed because it still ran long after its stop signal{last_line}");
+            return Some(Tolerated { text, is_explained: false });
         }
         if end.is_injected() {
-            return (process.subject == Subject::Client).then(|| format!("{title} went down with its node"));
+            let text = format!("{title} went down with its node");
+            return (process.subject == Subject::Client).then_some(Tolerated { text, is_explained: true });
         }
         let reason = match start.touch {
             _ if is_failure(process, start, end) => return None,
@@ -190,11 +202,11 @@ pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = String> {
             None if process.may_be_server() => "by itself",
             None => "and was run again",
         };
-        Some(format!(
-            "{title} ended with {} {reason}{}",
-            end.exit,
-            quoted(end.symptoms.origin.message.as_deref())
-        ))
+        let message = quoted(end.symptoms.origin.message.as_deref());
+        Some(Tolerated {
+            text: format!("{title} ended with {} {reason}{message}", end.exit),
+            is_explained: matches!(start.touch, Some(Touch::Damage | Touch::DiskError | Touch::Removal)),
+        })
     })
 }
 

@@ -97,7 +97,7 @@ pub(super) fn look_alikes_of_outages_pass() {
 pub(super) fn an_idle_server_must_be_declared() {
     let Some(bench) = Bench::new() else { return };
     let story = STORY.replace("db{index}", "db1");
-    run(&bench, &story, "none").code(0).stdout("note: db2 exchanged no message");
+    run(&bench, &story, "none").code(0).stdout("warning: db2 exchanged no message");
     run(&bench, &format!("{story}partial-outages = 'fail'"), "none").code(3);
     run(&bench, &STORY.replacen("count = 2", "count = 3", 1), "none")
         .code(3)
