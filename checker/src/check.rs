@@ -2,7 +2,7 @@
 
 use crate::combine::{Workspace, combine};
 use crate::direct::{self, Ruling};
-use crate::explain::{Clock, explain};
+use crate::explain::Explainer;
 use crate::fault::Fault;
 use crate::history::Operation;
 use crate::model::Model;
@@ -161,7 +161,8 @@ fn check_on(
 /// Explains the violation in a result, if there is one.
 fn with_sentence<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>], result: &mut CheckResult) {
     if let Verdict::NotLinearizable(found) = &mut result.verdict {
-        found.sentence = explain(model, history, found, Clock::Nanoseconds);
+        found.sentence =
+            Explainer::new(model, history).clients(crate::callers::names(history)).explain(found);
     }
 }
 

@@ -5,6 +5,9 @@
 
 use std::cell::RefCell;
 
+#[doc(hidden)]
+pub use crate::callers::with_callers;
+
 /// A history that was checked.
 pub struct Export {
     /// The arguments with which `stormglass check` repeats the check; `None` if the model is not built in.
@@ -33,7 +36,8 @@ pub fn capture(checks: impl FnOnce()) -> Option<Export> {
 
 pub(crate) fn note(export: &dyn Fn() -> Export) {
     if CAPTURED.with_borrow(|captures| !captures.is_empty()) {
-        let export = export();
+        let mut export = export();
+        export.lines = crate::callers::rename(&export.lines, &export.calls);
         CAPTURED.with_borrow_mut(|captures| captures.last_mut().map(|histories| histories.push(export)));
     }
 }

@@ -37,6 +37,7 @@
 //! levels, [`workloads`] for the checks of Maelstrom and Jepsen.
 
 mod bars;
+mod callers;
 mod check;
 mod client_names;
 mod client_order;

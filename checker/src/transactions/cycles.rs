@@ -309,7 +309,10 @@ fn step(facts: &Facts<'_>, from: At, to: At, edge: Edge) -> Step {
     let dependency = edge.dependency;
     let (one, other) = (&history[from.txn()], &history[to.txn()]);
     let sentence = match dependency {
-        Dependency::Process => format!("c{} ran T{} before T{}", one.client, from.txn(), to.txn()),
+        Dependency::Process => {
+            let client = crate::callers::name_at(one.call).unwrap_or_else(|| format!("c{}", one.client));
+            format!("{client} ran T{} before T{}", from.txn(), to.txn())
+        }
         Dependency::RealTime => {
             let returned = one.returned.unwrap_or(u64::MAX);
             format!(

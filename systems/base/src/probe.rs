@@ -18,8 +18,8 @@ use std::mem::discriminant;
 use std::rc::Rc;
 use std::time::Duration;
 
-use rustc_hash::FxHasher;
-use stormglass_sim::{coverage, notify_watchers, trace};
+use rustc_hash::{FxHashMap, FxHasher};
+use stormglass_sim::{coverage, node, notify_watchers, trace};
 
 /// A safety property: checks one observation against everything recorded before it. The error describes the
 /// violation.
@@ -125,9 +125,17 @@ pub struct Ticket(Option<usize>);
 /// The recorded operations of a system's clients, in the order of their calls.
 pub type History<G> = Vec<Operation<<G as Ghost>::Op, <G as Ghost>::Outcome>>;
 
+/// A client in a simulation.
+struct Caller {
+    node: String,
+    /// The time of its first call.
+    since: Duration,
+}
+
 struct State<G: Ghost> {
     ghost: G,
     history: History<G>,
+    callers: FxHashMap<u64, Caller>,
     violation: Option<(Duration, Violation)>,
 }
 
@@ -144,7 +152,12 @@ pub struct Probe<G: Ghost>(Option<Rc<Shared<G>>>);
 impl<G: Ghost> Probe<G> {
     /// Makes an observer with this clock: a world's true time, or the time since the start of a real run.
     pub fn new(clock: impl Fn() -> Duration + 'static) -> Self {
-        let state = State { ghost: G::default(), history: Vec::new(), violation: None };
+        let state = State {
+            ghost: G::default(),
+            history: Vec::new(),
+            callers: FxHashMap::default(),
+            violation: None,
+        };
         let (clock, latest) = (Box::new(clock), Cell::default());
         Probe(Some(Rc::new(Shared { clock, latest, state: RefCell::new(state) })))
     }
@@ -171,7 +184,10 @@ impl<G: Ghost> Probe<G> {
     pub fn call(&self, client: u64, op: impl FnOnce() -> G::Op) -> Ticket {
         Ticket(self.0.as_ref().map(|shared| {
             let call = shared.next_time();
-            let history = &mut shared.state.borrow_mut().history;
+            let State { history, callers, .. } = &mut *shared.state.borrow_mut();
+            if node::is_simulated() {
+                callers.entry(client).or_insert_with(|| Caller { node: node::name(), since: call });
+            }
             history.push(Operation { client, op: op(), call, ret: None });
             trace_operation::<G>("call", history.len() - 1, &history[history.len() - 1]);
             history.len() - 1
@@ -221,6 +237,19 @@ impl<G: Ghost> Probe<G> {
     /// Returns all operations recorded so far, in the order of their calls.
     pub fn history(&self) -> History<G> {
         self.0.as_ref().map_or_else(Vec::new, |shared| shared.state.borrow().history.clone())
+    }
+
+    /// Returns the name of the simulated client that called at this time, in nanoseconds. It is the name of its node;
+    /// further clients on the node `c1` are `c1#2`, `c1#3` and so on.
+    #[doc(hidden)]
+    pub fn caller(&self, call: u64) -> Option<String> {
+        let State { history, callers, .. } = &*self.0.as_ref()?.state.borrow();
+        let index = history.binary_search_by_key(&call, |operation| nanos(operation.call)).ok()?;
+        let Caller { node, since } = callers.get(&history[index].client)?;
+        Some(match callers.values().filter(|other| other.node == *node && other.since <= *since).count() {
+            1 => node.clone(),
+            session => format!("{node}#{session}"),
+        })
     }
 
     /// Calls `look` with the ghost state; returns `None` if the probe is disabled.

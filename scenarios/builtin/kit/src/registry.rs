@@ -138,7 +138,14 @@ impl System {
 
     /// Returns its stories, without the bugs that [`stories`] adds.
     pub fn stories(&self) -> Vec<Story> {
-        (self.stories)()
+        let mut stories = (self.stories)();
+        // The main story is the swarm, or else the first that does more than count costs.
+        let rank =
+            |name: &str| [!name.ends_with("/swarm"), !name.contains("/swarm"), name.ends_with("costs")];
+        if let Some(main) = stories.iter_mut().min_by_key(|story| rank(story.name())) {
+            main.is_main = true;
+        }
+        stories
     }
 }
 

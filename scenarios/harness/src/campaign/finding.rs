@@ -130,6 +130,7 @@ impl Finding {
         let mut unit = Unit {
             overrides: self.overrides.clone(),
             until_ns: self.until_ns,
+            inherited: self.expected.as_ref().map(|it| it.lineage).unwrap_or_default(),
             rules: self.expected.as_ref().map(|it| it.rules.clone()).unwrap_or_default(),
             ..Unit::new(&self.story, self.seed, self.bug.as_deref()).under(self.schedule)
         };

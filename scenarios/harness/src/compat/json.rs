@@ -9,14 +9,16 @@ use stormglass_sim::Schedule;
 
 use crate::faults::{Applied, Injected, Script};
 use crate::outcome::{
-    Clue, EventCounts, Failure, Gap, Identified, Identity, Profile, Rules, RunResult, Tested, Verdict,
-    Violation, hex, is_default,
+    Clue, EventCounts, Failure, Gap, Identified, Identity, Lineage, Profile, Rules, RunResult, Tested,
+    Verdict, Violation, hex, is_default,
 };
 
 #[derive(Serialize, Deserialize)]
 struct Json {
     story: String,
     seed: u64,
+    #[serde(default, skip_serializing_if = "is_default")]
+    lineage: Lineage,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     bug: Option<String>,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -137,6 +139,7 @@ impl Serialize for RunResult {
             profile: Some(run.profile).filter(|it| *it != Profile::Linked),
             story: run.story,
             seed: run.seed,
+            lineage: run.lineage,
             bug: run.bug,
             schedule: run.schedule,
             explicit_schedule: run.has_explicit_schedule,
@@ -180,6 +183,7 @@ impl<'de> Deserialize<'de> for RunResult {
             profile: json.profile.unwrap_or_else(|| Profile::of_stored_name(&json.story)),
             story: json.story,
             seed: json.seed,
+            lineage: json.lineage,
             bug: json.bug,
             schedule: json.schedule,
             has_explicit_schedule: json.explicit_schedule,

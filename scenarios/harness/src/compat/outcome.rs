@@ -131,7 +131,8 @@ impl Outcome {
         let Options { explicit_schedule, rules } = seen::others(&self.seen);
         RunResult {
             schedule: self.schedule,
-            has_explicit_schedule: explicit_schedule,
+            // A program may have set the schedule itself.
+            has_explicit_schedule: explicit_schedule || !is_default(&self.schedule),
             rules,
             file: self.file.clone(),
             ..run

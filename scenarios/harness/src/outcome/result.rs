@@ -6,10 +6,11 @@ use std::time::Duration;
 use stormglass_sim::Schedule;
 
 use super::{
-    Clue, EventCounts, Failure, Gap, Identity, Profile, Rules, Tested, Tolerance, Verdict, Violation,
-    ViolationKind, is_default,
+    Clue, EventCounts, Failure, Gap, Identity, Lineage, Profile, Rules, Tested, Tolerance, Verdict,
+    Violation, ViolationKind, is_default,
 };
 use crate::faults::{Applied, Injected, Script};
+use crate::support::shell::shell_word;
 
 /// Everything that one run has shown. Workers send it, findings store it, and reports are rendered
 /// from it. The module `compat` defines its JSON.
@@ -19,6 +20,8 @@ pub struct RunResult {
     pub story: String,
     /// The seed of the run.
     pub seed: u64,
+    /// The seed that reproduces its failure, if any does.
+    pub lineage: Lineage,
     /// The name of the planted bug.
     pub bug: Option<String>,
     /// The schedule of the run.
@@ -81,6 +84,7 @@ impl RunResult {
         RunResult {
             story: story.into(),
             seed,
+            lineage: Lineage::Seed,
             bug: bug.map(str::to_owned),
             schedule: Schedule::default(),
             has_explicit_schedule: false,
@@ -176,17 +180,30 @@ impl RunResult {
         Duration::from_nanos(self.at_ns)
     }
 
+    /// Returns the schedule, unless the seed implies it.
+    pub(crate) fn explicit_schedule(&self) -> Option<Schedule> {
+        self.has_explicit_schedule.then_some(self.schedule)
+    }
+
+    /// Returns the lineage of a run that is shrunk from this one.
+    pub(crate) fn lineage_of_shrunk(&self) -> Lineage {
+        match self.lineage {
+            Lineage::Seed => Lineage::Shrunk { seed: self.seed, schedule: self.explicit_schedule() },
+            inherited => inherited,
+        }
+    }
+
     /// Returns the arguments with which `replay` repeats the run: `STORY:SEED[:BUG]` with its options, or a file.
     pub fn reference(&self) -> String {
         if let Some(file) = &self.file {
-            return file.clone();
+            return shell_word(file);
         }
-        let mut reference = format!("{}:{}", crate::support::shell::shell_word(&self.story), self.seed);
+        let mut reference = format!("{}:{}", shell_word(&self.story), self.seed);
         if let Some(bug) = &self.bug {
             reference.push_str(&format!(":{bug}"));
         }
-        if self.has_explicit_schedule || !is_default(&self.schedule) {
-            reference.push_str(&format!(" --schedule {}", self.schedule));
+        if let Some(schedule) = self.explicit_schedule() {
+            reference.push_str(&format!(" --schedule {schedule}"));
         }
         if !is_default(&self.rules.strategy) {
             reference.push_str(&format!(" --strategy {}", self.rules.strategy));

@@ -52,15 +52,6 @@ pub(super) fn of_linked_run(
     }
 }
 
-/// Returns a line such as "In the history, c2 is the client on c1.", or an empty string if the names agree.
-/// Built-in systems number their clients by first operation, so the checker's `c2` may run on the node `c1`.
-pub(super) fn legend(run: &Run<'_, '_>) -> String {
-    // Operations with an id come from a `History`, whose failure message already has a legend.
-    let is_needed = run.spans.iter().any(|it| it.client.is_some() && run.trace.events[it.first].id == 0);
-    let names = super::client_names(run).filter(|_| is_needed);
-    names.map(|names| format!("In the history, {}.\n", one_line(&names))).unwrap_or_default()
-}
-
 /// Formats the trail of a violated history.
 pub(super) fn dispute(trace: &Trace<'_>, trail: &Trail) -> String {
     let row = |row: &Row| {

@@ -45,13 +45,13 @@ use self::drawn::RunData;
 use self::failures::{Failure, failures};
 pub use self::history::{HistoryPage, Operation, circle};
 use self::messages::Messages;
-use self::past::{client_numbers, past};
-use self::spans::{Span, spans};
+use self::past::past;
+use self::spans::spans;
 use self::steps::{Run, Step, steps};
 use self::trace::Trace;
 use self::words::{cut, time};
 use crate::explain::{DecisiveStep, Explanation, Moment};
-use crate::outcome::{Clue, RunResult, Violation, ViolationKind};
+use crate::outcome::{Clue, RunResult, Violation};
 use crate::{report, shrink};
 
 /// The number of log lines from which a trace is taken for one of real servers.
@@ -106,7 +106,6 @@ struct Data<'a> {
     summary: Option<&'a str>,
     replay: Option<&'a str>,
     silence: Option<String>,
-    clients: Option<String>,
     /// What else the reader should know.
     remarks: &'a [String],
     /// Whether it is a history without messages, and whether its times are only event numbers.
@@ -155,7 +154,6 @@ impl Page<'_> {
         if let (Some((_, other)), Some(difference)) = (&other, difference) {
             mark_difference(&mut steps, &trace, other, difference);
         }
-        let clients = client_names(&run);
         let mut runs = vec![run_data("this run", &trace, &messages, &past, steps, MAX_EVENTS)];
         if let Some((name, other)) = &other {
             runs.push(second_run(name, other, &trace, difference.unwrap_or(0), trace.events[past.end].at));
@@ -181,7 +179,6 @@ impl Page<'_> {
             summary: self.summary,
             replay: self.replay,
             silence,
-            clients,
             curve: self.explanation.map_or(&[], |explanation| &explanation.curve),
             decision: self.explanation.and_then(|explanation| explanation.step.as_ref()),
             timeline: (cluster.is_none() && spans.iter().any(|it| it.client.is_some()))
@@ -206,8 +203,7 @@ impl Page<'_> {
             let Some(cluster) = self.cluster(run, None, &mut steps) else {
                 let timeline = Cluster::without_logs(run, self.outcome);
                 let waits = waits(run.trace, run.witness);
-                let events = cause::of_linked_run(run, &steps, &waits, timeline.disputed_trail());
-                return cause::legend(run) + &events;
+                return cause::of_linked_run(run, &steps, &waits, timeline.disputed_trail());
             };
             match cluster.disputed_trail() {
                 Some(trail) if run.past.explained.is_some() => cause::dispute(run.trace, trail),
@@ -333,21 +329,4 @@ fn waits(trace: &Trace<'_>, witness: &[String]) -> Vec<String> {
             .any(|words| wait.contains(words))
     };
     waits.into_iter().filter(|wait| !is_idle(wait)).collect()
-}
-
-/// Maps the clients of the witness to their nodes, where the names differ.
-fn client_names(run: &Run<'_, '_>) -> Option<String> {
-    let witness = &run.violation.filter(|violation| violation.kind() == ViolationKind::Linearizable)?.witness;
-    let words: Vec<&str> = witness.split(|c: char| !c.is_alphanumeric()).collect();
-    let numbers = client_numbers(run.trace, run.spans);
-    let node = |client: u64| {
-        let is_of_client = |span: &&Span| span.client.is_some_and(|(of, _)| of == client);
-        run.spans.iter().find(is_of_client).map(|span| run.trace.called(span.node))
-    };
-    let names = numbers.iter().filter_map(|(client, number)| {
-        let (name, node) = (format!("c{number}"), node(*client)?);
-        (name != node && words.contains(&&*name)).then(|| format!("{name} is the client on {node}"))
-    });
-    let names: Vec<String> = names.collect();
-    (!names.is_empty()).then(|| names.join(", "))
 }

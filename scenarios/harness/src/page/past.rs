@@ -70,19 +70,6 @@ pub(super) fn past(
     past
 }
 
-/// Returns the numbers by which a witness calls the clients. A history of the harness has them itself.
-pub(super) fn client_numbers(trace: &Trace<'_>, spans: &[Span]) -> BTreeMap<u64, usize> {
-    let mut numbers = BTreeMap::new();
-    for span in spans {
-        let Some((client, _)) = span.client else { continue };
-        let next = numbers.len();
-        // An event with a number is one of a `History`, which numbers its clients.
-        let is_numbered = trace.events[span.first].id != 0;
-        numbers.entry(client).or_insert(if is_numbered { client as usize } else { next });
-    }
-    numbers
-}
-
 /// Returns the first node that the violation names.
 fn named(trace: &Trace<'_>, violation: &Violation) -> Option<usize> {
     let words = violation.witness.split(|c: char| !(c.is_alphanumeric() || c == '-' || c == '_'));

@@ -57,7 +57,6 @@ function head() {
   if (losses.length && !data.cluster?.is_explained_by_trail && !timeline?.trails[0]?.has_copies) fact('Lost', ...losses.map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text.replace(' power loss:', ''))));
   if (data.waits.length && !data.cluster) fact('Waiting', longList(data.waits.map(wait => element('li', {}, wait)), 3, 'more task'));
   if (data.silence && !data.cluster) fact('Out of touch', element('span', { class: 'unheard' }, data.silence, '. In a run where it hears from them, all holds. What it could not know is shaded.'));
-  if (data.clients) fact('Clients', data.clients);
   if (run.cycle) fact('Because', ...run.cycle.map(([from, , why]) => element('div', {}, element('button', { class: 'chip', click: () => reveal(view, stepOf(view, from)) }, why))));
   if (data.decision) decision(view);
   for (const remark of data.remarks) fact('Note', remark);

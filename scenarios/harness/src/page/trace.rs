@@ -26,6 +26,8 @@ pub(super) enum Kind {
     Finding,
     Order,
     State,
+    /// A state named `progress`, which changes too often for reports. Only `--logs` shows it.
+    Progress,
     Log,
     Note,
     Error,
@@ -182,7 +184,9 @@ impl<'a> Trace<'a> {
             if head.id != 0 {
                 by_id.insert(head.id, index);
             }
-            let (id, at, kind, task) = (head.id, head.at, head.event, head.task);
+            let is_progress = head.event == Kind::State && line.contains(r#""name":"progress""#);
+            let kind = if is_progress { Kind::Progress } else { head.event };
+            let Head { id, at, task, .. } = head;
             trace.events.push(Event { id, at, node, kind, task, cause, line: (from, until) });
         }
         if trace.events.is_empty() {

@@ -270,6 +270,7 @@ fn result_of<T>(
     RunResult {
         story: story.name().into(),
         seed: record.course.seed,
+        lineage: unit.lineage(),
         bug: unit.bug.clone(),
         schedule: record.course.schedule,
         has_explicit_schedule: record.course.schedule != story.schedule_of(record.course.seed),

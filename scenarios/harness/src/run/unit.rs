@@ -8,7 +8,7 @@ use stormglass_sim::chance::Overrides;
 use stormglass_sim::{Schedule, process};
 
 use crate::faults::{Applied, Script};
-use crate::outcome::{Rules, RunResult, Verdict, Violation};
+use crate::outcome::{Lineage, Rules, RunResult, Verdict, Violation, is_default};
 use crate::support::fault_table::FaultName;
 use crate::support::streams::of_steps;
 
@@ -18,6 +18,9 @@ use crate::support::streams::of_steps;
 pub struct Unit {
     pub story: String,
     pub seed: u64,
+    /// The lineage of the finding that it repeats.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub inherited: Lineage,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bug: Option<String>,
     #[serde(default)]
@@ -157,6 +160,12 @@ impl Unit {
         }
     }
 
+    pub(crate) fn lineage(&self) -> Lineage {
+        let is_altered =
+            !self.overrides.is_empty() || self.until_ns.is_some() || self.rules.stretch.is_some();
+        if self.inherited == Lineage::Seed && is_altered { Lineage::Altered } else { self.inherited }
+    }
+
     /// Returns whether story, seed, bug and schedule determine the run.
     pub(crate) fn is_plain(&self) -> bool {
         self.overrides.is_empty() && self.until_ns.is_none() && self.rules.is_default()
@@ -184,6 +193,12 @@ impl Unit {
     pub(crate) fn lost(&self, verdict: Verdict, violation: Violation) -> RunResult {
         let lost = RunResult::lost(&self.story, self.seed, self.bug.as_deref(), verdict, violation);
         let has_explicit_schedule = self.schedule != super::portfolio::schedule_of(self.seed);
-        RunResult { schedule: self.schedule, has_explicit_schedule, rules: self.rules.clone(), ..lost }
+        RunResult {
+            lineage: self.lineage(),
+            schedule: self.schedule,
+            has_explicit_schedule,
+            rules: self.rules.clone(),
+            ..lost
+        }
     }
 }

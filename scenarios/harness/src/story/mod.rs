@@ -47,6 +47,9 @@ pub struct Story {
     sometimes: Vec<&'static str>,
     /// The ids of the failures that do not fail its test or its campaigns.
     pub(crate) known: Vec<&'static str>,
+    /// Whether the name of its system selects it, where a command needs one story.
+    #[doc(hidden)]
+    pub is_main: bool,
     min_seeds: u64,
     limit: Duration,
     requires_fair_schedule: bool,
@@ -106,6 +109,7 @@ impl Story {
             catches: Vec::new(),
             tolerates: Vec::new(),
             plantable: Vec::new(),
+            is_main: false,
             sometimes: Vec::new(),
             known: Vec::new(),
             min_seeds: 200,

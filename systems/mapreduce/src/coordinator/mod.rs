@@ -226,6 +226,18 @@ impl Committer<'_> {
     fn announce(&self, records: Vec<LogRecord>) {
         let changed = !records.is_empty();
         for record in records {
+            match &record {
+                LogRecord::Assigned { task, attempt, .. } => {
+                    stormglass_sim::state!("progress", "assigns {task}, attempt {attempt}")
+                }
+                LogRecord::Completed { task, attempt, .. } => {
+                    stormglass_sim::state!("progress", "accepts the result of {task}, attempt {attempt}")
+                }
+                LogRecord::Failed { task, attempt, .. } => {
+                    stormglass_sim::state!("progress", "gives up {task}, attempt {attempt}")
+                }
+                _ => {}
+            }
             self.probe.observe(|| Observation::Recorded(record));
         }
         if let Some(report) = self.config.report.as_ref().filter(|_| changed) {

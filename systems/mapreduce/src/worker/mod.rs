@@ -186,7 +186,7 @@ impl Worker {
         work: impl Future<Output = Result<Counters, TaskError>>,
     ) -> Result<(), Error> {
         self.heartbeat.set_running(Some((task, attempt)));
-        state!("task", "{task:?}, attempt {attempt}");
+        state!("task", "runs {task}, attempt {attempt}");
         let worked = async {
             if let Some(before) = &self.config.toil {
                 before(task).await;

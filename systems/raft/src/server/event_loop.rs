@@ -201,6 +201,9 @@ impl<S: StateMachine> EventLoop<S> {
         defer(effects, reply_to, &mut self.deferred);
         let leads = (raft.role() == Role::Leader).then(|| raft.term());
         state!("role", "{} of term {}", raft.role(), raft.term());
+        if leads.is_some() && raft.commit() > 0 {
+            state!("progress", "has committed up to entry {}", raft.commit());
+        }
         self.is_deposed |= self.leads.is_some() && self.leads != leads;
         self.leads = leads;
     }

@@ -63,7 +63,7 @@ impl fmt::Display for Held {
             Phase::Absent if *num == 0 => f.write_str("it never had the shard"),
             Phase::Absent => write!(f, "it gave the shard away in configuration {num}"),
             Phase::Serving => write!(f, "it has served the shard since configuration {num}"),
-            Phase::Frozen => write!(f, "it has the shard, frozen, since configuration {num}"),
+            Phase::Frozen => write!(f, "it froze the shard in configuration {num}"),
         }
     }
 }

@@ -39,7 +39,7 @@ pub fn one_group_serves(past: &Ghost, seen: &Observation) -> Result<(), String> 
         Effect::Wrote { shard, num, .. } | Effect::Looked { shard, num } => {
             let held = past.held(*shard, *gid);
             ensure(held.phase == Phase::Serving && held.num == *num, || {
-                format!("group {gid} served shard {shard} of configuration {num}: {held}")
+                format!("group {gid} served shard {shard} in configuration {num}, although {held}")
             })
         }
         Effect::Installed { shard, num, .. } | Effect::Born { shard, num } => {

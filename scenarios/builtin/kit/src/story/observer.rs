@@ -34,7 +34,7 @@ pub fn check_history<G: Ghost>(
 ) {
     let (probe, checked) = (probe.clone(), stage.clone());
     stage.check_at_end(move || {
-        let verdict = check(&probe, Budget::default());
+        let verdict = with_names(&probe, check);
         checked.keep_counterexample(&verdict);
         stormglass_harness::internal::violation(verdict)
     });
@@ -49,7 +49,7 @@ pub fn check_transactions<G: Ghost>(
     let (probe, checked) = (probe.clone(), stage.clone());
     let is_traced = stormglass_sim::trace::is_written();
     stage.check_at_end(move || {
-        let verdict = check(&probe, Budget::default());
+        let verdict = with_names(&probe, &check);
         // The check may leave out operations, so the trace needs the times of those that it has numbered.
         if let Some(anomaly) = shortest(verdict.anomalies()).filter(|_| is_traced)
             && let Some(history) = export::capture(|| _ = check(&probe, Budget::default()))
@@ -58,6 +58,12 @@ pub fn check_transactions<G: Ghost>(
         }
         transactions_violation(verdict)
     });
+}
+
+/// Runs a check in which the clients have the names of their nodes.
+fn with_names<G: Ghost, T>(probe: &Probe<G>, check: impl FnOnce(&Probe<G>, Budget) -> T) -> T {
+    let named = probe.clone();
+    export::with_callers(move |call| named.caller(call), || check(probe, Budget::default()))
 }
 
 fn shortest(anomalies: &[transactions::Anomaly]) -> Option<&transactions::Anomaly> {

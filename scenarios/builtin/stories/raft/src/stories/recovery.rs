@@ -126,14 +126,12 @@ impl RaftCluster {
             None => format!("s{} is down", self.servers[at].id),
             Some(status) => {
                 let role = match (status.leads, status.leader) {
-                    (true, _) => "leads".to_owned(),
-                    (false, Some(leader)) => format!("follows s{leader}"),
+                    (true, _) => "leader".to_owned(),
+                    (false, Some(leader)) => format!("follower of s{leader}"),
                     (false, None) => "knows no leader".to_owned(),
                 };
                 let Status { id, term, applied, commit, last_index, .. } = status;
-                format!(
-                    "s{id} {role} in term {term}, applied {applied} of {commit} committed of {last_index}"
-                )
+                format!("s{id}: {role}, term {term}, log {last_index}, committed {commit}, applied {applied}")
             }
         };
         among.iter().map(line).collect::<Vec<_>>().join("; ")

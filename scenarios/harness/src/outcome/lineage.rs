@@ -1,0 +1,21 @@
+//! How a run relates to a seed. Reports name a seed only if it reproduces the failure.
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::Schedule;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum Lineage {
+    /// The run of its seed.
+    #[default]
+    Seed,
+    /// The result of shrinking the run of `seed`. Its own seed may be another one.
+    Shrunk {
+        seed: u64,
+        /// The schedule of that run, unless its seed implies it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        schedule: Option<Schedule>,
+    },
+    /// A run with changed decisions, which only its file reproduces.
+    Altered,
+}
