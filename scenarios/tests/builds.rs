@@ -111,7 +111,7 @@ fn the_tutorial_of_the_built_in_systems_works() {
     assert_eq!(Vec::from_iter(outputs.iter().flat_map(|it| it.status.code())), [0, 1, 1, 1, 1]);
     let legend = page.lines().find(|line| line.contains("In the history,")).unwrap();
     let shown = [
-        "20 runs  holds",
+        ": ok. 20 runs",
         "NOT LINEARIZABLE",
         legend,
         "after:   two clients, three operations",

@@ -80,7 +80,7 @@ fn test_of_node(folder: &Path, workload: &str, flags: &str) -> Command {
 
 #[cfg(feature = "labs")]
 fn the_raft_passes_and_its_mistakes_are_found(folder: &Path) {
-    for (line, text) in [("fuzz --from 1 --seeds 1", "28 runs"), ("bugs --seeds 50", "3 of 3 caught")] {
+    for (line, text) in [("fuzz --from 1 --seeds 1", "28 passed"), ("bugs --seeds 50", "3 of 3 caught")] {
         let mut command = Command::new(env::current_exe().unwrap());
         expect(command.args(line.split(' ')).env(ROLE, "raft").current_dir(folder), 0, text);
     }

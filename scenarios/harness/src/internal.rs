@@ -4,9 +4,12 @@ pub use crate::campaign::{
     Limits, TimeBudget, Workers, cores, seed_of, write_atomically, write_below, write_private,
 };
 pub use crate::cli::args::{first_seed as parse_first_seed, seed as parse_seed};
+pub use crate::cli::fuzz::Fuzz;
 pub use crate::cli::html::{run_with_trace, save, write_page};
 pub use crate::cli::output::{input_file, input_name, is_stdout, output_file, output_or, write_output};
+pub use crate::cli::programs::{EarlyEnd, Programs};
 pub use crate::cli::progress::Progress;
+pub use crate::cli::publish::Reports;
 pub use crate::cli::run::{describe, run_one};
 pub use crate::cli::save_failure::{Saved, save_failure};
 pub use crate::cli::search::{Search, search};

@@ -39,7 +39,7 @@ async fn has_only_a_time(stage: Stage) {
 fn a_known_failure_is_counted_and_hides_no_other() {
     let folder = tempfile::tempdir().unwrap();
     let test = |words: &[&str]| run(folder.path(), &[words, &["--ignored", "tolerates_odd_seeds"]].concat());
-    test(&[]).has(0, &["1 passed", &format!("in 5 of 10 runs: the known failure {ODD}")]);
+    test(&[]).has(0, &["1 passed", "known failure: ", &format!("id {ODD}, in 5 of 10 runs")]);
     test(&["FIXED=1"]).has(0, &["did not occur in 10 runs"]);
     let campaign =
         ["stormglass", "fuzz", "story/budgets/tolerates_odd_seeds", "--from", "0", "--seeds", "10"];

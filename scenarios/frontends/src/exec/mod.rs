@@ -15,20 +15,18 @@ use std::time::Duration;
 
 use clap::Args;
 use owo_colors::OwoColorize;
+use stormglass_harness::Verdict;
 use stormglass_harness::internal::RunResult;
-use stormglass_harness::internal::verdict::is_mostly_untested;
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, EXEC, FileKind, Limits, Unit, Workers, command_line, date,
+    Catalog, CommandError, CommandResult, EXEC, FileKind, Limits, Reports, Unit, Workers, command_line, date,
     duration, failure_details, failure_headline, input_file, output_file, parse_first_seed, parse_seed,
-    print_json, print_note, printable, remark_lines, shell_word, span, write_output, write_private,
+    print_line, print_note, printable, remark_lines, shell_word, span, write_output, write_private,
 };
-use stormglass_harness::{Tested, Verdict};
 use stormglass_sim::Seed;
 use stormglass_sim::process::{Program, check_tracing};
 
 use self::build_tools::Builder;
 use self::keep::Keep;
-use self::seeds::Report;
 use self::story::{Command, Variable};
 
 const MAX_STALL: Duration = Duration::from_millis(500);
@@ -37,63 +35,70 @@ const OUT: &str = "findings";
 const DEADLINE: Duration = Duration::from_secs(3600);
 const PROCESSORS: u32 = 4;
 
+/// The headings of options in the help.
+const MACHINE: &str = "Simulated machine";
+const OUTPUT: &str = "Output";
+
 #[derive(Args)]
 // A whole test suite takes longer than a story.
 #[command(mut_arg("timeout", |timeout| Limits::with_default_timeout(timeout, "10m")))]
 pub(crate) struct Exec {
     /// Number of seeds
-    #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, short = 'n', alias = "runs", value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
-    /// First seed, as a number, or a text from which it is derived [default: a new seed, which is printed]
-    #[arg(long, value_name = "N | TEXT", value_parser = parse_first_seed)]
+    /// First seed, or a label that selects one [default: random]
+    #[arg(long, value_name = "SEED", value_parser = parse_first_seed)]
     from: Option<u64>,
     /// Run this seed alone, and show the program's output
     #[arg(long, value_name = "N", value_parser = parse_seed, conflicts_with_all = ["seeds", "from", "json"])]
+    #[arg(conflicts_with_all = Reports::FILES)]
     seed: Option<u64>,
-    /// Set an environment variable. The program does not inherit the shell's environment
-    #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
+    /// Set an environment variable; the program inherits none
+    #[arg(long, value_name = "NAME=VALUE", value_parser = variable, help_heading = MACHINE)]
     env: Vec<Variable>,
-    /// Let the program read a file or folder besides the current folder and those of the system
-    #[arg(long, value_name = "PATH")]
+    /// Let the program read a path outside the current and the system folders
+    #[arg(long, value_name = "PATH", help_heading = MACHINE)]
     readable: Vec<String>,
     /// Number of CPUs that the program sees. With 1 it runs faster, but its threads only switch at system calls
-    #[arg(long, value_name = "N", default_value_t = PROCESSORS, value_parser = clap::value_parser!(u32).range(1..=64))]
+    #[arg(long, value_name = "N", default_value_t = PROCESSORS, value_parser = clap::value_parser!(u32).range(1..=64), help_heading = MACHINE, hide_short_help = true)]
     processors: u32,
     /// Longest time for which a thread stalls or wakes up late; 0 for an idle machine [default: 500ms]
-    #[arg(long, value_name = "TIME", value_parser = duration_or_zero)]
+    #[arg(long, value_name = "TIME", value_parser = duration_or_zero, help_heading = MACHINE, hide_short_help = true)]
     max_stall: Option<Duration>,
     /// File for the program's standard input, or - to read stdin to its end [default: what is
     /// redirected into this command]
-    #[arg(long, value_name = "FILE", value_parser = input_file())]
+    #[arg(long, value_name = "FILE", value_parser = input_file(), help_heading = MACHINE, hide_short_help = true)]
     stdin: Option<PathBuf>,
     /// Save what the program writes to this file or folder, for the first seed and for each failing seed
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", help_heading = OUTPUT, hide_short_help = true)]
     keep: Vec<PathBuf>,
     /// Folder for findings, HTML reports and kept files. The program does not see it
-    #[arg(long = "findings", alias = "out", value_name = "DIR", default_value = OUT)]
+    #[arg(long = "findings", alias = "out", value_name = "DIR", default_value = OUT, help_heading = OUTPUT)]
     out: PathBuf,
     /// Real time for shrinking each of the first three distinct failures; 0 only saves them [default: 10s
     /// of CPU time per job]
-    #[arg(long, value_name = "TIME", value_parser = duration_or_zero)]
+    #[arg(long, value_name = "TIME", value_parser = duration_or_zero, help_heading = OUTPUT, hide_short_help = true)]
     shrink_time: Option<Duration>,
     /// Virtual time in which the program must end [default: 1h]
-    #[arg(long, value_name = "TIME", value_parser = duration)]
+    #[arg(long, value_name = "TIME", value_parser = duration, help_heading = MACHINE, hide_short_help = true)]
     deadline: Option<Duration>,
     /// Wall clock at the start, such as 2026-01-31 [default: a time of 2020-01-01 that depends on the seed]
-    #[arg(long, value_name = "DATE")]
+    #[arg(long, value_name = "DATE", help_heading = MACHINE, hide_short_help = true)]
     date: Option<String>,
     /// User ID and group ID of the program; 0 is root [default: 1000]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", help_heading = MACHINE, hide_short_help = true)]
     user: Option<u32>,
     /// End the run when the program uses an unsupported Linux feature, instead of returning an error
-    #[arg(long)]
+    #[arg(long, help_heading = MACHINE, hide_short_help = true)]
     strict: bool,
     /// Write every event of the run to FILE, as JSON lines
-    #[arg(long, value_name = "FILE", requires = "seed", value_parser = output_file(FileKind::Trace))]
+    #[arg(long, value_name = "FILE", requires = "seed", value_parser = output_file(FileKind::Trace), help_heading = OUTPUT, hide_short_help = true)]
     trace: Option<PathBuf>,
     /// Print the result as JSON
-    #[arg(long)]
+    #[arg(long, help_heading = OUTPUT)]
     json: bool,
+    #[command(flatten)]
+    reports: Reports,
     #[command(flatten)]
     workers: Workers,
     /// The program and its arguments. `go test` and `cargo test` first build on the host
@@ -112,6 +117,16 @@ fn variable(text: &str) -> Result<Variable, String> {
 }
 
 impl Command {
+    /// Returns the name under which reports list the program.
+    fn title(&self) -> String {
+        self.program.file_name().unwrap_or_default().to_string_lossy().into_owned()
+    }
+
+    /// Returns the line above its output, if it is one of several.
+    fn heading(&self) -> String {
+        printable(&format!("running {} in {}", self.title(), self.folder.display()))
+    }
+
     fn unit(&self, seed: u64) -> Result<Unit, CommandError> {
         let command = serde_json::to_value(self).map_err(|error| CommandError::usage(error.to_string()))?;
         Ok(Unit { command: Some(command), ..Unit::new(EXEC, seed, None) })
@@ -120,53 +135,32 @@ impl Command {
 
 impl Exec {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
+        if self.json && self.reports.uses_stdout() {
+            return Err(CommandError::usage("--json prints to stdout, so the other report needs a file"));
+        }
         let from = self.seed.or(self.from).unwrap_or_else(|| Seed::fresh().0);
         let commands = self.commands(from).map_err(|why| CommandError::Usage(printable(&why.to_string())))?;
-        if self.seed.or(self.from).is_none() {
-            self.say(&format!("seeds from {from}"))?;
-        }
-        let mut report = Report {
-            from,
-            seeds: self.seeds,
-            verdict: Verdict::Holds,
-            failures: Vec::new(),
-            kinds: Vec::new(),
-            tested: Tested::default(),
-        };
+        let Some(seed) = self.seed else { return self.campaign(stories, &commands, from) };
+        let mut verdict = Verdict::Holds;
         let mut has_tested = false;
         for command in &commands {
             if commands.len() > 1 {
-                let name = command.program.file_name().unwrap_or_default();
-                self.say(&format!(
-                    "\n{}",
-                    printable(&format!("{} in {}", name.display(), command.folder.display())).bold()
-                ))?;
+                print_line(&command.heading())?;
             }
-            let seems_tested = match self.seed {
-                Some(seed) => {
-                    let outcome = self.one_seed(command, seed)?;
-                    report.count(&outcome);
-                    !is_mostly_untested(1, outcome.tested.untested_runs())
-                }
-                None => !is_mostly_untested(
-                    self.seeds,
-                    self.many_seeds(stories, command, &mut report)?.untested_runs(),
-                ),
-            };
-            if seems_tested && !has_tested {
-                has_tested = report.verdict != Verdict::Holds || !self.skips_all_go_tests(command, from)?;
+            let outcome = self.one_seed(command, seed)?;
+            if outcome.tested.untested_runs() == 0 {
+                verdict = verdict.max(outcome.verdict);
+                has_tested =
+                    has_tested || verdict != Verdict::Holds || !self.skips_all_go_tests(command, seed)?;
             }
         }
         // The verdict is undecided if none of the programs tested anything. Skip this rule under
         // `go test -exec`, where a test filter may match in a package that this process does not
         // see.
         if !has_tested && commands[0].builder != Some(Builder::GoHook) {
-            report.verdict = report.verdict.max(Verdict::Undecided);
+            verdict = verdict.max(Verdict::Undecided);
         }
-        if self.json {
-            print_json(&report)?;
-        }
-        Ok(report.verdict.exit_code())
+        Ok(verdict.exit_code())
     }
 
     /// Returns whether a Go test program skips all its tests, and prints a note if so. Go reports
@@ -263,15 +257,20 @@ impl Exec {
         let digest = outcome.digest.map(|digest| format!(", digest {digest:#018x}")).unwrap_or_default();
         print_note(match outcome.violation() {
             Some(_) => format!("{}{digest}{}", headline(&outcome), failure_details(&outcome)),
-            None => format!("seed {}  passed after {} (simulated){digest}", outcome.seed, span(outcome.at())),
+            None => format!("seed {}: passed after {} (simulated){digest}", outcome.seed, span(outcome.at())),
         });
         self.kept(command).into_iter().chain(remark_lines(&outcome.tested)).for_each(print_note);
         Ok(outcome)
     }
 
-    /// Returns the command line that repeats a seed. Saves the standard input for it.
+    /// Returns the command line that repeats a seed.
     fn repeat(&self, command: &Command, seed: u64) -> String {
-        let mut words = vec![format!("exec --seed {seed}")];
+        self.command_with(command, &format!("--seed {seed}"))
+    }
+
+    /// Returns a command line with `options`, and with those that determine a run. Saves the standard input for it.
+    fn command_with(&self, command: &Command, options: &str) -> String {
+        let mut words = vec![format!("exec {options}")];
         let assignment = |it: &Variable| shell_word(&format!("{}={}", it.name, it.value));
         words.extend(self.env.iter().map(|it| format!("--env={}", assignment(it))));
         words.extend(self.readable.iter().map(|path| format!("--readable={}", shell_word(path))));
@@ -300,5 +299,5 @@ impl Exec {
 }
 
 fn headline(outcome: &RunResult) -> String {
-    format!("seed {}  {}", outcome.seed.bold(), failure_headline(outcome).red().bold())
+    format!("seed {}: {}", outcome.seed.bold(), printable(&failure_headline(outcome)).red().bold())
 }

@@ -9,12 +9,13 @@ use serde::Serialize;
 use stormglass_checker::Sort;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::{
-    Catalog, CommandError, Identity, Progress, Saved, Tested, TimeBudget, Unit, command_line,
-    failure_details, failure_headline, failure_title, print_line, print_note, printable, remark_lines,
-    repeats, save_failure, shell_word, span,
+    Catalog, CommandError, CommandResult, EarlyEnd, Identity, Programs, Saved, Tested, TimeBudget, Unit,
+    failure_details, failure_headline, failure_title, print_json, print_line, print_note, printable, repeats,
+    save_failure, span,
 };
 use stormglass_harness::internal::{Failure, RunResult};
 
+use super::build_tools::Builder;
 use super::story::{Command, long_stall};
 use super::{Exec, headline};
 
@@ -26,32 +27,36 @@ const REDUCED: usize = 3;
 
 /// The output of `--json`.
 #[derive(Serialize)]
-pub(super) struct Report {
-    pub(super) from: u64,
-    pub(super) seeds: u64,
-    pub(super) verdict: Verdict,
-    pub(super) failures: Vec<RunResult>,
-    pub(super) kinds: Vec<Kind>,
-    pub(super) tested: Tested,
+struct Report {
+    from: u64,
+    seeds: u64,
+    verdict: Verdict,
+    /// Why the campaign has ended early.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    incomplete: Option<String>,
+    failures: Vec<RunResult>,
+    kinds: Vec<Kind>,
+    tested: Tested,
 }
 
-impl Report {
-    /// Adds a run's outcome to the report. A run that tested nothing is included in the statistics
-    /// but does not affect the overall verdict.
-    pub(super) fn count(&mut self, outcome: &RunResult) {
-        let tested = &outcome.tested;
-        if tested.untested_runs() == 0 {
-            self.verdict = self.verdict.max(outcome.verdict);
-        }
-        self.tested.add(tested);
-    }
+/// What the runs of one program have shown.
+#[derive(Default)]
+struct Runs {
+    /// The seeds that have run.
+    done: BTreeSet<u64>,
+    /// The run of the first seed.
+    first: Option<RunResult>,
+    failures: BTreeMap<u64, RunResult>,
+    kinds: Vec<Kind>,
+    tested: Tested,
 }
 
 /// A failing test, or another way in which the program fails.
 #[derive(Default, Serialize)]
-pub(super) struct Kind {
+struct Kind {
     program: PathBuf,
     name: String,
+    id: String,
     /// The key of the failure's identity. Runs with the same key count as one kind of failure.
     #[serde(skip)]
     key: String,
@@ -60,9 +65,8 @@ pub(super) struct Kind {
     finding: Option<PathBuf>,
 }
 
-/// Counts a failure. Returns whether it is the first of a kind.
-fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &RunResult) -> bool {
-    let before = kinds.len();
+/// Counts the failures of a run.
+fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &RunResult) {
     for failure @ Failure { identity, .. } in &outcome.failures {
         let key = identity.key();
         let is_test = matches!(identity, Identity::Test { .. });
@@ -80,6 +84,7 @@ fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &RunResult) -> bool 
             None => kinds.push(Kind {
                 program: command.program.clone(),
                 key,
+                id: identity.id(),
                 name,
                 is_test,
                 seeds: vec![outcome.seed],
@@ -87,95 +92,141 @@ fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &RunResult) -> bool 
             }),
         }
     }
-    kinds.len() > before
 }
 
 impl Exec {
-    pub(super) fn say(&self, line: &str) -> std::io::Result<()> {
+    fn say(&self, line: &str) -> std::io::Result<()> {
         if self.json { Ok(()) } else { print_line(line) }
     }
 
-    /// Runs `command` once per seed, starting at `report.from`, and adds the results to `report`.
-    /// Returns the statistics on what these runs tested.
-    pub(super) fn many_seeds(
-        &self,
-        stories: &Catalog,
-        command: &Command,
-        report: &mut Report,
-    ) -> Result<Tested, CommandError> {
-        let (from, first_unit) = (report.from, command.unit(report.from)?);
-        let unit = |seed| Unit { seed, ..first_unit.clone() };
-        let progress = Progress::new(Some(self.seeds));
-        let (mut first, mut failures, mut time) = (None, BTreeMap::new(), Duration::ZERO);
-        let mut units = (0..self.seeds).map(|n| unit(from.wrapping_add(n)));
-        let (mut tested, mut kinds) = (Tested::default(), Vec::new());
-        let mut undecided = BTreeMap::new();
-        let is_printing = std::cell::Cell::new(true);
-        self.workers.pool().drive(
-            &mut || units.next().filter(|_| is_printing.get()),
-            &mut |_, outcome| {
-                progress.step();
-                report.count(&outcome);
-                tested.add(&outcome.tested);
-                time = time.saturating_add(outcome.at());
-                if outcome.seed == from {
-                    first = Some(outcome.clone());
-                }
-                if outcome.verdict.is_failure() {
-                    let mut text = headline(&outcome);
-                    if count(&mut kinds, command, &outcome) {
-                        text += &format!(
-                            "{}\n  repeat:  {}",
-                            failure_details(&outcome),
-                            self.repeat(command, outcome.seed).cyan()
-                        );
-                    }
-                    is_printing.set(progress.aside(|| self.say(&text)).is_ok());
-                    failures.insert(outcome.seed, outcome);
-                } else if outcome.verdict == Verdict::Undecided {
-                    undecided.insert(outcome.seed, outcome);
-                }
-            },
-        )?;
-        drop(progress);
-        // A run whose process was ended has nothing to compare.
-        let sample = failures.values().chain(&first).find(|outcome| outcome.digest.is_some());
-        if !sample.map_or(Ok(true), |outcome| repeats(self.workers, &unit(outcome.seed), outcome))? {
-            report.verdict = Verdict::Broken;
-        }
-        self.save_kinds(stories, command, &mut kinds, &failures, report.verdict != Verdict::Broken)?;
-        self.kept(command).into_iter().chain(remark_lines(&tested)).try_for_each(|line| self.say(&line))?;
-        self.say(&self.summary(&failures, &undecided, time))?;
-        report.failures.extend(failures.into_values());
-        report.kinds.extend(kinds);
-        Ok(tested)
+    /// Runs each command once per seed, and reports the result even if the campaign ends early.
+    pub(super) fn campaign(&self, stories: &Catalog, commands: &[Command], from: u64) -> CommandResult {
+        let names = commands.iter().map(Command::title).collect();
+        let mut programs = Programs::begin(names, from, self.seeds, &self.reports)?;
+        // Under `go test -exec`, a test filter may match in a package that this process does not see.
+        programs.allows_no_tests = commands[0].builder == Some(Builder::GoHook);
+        self.say(&programs.opening())?;
+        let mut all = Vec::from_iter(commands.iter().map(|_| Runs::default()));
+        let ran = commands.iter().zip(&mut all).enumerate().try_for_each(|(index, (command, runs))| {
+            if commands.len() > 1 {
+                self.say(&command.heading())?;
+            }
+            self.run_seeds(&mut programs, index, command, from, runs)?;
+            self.save_kinds(stories, &mut programs, index, command, runs)?;
+            Ok(self.kept(command).map_or(Ok(()), |line| self.say(&line))?)
+        });
+        let end = ran.err().map(|error| EarlyEnd { error, resume: self.resume(&commands[0], from, &all) });
+        let printed =
+            if self.json { print_json(&self.report(from, &programs, end.as_ref(), all)) } else { Ok(()) };
+        let code = programs.publish(end, &|index, seed| self.repeat(&commands[index], seed))?;
+        Ok(printed.map(|()| code)?)
     }
 
-    /// Prints how many seeds hit each kind of failure, and saves one run per kind as a finding.
-    /// Prefers a run without a long thread stall, and then the run with the fewest events.
+    fn report(&self, from: u64, programs: &Programs, end: Option<&EarlyEnd>, all: Vec<Runs>) -> Report {
+        let mut report = Report {
+            from,
+            seeds: self.seeds,
+            verdict: programs.verdict(end),
+            incomplete: end.map(|end| end.error.to_string()),
+            failures: Vec::new(),
+            kinds: Vec::new(),
+            tested: Tested::default(),
+        };
+        for runs in all {
+            report.failures.extend(runs.failures.into_values());
+            report.kinds.extend(runs.kinds);
+            report.tested.add(&runs.tested);
+        }
+        report
+    }
+
+    /// Returns the command that continues at the first seed that some program has not run.
+    fn resume(&self, command: &Command, from: u64, all: &[Runs]) -> String {
+        let is_open = |n: &u64| all.iter().any(|runs| !runs.done.contains(&from.wrapping_add(*n)));
+        let done = (0..self.seeds).find(is_open).unwrap_or(0);
+        let mut words = vec![format!("--from {} --seeds {}", from.wrapping_add(done), self.seeds - done)];
+        words.extend(self.reports.arguments());
+        words.extend(self.json.then(|| "--json".to_owned()));
+        self.command_with(command, &words.join(" "))
+    }
+
+    /// Runs the seeds of one program, and prints each new failure.
+    fn run_seeds(
+        &self,
+        programs: &mut Programs,
+        index: usize,
+        command: &Command,
+        from: u64,
+        runs: &mut Runs,
+    ) -> Result<(), CommandError> {
+        let unit = command.unit(from)?;
+        programs.run(index, &unit, self.workers, &mut |outcome, is_new| {
+            runs.done.insert(outcome.seed);
+            runs.tested.add(&outcome.tested);
+            if outcome.seed == from {
+                runs.first = Some(outcome.clone());
+            }
+            if outcome.verdict.is_failure() {
+                count(&mut runs.kinds, command, &outcome);
+                runs.failures.insert(outcome.seed, outcome.clone());
+            }
+            if is_new {
+                let repeat = self.repeat(command, outcome.seed);
+                self.say(&format!(
+                    "{}{}\n  repeat:  {}",
+                    headline(&outcome),
+                    failure_details(&outcome),
+                    repeat.cyan()
+                ))?;
+            } else if self.reports.verbose && outcome.verdict.is_failure() {
+                self.say(&headline(&outcome))?;
+            }
+            Ok(())
+        })?;
+        // A run whose process was ended has nothing to compare.
+        if let Some(sample) = runs.failures.values().chain(&runs.first).find(|it| it.digest.is_some()) {
+            let unit = Unit { seed: sample.seed, rules: sample.rules.clone(), ..unit };
+            programs.is_nondeterministic |= !repeats(self.workers, &unit, sample)?;
+        }
+        if !programs.allows_no_tests && programs.has_tested(index) {
+            if runs.failures.is_empty() && self.skips_all_go_tests(command, from)? {
+                programs.mark_skipped(index);
+            } else {
+                programs.allows_no_tests = true;
+            }
+        }
+        Ok(())
+    }
+
+    /// Saves one run of each kind of failure that is not known. Prefers a run without a long thread stall, and
+    /// then the run with the fewest events.
     fn save_kinds(
         &self,
         stories: &Catalog,
+        programs: &mut Programs,
+        program: usize,
         command: &Command,
-        kinds: &mut [Kind],
-        failures: &BTreeMap<u64, RunResult>,
-        may_reduce: bool,
+        Runs { kinds, failures, .. }: &mut Runs,
     ) -> Result<(), CommandError> {
         kinds.iter_mut().for_each(|kind| kind.seeds.sort_unstable());
         // A test that always fails is not the flaky one.
         kinds.order_by_key(|kind| (kind.seeds.len() as u64 == self.seeds, kind.seeds[0], kind.name.clone()));
-        for (index, kind) in kinds.iter_mut().enumerate() {
-            self.say(&format!(
-                "\n{} of {} seeds  {}",
-                kind.seeds.len(),
-                self.seeds,
-                printable(&kind.name).bold()
-            ))?;
+        let is_known = |kind: &Kind| {
+            failures[&kind.seeds[0]]
+                .failures
+                .iter()
+                .any(|it| it.identity.key() == kind.key && programs.knows(it))
+        };
+        let unexpected = Vec::from_iter(kinds.iter_mut().filter(|kind| !is_known(kind)).take(SAVED));
+        for (index, kind) in unexpected.into_iter().enumerate() {
             let outcomes = kind.seeds.iter().map(|seed| &failures[seed]);
             let mildest = outcomes.min_by_key(|outcome| (long_stall(outcome).is_some(), outcome.events));
-            if let Some(outcome) = mildest.filter(|_| index < SAVED) {
-                let command = Command { test: kind.is_test.then(|| kind.name.clone()), ..command.clone() };
-                kind.finding = self.save(stories, &command, outcome, index < REDUCED && may_reduce)?;
+            let Some(outcome) = mildest else { continue };
+            let command = Command { test: kind.is_test.then(|| kind.name.clone()), ..command.clone() };
+            kind.finding =
+                self.save(stories, &command, outcome, index < REDUCED && !programs.is_nondeterministic)?;
+            if let Some(path) = &kind.finding {
+                programs.add_finding(program, kind.key.clone(), path.clone());
             }
         }
         Ok(())
@@ -203,7 +254,8 @@ impl Exec {
             saved => saved?,
         };
         if let Some(reduced) = reduced {
-            self.say(&reduced.text)?;
+            let name = printable(&command.test.clone().unwrap_or_else(|| command.title()));
+            self.say(&format!("{}, shrunk from seed {}:\n{}", name.bold(), outcome.seed, reduced.text))?;
             if let Some(stall) = long_stall(&reduced.outcome).map(span) {
                 let verb = if reduced.is_minimal { "needs" } else { "may need" };
                 self.say(&format!(
@@ -211,36 +263,6 @@ impl Exec {
                 ))?;
             }
         }
-        let replay = command_line(&format!("replay {}", shell_word(&path.display().to_string())));
-        self.say(&format!("  replay:  {}", replay.cyan()))?;
         Ok(Some(path))
-    }
-
-    fn summary(
-        &self,
-        failures: &BTreeMap<u64, RunResult>,
-        undecided: &BTreeMap<u64, RunResult>,
-        time: Duration,
-    ) -> String {
-        let mut signatures = BTreeSet::new();
-        let distinct = undecided.values().filter(|outcome| signatures.insert(outcome.signature()));
-        let reasons = String::from_iter(
-            distinct.flat_map(|outcome| [headline(outcome), failure_details(outcome), "\n".to_owned()]),
-        );
-        let undecided = match undecided.len() {
-            0 => String::new(),
-            count => format!("{}, ", format!("{count} undecided").yellow()),
-        };
-        let runs = format!(
-            "{reasons}{} {}, {} simulated",
-            self.seeds,
-            if self.seeds == 1 { "seed" } else { "seeds" },
-            span(time)
-        );
-        if failures.is_empty() {
-            return format!("{runs}: {undecided}{}", "none failed".green());
-        }
-        let seeds: Vec<String> = failures.keys().map(u64::to_string).collect();
-        format!("{runs}: {undecided}{}: {}", format!("{} failed", seeds.len()).red(), seeds.join(" "))
     }
 }

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 
 use clap::{Arg, Args, CommandFactory, Parser, Subcommand};
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, FileKind, Harness, Identity, Limits, Page, Unit, describe,
-    output_file, parse_seed, print_line, print_note, printable, run_one, run_with_trace, set_prefix,
-    write_page,
+    Catalog, CommandError, CommandResult, FileKind, Fuzz, Harness, Identity, Limits, Page, Reports, Unit,
+    Workers, describe, output_file, parse_seed, print_line, print_note, printable, run_one, run_with_trace,
+    set_prefix, write_page,
 };
 use stormglass_harness::{Story, Verdict};
 use stormglass_sim::Seed;
@@ -60,30 +60,34 @@ enum Command {
 struct Test {
     #[command(flatten)]
     settings: Settings,
-    /// Seed, or the first of --seeds; without it a random one is chosen and printed
+    /// Seed, or the first of --seeds [default: random]
     #[arg(long, alias = "from", value_parser = parse_seed)]
     seed: Option<u64>,
-    /// Number of runs, on all cores; the files and figures are those of the first
+    /// Number of runs, on all cores. The first one leaves its files, and -v prints its figures
     #[arg(long, visible_alias = "test-count", value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     seeds: Option<u64>,
     /// Number of worker processes [default: number of cores]
     #[arg(long, short, value_name = "J", requires = "seeds", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(help_heading = "Resources")]
     jobs: Option<u64>,
     /// Write an HTML report of the run to FILE
-    #[arg(long, value_name = "FILE", conflicts_with = "seeds", value_parser = output_file(FileKind::Html))]
+    #[arg(long, value_name = "FILE", conflicts_with = "seeds", value_parser = output_file(FileKind::Html), help_heading = "Output")]
+    #[arg(conflicts_with_all = Reports::FILES)]
     html: Option<PathBuf>,
     /// Folder in which each test gets a subfolder for its files
-    #[arg(long, value_name = "DIR", default_value = "store")]
+    #[arg(long, value_name = "DIR", default_value = "store", help_heading = "Output")]
     store: PathBuf,
     /// Print each node's standard error after the run
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     log_stderr: bool,
     /// Print the messages that were sent
-    #[arg(long)]
+    #[arg(long, help_heading = "Output", hide_short_help = true)]
     log_net_send: bool,
     /// Print the messages that were received
-    #[arg(long)]
+    #[arg(long, help_heading = "Output", hide_short_help = true)]
     log_net_recv: bool,
+    #[command(flatten)]
+    reports: Reports,
     #[command(flatten)]
     limits: Limits,
 }
@@ -164,7 +168,7 @@ impl Test {
         let store = Store::create(&self.store, settings, seed)
             .map_err(|error| CommandError::usage(format!("--store {}: {error}", self.store.display())))?;
         let story = enter(store.clone());
-        match self.seeds {
+        match self.seeds.or(self.reports.has_files().then_some(1)) {
             Some(seeds) => self.campaign(&store, &story, seed, seeds),
             None => self.once(&store, &story, seed),
         }
@@ -197,16 +201,9 @@ impl Test {
     }
 
     fn campaign(&self, store: &Store, story: &Story, seed: u64, seeds: u64) -> CommandResult {
-        let (timeout, memory) = (self.limits.timeout(), self.limits.memory);
-        let line = format!(
-            "fuzz --from {seed} --seeds {seeds} --cpu-limit {}ms --memory {memory}",
-            timeout.as_millis().max(1)
-        );
-        let mut words: Vec<OsString> = line.split(' ').map(OsString::from).collect();
-        words.extend(["--findings".into(), store.folder.join("findings").into()]);
-        words.extend(self.jobs.map(|jobs| format!("--jobs={jobs}").into()));
-        print_line(&format!("seeds from {seed}"))?;
-        let code = harness(story, words)?;
+        let workers = Workers::new(self.jobs.map(|jobs| jobs as usize), self.limits);
+        let fuzz = Fuzz::of_seeds(seed, seeds, store.folder.join("findings"), self.reports.clone(), workers);
+        let code = fuzz.execute(&Catalog::new(vec![story.clone()]))?;
         self.show(store, seed)?;
         Ok(match code {
             0 => 0,
@@ -229,7 +226,9 @@ impl Test {
                 print_line(&printable(line))?;
             }
         }
-        if let Some(figures) = store.read("figures.txt") {
+        if let Some(figures) =
+            store.read("figures.txt").filter(|_| self.seeds.is_none() || self.reports.verbose)
+        {
             let folder = store.folder.join("");
             print_line(&format!("seed {seed}; history, messages and node-logs are in {}", folder.display()))?;
             print_line(figures.trim_end())?;

@@ -134,7 +134,7 @@ work()";
 
 fn a_short_campaign_has_several_starts() {
     let Some(folder) = story(&STORY.replace("seeds_per_start = 32", ""), DICE) else { return };
-    call(folder.path(), "fuzz s.toml --from 0 --seeds 11 --jobs 1")
+    call(folder.path(), "fuzz s.toml --from 0 --seeds 11 --jobs 1 -v")
         .stdout("from 8 boot snapshots")
         .stderr("in 3 of the runs");
 }

@@ -223,7 +223,7 @@ fn deleted_program() {
 fn endless() {
     let folder = tempfile::tempdir().unwrap();
     let said = call(folder.path(), "fuzz rough/holds --from 0 --seeds 1000000000000000 --time 200ms").code(0);
-    assert!(!said.out.contains("         0 runs"), "{}", said.out);
+    assert!(!said.out.contains(" 0 runs"), "{}", said.out);
 }
 
 fn corpus() {
@@ -231,7 +231,7 @@ fn corpus() {
     call(folder.path(), "fuzz rough/panics --from 0 --seeds 10 --findings corpus").code(1);
     call(folder.path(), "fuzz rough/panics --from 100 --seeds 10 --corpus corpus")
         .code(1)
-        .stdout("1 findings run, 1 still fail")
+        .stdout("1 finding run, 1 still fail")
         .stdout("rough/panics  seed 7");
     call(folder.path(), "fuzz rough/holds --from 100 --seeds 10 --corpus corpus")
         .code(0)

@@ -81,7 +81,7 @@ fn services_start_in_order_and_jobs_run_once() {
         "job() { sleep 3; mkdir /v/job; sync; }; b() { ls /v/job; sleep 3; touch /v/b; sync; sleep 999; }
         a() { ls /v/b; sleep 999; }; c() { a; }";
     let Some(project) = project(&services, script, "[[client]]\nname = 'job'") else { return };
-    project.call("fuzz compose.yaml --from 1 --seeds 4").code(0).stdout("faults: ");
+    project.call("fuzz compose.yaml --from 1 --seeds 4 -v").code(0).stdout("faults: ");
     project.run().code(64).stderr("`b` depends on `job`, which must be a node");
 }
 

@@ -195,7 +195,7 @@ fn campaigns_are_compared() {
     fuzz("--compare s.toml").code(64).stderr("not a result");
     fuzz("--json failed.json").code(1);
     edit(&folder, "crashes", "pauses");
-    let held = fuzz("--json held.json --compare failed.json --markdown m.md --html held")
+    let held = fuzz("--json held.json --compare failed.json --markdown m.md --html held -v")
         .code(0)
         .stdout("no longer seen: ");
     let story = &page(&folder, "held/index.html")["stories"][0];
@@ -210,7 +210,7 @@ fn campaigns_are_compared() {
     fs::remove_file(folder.path().join("s.toml")).unwrap();
     call(folder.path(), "merge failed.json --compare failed.json")
         .code(1)
-        .stdout("ongoing: earlier in 1 of 1 runs");
+        .stdout("ongoing: earlier in 1 of 1 run");
     let merged = call(folder.path(), "merge failed.json --compare held.json --html merged")
         .stdout("new: in none of the 1 earlier runs");
     assert!(

@@ -69,7 +69,7 @@ fn waits() {
 }
 
 fn starves() {
-    alone("fuzz rough/starves --from 0 --seeds 20 --jobs 2 --timeout 200ms").code(0).stdout("20 runs  holds");
+    alone("fuzz rough/starves --from 0 --seeds 20 --jobs 2 --timeout 200ms").code(0).stdout(": ok. 20 runs");
 }
 
 /// Kills workers with `kill -9`. The result must equal that of an undisturbed campaign.
@@ -136,7 +136,7 @@ fn all_at_once() {
 }
 
 fn output() {
-    let many = alone("fuzz rough/chatters --from 0 --seeds 10").code(0).stdout("10 runs  holds");
+    let many = alone("fuzz rough/chatters --from 0 --seeds 10").code(0).stdout(": ok. 10 runs");
     assert!(!many.err.contains("a line"), "{}", many.err);
     // `run` shows it on stderr, so that stdout is still valid JSON.
     let one = alone("run rough/chatters --seed 1 --json").code(0);
@@ -147,17 +147,17 @@ fn output() {
 }
 
 fn closed_stderr() {
-    alone("fuzz rough/mute --from 0 --seeds 100 --jobs 1").code(0).stdout("100 runs  holds");
+    alone("fuzz rough/mute --from 0 --seeds 100 --jobs 1").code(0).stdout(": ok. 100 runs");
     alone("fuzz rough/mixes --from 0 --seeds 20 --jobs 1")
         .code(1)
-        .stdout("20 runs  safety violated")
+        .stdout(": FAILED. 20 runs")
         .stdout("PANIC");
     assert_eq!(alone("run rough/mixes --seed 1").code(0).err, "a line\n");
 }
 
 fn seeds_share_nothing() {
-    alone("fuzz rough/leaks --from 0 --seeds 10 --jobs 1").code(0).stdout("10 runs  holds");
-    alone("fuzz rough/writes --from 0 --seeds 3 --jobs 1").code(0).stdout("3 runs  holds");
+    alone("fuzz rough/leaks --from 0 --seeds 10 --jobs 1").code(0).stdout(": ok. 10 runs");
+    alone("fuzz rough/writes --from 0 --seeds 3 --jobs 1").code(0).stdout(": ok. 3 runs");
 }
 
 fn read(path: std::path::PathBuf) -> Value {

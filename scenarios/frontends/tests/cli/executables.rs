@@ -183,7 +183,8 @@ fn exec_finds_and_repeats_a_seed() {
     let Some(folder) = story("", COIN) else { return };
     let folder = folder.path();
     let all = call(folder, "exec --seeds 12 --from 1 -- sh c.sh").code(1).stdout("  | drew ");
-    let failed: Vec<&str> = all.out.trim_end().rsplit_once("failed: ").unwrap().1.split(' ').collect();
+    let failed: Vec<&str> =
+        all.out.split_once("(seeds ").unwrap().1.split_once(')').unwrap().0.split(", ").collect();
     for seed in (1..=12).map(|seed| seed.to_string()) {
         let one = call(folder, &format!("exec --seed {seed} -- sh c.sh"));
         assert!(one.code(failed.contains(&seed.as_str()).into()).out.starts_with("drew "));

@@ -172,14 +172,14 @@ fn no_runs() {
     call(folder.path(), "fuzz rough/holds --seeds 0 --junit r.xml --markdown r.md")
         .code(3)
         .stdout("not run")
-        .stdout("no runs");
+        .stdout("0 passed");
     let read = |file: &str| fs::read_to_string(folder.path().join(file)).unwrap();
     assert!(read("r.xml").contains("<skipped") && read("r.md").contains("| rough/holds | 0 | 0 | not run |"));
     // One part may have no runs if the whole campaign has some.
     for shard in 1..=3 {
         let line = format!("fuzz rough/holds --from 0 --seeds 2 --shard {shard}/3 --json {shard}.json");
         let said = call(folder.path(), &line).code(0);
-        assert_eq!(said.out.contains("no runs\n"), shard == 3, "{}", said.out);
+        assert_eq!(said.out.contains("not run"), shard == 3, "{}", said.out);
     }
     call(folder.path(), "merge 1.json 2.json 3.json").code(0).stdout("2 runs");
 }
@@ -194,10 +194,10 @@ fn progress() {
     };
     let (out, err) = run("50ms");
     let line = err.lines().next().expect("a line of progress");
-    for text in ["/200 runs, ", " a second, ", " simulated (", "0 distinct failures"] {
+    for text in ["/200 runs, ", "0 failed, ", " runs/s"] {
         assert!(line.contains(text), "no {text:?} in {line}");
     }
-    assert!(out.contains(" s simulated (") && out.contains(" s a second); 0 distinct failures"), "{out}");
+    assert!(out.contains("200 passed, 0 failed"), "{out}");
     assert_eq!(run("1h").1, "", "a short campaign prints no progress");
     assert!(run("soon").1.contains("STORMGLASS_PROGRESS: 'soon' is not a duration"));
 }

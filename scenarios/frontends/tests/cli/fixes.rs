@@ -88,7 +88,7 @@ fn an_edit_does_not_hide_a_bug() {
     call(folder, &format!("{REPLAY} --tries 0")).code(0);
     call(folder, "fuzz ./s.toml --seeds 0 --corpus findings --findings new")
         .code(1)
-        .stdout("1 findings run, 1 still fail");
+        .stdout("1 finding run, 1 still fail");
     let replay = |jobs| call(folder, &format!("{REPLAY} --json --jobs {jobs}")).code(1).out;
     let report = replay(1);
     assert_eq!(report, replay(3));

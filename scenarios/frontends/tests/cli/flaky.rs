@@ -195,8 +195,8 @@ fn cargo_builds_once_on_this_machine() {
     exec("fn").code(64).stderr("the tests were not built");
     let source = r#"#[test] fn named() { std::env::var("SLOW").unwrap(); panic!("{:?}", std::env::var("CARGO_PKG_NAME")) }"#;
     exec("").code(3).stdout("no test ran");
-    let found = exec(source).code(1).stdout(r#"Ok("shop")"#).stdout("2 of 2 seeds  named");
-    let replay = found.out.lines().find_map(|line| line.strip_prefix("  replay:  rough ")).unwrap();
+    let found = exec(source).code(1).stdout(r#"Ok("shop")"#).stdout("named failed").stdout("in 2 of 2 runs");
+    let replay = found.out.lines().find_map(|line| line.strip_prefix("next: rough ")).unwrap();
     call(folder, replay).code(1).stderr("build it again");
 }
 

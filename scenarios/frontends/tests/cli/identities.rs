@@ -184,7 +184,7 @@ fn only_known_failures_are_accepted() {
     let both = format!("{ID_OF_TEST_2} s.toml: a race\n0123456789 s.toml: long gone");
     fuzz(&both, "--fail-fast --corpus findings --junit r.xml --json both.json")
         .code(0)
-        .stdout("10 runs  only known failures")
+        .stdout("only known failures. 10 runs")
         .stdout("known:6: the known failure 0123456789 (long gone) did not occur");
     let xml = fs::read_to_string(folder.join("r.xml")).unwrap();
     assert!(!xml.contains("<failure") && xml.contains("known: a race"), "{xml}");

@@ -57,7 +57,7 @@ pub(crate) fn suggested_lines(ran: &Finished) -> String {
 
 /// Lists all failures of a campaign as known, and checks that it then passes.
 fn accept_all(folder: &Path, fuzz: &str) -> Finished {
-    fs::write(folder.join("known"), suggested_lines(&call(folder, fuzz))).unwrap();
+    fs::write(folder.join("known"), suggested_lines(&call(folder, &format!("{fuzz} -v")))).unwrap();
     call(folder, &format!("{fuzz} --known known")).code(0).stdout("only known failures")
 }
 
@@ -126,7 +126,7 @@ fn a_stall_has_its_role_and_last_error() {
 fn a_failure_that_a_runner_only_counted_cannot_be_known() {
     let report = "echo 'FAILED t.py::test_1 - assert 0'; echo '=== 2 failed in 0.10s ==='; exit 1";
     let Some(folder) = story(CLIENT, report) else { return };
-    let ran = call(folder.path(), FUZZ).code(1).stdout("; 2 distinct failures");
+    let ran = call(folder.path(), &format!("{FUZZ} -v")).code(1).stdout("; 2 distinct failures");
     assert_eq!(suggested_lines(&ran).lines().count(), 1);
     let all = ran.out.split("  id ").skip(1).map(|rest| format!("{rest:.10} s.toml: listed\n"));
     fs::write(folder.path().join("known"), String::from_iter(all)).unwrap();
@@ -188,7 +188,11 @@ fn a_damaged_result_is_refused_and_a_shard_is_not_replaced() {
 
 fn a_history_that_is_never_checked_is_no_pass() {
     let Some(folder) = story(&format!("deadline = '3s'\n{CLIENT}{KV}"), "sleep 999") else { return };
-    fs::write(folder.path().join("known"), suggested_lines(&call(folder.path(), FUZZ).code(2))).unwrap();
+    fs::write(
+        folder.path().join("known"),
+        suggested_lines(&call(folder.path(), &format!("{FUZZ} -v")).code(2)),
+    )
+    .unwrap();
     fuzz_edited(folder.path(), "sleep 999").code(3).stdout("was never checked");
     fuzz_edited(folder.path(), "put x 1; get x 1; sleep 999").code(0);
 }

@@ -157,8 +157,8 @@ fn names() {
 
 fn portfolio() {
     let folder = tempfile::tempdir().unwrap();
-    let said = call(folder.path(), "fuzz order/overtaken --from 0 --seeds 300 --json r.json").code(1);
-    let said = said.stdout("distinct failure").stdout("  under pos");
+    let said = call(folder.path(), "fuzz order/overtaken --from 0 --seeds 300 -v --json r.json").code(1);
+    let said = said.stdout("distinct failure").stdout("\n  pos: ");
     let replay = said.out.lines().find_map(|line| line.trim().strip_prefix("replay:  rough ")).unwrap();
     assert!(replay.contains(" --schedule "), "{replay}");
     call(folder.path(), replay).code(1).stdout("the other one was");

@@ -41,8 +41,9 @@ fn a_crash_between_two_writes_is_found_and_verified() {
         return;
     };
     let folder = folder.path();
-    let found =
-        call(folder, "fuzz s.toml --from 0 --seeds 100 -j1 --fail-fast").code(1).stdout("found by events");
+    let found = call(folder, "fuzz s.toml --from 0 --seeds 100 -j1 --fail-fast -v")
+        .code(1)
+        .stdout("fault strategies: events");
     let finding = found.out.split("best finding ").nth(1).unwrap().lines().next().unwrap();
     call(folder, &format!("shrink {finding} -o min.json")).stdout("before db could write /story/state");
     for (write, code) in [("sleep 0.001; echo 2 >state", 1), ("echo 1 >new; mv new state", 0)] {

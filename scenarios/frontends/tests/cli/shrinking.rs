@@ -110,13 +110,13 @@ fn moved_place() {
     let again =
         || call(folder.path(), "fuzz rough/hasty --from 0 --seeds 0 --corpus corpus --findings again");
     fs::write(folder.path().join("corpus/min.json"), &small).unwrap();
-    assert_eq!(again().code(1).stdout("1 findings run, 1 still fail").err, "");
+    assert_eq!(again().code(1).stdout("1 finding run, 1 still fail").err, "");
     // Only in the overrides of single decisions, not in the list of calm streams.
     let (calm, points) = small.split_once("\"points\"").unwrap();
     let renamed = format!("{calm}\"points\"{}", points.replace("hasty#", "hurried#"));
     fs::write(folder.path().join("corpus/min.json"), renamed).unwrap();
     again()
-        .stdout("1 findings run, 0 still fail")
+        .stdout("1 finding run, 0 still fail")
         .stderr("corpus/min.json: passes, but no longer repeats the run that failed: the program does not use the random streams `cli::fragile::hurried#");
     // After a real renaming, the finding is one of another program.
     let mut earlier: Value =

@@ -45,7 +45,7 @@ fn a_result_counts_faults_and_operations() {
     call("run s.toml --seed 1")
         .stdout("faults: 1 crash; 1 restart\n")
         .stdout("in the storm 1 ok, 1 failed, 1 unknown; after it 1 ok, 0 failed, 0 unknown");
-    call("fuzz s.toml --from 1 --seeds 2").stdout("faults: 2 crashes; 2 restarts\n");
+    call("fuzz s.toml --from 1 --seeds 2 -v").stdout("faults: 2 crashes; 2 restarts\n");
     let [one, all] = ["run s.toml --seed 1 --json", "fuzz s.toml --from 1 --seeds 1 --json -"]
         .map(|line| serde_json::from_str::<serde_json::Value>(&call(line).out).unwrap());
     assert_eq!(one["tested"], all["stories"][0]["tested"]);
@@ -59,8 +59,8 @@ fn a_campaign_that_tested_nothing_is_undecided() {
         (format!("sleep 4; {WRITE}; {READ}"), 3, "only began to succeed after the storm"),
         (format!("{WRITE}; {READ}; sleep 4"), 3, "no read was answered after the storm began"),
         (format!("{WRITE}; sleep 4"), 3, "nothing was tested: no read was answered"),
-        (format!("{WRITE}; sleep 4; {READ}"), 0, "holds"),
-        (format!("{WRITE}; sleep 4; {}; {READ}", skip_below(64)), 0, " did not: no read was answered"),
+        (format!("{WRITE}; sleep 4; {READ}"), 0, "result: ok"),
+        (format!("{WRITE}; sleep 4; {}; {READ}", skip_below(64)), 0, " of 32 runs: no read was answered"),
         (format!("{WRITE}; sleep 4; {}; {READ}", skip_below(200)), 3, " of 32 runs: no read was answered"),
     ] {
         let Some(folder) = story(&format!("{NODE}{CLIENT}{FAULTS}"), &script) else { return };
@@ -187,7 +187,8 @@ fn likely_mistakes_of_clients_are_named() {
 fn a_long_storm_reaches_short_clients() {
     let rest = "[[client]]\nname = 'c'\nrun = ['sleep', '4']\n[faults]\nkinds = ['crashes']\nstorm = '1h'";
     let Some(folder) = story(&format!("{NODE}{rest}"), "") else { return };
-    call(folder.path(), "fuzz s.toml --from 1 --seeds 8").code(0).stdout("8 of 8 runs tested something");
+    let ran = call(folder.path(), "fuzz s.toml --from 1 --seeds 8").code(0);
+    assert!(!ran.out.contains("nothing was tested"), "{}", ran.out);
 }
 
 fn a_slow_run_keeps_its_trace_and_names_the_option() {

@@ -97,7 +97,7 @@ fn its_commands_work() {
             }
             Some(("yaml", workflow)) => {
                 let mut steps = workflow.lines().filter_map(|line| line.trim().strip_prefix("- run: "));
-                reader.run(steps.find(|step| step.starts_with("stormglass")).unwrap(), "holds");
+                reader.run(steps.find(|step| step.starts_with("stormglass")).unwrap(), "result: ok");
             }
             _ => {}
         }

@@ -11,6 +11,7 @@ use crate::story::Story;
 use crate::support::claims::resolve;
 use crate::support::error::CommandError;
 use crate::support::terminal::print_note;
+use crate::support::units::counted;
 
 /// The time for checking that one saved finding is fixed, by making runs similar to it.
 pub(crate) const SEARCH_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(60));
@@ -41,7 +42,7 @@ impl Corpus {
     ) -> Result<Corpus, CommandError> {
         let shown = folder.display();
         let entries = std::fs::read_dir(folder).map_err(|error| {
-            CommandError::usage(format!("--corpus {shown}: {error}; the folder must exist, but may be empty"))
+            CommandError::usage(format!("--corpus {shown}: {error}; correct the path, or create the folder"))
         })?;
         let mut paths = Vec::new();
         for entry in entries {
@@ -160,9 +161,9 @@ impl Corpus {
             }
         }
         let mut summary = format!(
-            "--corpus {}: {} findings run, {} still fail",
+            "--corpus {}: {} run, {} still failing",
             self.folder.display(),
-            findings.len(),
+            counted(findings.len() as u64, "finding"),
             failures.len()
         );
         if undecided > 0 {

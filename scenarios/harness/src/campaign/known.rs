@@ -33,6 +33,7 @@ impl Known {
         let file = path.display();
         let text = std::fs::read_to_string(path)
             .map_err(|error| CommandError::usage(format!("--known {file}: {error}")))?;
+        let text = text.replace("\r\n", "\n").replace('\r', "\n");
         let mut entries = Vec::new();
         for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
             if !line.is_empty() && !line.starts_with('#') && line != "format 1" {
@@ -54,6 +55,13 @@ impl Known {
             rate: None,
         }));
         self
+    }
+
+    /// Applies the entries for `alias` to `story`.
+    pub(crate) fn add_alias(&mut self, alias: &str, story: &str) {
+        for entry in self.entries.iter_mut().filter(|entry| is_same_story(&entry.story, alias)) {
+            story.clone_into(&mut entry.story);
+        }
     }
 
     /// Returns whether a text has the form of a failure's id.

@@ -7,6 +7,9 @@ use clap::builder::RangedU64ValueParser;
 use super::Pool;
 use crate::support::units::{bytes, duration};
 
+/// The heading of these options in the help.
+const HEADING: &str = "Resources";
+
 /// Returns the number of cores.
 pub fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
@@ -18,9 +21,11 @@ pub struct Limits {
     /// Maximum CPU time of one run; the limit on real time is ten times this [default: the story's own
     /// limit, or else 30s, and 2m for a story file]
     #[arg(long = "cpu-limit", visible_alias = "timeout", alias = "patience", value_name = "TIME", value_parser = duration)]
+    #[arg(help_heading = HEADING, hide_short_help = true)]
     pub(crate) timeout: Option<Duration>,
     /// Memory limit of a worker process, and of each node that runs an executable
     #[arg(long, value_name = "SIZE", default_value = "4G", value_parser = bytes)]
+    #[arg(help_heading = HEADING, hide_short_help = true)]
     pub memory: u64,
     /// Let the worker run with address randomisation; it then runs no world with processes, which need fixed
     /// addresses
@@ -60,12 +65,27 @@ impl Limits {
 pub struct Workers {
     /// Number of worker processes [default: number of cores]
     #[arg(long, short, value_name = "J", value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
+    #[arg(help_heading = HEADING, aliases = ["workers", "threads"])]
     jobs: Option<usize>,
     #[command(flatten)]
     limits: Limits,
 }
 
 impl Workers {
+    /// Returns `jobs` workers, or one for each core.
+    pub fn new(jobs: Option<usize>, limits: Limits) -> Workers {
+        Workers { jobs, limits }
+    }
+
+    /// Returns the options that differ from their defaults, for a printed command.
+    pub(crate) fn arguments(self) -> Vec<String> {
+        let Limits { timeout, memory, .. } = self.limits;
+        let mut words = Vec::from_iter(self.jobs.map(|jobs| format!("--jobs={jobs}")));
+        words.extend(timeout.map(|time| format!("--cpu-limit={}s", time.as_secs_f64())));
+        words.extend((memory != Limits::default().memory).then(|| format!("--memory={memory}")));
+        words
+    }
+
     /// Returns a worker for each core.
     pub(crate) fn with(limits: Limits) -> Workers {
         Workers { jobs: None, limits }

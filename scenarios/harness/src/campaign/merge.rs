@@ -98,7 +98,9 @@ impl Part {
 fn read(text: &[u8]) -> Result<(CampaignResult, Option<u64>), String> {
     let content: Value = from_bytes(text).map_err(|error| error.to_string())?;
     if content.get("tallies").is_none() {
-        return Ok((CampaignResult::read(content)?, None));
+        let result = CampaignResult::read(content)?;
+        let done = result.incomplete.is_some().then(|| result.unfinished.values().sum());
+        return Ok((result, done));
     }
     let state = State::read(content)?;
     Ok((state.result(), Some(state.done())))
@@ -113,7 +115,7 @@ pub(crate) fn merge(parts: &[Part], mixed_builds: bool) -> Result<CampaignResult
     let mut present: BTreeMap<Shard, &Part> = BTreeMap::new();
     for part in parts {
         part.ensure_same_campaign(first, mixed_builds)?;
-        if !part.result.is_complete() {
+        if !part.result.is_complete() && part.unfinished.is_none() {
             let text =
                 format!("{}: a merged result in which shards are missing; merge its shards", part.file);
             return Err(CommandError::Usage(text));
@@ -122,7 +124,9 @@ pub(crate) fn merge(parts: &[Part], mixed_builds: bool) -> Result<CampaignResult
             // Prefer a shard's final result to its state file. Both exist if the shard was killed
             // just after writing the result.
             Some(known) if known.unfinished.is_none() && part.unfinished.is_some() => {}
-            Some(known) if known.unfinished.is_some() == part.unfinished.is_some() => {
+            // An interrupted shard leaves a result and a state.
+            Some(known) if part.unfinished.is_some() && known.unfinished >= part.unfinished => {}
+            Some(known) if known.unfinished.is_none() => {
                 let text = format!("{}: shard {} occurs twice", part.file, part.shard());
                 return Err(CommandError::Usage(text));
             }
@@ -148,5 +152,7 @@ pub(crate) fn merge(parts: &[Part], mixed_builds: bool) -> Result<CampaignResult
     let missing = (1..=of).map(|index| Shard { index, of }).filter(|shard| !present.contains_key(shard));
     let unfinished = present.iter().filter_map(|(shard, part)| Some((*shard, part.unfinished?)));
     let sum = CampaignResult::new(Plan { shard: None, ..plan }, stories, cpu_ms);
-    Ok(CampaignResult { corpus_skipped, ..sum }.without(missing.collect(), unfinished.collect()))
+    let is_nondeterministic = present.values().any(|part| part.result.is_nondeterministic);
+    Ok(CampaignResult { corpus_skipped, is_nondeterministic, ..sum }
+        .without(missing.collect(), unfinished.collect()))
 }

@@ -87,7 +87,7 @@ pub(crate) use result::CampaignResult;
 pub(crate) use schedules::Schedules;
 pub(crate) use shard::{Shard, shard};
 use state::State;
-pub(crate) use tally::{FILES_PER_FAILURE, FailureReport, Rejection, StoryTally};
+pub(crate) use tally::{FailureReport, Rejection, StoryTally};
 pub(crate) use verify::{Answer, Baseline, OnExt4, Recipe, measure, verify};
 pub(crate) use worker::serve;
 #[doc(hidden)]
@@ -113,7 +113,7 @@ pub(crate) enum Event<'a> {
     /// A failure that is new and not known, or one of the corpus; with the arguments of `replay`.
     Failure(&'a RunResult, &'a str),
     /// Another run was counted.
-    Counted(&'a [StoryTally], Duration),
+    Counted(&'a [StoryTally]),
 }
 
 /// Prints an [`Event`].
@@ -264,7 +264,7 @@ impl Campaign {
         report: Report<'_>,
     ) -> Result<(), CommandError> {
         let plan = self.state.plan.clone();
-        let stories = Vec::from_iter(find_stories(&plan, &self.stories)?.into_iter().cloned());
+        let stories = self.stories()?;
         let starts = Vec::from_iter(stories.iter().map(|it| it.starts));
         let rules = Vec::from_iter(
             plan.stories.iter().map(|story| Rules { strategy: plan.strategy, ..known.rules(story) }),
@@ -285,7 +285,7 @@ impl Campaign {
         let (campaign, failed) = (RefCell::new(self), RefCell::new(None));
         let mut next = |worker| {
             let is_over = plan.is_over(campaign.borrow().state.elapsed(), clock.read());
-            if is_over || stop.get() || failed.borrow().is_some() {
+            if is_over || stop.get() {
                 return None;
             }
             blocks.next(worker)
@@ -296,13 +296,19 @@ impl Campaign {
                 return;
             }
             let mut campaign = campaign.borrow_mut();
-            campaign.state.cpu_ms = clock.read();
+            campaign.state.charge(unit.tag as u64, clock.read());
             if let Err(error) = campaign.count_run(unit, outcome, report) {
                 *failed.borrow_mut() = Some(error);
             }
         };
-        pool.drive_by_worker(&mut next, &mut done)?;
-        failed.into_inner().map_or(Ok(()), Err)
+        let driven = pool.drive_by_worker(&mut next, &mut done, &|| failed.borrow().is_some());
+        // After an error, the tallies may have a run that is not marked as done, so the last saved state stays.
+        failed.into_inner().map_or(Ok(()), Err)?;
+        let campaign = campaign.into_inner();
+        if driven.is_err() {
+            campaign.state.save(&campaign.file).map_err(|error| cannot_write(&campaign.folder, &error))?;
+        }
+        Ok(driven?)
     }
 
     /// Counts a run and saves the state. A failure is reported if it is new, and is saved as a finding unless
@@ -328,15 +334,15 @@ impl Campaign {
             )));
         };
         let counted = tally.count(&outcome);
-        if counted.needs_file {
-            self.save(&Finding::new(outcome.clone(), unit.overrides.clone()))?;
-        }
+        let saved =
+            counted.needs_file.then(|| self.save(&Finding::new(outcome.clone(), unit.overrides.clone())));
         if counted.is_new && is_unexpected {
             report(Event::Failure(&outcome, &outcome.reference()))?;
         }
+        saved.transpose()?;
         self.state.finish(unit.tag as u64);
         self.state.save_regularly(&self.file).map_err(|error| cannot_write(&self.folder, &error))?;
-        Ok(report(Event::Counted(&self.state.tallies, self.state.elapsed()))?)
+        Ok(report(Event::Counted(&self.state.tallies))?)
     }
 
     /// Saves and reports a run of the corpus that fails. The failures of `fixed` count even if they are known.
@@ -362,9 +368,19 @@ impl Campaign {
         Ok(())
     }
 
-    /// Returns the result of all runs so far. `stories` are those of the program.
-    pub(crate) fn result(&self, stories: &Catalog) -> CampaignResult {
-        self.state.result().with_unreached(stories)
+    /// Returns the result of all runs so far.
+    pub(crate) fn result(&self) -> CampaignResult {
+        self.state.result()
+    }
+
+    /// Returns the stories of the plan.
+    pub(crate) fn stories(&self) -> Result<Vec<Story>, CommandError> {
+        Ok(find_stories(self.plan(), &self.stories)?.into_iter().cloned().collect())
+    }
+
+    /// Returns the file from which the campaign can be resumed.
+    pub(crate) fn state_file(&self) -> &Path {
+        &self.file
     }
 
     /// Returns the real time that the campaign has taken, over all interruptions.

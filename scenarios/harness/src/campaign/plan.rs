@@ -9,7 +9,7 @@ use crate::faults::Mix;
 use crate::outcome::is_default;
 
 /// The plan of a campaign. Two campaigns with the same plan have the same result, on any machine.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Plan {
     /// The version of Stormglass and a hash of the program: a seed means the same run only in the same build.
     pub(crate) stormglass: String,
@@ -47,6 +47,11 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
+    /// Returns the plan that runs these seeds with all defaults.
+    pub(crate) fn of_seeds(stories: Vec<String>, from: u64, seeds: u64) -> Plan {
+        Plan { stories, from, seeds: Some(seeds), ..Plan::default() }
+    }
+
     /// Returns the `n`th run of this shard: the index of its story, and its seed. Each seed runs in all
     /// stories before the next one, so that a campaign that is cut short has run each story about as often.
     pub(crate) fn run(&self, n: u64) -> Option<(usize, u64)> {

@@ -122,18 +122,24 @@ impl Pool {
         next: &mut dyn FnMut() -> Option<Unit>,
         done: &mut dyn FnMut(&Unit, RunResult),
     ) -> io::Result<()> {
-        self.drive_by_worker(&mut |_| next(), done)
+        self.drive_by_worker(&mut |_| next(), done, &|| false)
     }
 
-    /// Like [`drive`](Pool::drive), but `next` gets the id of the worker that will run the unit.
+    /// Like [`drive`](Pool::drive), but `next` gets the id of the worker that will run the unit. Once
+    /// `is_cancelled`, it ends the workers without waiting for their runs.
     pub(super) fn drive_by_worker(
         &mut self,
         next: &mut dyn FnMut(u64) -> Option<Unit>,
         done: &mut dyn FnMut(&Unit, RunResult),
+        is_cancelled: &dyn Fn() -> bool,
     ) -> io::Result<()> {
         let mut busy = 1;
         loop {
             self.stop_if_interrupted()?;
+            if is_cancelled() {
+                self.workers.values_mut().for_each(Worker::dismiss);
+                return Ok(());
+            }
             self.assign(next)?;
             busy = busy.max(self.workers.values().filter(|worker| !worker.is_idle()).count());
             let before = self.cpu_seconds.get();

@@ -8,7 +8,7 @@ use stormglass_sim::property::stated;
 
 use super::format::{FORMAT, ensure_known, first_format};
 use super::{Known, Plan, Shard, StoryTally, build};
-use crate::outcome::Verdict;
+use crate::outcome::{Verdict, is_default};
 use crate::story::Story;
 use crate::support::error::CommandError;
 
@@ -24,6 +24,15 @@ pub(crate) struct CampaignResult {
     /// counted instead. Unlike the other fields, this value is not reproducible.
     #[serde(default)]
     pub(crate) cpu_ms: u64,
+    /// The same for each story, if it was measured. It is not stored.
+    #[serde(skip)]
+    pub(crate) story_cpu_ms: Vec<u64>,
+    /// Why the campaign has ended early, such as a signal or a full disk.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) incomplete: Option<String>,
+    /// Whether a seed has given two different runs.
+    #[serde(default, rename = "nondeterministic", skip_serializing_if = "is_default")]
+    pub(crate) is_nondeterministic: bool,
     /// The shards whose results were not passed to `merge`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) missing: Vec<Shard>,
@@ -65,6 +74,9 @@ impl CampaignResult {
             plan,
             verdict,
             cpu_ms,
+            story_cpu_ms: Vec::new(),
+            incomplete: None,
+            is_nondeterministic: false,
             missing,
             unfinished,
             stories,
@@ -79,10 +91,9 @@ impl CampaignResult {
     /// the verdict.
     pub(crate) fn accepting(mut self, known: &Known) -> CampaignResult {
         self.stories.iter_mut().for_each(|tally| tally.accept(known));
-        let mut result =
-            CampaignResult::new(self.plan, self.stories, self.cpu_ms).without(self.missing, self.unfinished);
-        result.unreached = self.unreached;
-        result.corpus_skipped = self.corpus_skipped;
+        let CampaignResult { plan, stories, verdict, .. } =
+            CampaignResult::new(self.plan, self.stories, self.cpu_ms);
+        let mut result = CampaignResult { plan, stories, verdict, ..self }.with_obstacles();
         result.coarse_known = result.stories.iter().flat_map(|tally| known.coarse(tally)).collect();
         if result.plan.is_whole() && result.is_complete() {
             result.unseen_known = result.stories.iter().flat_map(|tally| known.unseen(tally)).collect();
@@ -93,6 +104,31 @@ impl CampaignResult {
     /// Records the missing and unfinished shards. If there are any, the campaign cannot pass.
     pub(super) fn without(mut self, missing: Vec<Shard>, unfinished: BTreeMap<Shard, u64>) -> CampaignResult {
         (self.missing, self.unfinished) = (missing, unfinished);
+        self.with_obstacles()
+    }
+
+    /// Records that the campaign has ended before its last run.
+    pub(crate) fn ended_early(mut self, why: String) -> CampaignResult {
+        let runs = self.stories.iter().map(|tally| tally.runs).sum();
+        self.unfinished.insert(self.plan.shard.unwrap_or(Shard::WHOLE), runs);
+        self.incomplete = Some(why);
+        self.with_obstacles()
+    }
+
+    /// Returns the CPU time of each story. A merged result divides its total by the stories' numbers of events.
+    pub(crate) fn cpu_ms_by_story(&self) -> Vec<u64> {
+        if self.story_cpu_ms.len() == self.stories.len() {
+            return self.story_cpu_ms.clone();
+        }
+        let events = self.stories.iter().map(|tally| tally.events as f64).sum::<f64>().max(1.0);
+        self.stories.iter().map(|tally| (tally.events as f64 / events * self.cpu_ms as f64) as u64).collect()
+    }
+
+    /// Keeps a campaign that is incomplete or nondeterministic from passing.
+    pub(crate) fn with_obstacles(mut self) -> CampaignResult {
+        if self.is_nondeterministic {
+            self.verdict = Verdict::Broken;
+        }
         if !self.is_complete() {
             self.verdict = self.verdict.max(Verdict::Undecided);
         }

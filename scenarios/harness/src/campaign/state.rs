@@ -37,6 +37,9 @@ pub(super) struct State {
     /// CPU time of the runs, in milliseconds.
     #[serde(default)]
     pub(super) cpu_ms: u64,
+    /// The same for each story.
+    #[serde(default)]
+    pub(super) story_cpu_ms: Vec<u64>,
     /// The folder of findings that must run before the campaign's own seeds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) corpus: Option<PathBuf>,
@@ -53,6 +56,7 @@ impl State {
         State {
             format: FORMAT,
             plan,
+            story_cpu_ms: vec![0; tallies.len()],
             tallies,
             below: 0,
             beyond: BTreeSet::new(),
@@ -68,7 +72,19 @@ impl State {
     /// Returns the result of the runs so far.
     pub(super) fn result(&self) -> CampaignResult {
         let result = CampaignResult::new(self.plan.clone(), self.tallies.clone(), self.cpu_ms);
-        CampaignResult { corpus_skipped: self.corpus_skipped.clone(), ..result }
+        CampaignResult {
+            corpus_skipped: self.corpus_skipped.clone(),
+            story_cpu_ms: self.story_cpu_ms.clone(),
+            ..result
+        }
+    }
+
+    /// Advances the CPU time to `total_ms`, and charges the difference to the story of the `n`th run.
+    pub(super) fn charge(&mut self, n: u64, total_ms: u64) {
+        if let Some(own) = self.plan.run(n).and_then(|(story, _)| self.story_cpu_ms.get_mut(story)) {
+            *own += total_ms.saturating_sub(self.cpu_ms);
+        }
+        self.cpu_ms = total_ms;
     }
 
     /// Reads the state of an interrupted campaign, to continue it.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::Duration;
 
 use stormglass_checker::Sort;
 
@@ -14,6 +13,7 @@ use crate::report::Overview;
 use crate::shrink::{Effort, Shrunk, shrink};
 use crate::story::Story;
 use crate::support::error::CommandError;
+use crate::support::interrupt;
 use crate::support::terminal::print_note;
 
 /// The maximum number of failures that get an HTML report.
@@ -28,11 +28,14 @@ pub(super) fn write_pages(
     overview: &Overview<'_>,
     stories: &[Story],
     workers: Workers,
-    took: Option<Duration>,
 ) -> Result<(), CommandError> {
     let key = |it: &FailureReport<'_>| [it.replay.clone(), it.failure.identity.key()];
     let mut pages = BTreeMap::new();
-    for failure in overview.stories.iter().flat_map(|it| &it.failures).map(|it| &it.report).take(MAX_PAGES) {
+    for failure in overview.failures().map(|it| &it.report).take(MAX_PAGES) {
+        // These reports need further runs, for which an early end leaves no time.
+        if overview.result.incomplete.is_some() || interrupt::signal().is_some() {
+            break;
+        }
         match write_failure(folder, failure, stories, workers) {
             Ok(name) => _ = pages.insert(key(failure), name),
             Err(
@@ -46,7 +49,7 @@ pub(super) fn write_pages(
         }
     }
     let page_of = |failure: &FailureReport<'_>| pages.get(&key(failure)).cloned();
-    let page = CampaignPage { overview, stories, took, page_of: &page_of };
+    let page = CampaignPage { overview, page_of: &page_of };
     save(&folder.join("index.html"), &page.html())
 }
 

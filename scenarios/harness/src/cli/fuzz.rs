@@ -1,7 +1,7 @@
 //! `stormglass fuzz`: a campaign. This file parses and prints; the campaign itself is [`crate::campaign`].
 
 use std::cell::Cell;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
@@ -10,74 +10,62 @@ use stormglass_sim::Seed;
 use super::args;
 use super::control_run::{ControlRuns, FIRST_RUNS};
 use super::progress::Progress;
-use super::publish::Publish;
+use super::publish::{CI, OUTPUT, Publish, Reports};
 use super::second_run::story_files_repeat;
-use super::{CommandResult, select};
+use super::{CommandResult, first_night, select};
 use crate::campaign::{
-    Campaign, CampaignResult, Event, FILES_PER_FAILURE, Known, Plan, Pool, Schedules, Shard, Workers, build,
-    shard_of_environment,
+    Campaign, CampaignResult, Event, Known, Plan, Schedules, Shard, Workers, build, shard_of_environment,
 };
 use crate::faults::Mix;
-use crate::outcome::{RunResult, Verdict};
+use crate::outcome::{RunResult, names_story_file};
 use crate::recording::changes::hash_of_variables;
-use crate::report;
+use crate::report::{self, Counts, Overview};
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
+use crate::support::interrupt;
+use crate::support::shell::shell_word;
 use crate::support::terminal::{print_line, print_note};
-use crate::support::units::{counted, span};
+use crate::support::units::{counted, duration, real_time};
+use crate::support::wrap::wrapped;
 
 /// The number of seeds per story without `--seeds` and `--time`.
 const SEEDS: u64 = 1000;
 
-/// A campaign prints its expected duration if it estimates that more than this much time remains.
-const LONG: Duration = Duration::from_secs(30);
+/// A campaign warns if it estimates that more than this much time remains.
+const LONG: Duration = Duration::from_secs(600);
 
-#[derive(Args)]
-pub(crate) struct Fuzz {
-    /// Stories by name or prefix, or TOML files [default: all]
+/// The heading of the options that change how runs are generated.
+const SEARCH: &str = "Search";
+
+/// The options of a campaign.
+#[derive(Args, Default)]
+pub struct Fuzz {
+    /// Story files, or names of stories or systems [default: all stories]
     #[arg(value_name = "STORY")]
     stories: Vec<String>,
-    /// Number of seeds per story [default: 1000, or unlimited with --time or --cpu]
-    #[arg(long, value_name = "N")]
+    /// Number of seeds per story [default: 1000, or unlimited with --time]
+    #[arg(long, short = 'n', aliases = ["runs", "iterations"], value_name = "N", value_parser = seed_count)]
     seeds: Option<u64>,
-    /// Stop after this much real time. Runs in flight, up to two per job, still finish
-    #[arg(long, value_name = "TIME", value_parser = crate::support::units::duration)]
+    /// First seed [default: random]
+    ///
+    /// A label such as `night-417` also selects a first seed. Different labels have no seeds in common.
+    #[arg(long, aliases = ["seed", "start-seed"], value_name = "SEED", value_parser = args::first_seed)]
+    from: Option<u64>,
+    /// Start no more runs after this much real time, such as 10m
+    #[arg(long, alias = "duration", value_name = "TIME", value_parser = duration)]
     time: Option<Duration>,
-    /// Stop after the runs have used this much CPU time, on all cores together. Runs in flight still finish
-    #[arg(long, value_name = "TIME", value_parser = crate::support::units::duration)]
+    /// Like --time, but counts the CPU time of all runs
+    #[arg(long, value_name = "TIME", value_parser = duration, hide_short_help = true)]
     cpu: Option<Duration>,
-    /// Stop at the first failure that is not a known one
+    /// Stop at the first failure that is not known
     #[arg(long)]
     fail_fast: bool,
-    /// File of known failures, which are counted but do not fail the campaign. Each line is
-    /// `ID STORY: REASON`, or with a rate `ID FAILED/RUNS STORY: REASON`
-    #[arg(long, value_name = "FILE")]
-    known: Option<PathBuf>,
-    /// First seed, as a number, or a text from which it is derived, such as `night-417`: different texts have no
-    /// seeds in common [default: a new seed, which is printed]
-    #[arg(long, value_name = "N | TEXT", value_parser = args::first_seed)]
-    from: Option<u64>,
     /// Switch on a planted bug
-    #[arg(long)]
+    #[arg(long, value_name = "NAME")]
     bug: Option<String>,
-    /// Scheduling strategy for all seeds; `portfolio` shares them among random, pos and pctcp3
-    #[arg(long, value_name = "NAME", default_value = "portfolio")]
-    schedule: Schedules,
-    /// Fault strategies, separated by commas: walk, episodes, events, elections, rotation or catch-up. NAME=N changes
-    /// one weight of the default mix instead
-    #[arg(long, value_name = "NAMES", default_value = "mixed")]
-    strategy: Mix,
-    /// Run shard I of N of the campaign. Needs --from, which must be the same for all shards [default: read
-    /// from the environment: STORMGLASS_SHARD, or the variables of GitLab, Buildkite, CircleCI, Azure
-    /// Pipelines, AWS Batch, Slurm and Kubernetes]
-    #[arg(long, value_name = "I/N", value_parser = crate::campaign::shard)]
-    shard: Option<Shard>,
-    /// Folder for the findings, and for the state of the campaign while it runs. Any number of campaigns and
-    /// shards can share it
-    #[arg(long, value_name = "DIR", default_value = "findings")]
-    findings: PathBuf,
-    /// Continue the campaign that was interrupted in the folder of --findings, or the one with this state.
-    /// Repeating its command line with --from does the same
+    /// Continue an interrupted campaign
+    ///
+    /// STATE selects one of several campaigns in the --findings folder.
     #[arg(
         long,
         value_name = "STATE",
@@ -86,71 +74,168 @@ pub(crate) struct Fuzz {
         conflicts_with_all = ["stories", "seeds", "time", "cpu", "from", "bug", "schedule", "strategy", "shard", "corpus"]
     )]
     resume: Option<Option<PathBuf>>,
-    /// Folder of earlier findings, which run before the campaign's own seeds
-    #[arg(long, value_name = "DIR")]
-    corpus: Option<PathBuf>,
+    /// Order of events: random, fifo, pos or pctcp3. With portfolio, the seed chooses
+    #[arg(long, value_name = "NAME", default_value = "portfolio", help_heading = SEARCH, hide_short_help = true)]
+    schedule: Schedules,
+    /// Fault strategies, separated by commas: walk, episodes, events, elections, rotation or catch-up. NAME=N changes
+    /// one weight of the default mix instead
+    #[arg(long, value_name = "NAMES", default_value = "mixed", help_heading = SEARCH, hide_short_help = true)]
+    strategy: Mix,
+    /// Folder in which failed runs are saved
+    ///
+    /// It also holds the campaign's progress. Campaigns and shards can share it.
+    #[arg(long, short = 'o', aliases = ["out", "output"], value_name = "DIR", default_value = "findings")]
+    #[arg(help_heading = OUTPUT)]
+    findings: PathBuf,
     #[command(flatten)]
     publish: Publish,
+    /// Replay the findings in DIR first, as regression tests
+    ///
+    /// A folder named corpus or stormglass-corpus need not exist yet.
+    #[arg(long, value_name = "DIR", help_heading = CI)]
+    corpus: Option<PathBuf>,
+    /// Run shard I of N of the campaign. All shards need the same --from [default: STORMGLASS_SHARD, or the
+    /// job's index in GitLab, Buildkite, CircleCI, Azure Pipelines, AWS Batch, Slurm or Kubernetes]
+    #[arg(long, value_name = "I/N", value_parser = crate::campaign::shard, help_heading = CI, hide_short_help = true)]
+    shard: Option<Shard>,
     #[command(flatten)]
     workers: Workers,
 }
 
+/// Parses the number of seeds, and translates a range into the options that mean it.
+fn seed_count(text: &str) -> Result<u64, String> {
+    let range = ["..=", "..", "-"].into_iter().find_map(|separator| {
+        let (first, end) = text.split_once(separator)?;
+        let count = end.parse::<u64>().ok()?.checked_sub(first.parse().ok()?)?;
+        Some(format!(
+            "; for this range, write --from {first} --seeds {}",
+            count.checked_add((separator != "..").into())?
+        ))
+    });
+    text.parse().map_err(|_| format!("expected the number of seeds{}", range.unwrap_or_default()))
+}
+
 impl Fuzz {
-    pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let known = self.known.as_deref().map(Known::load).transpose()?.unwrap_or_default();
-        let known = stories.iter().fold(known, Known::with_those_of);
-        let earlier = self.publish.earlier()?;
-        let mut campaign = self.open(stories)?;
-        let mut controls = ControlRuns::new(self.workers);
-        if let Err(error) =
-            run(&mut campaign, &mut self.workers.pool(), &known, &mut controls, self.fail_fast)
-        {
-            if campaign.done() == 0 {
-                campaign.remove_state()?;
-            }
-            return Err(error);
+    /// Returns the campaign of a front end, which runs all its stories.
+    pub fn of_seeds(from: u64, seeds: u64, findings: PathBuf, reports: Reports, workers: Workers) -> Fuzz {
+        Fuzz {
+            from: Some(from),
+            seeds: Some(seeds),
+            findings,
+            publish: reports.into(),
+            workers,
+            ..Fuzz::default()
         }
-        let mut result = campaign.result(stories).accepting(&known);
+    }
+
+    /// Runs the campaign and reports its result, even if it ends early.
+    pub fn execute(mut self, stories: &Catalog) -> CommandResult {
+        self.refuse_story_as_output(stories)?;
+        let known =
+            stories.iter().fold(self.publish.reports.known()?.unwrap_or_default(), Known::with_those_of);
+        let earlier = self.publish.earlier()?;
+        let no_corpus = self.corpus.as_deref().map_or(Ok(None), first_night::missing_corpus)?;
+        self.corpus.take_if(|_| no_corpus.is_some());
+        let plan = self.resume.is_none().then(|| self.plan(stories)).transpose()?;
+        let _signals = interrupt::catch();
+        let mut campaign = self.open(plan, stories)?;
+        let mut controls = ControlRuns::new(self.workers);
+        let repeats = self
+            .run(&mut campaign, &known, &mut controls)
+            .and_then(|()| story_files_repeat(stories, self.workers, campaign.plan()));
+        let result = self.result(&campaign, &known, &repeats).with_unreached(stories);
+        let is_empty = result.stories.iter().all(|tally| tally.is_untried()) && interrupt::signal().is_none();
+        let ending = match repeats {
+            Err(error) if is_empty => {
+                campaign.remove_state()?;
+                return Err(error);
+            }
+            repeats => repeats.map(drop),
+        };
+        result.stories.iter().filter(|_| ending.is_ok()).for_each(|tally| _ = controls.check(tally));
+
+        let chosen = campaign.stories()?;
+        let mut overview = Overview::new(&result, &chosen, Some(campaign.folder()));
+        overview.took = Some(campaign.elapsed());
+        overview.resume = ending.is_err().then(|| self.resume_command(&campaign));
+        overview.warnings.extend(no_corpus.into_iter().chain(controls.warnings().cloned()));
+        earlier.add_to(&mut overview);
+        let published = self.publish.publish(&overview, stories, self.workers);
+        if let (Err(_), Err(also)) = (&ending, &published) {
+            print_note(also);
+        }
+        let code = ending.and(published)?;
+        if let Err(why) = campaign.measure_findings(&mut self.workers.pool()) {
+            print_note(format!("warning: could not measure how often the failures recur: {why}"));
+        }
+        // Last: a campaign that is killed before this prints its result when it is resumed.
+        campaign.remove_state()?;
+        Ok(code)
+    }
+
+    /// Fails for `fuzz --json STORY`, which would run other stories and write a file with the story's name.
+    fn refuse_story_as_output(&self, stories: &Catalog) -> Result<(), CommandError> {
+        let Some(name) = self.publish.json.as_deref().and_then(|path| path.to_str()) else { return Ok(()) };
+        let is_story = if self.stories.is_empty() && self.resume.is_none() {
+            names_story_file(name) || select::stories(stories, &[name.to_owned()]).is_ok()
+        } else {
+            stories.iter().any(|story| story.name() == name)
+        };
+        if !is_story {
+            return Ok(());
+        }
+        let name = shell_word(name);
+        let others = String::from_iter(self.stories.iter().map(|story| shell_word(story) + " "));
+        Err(CommandError::usage(format!(
+            "--json takes a file to write, but {name} names a story. Put --json last:\n  {}",
+            report::command(&format!("fuzz {others}{name} --json"))
+        )))
+    }
+
+    /// Returns the result so far. `repeats` says whether a seed gave the same run twice, or why the campaign has
+    /// ended early.
+    fn result(
+        &self,
+        campaign: &Campaign,
+        known: &Known,
+        repeats: &Result<bool, CommandError>,
+    ) -> CampaignResult {
+        let result = match repeats {
+            Ok(repeats) => CampaignResult { is_nondeterministic: !repeats, ..campaign.result() },
+            Err(error) => campaign.result().ended_early(error.to_string()),
+        };
+        let mut result = result.accepting(known);
         if self.fail_fast && result.verdict.is_failure() {
             // Do not report known failures as unseen, because the seeds that did not run might have had them.
             result.unseen_known.clear();
         }
-        let overview = report::Overview::new(&result, campaign.folder(), earlier.as_ref());
-        let code = self.publish.publish(&overview, || {
-            print_line(&report::summary(&overview, Some(campaign.elapsed())))?;
-            findings_text(&result, campaign.folder()).map_or(Ok(()), |text| print_line(&text))
-        })?;
-        result.stories.iter().for_each(|tally| _ = controls.check(tally));
-        controls.warnings().try_for_each(|warning| print_line(warning))?;
-        self.publish.write_pages(&overview, stories, self.workers, Some(campaign.elapsed()))?;
-        if let Err(CommandError::Usage(why) | CommandError::Internal(why)) =
-            campaign.measure_findings(&mut self.workers.pool())
-        {
-            print_note(format!("the findings do not say how often their failures recur: {why}"));
-        }
-        // Last: a campaign that is killed before this prints its result when it is resumed.
-        campaign.remove_state()?;
-        Ok(if story_files_repeat(stories, self.workers, &result.plan)? {
-            code
-        } else {
-            Verdict::Broken.exit_code()
-        })
+        result
+    }
+
+    fn resume_command(&self, campaign: &Campaign) -> String {
+        let mut words =
+            vec![format!("fuzz --resume={}", shell_word(&campaign.state_file().to_string_lossy()))];
+        words.extend(self.fail_fast.then(|| "--fail-fast".to_owned()));
+        words.extend(self.publish.arguments());
+        words.extend(self.workers.arguments());
+        report::command(&words.join(" "))
     }
 
     /// Starts or resumes the campaign. It is resumed by --resume, and by the same command line with --from: a
     /// job that is requeued repeats it.
-    fn open(&self, stories: &Catalog) -> Result<Campaign, CommandError> {
-        let mut campaign = match &self.resume {
-            Some(state) => Campaign::resume(&self.findings, state.as_deref(), stories)?,
-            None => Campaign::start(&self.findings, self.plan(stories)?, self.corpus.clone(), stories)?,
+    fn open(&self, plan: Option<Plan>, stories: &Catalog) -> Result<Campaign, CommandError> {
+        let mut campaign = match plan {
+            Some(plan) => Campaign::start(&self.findings, plan, self.corpus.clone(), stories)?,
+            None => Campaign::resume(&self.findings, self.resume.clone().flatten().as_deref(), stories)?,
         };
+        let mut opening = report::opening(campaign.plan(), "stories");
         if campaign.is_resumed() {
-            print_line(&format!("continues after {} runs", campaign.done()))?;
+            opening += &format!("; continues after {}", counted(campaign.done(), "run"));
         }
+        print_line(&wrapped(&opening, 0))?;
         if campaign.add_build() {
             print_note(
-                "this program was built again since the campaign began: where its code has changed, seeds mean other runs, and \
-                 earlier findings may not replay",
+                "warning: this program was built again since the campaign began;\n    earlier findings may not replay",
             );
         }
         Ok(campaign)
@@ -162,14 +247,11 @@ impl Fuzz {
         let shard = self.shard()?;
         if shard.is_some_and(|shard| shard.of > 1) && self.from.is_none() {
             return Err(CommandError::usage(
-                "a shard of a campaign needs --from, with the same number or text for all shards: otherwise each shard has other \
-                 seeds; --shard 1/1 runs the whole campaign here",
+                "a shard of a campaign needs --from, with the same seed or label for all shards.\n\
+                 To run the whole campaign here, pass --shard 1/1.",
             ));
         }
         let from = self.from.unwrap_or_else(|| Seed::fresh().0);
-        if self.from.is_none() {
-            print_line(&format!("seeds from {from}"))?;
-        }
         let names: Vec<String> = chosen.iter().map(|story| story.name().to_owned()).collect();
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         Ok(Plan {
@@ -198,73 +280,56 @@ impl Fuzz {
         print_line(&format!("shard {shard} of the campaign, by {variable}"))?;
         Ok(Some(shard))
     }
-}
 
-/// Says where the findings are, if there are any.
-fn findings_text(result: &CampaignResult, folder: &Path) -> Option<String> {
-    result.stories.iter().find_map(|tally| tally.failure_reports().next())?;
-    let failures = result.stories.iter().flat_map(|tally| tally.failures.values());
-    let unsaved = failures.map(|failure| failure.count.saturating_sub(FILES_PER_FAILURE as u64)).sum::<u64>();
-    let more = if unsaved > 0 {
-        let runs = counted(unsaved, "more run");
-        format!(", the {FILES_PER_FAILURE} lowest seeds of each failure; {runs} failed")
-    } else {
-        String::new()
-    };
-    Some(format!("findings are in {}{more}", folder.join("").display()))
-}
-
-/// Runs the campaign and prints its failures and its progress.
-fn run(
-    campaign: &mut Campaign,
-    pool: &mut Pool,
-    known: &Known,
-    controls: &mut ControlRuns,
-    fails_fast: bool,
-) -> Result<(), CommandError> {
-    let stop = Cell::new(false);
-    let print = |outcome: &RunResult, replay: &str| {
-        stop.set(
-            stop.get() || fails_fast && outcome.failures.first().is_some_and(|it| it.verdict.is_failure()),
-        );
-        print_line(&report::failure(outcome, replay))
-    };
-    let corpus = campaign.run_corpus(pool, known, &mut |event| match event {
-        Event::Failure(outcome, replay) => print(outcome, replay),
-        Event::Counted(..) => Ok(()),
-    })?;
-    if let Some(summary) = corpus {
-        print_line(&summary)?;
-    }
-    let progress = Progress::new(campaign.plan().total());
-    progress.skip(campaign.done());
-    progress.hint("  (Ctrl-C loses nothing: --resume continues)");
-    let plan = campaign.plan();
-    let mut awaits_estimate = plan.time_ms.or(plan.cpu_budget_ms).is_none();
-    campaign.run(pool, known, &stop, &mut |event| match event {
-        Event::Failure(outcome, replay) => progress.aside(|| print(outcome, replay)),
-        Event::Counted(tallies, elapsed) => {
-            progress.step_and(|| report::standing(tallies, Some(elapsed)));
-            for tally in tallies.iter().filter(|tally| tally.runs == FIRST_RUNS) {
-                if let Some(warning) = controls.check(tally) {
-                    progress.aside(|| print_note(warning));
-                }
+    /// Runs the corpus and the seeds, and prints new failures and the progress.
+    fn run(
+        &self,
+        campaign: &mut Campaign,
+        known: &Known,
+        controls: &mut ControlRuns,
+    ) -> Result<(), CommandError> {
+        let pool = &mut self.workers.pool();
+        let stop = Cell::new(false);
+        let print = |outcome: &RunResult, replay: &str| {
+            if self.fail_fast && outcome.failures.first().is_some_and(|it| it.verdict.is_failure()) {
+                stop.set(true);
             }
-            if awaits_estimate && let Some(left) = progress.time_left() {
-                awaits_estimate = false;
-                if left > LONG {
-                    let advice = "--seeds, --time, --cpu and --fail-fast end it earlier";
-                    let text = format!("expected to take about {} more; {advice}", span(left));
-                    progress.aside(|| print_note(text));
+            print_line(&report::failure(outcome, replay))
+        };
+        let corpus = campaign.run_corpus(pool, known, &mut |event| match event {
+            Event::Failure(outcome, replay) => print(outcome, replay),
+            Event::Counted(..) => Ok(()),
+        })?;
+        corpus.map_or(Ok(()), |summary| print_line(&wrapped(&summary, 0)))?;
+        let plan = campaign.plan();
+        let is_verbose = self.publish.reports.verbose;
+        let mut awaits_estimate = plan.time_ms.or(plan.cpu_budget_ms).is_none();
+        let progress = Progress::of_campaign(plan.total(), is_verbose);
+        progress.skip(campaign.done());
+        campaign.run(pool, known, &stop, &mut |event| match event {
+            Event::Failure(outcome, replay) => progress.aside(|| print(outcome, replay)),
+            Event::Counted(tallies) => {
+                progress.step_and(|| format!("{} failed", Counts::of(tallies).failed));
+                for tally in tallies.iter().filter(|tally| tally.runs == FIRST_RUNS) {
+                    if let Some(warning) = controls.check(tally) {
+                        progress.aside(|| print_note(warning));
+                    }
                 }
+                if awaits_estimate && let Some(left) = progress.time_left() {
+                    awaits_estimate = false;
+                    if left > LONG {
+                        let text = format!(
+                            "warning: this will take about {}; Ctrl-C keeps the results so far",
+                            real_time(left)
+                        );
+                        progress.aside(|| print_note(text));
+                    }
+                }
+                Ok(())
             }
-            Ok(())
-        }
-    })?;
-    drop(progress);
-    if stop.get() {
-        print_line("started no more runs after the first failure (--fail-fast)")?;
+        })?;
+        drop(progress);
+        pool.costs().describe().filter(|_| is_verbose).into_iter().for_each(print_note);
+        Ok(())
     }
-    pool.costs().describe().into_iter().for_each(print_note);
-    Ok(())
 }

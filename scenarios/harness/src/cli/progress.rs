@@ -7,11 +7,14 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use crate::support::terminal::print_note;
-use crate::support::units::pace;
+use crate::support::units::{pace, real_time};
 use crate::support::wall::Stopwatch;
 
 /// The default interval between two lines.
 const LINE_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The default interval between two lines of a campaign in CI.
+const CI_INTERVAL: Duration = Duration::from_secs(300);
 
 /// The environment variable with the interval between two lines: `5s`, `2m`.
 const VARIABLE: &str = "STORMGLASS_PROGRESS";
@@ -34,19 +37,23 @@ pub struct Progress {
 impl Progress {
     /// Creates the progress of a campaign with `total` runs. `None` if only time ends it.
     pub fn new(total: Option<u64>) -> Progress {
-        Progress::with(
-            total,
-            if total.is_some() {
-                "{elapsed} [{bar:30}] {pos}/{len} runs, {eta} left, {per_sec} {msg}{prefix:.dim}"
-            } else {
-                "{elapsed} {spinner} {pos} runs, {per_sec} {msg}{prefix:.dim}"
-            },
-        )
+        Progress::with(total, if total.is_some() { "[{bar:16}] {wide_msg}" } else { "{spinner} {wide_msg}" })
+    }
+
+    /// Creates a progress that writes no lines to a file or pipe unless someone asks for them. A CI job gets
+    /// them, because some CI servers end a silent job.
+    pub(crate) fn of_campaign(total: Option<u64>, is_verbose: bool) -> Progress {
+        let mut progress = Progress::new(total);
+        let is_set = |name| std::env::var_os(name).is_some();
+        if progress.bar.is_none() && !is_verbose && !is_set(VARIABLE) {
+            progress.interval = if is_set("CI") { CI_INTERVAL } else { Duration::MAX };
+        }
+        progress
     }
 
     /// Creates the progress of a search of unknown length.
     pub(crate) fn searching() -> Progress {
-        Progress::with(None, "{elapsed} {spinner} {msg}")
+        Progress::with(None, "{elapsed} {spinner} {wide_msg}")
     }
 
     /// Creates a progress that only shows messages, at most `interval` apart.
@@ -60,7 +67,7 @@ impl Progress {
         let bar = io::stderr().is_terminal().then(|| {
             let bar = ProgressBar::with_draw_target(total, ProgressDrawTarget::stderr());
             if let Ok(style) = ProgressStyle::with_template(template) {
-                bar.set_style(style);
+                bar.set_style(style.progress_chars("=> "));
             }
             bar.enable_steady_tick(Duration::from_millis(200));
             bar
@@ -69,13 +76,6 @@ impl Progress {
         let (done, skipped) = (Cell::new(0), Cell::new(0));
         let began = Stopwatch::start();
         Progress { bar, total, done, skipped, interval, began, last_text: Cell::new(began) }
-    }
-
-    /// Shows a hint after the bar.
-    pub(crate) fn hint(&self, text: &'static str) {
-        if let Some(bar) = &self.bar {
-            bar.set_prefix(text);
-        }
     }
 
     /// Describes the progress.
@@ -100,7 +100,7 @@ impl Progress {
         }
         if self.is_due() {
             match &self.bar {
-                Some(bar) => bar.set_message(text()),
+                Some(bar) => bar.set_message(self.line(&text())),
                 None => print_note(self.line(&text())),
             }
         }
@@ -112,7 +112,6 @@ impl Progress {
         self.skipped.set(runs);
         if let Some(bar) = &self.bar {
             bar.set_position(runs);
-            bar.reset_eta();
         }
     }
 
@@ -144,8 +143,13 @@ impl Progress {
         let (done, seconds) = (self.done.get(), self.began.elapsed().as_secs_f64().max(1e-9));
         let of = self.total.map_or_else(String::new, |total| format!("/{total}"));
         let rate = done.saturating_sub(self.skipped.get()) as f64 / seconds;
-        let line = format!("{done}{of} runs, {}", pace(rate));
-        if text.is_empty() { line } else { format!("{line}, {text}") }
+        let mut parts = vec![format!("{done}{of} runs"), text.to_owned(), pace(rate)];
+        parts.extend(
+            self.time_left()
+                .map(|left| format!("{} left", real_time(Duration::from_secs(left.as_secs().max(1))))),
+        );
+        parts.retain(|part| !part.is_empty());
+        parts.join(", ")
     }
 }
 
@@ -171,7 +175,7 @@ mod tests {
 
     #[test]
     fn a_slow_rate_is_not_zero() {
-        let expected = ["204 a second", "1.2 a second", "one in 25.0 s", "0 a second"];
+        let expected = ["204 runs/s", "1.2 runs/s", "25.0 s/run", "0 runs/s"];
         assert_eq!([204.4, 1.18, 0.04, 0.0].map(pace), expected);
     }
 }

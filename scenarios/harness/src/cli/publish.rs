@@ -1,107 +1,200 @@
-//! Writes the result of a campaign to files, and to GitHub.
+//! Writes the result of a campaign to files, to GitHub and to the terminal.
 
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::Args;
 
-use super::CommandResult;
 use super::campaign_pages::write_pages;
-use crate::campaign::{CampaignResult, Part, Workers};
+use super::{CommandResult, first_night};
+use crate::campaign::{CampaignResult, Known, Part, Workers};
 use crate::cli::output::{html_folder, input_file, output_file, write_output};
-use crate::report::{self, Overview};
+use crate::report::{self, Detail, Overview};
 use crate::story::Story;
+use crate::support::claims::resolve;
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
+use crate::support::shell::shell_word;
 use crate::support::terminal::print_line;
 
 /// The size that GitHub accepts for the summary of one step, in bytes. It shows nothing of a larger one.
 const GITHUB_SUMMARY: u64 = 1 << 20;
 
-/// Where the result goes, and what the exit code says about it.
-#[derive(Args)]
+/// The headings of options in the help.
+pub(super) const OUTPUT: &str = "Output";
+pub(super) const CI: &str = "Continuous integration";
+
+/// The options for the result of every command that runs many seeds.
+#[derive(Args, Clone, Default)]
+pub struct Reports {
+    /// Also print statistics, such as the faults of each kind
+    #[arg(long, short, help_heading = OUTPUT)]
+    pub verbose: bool,
+    /// Write the result to FILE as JUnit XML; - is stdout
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Junit), help_heading = CI)]
+    junit: Option<PathBuf>,
+    /// Write the result to FILE as Markdown; - is stdout. A GitHub job's summary gets it without this option
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Markdown))]
+    #[arg(help_heading = CI, hide_short_help = true)]
+    markdown: Option<PathBuf>,
+    /// Accept the failures that FILE lists
+    ///
+    /// Each line is `ID STORY: REASON`, or `ID FAILED/RUNS STORY: REASON`. The summary prints the line for each
+    /// new failure, so you can start with an empty file.
+    #[arg(long, value_name = "FILE", value_parser = input_file(), help_heading = CI)]
+    known: Option<PathBuf>,
+}
+
+/// The options for the result of `fuzz` and `merge`.
+#[derive(Args, Default)]
 pub(crate) struct Publish {
     /// Print the result as JSON, or write it to FILE
     #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "-",
-        value_parser = output_file(FileKind::Campaign))]
+        value_parser = output_file(FileKind::Campaign), help_heading = OUTPUT)]
     pub(super) json: Option<PathBuf>,
-    /// Write the result to FILE as JUnit XML, with one test case per story; - is stdout
-    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Junit))]
-    junit: Option<PathBuf>,
-    /// Write the result to FILE as Markdown; - is stdout. In GitHub workflows it is also added to the job's
-    /// summary
-    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Markdown))]
-    markdown: Option<PathBuf>,
-    /// Write HTML reports into DIR: index.html with all results, and one for each of the first 20 distinct failures,
-    /// shrunk with at most 500 runs each
-    #[arg(long, value_name = "DIR", value_parser = html_folder())]
+    /// Write HTML reports into DIR
+    ///
+    /// index.html has all results. Each of the first 20 distinct failures is shrunk with at most 500 runs, and
+    /// gets a report of its own.
+    #[arg(long, value_name = "DIR", value_parser = html_folder(), help_heading = OUTPUT)]
     html: Option<PathBuf>,
-    /// Mark failures as new, ongoing or no longer seen since the campaign whose --json result is in FILE
-    #[arg(long, value_name = "FILE", value_parser = input_file())]
+    #[command(flatten)]
+    pub(super) reports: Reports,
+    /// Mark failures as new, ongoing or no longer seen, compared with this earlier --json result
+    #[arg(long, value_name = "FILE", value_parser = input_file(), help_heading = CI, hide_short_help = true)]
     compare: Option<PathBuf>,
-    /// Exit with 0 whatever the result is, for schedulers that repeat every job that fails. Errors still exit
-    /// with 64 or 70
-    #[arg(long)]
+    /// Exit with 0 even if runs fail, for schedulers that repeat failed jobs. Errors and interruptions keep
+    /// their exit codes
+    #[arg(long, help_heading = CI, hide_short_help = true)]
     exit_zero: bool,
+}
+
+/// The result that `--compare` names.
+pub(super) enum Earlier {
+    NotAsked,
+    Missing { warning: String },
+    Found(Box<CampaignResult>),
+}
+
+impl Earlier {
+    pub(super) fn add_to<'a>(&'a self, overview: &mut Overview<'a>) {
+        match self {
+            Earlier::NotAsked => {}
+            Earlier::Missing { warning } => overview.warnings.push(warning.clone()),
+            Earlier::Found(result) => overview.compare(result),
+        }
+    }
+}
+
+impl Reports {
+    /// The ids of the options that name files, which apply to campaigns only.
+    pub const FILES: [&str; 3] = ["junit", "markdown", "known"];
+
+    /// Returns whether one of the options names a file.
+    pub fn has_files(&self) -> bool {
+        self.junit.is_some() || self.markdown.is_some() || self.known.is_some()
+    }
+
+    /// Returns whether a report goes to stdout.
+    pub fn uses_stdout(&self) -> bool {
+        self.junit.iter().chain(&self.markdown).any(|path| super::output::is_stdout(path))
+    }
+
+    pub(super) fn known(&self) -> Result<Option<Known>, CommandError> {
+        self.known.as_deref().map(Known::load).transpose()
+    }
+
+    /// Returns the options as words of a printed command.
+    pub fn arguments(&self) -> Vec<String> {
+        let files = [
+            argument("junit", &self.junit),
+            argument("markdown", &self.markdown),
+            argument("known", &self.known),
+        ];
+        files.into_iter().flatten().chain(self.verbose.then(|| "-v".to_owned())).collect()
+    }
+
+    /// Writes the files and prints the result, with a call of `before_ending` before the last lines.
+    ///
+    /// Each output is tried even if another has failed, since one disk may be full or stdout closed.
+    pub(super) fn publish(
+        &self,
+        overview: &Overview<'_>,
+        before_ending: impl FnOnce() -> Result<(), CommandError>,
+    ) -> Result<(), CommandError> {
+        let mut results = Vec::new();
+        if let Some(path) = &self.junit {
+            results.push(write("--junit", path, report::junit(overview).as_bytes()));
+        }
+        if let Some(path) = &self.markdown {
+            results.push(write("--markdown", path, report::markdown(overview, usize::MAX).as_bytes()));
+        }
+        if let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from) {
+            let appended = append_summary(&path, overview);
+            results.push(appended.map_err(|error| cannot_write("GITHUB_STEP_SUMMARY", &path, &error)));
+        }
+        let detail =
+            Detail { is_verbose: self.verbose, suggests_known: self.verbose || self.known.is_some() };
+        let mut text = overview.summary(detail);
+        if std::env::var_os("GITHUB_ACTIONS").is_some() {
+            text += &report::annotations(overview).join("\n");
+        }
+        results.push(print_line(&text).map_err(CommandError::from));
+        results.push(before_ending());
+        results.push(print_line(&overview.ending()).map_err(CommandError::from));
+        results.into_iter().collect()
+    }
+}
+
+impl From<Reports> for Publish {
+    fn from(reports: Reports) -> Publish {
+        Publish { reports, ..Publish::default() }
+    }
 }
 
 impl Publish {
     /// Reads the result that `--compare` names.
-    pub(crate) fn earlier(&self) -> Result<Option<CampaignResult>, CommandError> {
-        self.compare.as_deref().map(|path| Ok(Part::load(path)?.result)).transpose()
+    pub(super) fn earlier(&self) -> Result<Earlier, CommandError> {
+        let Some(path) = &self.compare else { return Ok(Earlier::NotAsked) };
+        // Otherwise this would be refused only on the second night, when the file exists.
+        if self.json.as_deref().map(resolve) == Some(resolve(path)) {
+            return Err(CommandError::usage(
+                "--json would replace the file of --compare; choose another path",
+            ));
+        }
+        Ok(match first_night::missing_result(path)? {
+            Some(warning) => Earlier::Missing { warning },
+            None => Earlier::Found(Box::new(Part::load(path)?.result)),
+        })
     }
 
-    /// Writes the HTML reports if `--html` was given. `took` is the campaign's duration in real
-    /// time.
-    pub(crate) fn write_pages(
+    /// Returns the options as words of a printed command.
+    pub(super) fn arguments(&self) -> Vec<String> {
+        let files =
+            [argument("json", &self.json), argument("html", &self.html), argument("compare", &self.compare)];
+        let exit_zero = self.exit_zero.then(|| "--exit-zero".to_owned());
+        files.into_iter().flatten().chain(self.reports.arguments()).chain(exit_zero).collect()
+    }
+
+    /// Writes every report that it can, and prints the result. Returns the exit code.
+    pub(super) fn publish(
         &self,
         overview: &Overview<'_>,
         stories: &[Story],
         workers: Workers,
-        took: Option<Duration>,
-    ) -> Result<(), CommandError> {
-        let Some(folder) = &self.html else { return Ok(()) };
-        write_pages(folder, overview, stories, workers, took)
-    }
-
-    /// Writes the files, then prints the result with `print`. Returns the exit code.
-    ///
-    /// The files come first: stdout may be closed. The result is printed even if a file cannot be written.
-    pub(crate) fn publish(
-        &self,
-        overview: &Overview<'_>,
-        print: impl FnOnce() -> io::Result<()>,
     ) -> CommandResult {
-        let written = self.write(overview);
-        print()?;
-        if std::env::var_os("GITHUB_ACTIONS").is_some() {
-            for line in report::annotations(overview.result) {
-                print_line(&line)?;
-            }
-        }
-        written?;
-        Ok(if self.exit_zero { 0 } else { overview.result.verdict.exit_code() })
+        let result = overview.result;
+        let json = self.json.iter().try_for_each(|path| write("--json", path, &result.text()?));
+        let pages =
+            || self.html.iter().try_for_each(|folder| write_pages(folder, overview, stories, workers));
+        json.and(self.reports.publish(overview, pages))?;
+        Ok(if self.exit_zero && !result.is_nondeterministic { 0 } else { result.verdict.exit_code() })
     }
+}
 
-    fn write(&self, overview: &Overview<'_>) -> Result<(), CommandError> {
-        if let Some(path) = &self.json {
-            write("--json", path, &overview.result.text()?)?;
-        }
-        if let Some(path) = &self.junit {
-            write("--junit", path, report::junit(overview.result).as_bytes())?;
-        }
-        if let Some(path) = &self.markdown {
-            write("--markdown", path, report::markdown(overview, usize::MAX).as_bytes())?;
-        }
-        if let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY") {
-            let path = Path::new(&path);
-            append_summary(path, overview)
-                .map_err(|error| cannot_write("GITHUB_STEP_SUMMARY", path, &error))?;
-        }
-        Ok(())
-    }
+fn argument(name: &str, path: &Option<PathBuf>) -> Option<String> {
+    path.as_ref().map(|path| format!("--{name}={}", shell_word(&path.to_string_lossy())))
 }
 
 /// Adds the result to the summary of a step on GitHub, which may have one already.

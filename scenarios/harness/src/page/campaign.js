@@ -34,14 +34,9 @@ function perRun(times, runs) {
   return !times ? element('b', { class: 'unsure' }, 'never') : share < 0.1 ? `1 in ${count(Math.round(1 / share))}` : share.toFixed(1);
 }
 
-function verdictCell({ verdict, failures }) {
-  const look = failures.length ? 'bad' : verdict === 'holds' ? 'good' : 'unsure';
-  return element('span', { class: look }, verdict);
-}
-
 function storyRow(story) {
   const name = element('span', { title: story.claim || '' }, story.name), rate = story.runs ? `${Number((100 * story.failed / story.runs).toPrecision(3))} %` : '';
-  return [name, verdictCell(story), story.runs, story.tested, story.failed, rate, story.undecided, story.inconclusive, story.recovered || ''];
+  return [name, element('span', { class: story.look }, story.verdict), story.runs, story.passed, story.failed, rate, story.undecided, story.inconclusive];
 }
 
 function eventRows(story) {
@@ -61,7 +56,7 @@ for (const part of data.open_parts) $('title').after(element('p', { class: 'unsu
 fill('failures', 'Failures', ...data.stories.flatMap(story => story.failures.map(failure => failureItem(story, failure))));
 fill('failures', 'Earlier failures', ...data.stories.flatMap(story => story.gone.map(failure => failureItem(story, failure, true))));
 fill('failures', 'Warnings', ...data.stories.flatMap(story => story.warnings.map(warning => element('p', {}, element('b', {}, story.name), ` ${warning}`))));
-fill('stories', 'Stories', table(['story', 'result', 'runs', 'tested something', 'failed', 'rate', 'undecided', 'inconclusive', 'final checks within'], data.stories.map(storyRow)));
+fill('stories', 'Stories', table(['story', 'result', 'runs', 'passed', 'failed', 'failure rate', 'undecided', 'inconclusive'], data.stories.map(storyRow)));
 fill('tested', 'What was tested', ...data.stories.filter(story => story.coverage.length).map(coverageItem));
 const events = data.stories.flatMap(eventRows);
 if (events.length) fill('events', 'Assertions and events', table(['story', 'event', 'times', 'per run'], events));

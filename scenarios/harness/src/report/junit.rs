@@ -1,131 +1,147 @@
 //! The result of a campaign as JUnit XML.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use anstream::adapter::strip_str;
 
 use super::publish::plain_failure;
-use super::summary::open_parts;
-use crate::campaign::{CampaignResult, StoryTally};
+use super::standing::Standing;
+use super::{Overview, StoryOverview};
 use crate::outcome::Verdict;
 
-/// The cases of one suite, or of all, by their result.
 #[derive(Default)]
-struct Counts {
-    tests: usize,
-    skipped: usize,
-    errors: usize,
-    failures: usize,
+struct Case {
+    suite: String,
+    name: String,
+    runs: u64,
+    cpu_ms: u64,
+    properties: BTreeMap<&'static str, String>,
+    problem: Option<Problem>,
+    output: Vec<String>,
+}
+
+/// Why a case has not passed.
+struct Problem {
+    /// `failure`, `error` or `skipped`.
+    element: &'static str,
+    message: String,
+    verdict: Verdict,
+    content: String,
 }
 
 /// Returns JUnit XML with one suite per system and one case per story.
-pub(crate) fn junit(result: &CampaignResult) -> String {
-    let system = |tally: &StoryTally| {
-        tally.story.split('/').find(|part| !part.is_empty()).unwrap_or_default().to_owned()
+pub(crate) fn junit(overview: &Overview<'_>) -> String {
+    let result = overview.result;
+    let stories = overview.stories.iter().zip(result.cpu_ms_by_story());
+    let mut cases =
+        Vec::from_iter(stories.map(|(story, cpu_ms)| Case { cpu_ms, ..story_case(overview, story) }));
+    let without_runs = |suite: &str, name: &str, element, message| Case {
+        suite: suite.to_owned(),
+        name: name.to_owned(),
+        problem: Some(Problem { element, message, verdict: Verdict::Undecided, content: String::new() }),
+        ..Case::default()
     };
-    let Counts { mut tests, mut skipped, errors, mut failures } = count(&result.stories);
-    tests += result.corpus_skipped.len();
-    skipped += result.corpus_skipped.len();
-    let open_parts = open_parts(result).join("; ");
-    if !open_parts.is_empty() {
-        (tests, failures) = (tests + 1, failures + 1);
+    let obstacles = overview.obstacles().join("; ");
+    if result.is_nondeterministic {
+        cases.push(without_runs("campaign", "each seed gives one run", "error", obstacles));
+    } else if result.incomplete.is_some() {
+        cases.push(without_runs("campaign", "the campaign has finished", "error", obstacles));
+    } else if !result.is_complete() {
+        cases.push(without_runs("merge", "every shard has finished", "failure", obstacles));
     }
-    let mut xml = format!(
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"stormglass\" tests=\"{tests}\" \
-         skipped=\"{skipped}\" failures=\"{failures}\" errors=\"{errors}\">\n"
+    cases.extend(
+        result.corpus_skipped.iter().map(|(file, why)| without_runs("corpus", file, "skipped", why.clone())),
     );
-    for suite in result.stories.chunk_by(|one, next| system(one) == system(next)) {
-        let name = text(&system(&suite[0]));
-        let Counts { tests, skipped, errors, failures } = count(suite);
-        _ = writeln!(
-            xml,
-            "    <testsuite name=\"{name}\" tests=\"{tests}\" skipped=\"{skipped}\" errors=\"{errors}\" \
-             failures=\"{failures}\">"
-        );
-        suite.iter().for_each(|tally| case(&mut xml, tally, &name));
+
+    let mut xml = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n".to_owned();
+    _ = writeln!(xml, "<testsuites name=\"stormglass\" {}>", totals(&cases));
+    for suite in cases.chunk_by(|one, next| one.suite == next.suite) {
+        _ = writeln!(xml, "    <testsuite name=\"{}\" {}>", text(&suite[0].suite), totals(suite));
+        suite.iter().for_each(|case| case.write(&mut xml));
         xml.push_str("    </testsuite>\n");
     }
-    if !open_parts.is_empty() {
-        let message = text(&open_parts);
-        _ = writeln!(
-            xml,
-            "    <testsuite name=\"merge\" tests=\"1\" skipped=\"0\" errors=\"0\" failures=\"1\">\n        \
-             <testcase name=\"every shard has finished\" classname=\"merge\">\n            \
-             <failure message=\"{message}\" type=\"undecided\"/>\n        </testcase>\n    </testsuite>"
-        );
-    }
-    skipped_corpus(&mut xml, result);
     xml + "</testsuites>\n"
 }
 
-/// Adds a skipped case for each finding of the corpus that is undecided or did not run.
-fn skipped_corpus(xml: &mut String, result: &CampaignResult) {
-    let count @ 1.. = result.corpus_skipped.len() else { return };
-    _ = writeln!(
-        xml,
-        "    <testsuite name=\"corpus\" tests=\"{count}\" skipped=\"{count}\" errors=\"0\" failures=\"0\">"
-    );
-    for (file, why) in &result.corpus_skipped {
-        _ = writeln!(xml, "        <testcase name=\"{}\" classname=\"corpus\">", text(file));
-        _ = writeln!(xml, "            <skipped message=\"{}\"/>\n        </testcase>", text(why));
+fn story_case(overview: &Overview<'_>, story: &StoryOverview<'_>) -> Case {
+    let tally = story.tally;
+    let mut properties = BTreeMap::from([("seeds", overview.seeds())]);
+    properties.extend(overview.result.plan.shard.map(|shard| ("shard", shard.to_string())));
+    properties.extend((tally.inconclusive > 0).then(|| ("excused", tally.inconclusive.to_string())));
+    let element = match story.standing() {
+        Standing::Passed | Standing::OnlyKnownFailures => None,
+        Standing::NotRun | Standing::NoTests => Some("skipped"),
+        Standing::Error => Some("error"),
+        Standing::Undecided | Standing::Incomplete | Standing::Failed => Some("failure"),
+    };
+    let unexpected = || story.failures.iter().filter(|it| !it.is_known());
+    let problem = element.map(|element| Problem {
+        element,
+        message: Vec::from_iter(unexpected().map(|it| it.title.clone()).chain(tally.warnings.clone()))
+            .join("; "),
+        verdict: tally.verdict(),
+        content: unexpected().map(plain_failure).chain(tally.warnings.clone()).map(|it| it + "\n").collect(),
+    });
+    // Many CI servers do not show properties.
+    let mut output = vec![format!("{} (seeds {})", story.counts(), overview.seeds())];
+    output.extend(story.failures.iter().filter(|it| it.is_known()).map(plain_failure));
+    output.extend(story.warnings.iter().map(|warning| format!("warning: {warning}")));
+    Case {
+        suite: tally.story.split('/').find(|part| !part.is_empty()).unwrap_or_default().to_owned(),
+        name: story.name.to_owned(),
+        runs: tally.runs,
+        properties,
+        problem,
+        output,
+        ..Case::default()
     }
-    xml.push_str("    </testsuite>\n");
 }
 
-/// Returns the element that says how a story ended; `None` for a story that holds.
-fn element(tally: &StoryTally) -> Option<&'static str> {
-    match tally.verdict() {
-        _ if tally.is_untried() => Some("skipped"),
-        Verdict::Holds => None,
-        Verdict::Broken => Some("error"),
-        _ => Some("failure"),
-    }
+/// Returns the attributes that sum up some cases.
+fn totals(cases: &[Case]) -> String {
+    let [skipped, failures, errors] = ["skipped", "failure", "error"].map(|element| {
+        cases.iter().flat_map(|case| &case.problem).filter(|it| it.element == element).count()
+    });
+    let time = seconds(cases.iter().map(|case| case.cpu_ms).sum());
+    format!(
+        r#"tests="{}" skipped="{skipped}" failures="{failures}" errors="{errors}" time="{time}""#,
+        cases.len()
+    )
 }
 
-fn count(stories: &[StoryTally]) -> Counts {
-    let mut counts = Counts { tests: stories.len(), ..Counts::default() };
-    for tally in stories {
-        match element(tally) {
-            Some("skipped") => counts.skipped += 1,
-            Some("error") => counts.errors += 1,
-            Some(_) => counts.failures += 1,
-            None => {}
+fn seconds(millis: u64) -> String {
+    format!("{}.{:03}", millis / 1000, millis % 1000)
+}
+
+impl Case {
+    fn write(&self, xml: &mut String) {
+        let [name, suite] = [&self.name, &self.suite].map(|it| text(it));
+        let time = seconds(self.cpu_ms);
+        _ = writeln!(
+            xml,
+            r#"        <testcase name="{name}" classname="{suite}" assertions="{}" time="{time}">"#,
+            self.runs
+        );
+        if !self.properties.is_empty() {
+            xml.push_str("            <properties>\n");
+            for (name, value) in &self.properties {
+                _ = writeln!(xml, r#"                <property name="{name}" value="{}"/>"#, text(value));
+            }
+            xml.push_str("            </properties>\n");
         }
+        if let Some(Problem { element, message, verdict, content }) = &self.problem {
+            let [message, content] = [message, content].map(|it| text(it));
+            _ = writeln!(
+                xml,
+                r#"            <{element} message="{message}" type="{verdict}">{content}</{element}>"#
+            );
+        }
+        if !self.output.is_empty() {
+            _ = writeln!(xml, "            <system-out>{}</system-out>", text(&self.output.join("\n")));
+        }
+        xml.push_str("        </testcase>\n");
     }
-    counts
-}
-
-fn case(xml: &mut String, tally: &StoryTally, system: &str) {
-    let (name, runs) = (text(&tally.story), tally.runs);
-    _ = writeln!(xml, "        <testcase name=\"{name}\" classname=\"{system}\" assertions=\"{runs}\">");
-    if tally.inconclusive > 0 {
-        let inconclusive = tally.inconclusive;
-        _ = writeln!(
-            xml,
-            "            <properties>\n                <property name=\"excused\" value=\"{inconclusive}\"/>\n            \
-             </properties>"
-        );
-    }
-    if let Some(element) = element(tally) {
-        let unexpected = || tally.failure_reports().filter(|failure| failure.known.is_none());
-        let titles = unexpected().map(|failure| super::title(failure.failure, failure.outcome));
-        let message = titles.chain(tally.warnings.clone()).collect::<Vec<_>>().join("; ");
-        let reports = unexpected().map(|failure| plain_failure(&failure));
-        let content: String =
-            reports.chain(tally.warnings.clone()).flat_map(|report| [report, "\n".to_owned()]).collect();
-        let (message, kind) = (text(&message), tally.verdict());
-        _ = writeln!(
-            xml,
-            "            <{element} message=\"{message}\" type=\"{kind}\">{}</{element}>",
-            text(&content)
-        );
-    }
-    let known = tally.failure_reports().filter(|failure| failure.known.is_some());
-    let known = Vec::from_iter(known.map(|failure| plain_failure(&failure)));
-    if !known.is_empty() {
-        _ = writeln!(xml, "            <system-out>{}</system-out>", text(&known.join("\n")));
-    }
-    xml.push_str("        </testcase>\n");
 }
 
 /// Escapes a text for XML, and leaves out colours and the characters that XML cannot contain.
@@ -152,7 +168,7 @@ mod tests {
 
     #[test]
     fn xml_is_escaped() {
-        let xml = junit(&result());
+        let xml = junit(&Overview::new(&result(), &[], None));
         assert!(xml.contains("<testsuite name=\"kv\" tests=\"1\""), "{xml}");
         assert!(xml.contains("x &lt; 1 &amp; stays"), "{xml}");
         assert!(xml.contains("<testcase name=\"kvonce/y\""), "{xml}");
@@ -161,7 +177,7 @@ mod tests {
 
     #[test]
     fn cases_are_counted_by_their_result() {
-        let xml = junit(&result());
+        let xml = junit(&Overview::new(&result(), &[], None));
         assert!(xml.contains("tests=\"2\" skipped=\"1\" failures=\"1\" errors=\"0\""), "{xml}");
         assert_eq!(xml.matches("</testcase>").count(), 2, "{xml}");
     }

@@ -1,6 +1,7 @@
 //! The text of results: failures, campaigns, and reports for CI servers.
 
 mod aliases;
+mod comparison;
 mod event;
 mod file_system;
 mod identity;
@@ -8,6 +9,7 @@ mod invocation;
 mod junit;
 mod overview;
 mod publish;
+mod standing;
 mod summary;
 mod tested;
 mod text;
@@ -15,16 +17,18 @@ pub(crate) mod values;
 mod witness;
 
 pub(crate) use aliases::with_aliases;
+pub(crate) use comparison::Change;
 pub(crate) use event::{event, event_at};
 pub(crate) use file_system::file_system_line;
 pub use identity::{title, titles};
 pub use invocation::command;
 pub(crate) use junit::junit;
-pub(crate) use overview::{FailureOverview, Overview, Status, StoryOverview};
+pub(crate) use overview::{FailureOverview, Overview, StoryOverview};
 pub(crate) use publish::{annotations, markdown};
-pub(crate) use summary::{open_parts, standing, summary};
+pub(crate) use standing::Counts;
+pub(crate) use summary::{Detail, opening};
 pub use tested::remark_lines;
-pub(crate) use tested::{brief_lines, tested_lines};
+pub(crate) use tested::{brief_lines, notes, tested_lines};
 pub use text::{details, failure, headline};
 pub(crate) use text::{other_failures, verdict_line, weather};
 pub(crate) use witness::witness;

@@ -1,152 +1,262 @@
-//! The overview of a campaign, from which the terminal, Markdown and HTML are rendered.
+//! The overview of a campaign. `fuzz`, `merge`, `exec`, `maelstrom` and Rust tests all build one, and the
+//! terminal, Markdown, JUnit and HTML are rendered from it.
 
 use std::cmp::Reverse;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use serde::Serialize;
 use stormglass_checker::Sort;
 
-use super::summary::{acceptance, threshold};
-use super::tested::{coverage_lines, tested_lines};
-use super::title;
-use crate::campaign::{CampaignResult, FailureReport, StoryTally, is_same_story};
-use crate::outcome::{Tolerance, Verdict};
+use super::comparison::Change;
+use super::standing::{Counts, Standing};
+use super::{command, tested, title};
+use crate::campaign::{CampaignResult, FailureReport, Plan, Rate, Rejection, Shard, StoryTally};
+use crate::outcome::Verdict;
+use crate::story::Story;
+use crate::support::shell::shell_word;
+use crate::support::units::counted;
+
+/// The number of characters after which a list of seeds ends.
+const SEEDS_WIDTH: usize = 36;
 
 pub(crate) struct Overview<'a> {
     pub(crate) result: &'a CampaignResult,
     pub(crate) stories: Vec<StoryOverview<'a>>,
+    /// The real time of the campaign, unless it was merged.
+    pub(crate) took: Option<Duration>,
+    /// The warnings about no particular story, which change no verdict.
+    pub(crate) warnings: Vec<String>,
+    /// The command that continues the campaign, if it has ended early.
+    pub(crate) resume: Option<String>,
 }
 
 pub(crate) struct StoryOverview<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) claim: Option<&'a str>,
     pub(crate) tally: &'a StoryTally,
-    pub(crate) verdict: String,
-    /// What its runs have tested, a line for each subject.
-    pub(crate) tested: Vec<String>,
     /// The most frequent first, and known ones last.
     pub(crate) failures: Vec<FailureOverview<'a>>,
     /// The failures of the earlier campaign that this one does not have.
     pub(crate) gone: Vec<FailureOverview<'a>>,
+    /// First those that make the story undecided, then the others.
+    pub(crate) warnings: Vec<String>,
 }
 
 pub(crate) struct FailureOverview<'a> {
     pub(crate) report: FailureReport<'a>,
     pub(crate) title: String,
     /// `None` without an earlier campaign.
-    pub(crate) status: Option<Status>,
-    /// Lines with its id, rate and best finding, and with what else is known about it.
+    pub(crate) change: Option<Change>,
+    /// Lines with its id, rate and seeds, and with what else is known about it.
     pub(crate) facts: Vec<String>,
-}
-
-#[derive(Clone, Copy, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Status {
-    New,
-    Ongoing,
-    #[serde(rename = "no longer seen")]
-    Gone,
+    /// The saved run that is easiest to debug.
+    pub(crate) finding: Option<PathBuf>,
+    /// The commands that repeat it, the first of them as `report.outcome`.
+    pub(crate) replays: Vec<String>,
+    /// The command with which to investigate it.
+    pub(crate) next: Option<String>,
 }
 
 impl<'a> Overview<'a> {
-    /// `folder` has the findings of `result`.
+    /// `findings` is the folder with the findings of `result`, if they are on this machine.
     pub(crate) fn new(
         result: &'a CampaignResult,
-        folder: &Path,
-        earlier: Option<&'a CampaignResult>,
+        stories: &'a [Story],
+        findings: Option<&Path>,
     ) -> Overview<'a> {
-        let story = |tally| {
-            let mut story = StoryOverview::new(tally, folder);
-            if let Some(earlier) = earlier {
-                story.compare(earlier.stories.iter().find(|it| is_same_story(&it.story, &story.tally.story)));
-            }
-            story
+        let story = |tally: &'a StoryTally| StoryOverview {
+            claim: stories.iter().find(|story| story.name() == tally.story).map(Story::claim),
+            ..StoryOverview::new(tally, findings)
         };
-        Overview { result, stories: result.stories.iter().map(story).collect() }
+        let stories = result.stories.iter().map(story).collect();
+        Overview { result, stories, took: None, warnings: result.notices().collect(), resume: None }
+    }
+
+    pub(crate) fn standing(&self) -> Standing {
+        Standing::of_campaign(self.result)
+    }
+
+    pub(crate) fn counts(&self) -> Counts {
+        Counts::of(&self.result.stories)
+    }
+
+    pub(crate) fn failures(&self) -> impl Iterator<Item = &FailureOverview<'a>> {
+        self.stories.iter().flat_map(|story| &story.failures)
+    }
+
+    /// Returns the reasons why the campaign cannot pass, whatever its runs have shown.
+    pub(crate) fn obstacles(&self) -> Vec<String> {
+        let result = self.result;
+        let mut lines = Vec::new();
+        if !result.missing.is_empty() {
+            let missing = Vec::from_iter(result.missing.iter().map(Shard::to_string));
+            lines.push(format!("shards are missing: {}", missing.join(", ")));
+        }
+        for (shard, done) in &result.unfinished {
+            let runs = match (Plan { shard: Some(*shard), ..result.plan.clone() }).total() {
+                Some(total) => format!("{done} of {}", counted(total, "run")),
+                None => counted(*done, "run"),
+            };
+            lines.push(match &result.incomplete {
+                Some(why) => format!("the campaign is incomplete after {runs}: {why}"),
+                None => format!("shard {shard} has not finished: {runs}"),
+            });
+        }
+        if result.is_nondeterministic {
+            lines.push("one seed gave two different runs, so failures may not replay".to_owned());
+        }
+        lines
+    }
+
+    /// Describes the seeds of each story: `0 to 9`, or `from 0` if some of them have not run here.
+    pub(crate) fn seeds(&self) -> String {
+        let CampaignResult { plan, stories, .. } = self.result;
+        let seeds = plan.seeds.filter(|seeds| stories.iter().all(|it| it.runs == *seeds));
+        match seeds.and_then(|seeds| plan.from.checked_add(seeds.checked_sub(1)?)) {
+            Some(last) => format!("{} to {last}", plan.from),
+            None => format!("from {}", plan.from),
+        }
     }
 }
 
 impl<'a> StoryOverview<'a> {
-    fn new(tally: &'a StoryTally, folder: &Path) -> StoryOverview<'a> {
+    pub(crate) fn new(tally: &'a StoryTally, findings: Option<&Path>) -> StoryOverview<'a> {
         let mut reports = Vec::from_iter(tally.failure_reports());
         reports.order_by_key(|it| (it.known.is_some(), Reverse(it.runs.map(|runs| runs.count))));
-        let tested = if tally.runs > 0 {
-            coverage_lines(tally) + &tested_lines(&tally.tested, tally.runs)
-        } else {
-            String::new()
-        };
+        let mut warnings = tally.warnings.clone();
+        warnings.extend(tally.untested_lines().into_iter().filter(|line| !tally.warnings.contains(line)));
+        if tally.ended_early > 0 && !tally.known.is_empty() {
+            warnings.push(format!(
+                "{} ended at a failure, before the last checks",
+                counted(tally.ended_early, "run")
+            ));
+        }
+        warnings.extend(tested::warnings(&tally.tested, tally.runs));
         StoryOverview {
+            name: &tally.story,
+            claim: None,
             tally,
-            verdict: match tally.verdict() {
-                _ if tally.is_untried() => "not run".to_owned(),
-                Verdict::Holds if !tally.known.is_empty() => "only known failures".to_owned(),
-                verdict => verdict.to_string(),
-            },
-            tested: tested.lines().map(|line| line.trim_start().to_owned()).collect(),
-            failures: reports.into_iter().map(|it| FailureOverview::new(it, tally, folder)).collect(),
+            failures: reports.into_iter().map(|it| FailureOverview::new(it, tally.runs, findings)).collect(),
             gone: Vec::new(),
+            warnings,
         }
     }
 
-    fn compare(&mut self, earlier: Option<&'a StoryTally>) {
-        let reports = Vec::from_iter(earlier.into_iter().flat_map(StoryTally::failure_reports));
-        let runs = earlier.map_or(0, |it| it.runs);
-        let recurs = |then: &FailureReport<'_>, now: &FailureOverview<'_>| {
-            then.failure.recurs_as(now.report.failure, Tolerance::OtherBuild)
-        };
-        for failure in &mut self.failures {
-            let (status, fact) = match reports.iter().find(|then| recurs(then, failure)) {
-                Some(then) => (Status::Ongoing, format!("ongoing: earlier in {}", rate(then, runs))),
-                None if runs == 0 => {
-                    (Status::New, "new: the earlier campaign did not run this story".to_owned())
-                }
-                None => (Status::New, format!("new: in none of the {runs} earlier runs")),
-            };
-            failure.status = Some(status);
-            failure.facts.push(fact);
+    pub(crate) fn standing(&self) -> Standing {
+        Standing::of_story(self.tally)
+    }
+
+    pub(crate) fn counts(&self) -> Counts {
+        Counts::of(std::slice::from_ref(self.tally))
+    }
+
+    /// Returns what the runs have tested, a line for each subject.
+    pub(crate) fn details(&self) -> Vec<String> {
+        if self.tally.runs == 0 {
+            return Vec::new();
         }
-        if self.tally.tested_runs() == 0 {
-            let untested =
-                |it: &FailureReport<'_>| format!("not tested again: {}", title(it.failure, it.outcome));
-            self.tested.extend(
-                reports
-                    .iter()
-                    .filter(|then| !self.failures.iter().any(|now| recurs(then, now)))
-                    .map(untested),
-            );
-            return;
-        }
-        for report in reports.into_iter().filter(|then| !self.failures.iter().any(|now| recurs(then, now))) {
-            let mut fact = format!("id {}, earlier in {}", report.failure.identity.id(), rate(&report, runs));
-            if let Some(group) = report.runs {
-                let tested = self.tally.tested_runs();
-                let chance = 100.0 * (1.0 - group.count as f64 / runs as f64).powf(tested as f64);
-                fact.push_str(&format!("; at that rate, the {tested} runs that tested something miss it with a chance of {chance:.0} %"));
-            }
-            let title = title(report.failure, report.outcome);
-            self.gone.push(FailureOverview { report, title, status: Some(Status::Gone), facts: vec![fact] });
-        }
+        [tested::detail_lines(&self.tally.tested), tested::campaign_lines(self.tally)].concat()
     }
 }
 
 impl<'a> FailureOverview<'a> {
-    fn new(report: FailureReport<'a>, tally: &StoryTally, folder: &Path) -> FailureOverview<'a> {
-        let mut facts = vec![format!("id {}", report.failure.identity.id())];
-        if let Some(runs) = report.runs {
-            facts[0].push_str(&format!(", {}", rate(&report, tally.runs)));
-            facts[0].extend(
-                runs.findings
-                    .first()
-                    .map(|best| format!(", best finding {}", folder.join(&best.file).display())),
-            );
-            let strategies =
-                Vec::from_iter(runs.strategies.iter().map(|(name, count)| format!("{name} ({count})")));
-            facts.extend((!strategies.is_empty()).then(|| format!("found by {}", strategies.join(", "))));
-        }
+    pub(super) fn new(report: FailureReport<'a>, runs: u64, findings: Option<&Path>) -> FailureOverview<'a> {
+        let mut facts = vec![format!("id {}, in {}", report.failure.identity.id(), rate(&report, runs))];
+        facts[0].extend(report.runs.map(|group| seed_list(&group.seeds, group.count)));
         facts.extend(acceptance(&report));
-        facts.extend(report.known_rate.map(|rate| threshold(rate, tally.runs)));
-        FailureOverview { title: title(report.failure, report.outcome), report, status: None, facts }
+        facts.extend(report.known_rate.map(|rate| threshold(rate, runs)));
+        // A full disk may have kept a finding from being saved.
+        let samples = report.runs.into_iter().flat_map(|group| &group.findings);
+        let finding = samples.filter_map(|it| Some(findings?.join(&it.file))).find(|path| path.is_file());
+        let best =
+            finding.as_ref().map_or_else(|| report.replay.clone(), |it| shell_word(&it.to_string_lossy()));
+        let next = match report.failure.verdict {
+            Verdict::Safety | Verdict::Liveness if report.runs.is_some() => format!("shrink {best}"),
+            _ => format!("replay {best} --logs"),
+        };
+        let kept = report.kept.iter().copied().filter(|kept| *kept != report.replay);
+        let replays = [report.replay.as_str()].into_iter().chain(kept);
+        FailureOverview {
+            title: title(report.failure, report.outcome),
+            change: None,
+            facts,
+            finding,
+            replays: replays.map(|run| command(&format!("replay {run}"))).collect(),
+            next: Some(command(&next)),
+            report,
+        }
+    }
+
+    pub(crate) fn is_known(&self) -> bool {
+        self.report.known.is_some()
+    }
+
+    /// Names the fault strategies of the runs that had the failure.
+    pub(super) fn strategies(&self) -> Option<String> {
+        let names = Vec::from_iter(
+            self.report.runs?.strategies.iter().map(|(name, count)| format!("{name} ({count})")),
+        );
+        (!names.is_empty()).then(|| format!("fault strategies: {}", names.join(", ")))
+    }
+
+    pub(super) fn finding_line(&self) -> Option<String> {
+        self.finding.as_ref().map(|path| format!("best finding {}", path.display()))
+    }
+
+    /// Returns the facts for a report that shows one run of the failure, with the settings of that run.
+    pub(crate) fn report_facts(&self) -> Vec<String> {
+        let run = self.report.outcome;
+        let settings = Vec::from_iter(run.settings.iter().map(|(name, value)| format!("{name} = {value}")));
+        let settings =
+            (!settings.is_empty()).then(|| format!("settings of this run: {}", settings.join(", ")));
+        self.facts.iter().cloned().chain(settings).chain(self.finding_line()).collect()
     }
 }
 
-fn rate(report: &FailureReport<'_>, runs: u64) -> String {
-    report.runs.map_or_else(|| "the corpus".to_owned(), |group| format!("{} of {runs} runs", group.count))
+pub(super) fn rate(report: &FailureReport<'_>, runs: u64) -> String {
+    report.runs.map_or_else(
+        || "the corpus".to_owned(),
+        |group| format!("{} of {}", group.count, counted(runs, "run")),
+    )
+}
+
+/// Lists the lowest of `count` seeds.
+fn seed_list(seeds: &[u64], count: u64) -> String {
+    let mut shown = Vec::new();
+    for seed in seeds {
+        shown.push(seed.to_string());
+        if shown.join(", ").len() > SEEDS_WIDTH {
+            shown.pop();
+            break;
+        }
+    }
+    let more = if (shown.len() as u64) < count { ", …" } else { "" };
+    format!(" ({} {}{more})", if count == 1 { "seed" } else { "seeds" }, shown.join(", "))
+}
+
+/// Says how many failures a known rate rejects in a campaign of `runs` runs.
+pub(super) fn threshold(rate: Rate, runs: u64) -> String {
+    match rate.rejected_from(runs) {
+        Some(count) => {
+            format!("with the rate {rate}, a campaign fails at {count} or more failures in {runs} runs")
+        }
+        None if rate.failed == rate.runs => format!("the rate {rate} accepts any number of failures"),
+        None => format!(
+            "the rate {rate} accepts any number of failures in {}; measure it with more seeds",
+            counted(runs, "run")
+        ),
+    }
+}
+
+/// Says what the file of known failures means for a failure that it lists.
+fn acceptance(failure: &FailureReport<'_>) -> Option<String> {
+    Some(match failure.rejection {
+        None => format!("known: {}", failure.known?),
+        Some(Rejection::AboveRate(rate)) => {
+            format!("listed as known, but clearly more frequent than {rate}: another bug may have the same symptom")
+        }
+        Some(Rejection::Regression) => {
+            "listed as known, but the corpus has it as a fixed bug; if it is open, take its finding out of the corpus".to_owned()
+        }
+    })
 }

@@ -3,24 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-use super::summary::{Share, acceptance, open_parts, shares};
-use super::{Overview, StoryOverview, headline, invocation::command, title};
+use super::summary::{Share, shares};
+use super::{FailureOverview, Overview, StoryOverview, headline};
 use crate::campaign::{CampaignResult, FailureReport, StoryTally};
+use crate::support::terminal::printable;
 
-/// Returns the text of a failure without colours.
-pub(super) fn plain_failure(report: &FailureReport<'_>) -> String {
-    let known = acceptance(report).map(|line| format!("\n{line}")).unwrap_or_default();
-    let (id, title) =
-        (report.failure.identity.id(), title(report.failure, &report.outcome.focused_on(report.failure)));
-    format!("{}\nid {id}: {title}{known}", example(report))
-}
-
-/// Returns the headline and the witness of one run with a failure, and the commands that replay it.
-fn example(FailureReport { failure, outcome, replay, frequency, kept, .. }: &FailureReport<'_>) -> String {
-    let witness = super::witness(&failure.violation).join("\n");
-    let replays = std::iter::once(replay.as_str()).chain(kept.iter().copied().filter(|kept| kept != replay));
-    let replay = Vec::from_iter(replays.map(|run| command(&format!("replay {run}")))).join("\nreplay: ");
-    format!("{} ({frequency})\n{witness}\nreplay: {replay}", headline(&outcome.focused_on(failure)))
+/// Returns one run with a failure, what is known about the failure, and the commands that replay it.
+pub(super) fn plain_failure(overview: &FailureOverview<'_>) -> String {
+    let FailureReport { failure, outcome, .. } = overview.report;
+    let mut lines = vec![headline(&outcome.focused_on(failure))];
+    lines.extend(super::witness(&failure.violation));
+    lines.push(format!("failure: {}", overview.title));
+    lines.extend(overview.report_facts());
+    lines.extend(overview.replays.iter().map(|command| format!("replay: {command}")));
+    lines.join("\n")
 }
 
 /// The number of annotations that GitHub shows for one step.
@@ -28,17 +24,21 @@ const MAX_ANNOTATIONS: usize = 10;
 
 /// Returns GitHub workflow commands, one line per failure or warning. GitHub shows them with the change. If there
 /// are more than it shows, the last one says how many were left out.
-pub(crate) fn annotations(result: &CampaignResult) -> Vec<String> {
-    let (mut lines, mut warnings) = (Vec::new(), Vec::new());
-    for tally in &result.stories {
-        for failure in tally.failure_reports().filter(|failure| failure.known.is_none()) {
-            let title = format!("{}, seed {}", tally.story, failure.outcome.seed);
-            lines.push(annotation("error", &title, &plain_failure(&failure)));
+pub(crate) fn annotations(overview: &Overview<'_>) -> Vec<String> {
+    let mut lines =
+        Vec::from_iter(overview.obstacles().iter().map(|it| annotation("warning", "Stormglass", it)));
+    let mut warnings = Vec::new();
+    for story in &overview.stories {
+        for failure in story.failures.iter().filter(|it| !it.is_known()) {
+            let title = match failure.report.runs {
+                Some(_) => format!("{}, seed {}", story.name, failure.report.outcome.seed),
+                None => format!("{}, corpus", story.name),
+            };
+            lines.push(annotation("error", &title, &plain_failure(failure)));
         }
-        warnings.extend(tally.warnings.iter().map(|warning| annotation("warning", &tally.story, warning)));
+        warnings.extend(story.warnings.iter().map(|warning| annotation("warning", story.name, warning)));
     }
-    warnings.extend(open_parts(result).iter().map(|part| annotation("warning", "merge", part)));
-    warnings.extend(result.notices().map(|line| annotation("warning", "known failures and corpus", &line)));
+    warnings.extend(overview.warnings.iter().map(|line| annotation("warning", "Stormglass", line)));
     lines.append(&mut warnings);
     if lines.len() > MAX_ANNOTATIONS {
         let more = lines.len() + 1 - MAX_ANNOTATIONS;
@@ -51,7 +51,7 @@ pub(crate) fn annotations(result: &CampaignResult) -> Vec<String> {
 
 /// Returns one workflow command, escaped as GitHub requires.
 fn annotation(kind: &str, title: &str, text: &str) -> String {
-    let escaped = |text: &str| text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
+    let escaped = |text: &str| printable(text).replace('%', "%25").replace('\n', "%0A");
     let title = escaped(title).replace(':', "%3A").replace(',', "%2C");
     format!("::{kind} title={title}::{}", escaped(text))
 }
@@ -62,22 +62,32 @@ const ROOM_FOR_NOTE: usize = 100;
 /// Returns a Markdown page of at most `limit` bytes: verdicts, failures with the commands that replay them,
 /// what was tested, and the number of times that each event occurred. It says how many sections were omitted.
 pub(crate) fn markdown(overview: &Overview<'_>, limit: usize) -> String {
-    let Overview { result, stories } = overview;
-    let block = |text: &str| format!("\n{fence}text\n{text}\n{fence}\n", fence = ticks(3, text));
+    let Overview { result, stories, .. } = overview;
+    let block = |text: &str| format!("\n{fence}text\n{}\n{fence}\n", printable(text), fence = ticks(3, text));
     let mut sections = vec![table(overview)];
-    for StoryOverview { tally, failures, gone, .. } in stories {
-        let examples = failures.iter().map(|it| (it, example(&it.report)));
-        for (failure, lead) in examples.chain(gone.iter().map(|it| (it, "no longer seen".to_owned()))) {
-            let (name, quote) = (&failure.title, ticks(1, &failure.title));
-            let space = if name.starts_with('`') || name.ends_with('`') { " " } else { "" };
-            let text = block(&format!("{lead}\n{}", failure.facts.join("\n")));
-            sections.push(format!("\n## {}: {quote}{space}{name}{space}{quote}\n{text}", tally.story));
-        }
-        sections.extend(tally.warnings.iter().map(|warning| format!("\n**{}**: {warning}\n", tally.story)));
+    sections.extend(overview.resume.iter().map(|command| format!("\nTo continue it:\n{}", block(command))));
+    for StoryOverview { name, failures, gone, warnings, .. } in stories {
+        let name = inline(name);
+        let section = |title: &str, text: String| {
+            let quote = ticks(1, title);
+            let space = if title.starts_with('`') || title.ends_with('`') { " " } else { "" };
+            format!("\n## {name}: {quote}{space}{title}{space}{quote}\n{}", block(&text))
+        };
+        sections.extend(failures.iter().map(|it| section(&it.title, plain_failure(it))));
+        sections.extend(
+            gone.iter().map(|it| section(&it.title, format!("no longer seen\n{}", it.facts.join("\n")))),
+        );
+        sections.extend(
+            warnings.iter().map(|warning| format!("\n**Warning** for {name}: {}\n", inline(warning))),
+        );
     }
-    sections.extend(result.notices().map(|line| block(&line)));
-    for story in stories.iter().filter(|it| !it.tested.is_empty()) {
-        sections.push(format!("\n## What {} tested\n{}", story.tally.story, block(&story.tested.join("\n"))));
+    sections.extend(overview.warnings.iter().map(|warning| format!("\n**Warning**: {}\n", inline(warning))));
+    for story in stories.iter().filter(|it| it.tally.runs > 0) {
+        sections.push(format!(
+            "\n## What {} tested\n{}",
+            inline(story.name),
+            block(&story.details().join("\n"))
+        ));
     }
     sections.extend([schedules(result), events(result), unreached(result)]);
     let (mut text, mut left_out) = (String::new(), 0);
@@ -98,21 +108,38 @@ pub(crate) fn markdown(overview: &Overview<'_>, limit: usize) -> String {
 }
 
 /// Returns the head of the page, with one line per story.
-fn table(Overview { result, stories }: &Overview<'_>) -> String {
-    let runs: u64 = result.stories.iter().map(|tally| tally.runs).sum();
-    let mut text = format!("# Stormglass: {}\n\n{runs} runs", result.verdict);
-    if let Some(shard) = result.plan.shard {
-        _ = write!(text, ", shard {shard} of the campaign");
-    }
+fn table(overview: &Overview<'_>) -> String {
+    let mut text =
+        format!("# Stormglass: {}\n\n{}. Seeds {}", overview.standing(), overview.totals(), overview.seeds());
+    text.extend(overview.result.plan.shard.map(|shard| format!(", shard {shard}")));
     text.push_str(".\n");
-    open_parts(result).iter().for_each(|part| _ = writeln!(text, "\n**{part}**"));
-    text.push_str("\n| story | runs | inconclusive | verdict | distinct failures |\n");
+    overview.obstacles().iter().for_each(|obstacle| _ = writeln!(text, "\n**{}**", inline(obstacle)));
+    text.push_str("\n| story | runs | failed | result | distinct failures |\n");
     text.push_str("| --- | ---: | ---: | --- | ---: |\n");
-    for StoryOverview { tally, verdict, failures, .. } in stories {
-        let StoryTally { story, runs, inconclusive, .. } = tally;
-        _ = writeln!(text, "| {story} | {runs} | {inconclusive} | {verdict} | {} |", failures.len());
+    for story in &overview.stories {
+        let super::Counts { runs, failed, .. } = story.counts();
+        let name = inline(story.name);
+        _ = writeln!(
+            text,
+            "| {name} | {runs} | {failed} | {} | {} |",
+            story.standing(),
+            story.failures.len()
+        );
     }
     text
+}
+
+/// Escapes a text for a paragraph, a heading or a table cell.
+fn inline(text: &str) -> String {
+    let mut escaped = String::new();
+    for c in printable(&text.replace('\n', " ")).chars() {
+        // An underscore inside a word opens no emphasis.
+        if "\\`*[]<>|&~$".contains(c) || c == '_' && !escaped.ends_with(char::is_alphanumeric) {
+            escaped.push('\\');
+        }
+        escaped.push(c);
+    }
+    escaped
 }
 
 /// Returns enough backticks to quote a text that may contain backticks itself.
@@ -127,10 +154,9 @@ fn schedules(result: &CampaignResult) -> String {
     if shares.len() < 2 {
         return String::new();
     }
-    let mut text =
-        "\n## Schedules\n\n| schedule | runs | failed | distinct failures | under no other schedule |\n\
+    let mut text = "\n## Schedules\n\n| schedule | runs | failed | distinct failures | found by no other |\n\
                     | --- | ---: | ---: | ---: | ---: |\n"
-            .to_owned();
+        .to_owned();
     for (schedule, Share { runs, failed, found, alone }) in shares {
         _ = writeln!(text, "| {schedule} | {runs} | {failed} | {found} | {alone} |");
     }
@@ -154,7 +180,7 @@ fn events(result: &CampaignResult) -> String {
             ..0.1 => format!("1 in {:.0}", 1.0 / rate),
             _ => format!("{rate:.1}"),
         };
-        _ = writeln!(text, "| {} | {} | {times} | {rate} |", tally.story, event.replace('|', "\\|"));
+        _ = writeln!(text, "| {} | {} | {times} | {rate} |", inline(&tally.story), inline(event));
     }
     text
 }
@@ -171,7 +197,8 @@ fn unreached(result: &CampaignResult) -> String {
     let lines = result.stories.iter().filter(|tally| !tally.is_untried()).filter_map(|tally| {
         let elsewhere = seen[&system(tally)].iter().filter(|event| !tally.seen.contains_key(**event));
         let missing: Vec<&str> = elsewhere.copied().collect();
-        (!missing.is_empty()).then(|| format!("- {}: {}\n", tally.story, missing.join("; ")))
+        (!missing.is_empty())
+            .then(|| format!("- {}: {}\n", inline(&tally.story), inline(&missing.join("; "))))
     });
     let lines: String = lines.collect();
     let mut text = String::new();
@@ -181,7 +208,7 @@ fn unreached(result: &CampaignResult) -> String {
     }
     if !result.unreached.is_empty() {
         text.push_str("\nNo run reached:\n\n");
-        result.unreached.iter().for_each(|place| _ = writeln!(text, "- {place}"));
+        result.unreached.iter().for_each(|place| _ = writeln!(text, "- {}", inline(place)));
     }
     text
 }
@@ -189,12 +216,25 @@ fn unreached(result: &CampaignResult) -> String {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::campaign::{Plan, Schedules};
+    use crate::campaign::Plan;
     use crate::outcome::{RunResult, Verdict, Violation};
     use crate::story::Story;
 
     fn markdown(result: &CampaignResult, limit: usize) -> String {
-        super::markdown(&Overview::new(result, "".as_ref(), None), limit)
+        super::markdown(&Overview::new(result, &[], None), limit)
+    }
+
+    fn annotations(result: &CampaignResult) -> Vec<String> {
+        super::annotations(&Overview::new(result, &[], None))
+    }
+
+    #[test]
+    fn names_stay_text() {
+        let mut result = result();
+        let name = "<b>[a_b](c)\n\u{1b}";
+        result.stories[0].warnings.push(name.to_owned());
+        result.stories[0].seen.insert(name.to_owned(), 1);
+        assert_eq!(markdown(&result, usize::MAX).matches(r"\<b\>\[a_b\](c) \\u{1b}").count(), 2);
     }
 
     pub(in crate::report) fn result() -> CampaignResult {
@@ -203,20 +243,7 @@ pub(super) mod tests {
         let violation = Violation::new("always", "x < 1 & stays", "50% went:\nx, then <y>");
         tally.count(&RunResult::lost("kv/x", 417, None, Verdict::Safety, violation));
         let held = StoryTally::new(&Story::new("kvonce/y", "c", |_| async {}));
-        let plan = Plan {
-            strategy: Default::default(),
-            stormglass: "0".into(),
-            programs: None,
-            variables: None,
-            cpu_budget_ms: None,
-            stories: Vec::new(),
-            from: 0,
-            seeds: Some(1),
-            time_ms: None,
-            shard: None,
-            bug: None,
-            schedule: Schedules::One(Default::default()),
-        };
+        let plan = Plan::of_seeds(Vec::new(), 0, 1);
         let unreached = vec!["a line (mine::server)".to_owned()];
         CampaignResult { unreached, ..CampaignResult::new(plan, vec![tally, held], 0) }
     }

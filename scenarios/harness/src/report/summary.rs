@@ -1,155 +1,177 @@
-//! The table at the end of a campaign, with one line per story.
+//! The overview of a campaign as text for the terminal.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use owo_colors::OwoColorize;
 use stormglass_sim::Schedule;
 
-use super::tested::tested_lines;
-use super::{FailureOverview, Overview, StoryOverview, titles};
-use crate::campaign::{CampaignResult, FailureReport, Plan, Rate, Rejection, Shard, StoryTally};
-use crate::outcome::{Tested, Verdict};
+use super::overview::threshold;
+use super::standing::Standing;
+use super::{FailureOverview, Overview, StoryOverview};
+use crate::campaign::{Plan, Rate, StoryTally};
 use crate::support::terminal::printable;
-use crate::support::units::{pace, span};
+use crate::support::units::{counted, real_time};
+use crate::support::wrap::{WIDTH, wrapped};
 
-/// The most stories of which each gets its own lines about what it has tested.
+/// The most stories of which each says by default what it has checked.
 const MAX_DETAILED: usize = 5;
 
-/// Formats a campaign's summary table: stories, runs, distinct failures and warnings.
-pub(crate) fn summary(Overview { result, stories }: &Overview<'_>, took: Option<Duration>) -> String {
-    let tallies = &result.stories[..];
-    let width = tallies.iter().map(|tally| tally.story.len()).max().unwrap_or(0);
-    let mut text = String::new();
-    let is_detailed = tallies.len() <= MAX_DETAILED;
-    for StoryOverview { tally, verdict: shown, tested, failures, gone } in stories {
-        let shown = match tally.verdict() {
-            _ if tally.is_untried() => shown.yellow().to_string(),
-            Verdict::Holds => shown.green().to_string(),
-            Verdict::Undecided => shown.yellow().to_string(),
-            _ => shown.red().to_string(),
-        };
-        let runs = runs_column(tally.runs);
-        text.push_str(&format!("{:width$}  {runs}  {shown}{}\n", tally.story, extras(tally)));
-        text.extend(tested.iter().filter(|_| is_detailed).map(|line| format!("  {line}\n")));
-        for (replay, outcome) in &tally.corpus_failures {
-            text.push_str(&format!("  still fails: {}  ({})\n", titles(outcome), printable(replay)));
+/// What a summary shows beyond verdicts, failures and warnings.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Detail {
+    /// Faults, operations, exits, schedules and fault strategies.
+    pub(crate) is_verbose: bool,
+    /// The lines with which a file of known failures would accept the new failures.
+    pub(crate) suggests_known: bool,
+}
+
+/// Returns the first line of a campaign, which says what will run. `plural` is the word for its stories.
+pub(crate) fn opening(plan: &Plan, plural: &str) -> String {
+    let millis = |time| real_time(std::time::Duration::from_millis(time));
+    let mut text = match &plan.stories[..] {
+        [story] => format!("running {story}: "),
+        stories => format!("running {} {plural}, each with ", stories.len()),
+    };
+    text += &plan.seeds.map_or_else(|| "seeds".to_owned(), |seeds| counted(seeds, "seed"));
+    text += &format!(" from {}", plan.from);
+    text.extend(plan.time_ms.map(|time| format!(", for up to {}", millis(time))));
+    text.extend(plan.cpu_budget_ms.map(|time| format!(", for up to {} of CPU time", millis(time))));
+    text.extend(plan.bug.as_ref().map(|bug| format!(", bug {bug}")));
+    text.extend(plan.shard.map(|shard| format!(", shard {shard}")));
+    printable(&text)
+}
+
+impl Overview<'_> {
+    /// Returns the stories with their failures, and all warnings.
+    pub(crate) fn summary(&self, detail: Detail) -> String {
+        let names_checks = self.stories.len() <= MAX_DETAILED;
+        let mut text = String::from_iter(self.stories.iter().map(|it| it.summary(detail, names_checks)));
+        if detail.is_verbose {
+            text += &schedules(&self.result.stories);
         }
-        text.extend(failures.iter().map(|it| heading(it) + &fact_lines(it)));
-        text.extend(gone.iter().map(|it| format!("  no longer seen: {}\n{}", it.title, fact_lines(it))));
-        for warning in &tally.warnings {
-            text.push_str(&format!("  {warning}\n"));
+        if detail.suggests_known {
+            text += &self.known_lines();
+        }
+        text.extend(
+            self.result.unreached.iter().map(|place| warning(&format!("no run reached: {place}"), 0)),
+        );
+        text.extend(self.warnings.iter().chain(&self.obstacles()).map(|it| warning(it, 0)));
+        text
+    }
+
+    /// Returns the commands to run next, and the line with the result.
+    pub(crate) fn ending(&self) -> String {
+        let unexpected = self.failures().filter(|it| !it.is_known());
+        let next = unexpected
+            .min_by_key(|it| !it.report.failure.verdict.is_failure())
+            .and_then(|it| it.next.as_ref());
+        let mut text = String::from_iter(next.map(|next| format!("next: {}\n", printable(next).cyan())));
+        text.extend(self.resume.as_ref().map(|resume| format!("resume: {}\n", resume.cyan())));
+        let took = self.took.map(|took| format!("; took {}", real_time(took))).unwrap_or_default();
+        text + &verdict_line("result", self.standing(), &(self.totals() + &took))
+    }
+
+    /// Returns the numbers of passed and failed runs, and of distinct failures.
+    pub(crate) fn totals(&self) -> String {
+        match self.failures().filter(|it| it.report.failure.verdict.is_failure()).count() {
+            0 => self.counts().to_string(),
+            distinct => format!("{}; {}", self.counts(), counted(distinct as u64, "distinct failure")),
         }
     }
-    if !is_detailed {
-        let mut all = Tested::default();
-        tallies.iter().for_each(|tally| all.add(&tally.tested));
-        text.push_str(&format!(
-            "all stories\n{}",
-            tested_lines(&all, tallies.iter().map(|it| it.runs).sum())
-        ));
-    }
-    text.push_str(&schedules(tallies));
-    text.push_str(&known_lines(result));
-    for place in &result.unreached {
-        text.push_str(&format!("no run reached: {place}\n"));
-    }
-    text.extend(result.notices().map(|line| printable(&line) + "\n"));
-    open_parts(result).iter().for_each(|part| text.push_str(&format!("{part}\n")));
-    let runs: u64 = tallies.iter().map(|tally| tally.runs).sum();
-    if tallies.iter().all(StoryTally::is_untried) {
-        text.push_str("no runs\n");
-        return text;
-    }
-    let pace = took.map_or_else(String::new, |took| {
-        let rate = runs as f64 / took.as_secs_f64().max(1e-9);
-        format!(" in {}, {}", span(took), pace(rate))
-    });
-    text.push_str(&format!("{runs} runs{pace}; {}\n", standing(tallies, took)));
-    text
-}
 
-fn heading(FailureOverview { report, title, .. }: &FailureOverview<'_>) -> String {
-    let Some(runs) = report.runs else { return format!("  in the corpus: {title}\n") };
-    let seeds = Vec::from_iter(runs.seeds.iter().take(5).map(u64::to_string)).join(", ");
-    let more = if runs.count > 5 { ", …" } else { "" };
-    format!("  {} × {title}  (seeds {seeds}{more})\n", runs.count)
-}
-
-fn fact_lines(failure: &FailureOverview<'_>) -> String {
-    failure.facts.iter().map(|fact| format!("      {}\n", printable(fact))).collect()
-}
-
-/// Says how many failures a known rate rejects in a campaign of `runs` runs.
-pub(super) fn threshold(rate: Rate, runs: u64) -> String {
-    match rate.rejected_from(runs) {
-        Some(count) => format!("the rate {rate} rejects {count} or more failures in {runs} runs"),
-        None if rate.failed == rate.runs => format!("the rate {rate} never rejects"),
-        None => format!("the rate {rate} never rejects in {runs} runs: measure it with more seeds"),
-    }
-}
-
-/// Says what the file of known failures means for a failure that it lists.
-pub(crate) fn acceptance(failure: &FailureReport<'_>) -> Option<String> {
-    Some(match failure.rejection {
-        None => format!("known: {}", failure.known?),
-        Some(Rejection::AboveRate(rate)) => format!("listed as known, but clearly more frequent than {rate}: another bug may have the same symptom"),
-        Some(Rejection::Regression) => "listed as known, but the corpus has it as a fixed bug; if it is open, take its finding out of the corpus".to_owned(),
-    })
-}
-
-/// Returns the lines with which a file of known failures would accept the new failures.
-fn known_lines(result: &CampaignResult) -> String {
-    let mut lines = String::new();
-    for tally in result.stories.iter().filter(|_| result.plan.bug.is_none()) {
-        for report in tally.failure_reports().filter(|it| it.known.is_none() && it.rejection.is_none()) {
-            if let Some((runs, id)) = report.runs.zip(report.failure.listable_ids().next()) {
-                let rate = Rate { failed: runs.count, runs: tally.runs };
-                lines.push_str(&format!("  {id} {rate} {}: REASON\n", printable(&tally.story)));
-                // The next campaign runs all its seeds, even if this one has stopped at the failure.
-                let planned = result.plan.seeds.unwrap_or(tally.runs).min(u32::MAX.into());
-                lines.push_str(&format!("  # {}\n", threshold(rate, planned)));
+    fn known_lines(&self) -> String {
+        let plan = &self.result.plan;
+        let mut lines = String::new();
+        for tally in self.result.stories.iter().filter(|_| plan.bug.is_none()) {
+            for report in tally.failure_reports().filter(|it| it.known.is_none() && it.rejection.is_none()) {
+                if let Some((runs, id)) = report.runs.zip(report.failure.listable_ids().next()) {
+                    let rate = Rate { failed: runs.count, runs: tally.runs };
+                    lines += &format!("  {id} {rate} {}: REASON\n", printable(&tally.story));
+                    // The next campaign runs all its seeds, even if this one has stopped at the failure.
+                    let planned = plan.seeds.unwrap_or(tally.runs).min(u32::MAX.into());
+                    lines += &format!("  # {}\n", threshold(rate, planned));
+                }
             }
         }
-    }
-    if lines.is_empty() {
-        lines
-    } else {
-        format!("to accept an open bug, add its line to the file of --known:\n{lines}")
+        if lines.is_empty() {
+            lines
+        } else {
+            format!("To accept an open bug, add its line to the --known file:\n{lines}")
+        }
     }
 }
 
-/// Returns one line that lists a campaign's missing shards, and one line for each unfinished shard.
-pub(crate) fn open_parts(result: &CampaignResult) -> Vec<String> {
-    let mut lines = Vec::new();
-    if !result.missing.is_empty() {
-        let missing: Vec<String> = result.missing.iter().map(Shard::to_string).collect();
-        lines.push(format!("shards are missing: {}", missing.join(", ")));
+impl StoryOverview<'_> {
+    fn summary(&self, detail: Detail, names_checks: bool) -> String {
+        let mut text = verdict_line(self.name, self.standing(), &self.activity());
+        if detail.is_verbose {
+            text.extend(self.claim.map(|claim| line(&format!("claim: {claim}"), 2)));
+            text.extend(self.details().iter().map(|it| line(it, 2)));
+        } else if names_checks {
+            text.extend(self.checked().map(|it| format!("  {}\n", printable(&it))));
+        }
+        for failure in &self.failures {
+            let label =
+                failure.report.runs.map_or_else(|| "still fails:".to_owned(), |it| format!("{} ×", it.count));
+            text += &failure.summary(&label, detail);
+            text.extend(
+                failure.report.kept.iter().map(|run| format!("    in the corpus: {}\n", printable(run))),
+            );
+        }
+        text.extend(self.gone.iter().map(|it| it.summary("no longer seen:", detail)));
+        text.extend(self.warnings.iter().map(|it| warning(it, 2)));
+        text
     }
-    lines.extend(result.unfinished.iter().map(|(shard, done)| {
-        let total = Plan { shard: Some(*shard), ..result.plan.clone() }.total();
-        let of = total.map_or_else(String::new, |total| format!(" of {total}"));
-        format!("shard {shard} has not finished: {done}{of} runs")
-    }));
-    lines
+
+    /// Counts the runs, and their faults and operations.
+    fn activity(&self) -> String {
+        let tested = &self.tally.tested;
+        let faults = tested.faults.values().sum();
+        let answered = tested.before_storm.ok + tested.during_storm.ok + tested.after_storm.ok;
+        let mut parts = vec![counted(self.tally.runs, "run")];
+        parts.extend((faults > 0).then(|| counted(faults, "fault")));
+        parts.extend((answered > 0).then(|| counted(answered, "completed operation")));
+        parts.join(", ")
+    }
+
+    /// Names as many of the checks that ran as fit on a line, or else quotes the story's claim.
+    fn checked(&self) -> Option<String> {
+        let checks = Vec::from_iter(self.tally.tested.checks.keys().map(String::as_str));
+        if checks.is_empty() {
+            let claim = self.claim.filter(|_| self.tally.fully_checked_runs() > 0)?;
+            return Some(format!("checked: \"{claim}\""));
+        }
+        let first = |shown: usize| match checks.len() - shown {
+            0 => format!("checked: {}", checks.join("; ")),
+            more => format!("checked: {}; and {more} more", checks[..shown].join("; ")),
+        };
+        let fitting = (2..=checks.len()).rev().map(first).find(|line| line.chars().count() + 2 <= WIDTH);
+        fitting.or_else(|| Some(first(1)))
+    }
 }
 
-/// Describes the progress of a campaign: virtual time, also per second of real time, and failures.
-pub(crate) fn standing(tallies: &[StoryTally], took: Option<Duration>) -> String {
-    let simulated = Duration::from_nanos(
-        tallies.iter().fold(0, |sum: u64, tally| sum.saturating_add(tally.simulated_ns)),
-    );
-    let distinct: usize = tallies.iter().map(|tally| tally.failure_reports().count()).sum();
-    let failures = if distinct == 1 { "failure" } else { "failures" };
-    let pace = took.map_or_else(String::new, |took| {
-        let rate = simulated.as_secs_f64() / took.as_secs_f64().max(1e-9);
-        format!(" ({rate:.*} s a second)", if rate < 10.0 { 2 } else { 0 })
-    });
-    format!("{} simulated{pace}; {distinct} distinct {failures}", span(simulated))
+impl FailureOverview<'_> {
+    fn summary(&self, label: &str, detail: Detail) -> String {
+        let mut text = line(&format!("{label} {}", self.title), 2);
+        let strategies = self.strategies().filter(|_| detail.is_verbose);
+        text.extend(self.facts.iter().chain(&strategies).map(|fact| line(fact, 4)));
+        text.extend(self.finding_line().map(|it| format!("    {}\n", printable(&it))));
+        text
+    }
 }
 
-fn runs_column(runs: u64) -> String {
-    format!("{runs:>7} {}", if runs == 1 { "run " } else { "runs" })
+fn line(text: &str, indent: usize) -> String {
+    wrapped(&printable(text), indent) + "\n"
+}
+
+fn warning(text: &str, indent: usize) -> String {
+    line(&format!("warning: {text}"), indent).replacen("warning", &"warning".yellow().to_string(), 1)
+}
+
+fn verdict_line(subject: &str, standing: Standing, counts: &str) -> String {
+    let subject = printable(subject);
+    let fits = format!("{subject}: {standing}. {counts}").chars().count() <= WIDTH;
+    format!("{}: {}.{}{counts}\n", subject.bold(), standing.coloured(), if fits { " " } else { "\n    " })
 }
 
 /// Returns one line per schedule with its runs and failures, if there are several schedules.
@@ -158,13 +180,11 @@ fn schedules(tallies: &[StoryTally]) -> String {
     if shares.len() < 2 {
         return String::new();
     }
-    let mut text = String::new();
-    for (schedule, Share { runs, found, alone, .. }) in &shares {
-        let alone =
-            if *alone > 0 { format!(", {alone} of them under no other schedule") } else { String::new() };
-        let failures = if *found == 1 { "failure" } else { "failures" };
-        let runs = runs_column(*runs);
-        text.push_str(&format!("  under {schedule:8} {runs}  {found} distinct {failures}{alone}\n"));
+    let mut text = "schedules of all runs:\n".to_owned();
+    for (schedule, Share { runs, found, alone, .. }) in shares {
+        text += &format!("  {schedule}: {}, {}", counted(runs, "run"), counted(found, "distinct failure"));
+        text.extend((alone > 0).then(|| format!(" ({alone} found by no other schedule)")));
+        text.push('\n');
     }
     text
 }
@@ -198,20 +218,4 @@ pub(super) fn shares(tallies: &[StoryTally]) -> BTreeMap<Schedule, Share> {
         }
     }
     shares
-}
-
-fn extras(tally: &StoryTally) -> String {
-    let mut extras = String::new();
-    if tally.inconclusive > 0 {
-        extras.push_str(&format!("  {} inconclusive", tally.inconclusive));
-    }
-    if let untested @ 1.. = tally.tested.untested_runs() {
-        extras.push_str(&format!("  {untested} tested nothing"));
-    }
-    // A run that is undecided may not have recovered at all.
-    if tally.slowest_convergence_ns > 0 && tally.undecided == 0 {
-        let slowest = span(Duration::from_nanos(tally.slowest_convergence_ns));
-        extras.push_str(&format!("  final checks within {slowest}"));
-    }
-    extras
 }

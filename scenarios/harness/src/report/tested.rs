@@ -2,13 +2,14 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use stormglass_checker::Sort;
 
 use crate::campaign::StoryTally;
 use crate::outcome::{ActionCounts, Operations, Tested};
 use crate::support::terminal::printable;
-use crate::support::units::counted;
+use crate::support::units::{counted, span};
 use crate::support::wrap::wrapped;
 
 /// The maximum number of checks, of exits and of notes that are printed.
@@ -110,7 +111,7 @@ fn listed(counts: &BTreeMap<String, u64>, suffix: &dyn Fn(u64) -> String) -> std
 }
 
 /// Returns the notes that the runs have recorded.
-pub(super) fn notes(tested: &Tested, runs: u64) -> Vec<String> {
+pub(crate) fn notes(tested: &Tested, runs: u64) -> Vec<String> {
     // A note about one run must not read as one about the campaign.
     let share = |count: u64| if runs > 1 { format!(" (in {count} of {runs} runs)") } else { String::new() };
     listed(&tested.notes, &share).collect()
@@ -127,24 +128,17 @@ fn warning_lines(tested: &Tested, runs: u64) -> impl Iterator<Item = String> {
     warnings(tested, runs).into_iter().map(|text| format!("warning: {text}"))
 }
 
-/// Returns the indented lines that say how many runs of a campaign tested something, and why the
-/// others did not.
-pub(super) fn coverage_lines(tally: &StoryTally) -> String {
-    let (runs, tested) = (tally.runs, &tally.tested);
-    let starts = match tested.shared_starts.len() {
-        0 => String::new(),
-        1 => ", all from one boot snapshot".to_owned(),
-        Tested::MAX_STARTS => format!(", from at least {} boot snapshots", Tested::MAX_STARTS),
-        count => format!(", from {count} boot snapshots"),
-    };
-    let mut lines = format!("  {} of {runs} runs tested something{starts}\n", tally.tested_runs());
-    // Omit the reasons if most runs tested nothing, because the campaign's warnings already list
-    // them.
-    for (why, count) in tally.untested().iter().filter(|_| !tally.is_mostly_untested()) {
-        lines.push_str(&format!("  {count} did not: {}\n", printable(why)));
+/// Returns the lines about virtual time and boot snapshots.
+pub(super) fn campaign_lines(tally: &StoryTally) -> Vec<String> {
+    let time = |nanos| span(Duration::from_nanos(nanos));
+    let mut lines = vec![format!("simulated time: {}", time(tally.simulated_ns))];
+    // A run that is undecided may not have recovered at all.
+    if tally.slowest_convergence_ns > 0 && tally.undecided == 0 {
+        lines.push(format!("slowest recovery after the faults: {}", time(tally.slowest_convergence_ns)));
     }
-    if tally.ended_early > 0 && !tally.known.is_empty() {
-        lines.push_str(&format!("  {} ended at a failure, before their last checks\n", tally.ended_early));
+    if let starts @ 1.. = tally.tested.shared_starts.len() {
+        let bound = if starts == Tested::MAX_STARTS { "at least " } else { "" };
+        lines.push(format!("the runs started from {bound}{}", counted(starts as u64, "boot snapshot")));
     }
     lines
 }

@@ -1,6 +1,6 @@
 //! Errors of the commands.
 
-use std::io;
+use std::{fmt, io};
 
 /// The exit code of a command, or why it could not be carried out.
 pub type CommandResult = Result<u8, CommandError>;
@@ -27,6 +27,17 @@ impl CommandError {
     /// An error in the arguments or the input.
     pub fn usage(text: impl Into<String>) -> CommandError {
         CommandError::Usage(text.into())
+    }
+}
+
+impl fmt::Display for CommandError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            CommandError::Usage(text) | CommandError::NoStory { text, .. } | CommandError::Internal(text) => {
+                text
+            }
+            CommandError::StdoutClosed => "the standard output was closed",
+        })
     }
 }
 

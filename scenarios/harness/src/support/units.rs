@@ -50,9 +50,19 @@ pub fn bytes(text: &str) -> Result<u64, String> {
 /// Describes a number of runs a second.
 pub(crate) fn pace(rate: f64) -> String {
     match rate {
-        10.0.. | ..=0.0 => format!("{rate:.0} a second"),
-        1.0.. => format!("{rate:.1} a second"),
-        _ => format!("one in {:.1} s", 1.0 / rate),
+        10.0.. | ..=0.0 => format!("{rate:.0} runs/s"),
+        1.0.. => format!("{rate:.1} runs/s"),
+        _ => format!("{:.1} s/run", 1.0 / rate),
+    }
+}
+
+/// Formats a time for which someone waits, in seconds, minutes, hours or days.
+pub(crate) fn real_time(time: Duration) -> String {
+    match time.as_secs_f64() {
+        ..120.0 => span(time),
+        seconds @ ..7200.0 => format!("{:.0} min", seconds / 60.0),
+        seconds @ ..172_800.0 => format!("{:.1} h", seconds / 3600.0),
+        seconds => format!("{:.0} days", seconds / 86_400.0),
     }
 }
 

@@ -2,20 +2,17 @@
 //! warnings, which `cargo test` shows even if the test passes.
 
 use std::cell::RefCell;
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::io::Write;
+use std::time::Duration;
 
-use stormglass_checker::Sort;
+use anstream::adapter::strip_str;
 
-use crate::campaign::{Known, StoryTally};
+use crate::campaign::{CampaignResult, Known, Plan, StoryTally};
 use crate::outcome::{RunResult, Verdict};
-use crate::report::title;
+use crate::report::{Detail, Overview, notes};
+use crate::story::Story;
 use crate::support::terminal::printable;
-
-/// The maximum number of warnings shown per test. Without a limit, a message that contains varying
-/// values would be printed for every run.
-const MAX_WARNINGS: usize = 5;
 
 /// The prefix of each warning.
 pub(super) const PREFIX: &str = "stormglass: warning: ";
@@ -38,41 +35,45 @@ pub(super) fn fails_test(outcome: &RunResult) -> bool {
     }
 }
 
-/// Prints the warnings of a test in which no run failed. Returns the reason why the test is
-/// undecided, or `None` if it passes.
-pub(super) fn why_undecided(mut tally: StoryTally) -> Option<String> {
-    show_warnings(&tally);
-    tally.add_warnings(false);
-    tally.warn_of_missed_assertions();
-    (!tally.warnings.is_empty()).then(|| tally.warnings.join("; "))
-}
-
-/// Prints the notes that the runs recorded as warnings, the most frequent first.
-pub(super) fn show_warnings(tally: &StoryTally) {
-    let mut notes = Vec::from_iter(&tally.tested.notes);
-    notes.order_by_key(|(_, runs)| Reverse(**runs));
+/// Returns the result of a test's runs, and prints its warnings.
+pub(super) fn conclude(tally: StoryTally, known: &Known) -> CampaignResult {
+    let mut result = CampaignResult::new(Plan::default(), vec![tally], 0).accepting(known);
+    if result.verdict.is_failure() {
+        // The test has stopped at its first failure, so it says nothing of what it has not seen.
+        result.unseen_known.clear();
+        result.stories[0].warnings.clear();
+    }
+    let overview = Overview::new(&result, &[], None);
+    let tally = &result.stories[0];
+    let known = overview
+        .failures()
+        .filter(|it| it.is_known())
+        .map(|it| format!("known failure: {}; {}", it.title, it.facts[0]));
     let thread = std::thread::current();
-    let test = thread.name().unwrap_or("a test");
-    for (note, runs) in notes {
-        show_line(&format!("{PREFIX}{test}, in {runs} of {} runs: {}", tally.runs, printable(note)));
+    for warning in notes(&tally.tested, tally.runs).into_iter().chain(known) {
+        show_line(&format!("{PREFIX}{}: {}", thread.name().unwrap_or("a test"), printable(&warning)));
     }
+    overview.warnings.iter().for_each(|warning| show_line(&format!("{PREFIX}{}", printable(warning))));
+    result
 }
 
-/// Prints how often each known failure has occurred, or that it has not.
-pub(super) fn show_known(tally: &StoryTally, known: &Known) {
-    for report in tally.failure_reports().filter(|it| it.known.is_some()) {
-        let (id, count) = (report.failure.identity.id(), report.runs.map_or(0, |it| it.count));
-        let title = printable(&title(report.failure, report.outcome));
-        show_line(&format!(
-            "{PREFIX}{}, in {count} of {} runs: the known failure {id}: {title}",
-            tally.story, tally.runs
-        ));
-    }
-    known.unseen(tally).iter().for_each(|note| show_line(&format!("{PREFIX}{note}")));
+/// Returns why a test in which no run failed is undecided, or `None` if it passes.
+pub(super) fn why_undecided(result: &CampaignResult) -> Option<String> {
+    let warnings = &result.stories[0].warnings;
+    (!warnings.is_empty()).then(|| warnings.join("; "))
+}
+
+/// Prints the summary of a campaign, which the test runner shows on failure and on request.
+pub(super) fn print_summary(result: &CampaignResult, story: &Story, took: Duration) {
+    let mut overview = Overview::new(result, std::slice::from_ref(story), None);
+    overview.took = Some(took);
+    // A test shrinks its failure itself.
+    overview.stories[0].failures.iter_mut().for_each(|failure| failure.next = None);
+    print!("{}", strip_str(&(overview.summary(Detail::default()) + &overview.ending())));
 }
 
 pub(super) fn show_line(line: &str) {
-    if SHOWN.with_borrow_mut(|shown| shown.len() < MAX_WARNINGS && shown.insert(line.to_owned())) {
+    if SHOWN.with_borrow_mut(|shown| shown.insert(line.to_owned())) {
         // Write directly, because the test runner captures `eprintln!`. A closed stream must not fail the
         // test.
         _ = std::io::stderr().write_all(format!("{line}\n").as_bytes());

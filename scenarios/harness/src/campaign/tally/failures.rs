@@ -18,7 +18,7 @@ pub(super) const SEEDS_PER_FAILURE: usize = 20;
 pub(super) const MAX_FAILURES: usize = 1000;
 
 /// The number of findings that are saved for one failure, those with the lowest seeds.
-pub(crate) const FILES_PER_FAILURE: usize = 3;
+const FILES_PER_FAILURE: usize = 3;
 
 /// One distinct failure, with statistics about all runs that failed with the same identity.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -69,8 +69,6 @@ pub(crate) struct FailureReport<'a> {
     pub(crate) replay: String,
     /// The `replay` arguments of each finding in the corpus that has this failure.
     pub(crate) kept: Vec<&'a str>,
-    /// A phrase that says how often the failure occurred.
-    pub(crate) frequency: String,
     /// The statistics of the campaign's runs with this failure, or `None` if only findings from the
     /// corpus had it.
     pub(crate) runs: Option<&'a Group>,
@@ -185,10 +183,6 @@ impl StoryTally {
             outcome,
             replay: outcome.reference(),
             kept: Vec::new(),
-            frequency: match runs {
-                Some(runs) => format!("{} of the story's runs", runs.count),
-                None => "a finding of the corpus that still fails".into(),
-            },
             runs,
             known: listed.filter(|_| rejection.is_none()),
             known_rate: self.known_rates.get(&key).copied(),

@@ -9,7 +9,7 @@ use stormglass_checker::CollectByInsert;
 use stormglass_sim::Schedule;
 
 use self::failures::{Counted, Group, MAX_FAILURES};
-pub(crate) use self::failures::{FILES_PER_FAILURE, FailureReport, Rejection};
+pub(crate) use self::failures::{FailureReport, Rejection};
 use super::Rate;
 use super::schedules::read_counts;
 use crate::outcome::{
@@ -77,6 +77,9 @@ pub(crate) struct StoryTally {
     /// The number of runs that a failure ended before their last checks.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) ended_early: u64,
+    /// The number of failed runs that have nevertheless reached all their checks.
+    #[serde(default, skip_serializing_if = "is_default")]
+    failed_with_all_checks: u64,
     /// The number of runs that tested nothing only because no message met their partitions, or because no
     /// read followed their faults.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -126,6 +129,7 @@ impl StoryTally {
             known_rates: BTreeMap::new(),
             regressions: BTreeSet::new(),
             ended_early: 0,
+            failed_with_all_checks: 0,
             skipped_checks: BTreeSet::new(),
             unblocked: 0,
             nothing_else: BTreeMap::new(),
@@ -148,6 +152,7 @@ impl StoryTally {
             (&mut self.broken, other.broken),
             (&mut self.uncounted_failures, other.uncounted_failures),
             (&mut self.ended_early, other.ended_early),
+            (&mut self.failed_with_all_checks, other.failed_with_all_checks),
             (&mut self.unblocked, other.unblocked),
             (&mut self.events, other.events),
         ] {
@@ -211,6 +216,7 @@ impl StoryTally {
         } += 1;
         if outcome.failures.iter().any(|it| it.is_of_system()) {
             self.count_gaps_of_failed_run(&outcome.gaps);
+            self.failed_with_all_checks += u64::from(outcome.gaps.is_empty() && outcome.digest.is_some());
         }
         self.count_failures(outcome)
     }
@@ -262,6 +268,22 @@ impl StoryTally {
         )
     }
 
+    /// Returns the number of runs that tested something and reached all their checks.
+    pub(crate) fn fully_checked_runs(&self) -> u64 {
+        let others =
+            self.safety_violated + self.liveness_violated + self.broken + self.undecided + self.inconclusive;
+        self.runs.saturating_sub(others + self.tested.untested_runs()) + self.failed_with_all_checks
+    }
+
+    /// Returns a line for each reason why runs tested nothing.
+    pub(crate) fn untested_lines(&self) -> Vec<String> {
+        Vec::from_iter(self.untested().into_iter().map(|(why, count)| {
+            let share =
+                if count < self.runs { format!(" in {count} of {} runs", self.runs) } else { String::new() };
+            format!("nothing was tested{share}: {}", printable(&why))
+        }))
+    }
+
     /// Returns whether there are no runs.
     pub(crate) fn is_untried(&self) -> bool {
         self.runs == 0 && self.corpus_failures.is_empty()
@@ -283,14 +305,7 @@ impl StoryTally {
             ));
         }
         if self.is_mostly_untested() {
-            for (why, count) in &self.untested() {
-                let share = if *count < self.runs {
-                    format!(" in {count} of {} runs", self.runs)
-                } else {
-                    String::new()
-                };
-                self.warnings.push(format!("nothing was tested{share}: {}", printable(why)));
-            }
+            self.warnings.extend(self.untested_lines());
         }
         if self.ended_early == self.runs && self.has_only_known_failures() {
             let unchecked =

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::{Seed, World, guard};
 
 use self::call::Call;
-use crate::campaign::StoryTally;
+use crate::campaign::{Known, StoryTally};
 use crate::outcome::{RunResult, Verdict, Violation};
 use crate::report::{headline, witness};
 use crate::run;
@@ -122,7 +122,8 @@ impl Progress {
     /// Returns the result of a `check` call in which no seed failed: an error if the runs tested
     /// too little.
     fn finish(self) -> Result<(), String> {
-        tally::why_undecided(self.tally).map_or(Ok(()), |why| Err(format!("UNDECIDED: {why}")))
+        let result = tally::conclude(self.tally, &Known::default());
+        tally::why_undecided(&result).map_or(Ok(()), |why| Err(format!("UNDECIDED: {why}")))
     }
 }
 

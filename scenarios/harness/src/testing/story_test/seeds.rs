@@ -21,7 +21,7 @@ use crate::support::error::CommandError;
 use crate::support::terminal::{print_note, printable};
 use crate::support::wall::Stopwatch;
 use crate::testing::seeds::{Seeds, VARIABLE};
-use crate::testing::tally::{fails_test, show_known, show_warnings, why_undecided};
+use crate::testing::tally::{conclude, fails_test, print_summary, why_undecided};
 
 /// Whether a test of this program has already warned about saved findings that no test replays.
 static HAS_REPORTED_FILES: AtomicBool = AtomicBool::new(false);
@@ -42,6 +42,7 @@ pub(super) struct Kept {
 
 /// Runs a story until it fails.
 pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandError> {
+    let began = Stopwatch::start();
     let mut pool = settings.limits.pool(cores());
     let known = Known::default().with_those_of(story);
     let of_seed = |seed| Schedules::default().unit(story, seed, None);
@@ -69,7 +70,7 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
     };
     if let Some(failure) = first_failure(&mut pool, units, &mut count)? {
         // Show warnings on failure too: one may report a caught panic that caused the failure.
-        show_warnings(&tally);
+        print_summary(&conclude(tally, &known), story, began.elapsed());
         return Ok(End::Fails(failure));
     }
     // After a code change, a saved finding gives a different run, which may miss a bug that is still there.
@@ -98,11 +99,9 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
         let advice = "restore what differs, or delete the file if the difference is the fix";
         return Ok(End::Undecided(format!("{}: {why}\n  {advice}", path.display())));
     }
-    tally.accept(&known);
-    // The test runner shows this only on request.
-    println!("{} seeds, of which {} tested something", tally.runs, tally.tested_runs());
-    show_known(&tally, &known);
-    Ok(why_undecided(tally).map_or(End::Holds, End::Undecided))
+    let result = conclude(tally, &known);
+    print_summary(&result, story, began.elapsed());
+    Ok(why_undecided(&result).map_or(End::Holds, End::Undecided))
 }
 
 /// Returns the seeds of a test. If it has a time, they end after that, but not before the first.

@@ -1,0 +1,51 @@
+//! Tells an input that a project's first campaign cannot have yet from a misspelt path.
+
+use std::path::Path;
+
+use crate::support::error::CommandError;
+use crate::support::terminal::printable;
+
+/// The usual names of a corpus, which may be missing because git stores no empty folder.
+const CORPUS_NAMES: [&str; 2] = ["stormglass-corpus", "corpus"];
+
+/// The most edits by which a name counts as a misspelling of another.
+const MAX_EDITS: usize = 2;
+
+/// Returns a warning if the folder of `--corpus` does not exist yet, and is certainly not misspelt.
+pub(super) fn missing_corpus(path: &Path) -> Result<Option<String>, CommandError> {
+    let is_usual = CORPUS_NAMES.iter().any(|name| path.ends_with(name))
+        && parent(path).is_dir()
+        && CORPUS_NAMES.iter().all(|name| !path.with_file_name(name).exists());
+    Ok(missing("--corpus", path, "no earlier finding was replayed")?.filter(|_| is_usual))
+}
+
+/// Returns a warning if the file of `--compare` does not exist yet.
+pub(super) fn missing_result(path: &Path) -> Result<Option<String>, CommandError> {
+    missing("--compare", path, "nothing was compared")
+}
+
+/// Returns a warning if a path does not exist, and fails if a similar one does.
+fn missing(flag: &str, path: &Path, consequence: &str) -> Result<Option<String>, CommandError> {
+    let Some(absent) = path.ancestors().take_while(|it| is_absent(it)).last() else { return Ok(None) };
+    // Names that differ only in digits are those of other nights or shards.
+    let letters =
+        |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().replace(char::is_numeric, "");
+    let is_similar =
+        |other: &Path| (1..=MAX_EDITS).contains(&strsim::osa_distance(&letters(absent), &letters(other)));
+    let siblings = parent(absent).read_dir().into_iter().flatten().flatten();
+    let text = format!("{flag} {} does not exist", path.display());
+    match siblings.map(|it| absent.with_file_name(it.file_name())).filter(|it| is_similar(it)).min() {
+        Some(similar) => {
+            Err(CommandError::usage(printable(&format!("{text}; did you mean {}?", similar.display()))))
+        }
+        None => Ok(Some(format!("{text}, so {consequence}"))),
+    }
+}
+
+fn is_absent(path: &Path) -> bool {
+    path.file_name().is_some() && matches!(path.try_exists(), Ok(false))
+}
+
+fn parent(path: &Path) -> &Path {
+    path.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}

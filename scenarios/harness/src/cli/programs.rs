@@ -1,0 +1,178 @@
+//! The campaign of `stormglass exec`. Its front end runs the seeds of one program after another, and this file
+//! counts and reports them by the rules of `fuzz`.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use super::progress::Progress;
+use super::publish::Reports;
+use crate::campaign::{CampaignResult, Known, Plan, StoryTally, Unit, Workers};
+use crate::outcome::{EXEC, Failure, Gap, RunResult, Verdict};
+use crate::report::{self, Counts, Overview};
+use crate::story::Story;
+use crate::support::error::{CommandError, CommandResult};
+use crate::support::interrupt;
+use crate::support::shell::shell_word;
+use crate::support::wall::Stopwatch;
+
+/// The runs of some programs, which are identified by their indices.
+pub struct Programs {
+    plan: Plan,
+    story: Story,
+    known: Known,
+    reports: Reports,
+    tallies: Vec<StoryTally>,
+    cpu_ms: Vec<u64>,
+    /// The findings of each program, by the key of their failure.
+    findings: Vec<BTreeMap<String, PathBuf>>,
+    began: Stopwatch,
+    /// Whether a program without tests is in order, because another one has some.
+    pub allows_no_tests: bool,
+    /// Whether a seed has given two different runs.
+    pub is_nondeterministic: bool,
+    _signals: interrupt::Guard,
+}
+
+/// The end of a campaign before its last run.
+pub struct EarlyEnd {
+    /// The cause.
+    pub error: CommandError,
+    /// The command that runs the remaining seeds.
+    pub resume: String,
+}
+
+impl Programs {
+    /// Begins a campaign. From now on, a signal makes [`run`](Programs::run) fail.
+    pub fn begin(
+        names: Vec<String>,
+        from: u64,
+        seeds: u64,
+        reports: &Reports,
+    ) -> Result<Programs, CommandError> {
+        let story = Story::new(EXEC, crate::verdict::COMMAND_CLAIM, |_| async {});
+        let mut known = reports.known()?.unwrap_or_default();
+        names.iter().for_each(|name| known.add_alias(name, EXEC));
+        Ok(Programs {
+            tallies: vec![StoryTally::new(&story); names.len()],
+            cpu_ms: vec![0; names.len()],
+            findings: vec![BTreeMap::new(); names.len()],
+            plan: Plan::of_seeds(names, from, seeds),
+            story,
+            known,
+            reports: reports.clone(),
+            began: Stopwatch::start(),
+            allows_no_tests: false,
+            is_nondeterministic: false,
+            _signals: interrupt::catch(),
+        })
+    }
+
+    /// Returns the line that says what will run.
+    pub fn opening(&self) -> String {
+        report::opening(&self.plan, "programs")
+    }
+
+    /// Runs all seeds of a program. `done` gets each result, and whether it has a failure that is new and not known.
+    pub fn run(
+        &mut self,
+        program: usize,
+        unit: &Unit,
+        workers: Workers,
+        done: &mut dyn FnMut(RunResult, bool) -> std::io::Result<()>,
+    ) -> Result<(), CommandError> {
+        let Plan { from, seeds, .. } = self.plan;
+        let unit = Unit { rules: self.known.rules(EXEC), ..unit.clone() };
+        let mut units = (0..seeds.unwrap_or(0)).map(|n| Unit { seed: from.wrapping_add(n), ..unit.clone() });
+        let progress = Progress::of_campaign(seeds, self.reports.verbose);
+        let failed = std::cell::OnceCell::new();
+        let mut pool = workers.pool();
+        let driven =
+            pool.drive(&mut || units.next().filter(|_| failed.get().is_none()), &mut |_, outcome| {
+                let is_new = self.tallies[program].count(&outcome).is_new
+                    && !outcome.failures.iter().all(|it| self.knows(it));
+                progress
+                    .step_and(|| format!("{} failed", Counts::of(&self.tallies[program..=program]).failed));
+                if let Err(error) = progress.aside(|| done(outcome, is_new)) {
+                    failed.get_or_init(|| error);
+                }
+            });
+        self.cpu_ms[program] = (pool.cpu_seconds().get() * 1e3) as u64;
+        Ok(failed.into_inner().map_or(driven, Err)?)
+    }
+
+    /// Returns whether `--known` lists a failure.
+    pub fn knows(&self, failure: &Failure) -> bool {
+        self.known.rules(EXEC).knows(failure)
+    }
+
+    /// Returns whether most runs of a program have tested something.
+    pub fn has_tested(&self, program: usize) -> bool {
+        let tally = &self.tallies[program];
+        !crate::verdict::is_mostly_untested(tally.runs, tally.tested.untested_runs())
+    }
+
+    /// Records that a program has passed only by skipping all its tests.
+    pub fn mark_skipped(&mut self, program: usize) {
+        let tally = &mut self.tallies[program];
+        *tally.tested.nothing.entry(Gap::NoTests.summary()).or_default() += std::mem::take(&mut tally.holds);
+    }
+
+    /// Records the finding of the failure whose identity has this key.
+    pub fn add_finding(&mut self, program: usize, key: String, path: PathBuf) {
+        self.findings[program].insert(key, path);
+    }
+
+    /// Returns the verdict of the runs so far.
+    pub fn verdict(&self, end: Option<&EarlyEnd>) -> Verdict {
+        self.result(end).verdict
+    }
+
+    fn result(&self, end: Option<&EarlyEnd>) -> CampaignResult {
+        let mut result =
+            CampaignResult::new(self.plan.clone(), self.tallies.clone(), self.cpu_ms.iter().sum());
+        if let Some(end) = end {
+            result = result.ended_early(end.error.to_string());
+        }
+        result = result.accepting(&self.known);
+        // All programs share the known failures, so one is unseen only if none of them has it.
+        let unseen = std::mem::take(&mut result.unseen_known);
+        for line in &unseen {
+            let is_in_none = unseen.iter().filter(|it| *it == line).count() == self.tallies.len();
+            if is_in_none && !result.unseen_known.contains(line) {
+                result.unseen_known.push(line.clone());
+            }
+        }
+        for tally in &mut result.stories {
+            // Unlike a story file, a program need not reach every assertion that it declares.
+            tally.add_warnings(false);
+            if self.allows_no_tests {
+                let untested = tally.untested_lines();
+                tally.warnings.retain(|warning| !untested.contains(warning));
+            }
+        }
+        result.verdict = result.stories.iter().map(StoryTally::verdict).fold(Verdict::Holds, Verdict::max);
+        result.story_cpu_ms.clone_from(&self.cpu_ms);
+        result.is_nondeterministic = self.is_nondeterministic;
+        result.with_obstacles()
+    }
+
+    /// Writes the reports and prints the summary. `repeat` returns the command that runs a seed of a program.
+    pub fn publish(&self, end: Option<EarlyEnd>, repeat: &dyn Fn(usize, u64) -> String) -> CommandResult {
+        let result = self.result(end.as_ref());
+        let mut overview = Overview::new(&result, std::slice::from_ref(&self.story), None);
+        overview.took = Some(self.began.elapsed());
+        overview.resume = end.as_ref().map(|end| end.resume.clone());
+        for (program, story) in overview.stories.iter_mut().enumerate() {
+            story.name = &self.plan.stories[program];
+            for failure in &mut story.failures {
+                failure.finding = self.findings[program].get(&failure.report.failure.identity.key()).cloned();
+                failure.replays = vec![repeat(program, failure.report.outcome.seed)];
+                let file = failure.finding.as_ref().map(|path| shell_word(&path.to_string_lossy()));
+                failure.replays.extend(file.map(|file| report::command(&format!("replay {file}"))));
+                failure.next = failure.replays.last().cloned();
+            }
+        }
+        self.reports.publish(&overview, || Ok(()))?;
+        end.map_or(Ok(result.verdict.exit_code()), |end| Err(end.error))
+    }
+}

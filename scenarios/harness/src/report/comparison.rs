@@ -1,0 +1,70 @@
+//! Compares the failures of a campaign with those of an earlier one.
+
+use serde::Serialize;
+
+use super::overview::rate;
+use super::{FailureOverview, Overview, StoryOverview, title};
+use crate::campaign::{CampaignResult, FailureReport, StoryTally, is_same_story};
+use crate::outcome::Tolerance;
+use crate::support::units::counted;
+
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Change {
+    New,
+    Ongoing,
+    #[serde(rename = "no longer seen")]
+    Gone,
+}
+
+impl<'a> Overview<'a> {
+    pub(crate) fn compare(&mut self, earlier: &'a CampaignResult) {
+        for story in &mut self.stories {
+            story.compare(earlier.stories.iter().find(|it| is_same_story(&it.story, &story.tally.story)));
+        }
+    }
+}
+
+impl<'a> StoryOverview<'a> {
+    fn compare(&mut self, earlier: Option<&'a StoryTally>) {
+        let mut reports = Vec::from_iter(earlier.into_iter().flat_map(StoryTally::failure_reports));
+        let runs = earlier.map_or(0, |it| it.runs);
+        let recurs = |then: &FailureReport<'_>, now: &FailureOverview<'_>| {
+            then.failure.recurs_as(now.report.failure, Tolerance::OtherBuild)
+        };
+        for failure in &mut self.failures {
+            let then = reports.iter().find(|then| recurs(then, failure));
+            failure.change = Some(if then.is_some() { Change::Ongoing } else { Change::New });
+            failure.facts.push(match then {
+                Some(then) => format!("ongoing: earlier in {}", rate(then, runs)),
+                None if runs == 0 => "new: the earlier campaign did not run this story".to_owned(),
+                None => format!("new: in none of the {runs} earlier runs"),
+            });
+        }
+        reports.retain(|then| !self.failures.iter().any(|now| recurs(then, now)));
+        reports.into_iter().for_each(|report| self.add_absent(report, runs));
+    }
+
+    /// Adds a failure that only the earlier campaign has. A run that has ended early says nothing about it.
+    fn add_absent(&mut self, report: FailureReport<'a>, earlier_runs: u64) {
+        let runs = self.tally.fully_checked_runs();
+        if runs == 0 {
+            let title = title(report.failure, report.outcome);
+            return self
+                .warnings
+                .push(format!("no run reached all checks, so this was not tested again: {title}"));
+        }
+        let mut facts =
+            vec![format!("id {}, earlier in {}", report.failure.identity.id(), rate(&report, earlier_runs))];
+        if let Some(group) = report.runs {
+            let chance = 100.0 * (1.0 - group.count as f64 / earlier_runs as f64).powf(runs as f64);
+            let chance = if chance < 1.0 { "below 1".to_owned() } else { format!("{chance:.0}") };
+            let runs = counted(runs, "run");
+            facts.push(format!(
+                "{runs} reached all checks; at that rate, the chance of missing it is {chance} %"
+            ));
+        }
+        let failure = FailureOverview::new(report, earlier_runs, None);
+        self.gone.push(FailureOverview { change: Some(Change::Gone), facts, ..failure });
+    }
+}
