@@ -14,5 +14,5 @@
 # `scontrol requeue JOB_3` resumes shard 3 where it stopped.
 
 export STORMGLASS_SHARDS=4               # the last number of --array
-./stormglass fuzz --from "$(basename "$PWD")" --seeds 100000 --jobs "$SLURM_CPUS_PER_TASK" \
+exec ./stormglass fuzz --from "$(basename "$PWD")" --seeds 100000 --jobs "$SLURM_CPUS_PER_TASK" \
     --json "shard-$SLURM_ARRAY_TASK_ID.json" --exit-zero

@@ -30,8 +30,8 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/download-artifact@v7
         with: { name: program }
-      # The same text for all shards, and other seeds every night.
-      - run: tar -xf program.tar && ./store stormglass fuzz --seeds 100000 --corpus stormglass-corpus --from run-${{ github.run_id }} --shard ${{ matrix.shard }}/4 --json shard.json
+      # The same text for all shards, and other seeds every night. With `exec`, a cancelled job keeps its result.
+      - run: tar -xf program.tar && exec ./store stormglass fuzz --seeds 100000 --corpus stormglass-corpus --from run-${{ github.run_id }} --shard ${{ matrix.shard }}/4 --json shard.json
       - if: always()
         uses: actions/upload-artifact@v6
         with:
@@ -45,4 +45,11 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/download-artifact@v7
-      - run: tar -xf program/program.tar && ./store stormglass merge shard-*/shard.json
+      - uses: actions/cache/restore@v5
+        with: { path: last.json, key: "night-${{ github.run_id }}", restore-keys: night- }
+      - run: tar -xf program/program.tar && ./store stormglass merge shard-*/shard.json --compare last.json --json night.json
+      - if: always()
+        run: mv night.json last.json
+      - if: always()
+        uses: actions/cache/save@v5
+        with: { path: last.json, key: "night-${{ github.run_id }}" }

@@ -25,7 +25,7 @@ spec:
               args:
                 - >-
                   mkdir -p "/nights/$NIGHT" && cd "/nights/$NIGHT" &&
-                  stormglass fuzz --from "$NIGHT" --seeds 100000 --jobs 4 --memory 1G
+                  exec stormglass fuzz --from "$NIGHT" --seeds 100000 --jobs 4 --memory 1G
                   --json "shard-$JOB_COMPLETION_INDEX.json" --exit-zero
               resources:
                 requests: { cpu: "4", memory: 5Gi }

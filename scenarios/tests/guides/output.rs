@@ -36,12 +36,12 @@ fn check_commands_print_what_the_guides_show() {
 }
 
 /// Returns whether the lines of `shown` are among those of `output`, in their order. `…` stands for any lines, and a line is
-/// compared up to its first path of the reader's machine.
+/// compared up to its first path or time of the reader's machine.
 fn contains_in_order(output: &str, shown: &str) -> bool {
     let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
     let mut lines = output.lines().map(words);
     shown.lines().map(words).filter(|line| !line.is_empty() && line != "…").all(|line| {
-        match ["tests/", "file://"].iter().find_map(|path| line.split_once(path)) {
+        match ["tests/", "file://", "took …"].iter().find_map(|path| line.split_once(path)) {
             Some((start, _)) => lines.any(|other| other.starts_with(start)),
             None => lines.any(|other| other == line),
         }

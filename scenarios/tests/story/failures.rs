@@ -24,7 +24,7 @@ fn a_failure_is_reduced_explained_and_kept() {
     let folder = tempfile::tempdir().unwrap();
     let test = |variables| test(folder.path(), variables, "a_put_is_durable");
     let first = test(&[])
-        .has(FAILED, &["NOT LINEARIZABLE", "all it takes: one power loss", "its directory was never synced"]);
+        .has(FAILED, &["NOT LINEARIZABLE", "shrunk to: one power loss", "its directory was never synced"]);
     let page = fs::read_to_string(first.after("report:  file://")).unwrap();
     assert!(page.contains("power loss"));
     let (file, _) = first.after("kept:").split_once(',').unwrap();
@@ -90,7 +90,7 @@ fn a_kept_failure_that_the_same_program_passes_is_undecided() {
 #[test]
 fn the_excerpt_has_all_outages_that_remain_after_shrinking() {
     let folder = tempfile::tempdir().unwrap();
-    let text = test(folder.path(), &[], "fails_after_many_outages").has(FAILED, &["all it takes"]).text;
+    let text = test(folder.path(), &[], "fails_after_many_outages").has(FAILED, &["shrunk to"]).text;
     for outage in ["server] crashes", "server] is paused"] {
         assert_eq!(text.matches(outage).count(), 12, "{text}");
     }

@@ -145,7 +145,8 @@ impl Exec {
         let is_open = |n: &u64| all.iter().any(|runs| !runs.done.contains(&from.wrapping_add(*n)));
         let done = (0..self.seeds).find(is_open).unwrap_or(0);
         let mut words = vec![format!("--from {} --seeds {}", from.wrapping_add(done), self.seeds - done)];
-        words.extend(self.reports.arguments());
+        // The reports of the remaining seeds must not replace those that have the failures so far.
+        words.extend(self.reports.known_argument());
         words.extend(self.json.then(|| "--json".to_owned()));
         self.command_with(command, &words.join(" "))
     }

@@ -28,13 +28,13 @@ pub(crate) struct Settings {
     #[arg(value_name = "ARGS")]
     pub(super) args: Vec<String>,
     /// Set an environment variable of the program, besides PATH and a few others that it inherits
-    #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = variable, hide_short_help = true)]
     pub(super) env: Vec<String>,
     /// A file or folder that the program may read, besides those around it, the current folder and PATH
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", hide_short_help = true)]
     pub(super) readable: Vec<PathBuf>,
     /// What the clients do
-    #[arg(long, short, value_name = "NAME", default_value = "lin-kv")]
+    #[arg(long, short, value_name = "NAME", default_value = "lin-kv", help_heading = "Workload")]
     pub(super) workload: Workload,
     /// Number of nodes, named from n0. Overrides --nodes
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=MAX_NODES as u64))]
@@ -46,53 +46,66 @@ pub(crate) struct Settings {
         alias = "node",
         value_name = "NAMES",
         value_delimiter = ',',
-        default_value = "n1,n2,n3,n4,n5"
+        default_value = "n1,n2,n3,n4,n5",
+        hide_short_help = true
     )]
     pub(super) nodes: Vec<String>,
     /// Number of clients; 3n is three per node [default: 1n; 2n for lin-kv]
-    #[arg(long, value_name = "N | Nn")]
+    #[arg(long, value_name = "N | Nn", help_heading = "Workload")]
     concurrency: Option<String>,
     /// Virtual seconds in which clients begin operations
-    #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = seconds, help_heading = "Workload")]
     pub(super) time_limit: Duration,
     /// Approximate number of operations per second, of all clients together
-    #[arg(long, default_value = "5", value_parser = rate)]
+    #[arg(long, default_value = "5", value_parser = rate, help_heading = "Workload")]
     pub(super) rate: f64,
     /// Mean latency between nodes and to services, in milliseconds
-    #[arg(long, value_name = "MILLIS", default_value = "0", value_parser = value_parser!(u64).range(..=1_000_000))]
+    #[arg(long, value_name = "MILLIS", default_value = "0", value_parser = value_parser!(u64).range(..=1_000_000), help_heading = "Network and faults")]
     pub(super) latency: u64,
     /// Distribution of that latency
-    #[arg(long, value_name = "TYPE", default_value = "constant")]
+    #[arg(
+        long,
+        value_name = "TYPE",
+        default_value = "constant",
+        help_heading = "Network and faults",
+        hide_short_help = true
+    )]
     pub(super) latency_dist: Distribution,
     /// Faults to inject
-    #[arg(long, value_name = "FAULTS", value_delimiter = ',')]
+    #[arg(long, value_name = "FAULTS", value_delimiter = ',', help_heading = "Network and faults")]
     pub(super) nemesis: Vec<Nemesis>,
     /// Mean virtual seconds between the beginning of a fault and its end, and until the next one
-    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = seconds, help_heading = "Network and faults", hide_short_help = true)]
     pub(super) nemesis_interval: Duration,
     /// The neighbours that the workload broadcast offers to the nodes
-    #[arg(long, value_name = "SPEC", default_value = "grid")]
+    #[arg(
+        long,
+        value_name = "SPEC",
+        default_value = "grid",
+        help_heading = "Workload",
+        hide_short_help = true
+    )]
     pub(super) topology: Topology,
     /// The share of operations that must succeed: a number from 0 to 1, or `total`
-    #[arg(long, value_name = "EXPECTED", value_parser = availability)]
+    #[arg(long, value_name = "EXPECTED", value_parser = availability, help_heading = "Checks", hide_short_help = true)]
     pub(super) availability: Option<f64>,
     /// The isolation levels that transactions must have
-    #[arg(long, value_name = "MODELS", value_delimiter = ',', default_value = "strict-serializable", value_parser = level)]
+    #[arg(long, value_name = "MODELS", value_delimiter = ',', default_value = "strict-serializable", value_parser = level, help_heading = "Checks", hide_short_help = true)]
     pub(super) consistency_models: Vec<String>,
     /// Number of keys in use at a time, for transactions and kafka
-    #[arg(long, value_name = "N", default_value = "10", value_parser = value_parser!(u64).range(1..=100_000))]
+    #[arg(long, value_name = "N", default_value = "10", value_parser = value_parser!(u64).range(1..=100_000), help_heading = "Workload", hide_short_help = true)]
     pub(super) key_count: u64,
     /// Maximum number of operations in a transaction
-    #[arg(long, value_name = "N", default_value = "4", value_parser = value_parser!(u64).range(1..=100_000))]
+    #[arg(long, value_name = "N", default_value = "4", value_parser = value_parser!(u64).range(1..=100_000), help_heading = "Workload", hide_short_help = true)]
     pub(super) max_txn_length: u64,
     /// Writes to a key before another one replaces it, for transactions and kafka
-    #[arg(long, value_name = "N", default_value = "16", value_parser = value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", default_value = "16", value_parser = value_parser!(u64).range(1..), help_heading = "Workload", hide_short_help = true)]
     pub(super) max_writes_per_key: u64,
     /// For txn-rw-register, the number that the nodes answer for a missing key instead of null
-    #[arg(long, value_name = "N", value_parser = value_parser!(i64).range(..=0), allow_negative_numbers = true)]
+    #[arg(long, value_name = "N", value_parser = value_parser!(i64).range(..=0), allow_negative_numbers = true, help_heading = "Checks", hide_short_help = true)]
     pub(super) initial: Option<i64>,
     /// Maximum messages per node and virtual second; beyond it the run ends with the result `unknown`
-    #[arg(long, value_name = "N", default_value = "10000")]
+    #[arg(long, value_name = "N", default_value = "10000", help_heading = "Checks", hide_short_help = true)]
     pub(super) message_limit: u64,
     /// Also fail on what Maelstrom lets pass, such as unanswered final reads and messages that no poll returned
     #[arg(long)]

@@ -10,7 +10,7 @@ use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::claims::resolve;
 use crate::support::error::CommandError;
-use crate::support::terminal::print_note;
+use crate::support::terminal::print_wrapped_note;
 use crate::support::units::counted;
 
 /// The time for checking that one saved finding is fixed, by making runs similar to it.
@@ -84,7 +84,7 @@ impl Corpus {
                     "there is no story `{}`; if it was renamed, change `story` in this file",
                     finding.story
                 );
-                print_note(format!("{}: not run: {why}", path.display()));
+                print_wrapped_note(format!("{}: not run: {why}", path.display()));
                 why
             } else {
                 format!("its story `{}` is not in this campaign", finding.story)
@@ -139,7 +139,7 @@ impl Corpus {
             }
             if may_be_stale(finding) {
                 let answer = search_around(finding, path, stories, pool)?;
-                print_note(format!("{}: {answer}", path.display()));
+                print_wrapped_note(format!("{}: {answer}", path.display()));
                 if let Answer::Undecided { .. } | Answer::Unchanged { .. } = answer {
                     undecided += 1;
                     self.skipped.insert(path.display().to_string(), answer.to_string());
@@ -152,7 +152,7 @@ impl Corpus {
             }
             let streams = unused_streams(finding, pool)?;
             if !streams.is_empty() {
-                print_note(format!(
+                print_wrapped_note(format!(
                     "{}: passes, but no longer repeats the run that failed: the program does not use the random streams {} \
                      any more",
                     path.display(),

@@ -62,30 +62,30 @@ impl Part {
         let (file, first_file) = (&self.file, &first.file);
         let error = if whole(own) != whole(other) {
             format!(
-                "{file} and {first_file} are shards of different campaigns: stories, --from, --seeds, --time, --cpu, --bug, \
-                 --strategy and --schedule must be the same"
+                "{file} and {first_file} are shards of different campaigns.\n\
+                 The stories, --from, --seeds, --time, --cpu, --bug, --strategy and --schedule must be the same."
             )
         } else if self.shard().of != first.shard().of {
             let of = first.shard().of;
             format!(
-                "{file} belongs to a campaign in {} shards, {first_file} of one in {of} shards",
+                "{file} belongs to a campaign in {} shards, {first_file} to one in {of} shards",
                 self.shard().of
             )
         } else if own.stormglass != other.stormglass && !mixed_builds {
             format!(
-                "{file} and {first_file} come from different builds, {} and {}, in which a seed may mean different runs; build \
-                 the program once for all shards, or merge them nevertheless with --mixed-builds",
+                "{file} and {first_file} come from different builds, {} and {}.\n\
+                 Build the program once for all shards, or pass --mixed-builds.",
                 own.stormglass, other.stormglass
             )
         } else if own.programs != other.programs && !mixed_builds {
             format!(
-                "{file} and {first_file} ran different story files or programs, with which a seed means different runs; \
-                 --mixed-builds merges them nevertheless"
+                "{file} and {first_file} ran different story files or programs.\n\
+                 Pass --mixed-builds to merge them anyway."
             )
         } else if own.variables != other.variables && !mixed_builds {
             format!(
-                "{file} and {first_file} ran with different values of the environment variables that their Compose \
-                 files use; --mixed-builds merges them nevertheless"
+                "{file} and {first_file} ran with different values of the environment variables\n\
+                 that their Compose files use. Pass --mixed-builds to merge them anyway."
             )
         } else {
             return Ok(());

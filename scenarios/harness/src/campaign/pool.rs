@@ -16,7 +16,7 @@ use crate::outcome::{RunResult, Verdict};
 use crate::run::Unit;
 use crate::run::costs::Costs;
 use crate::support::interrupt;
-use crate::support::terminal::print_note;
+use crate::support::terminal::print_wrapped_note;
 use crate::support::wall::Stopwatch;
 
 /// The number of units that a worker holds: one in progress, and the next one, so that it never waits for the
@@ -274,7 +274,7 @@ impl Pool {
                     done(&unit, outcome);
                 }
                 Some((unit, Cause::Outside(status))) => {
-                    print_note(format!(
+                    print_wrapped_note(format!(
                         "a worker process was killed from outside ({status}); {}:{} is run again",
                         unit.story, unit.seed
                     ));

@@ -20,25 +20,25 @@ use crate::support::terminal::{print_json, print_line};
 
 #[derive(Args)]
 pub(crate) struct Bugs {
-    /// System or prefix of stories; all stories by default
+    /// Name of a system or story [default: all stories]
     system: Option<String>,
     /// Number of seeds after which a bug counts as missed
     #[arg(long, value_name = "N", default_value_t = 2000, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
-    /// Number of seeds that a harmless variant must pass; by default the same as `--seeds`
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    /// Number of seeds that a harmless variant must pass [default: --seeds]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..), hide_short_help = true)]
     harmless_seeds: Option<u64>,
     /// Plant only this bug
     #[arg(long, value_name = "BUG")]
     bug: Option<String>,
     /// CPU time after which a bug counts as missed, even if seeds are left
-    #[arg(long, value_name = "TIME", value_parser = crate::support::units::duration)]
+    #[arg(long, value_name = "TIME", value_parser = crate::support::units::duration, hide_short_help = true)]
     cpu: Option<Duration>,
     /// First seed
     #[arg(long, value_name = "N", default_value = "0", value_parser = args::seed)]
     from: u64,
-    /// Scheduling strategy; with `portfolio`, the seed determines it
-    #[arg(long, value_name = "NAME", default_value = "portfolio")]
+    /// Order of events: random, fifo, pos or pctcp3. With portfolio, the seed chooses
+    #[arg(long, value_name = "NAME", default_value = "portfolio", hide_short_help = true)]
     schedule: Schedules,
     /// Print the table as JSON
     #[arg(long)]

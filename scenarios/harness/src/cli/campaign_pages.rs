@@ -14,7 +14,7 @@ use crate::shrink::{Effort, Shrunk, shrink};
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::interrupt;
-use crate::support::terminal::print_note;
+use crate::support::terminal::print_wrapped_note;
 
 /// The maximum number of failures that get an HTML report.
 const MAX_PAGES: usize = 20;
@@ -43,7 +43,7 @@ pub(super) fn write_pages(
                 | CommandError::NoStory { text: why, .. }
                 | CommandError::Internal(why),
             ) => {
-                print_note(format!("{} has no HTML report: {why}", failure.replay));
+                print_wrapped_note(format!("{} has no HTML report: {why}", failure.replay));
             }
             Err(error) => return Err(error),
         }

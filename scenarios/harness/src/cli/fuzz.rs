@@ -176,11 +176,14 @@ impl Fuzz {
     /// Fails for `fuzz --json STORY`, which would run other stories and write a file with the story's name.
     fn refuse_story_as_output(&self, stories: &Catalog) -> Result<(), CommandError> {
         let Some(name) = self.publish.json.as_deref().and_then(|path| path.to_str()) else { return Ok(()) };
-        let is_story = if self.stories.is_empty() && self.resume.is_none() {
-            names_story_file(name) || select::stories(stories, &[name.to_owned()]).is_ok()
-        } else {
-            stories.iter().any(|story| story.name() == name)
-        };
+        let is_alone = self.stories.is_empty() && self.resume.is_none();
+        let spelled = name.replace('-', "_");
+        let is_story = names_story_file(name) && is_alone
+            || stories.iter().any(|story| {
+                let is_prefix =
+                    story.system() == spelled || name.contains('/') && story.name().starts_with(&spelled);
+                story.name() == spelled || is_alone && is_prefix
+            });
         if !is_story {
             return Ok(());
         }

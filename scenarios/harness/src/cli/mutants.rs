@@ -32,50 +32,62 @@ pub(crate) struct Mutants {
     #[arg(value_name = "STORY")]
     stories: Vec<String>,
     /// Package to mutate [default: the one with the stories]
-    #[arg(long, short, value_name = "NAME")]
+    #[arg(long, short, value_name = "NAME", help_heading = "Mutants")]
     package: Vec<String>,
     /// Mutate only this file or folder, spelled as in the result, such as `src/store`
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", help_heading = "Mutants")]
     path: Vec<PathBuf>,
     /// Mutate only lines that were changed since this commit
-    #[arg(long, value_name = "GIT-REF")]
+    #[arg(long, value_name = "GIT-REF", help_heading = "Mutants")]
     since: Option<String>,
     /// Number of seeds per story
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
     /// Maximum number of runs per mutant; only runs that reach the mutated code are used
-    #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..), hide_short_help = true)]
     runs: u64,
     /// First seed
-    #[arg(long, value_name = "N", default_value = "0", value_parser = args::seed)]
+    #[arg(long, value_name = "N", default_value = "0", value_parser = args::seed, hide_short_help = true)]
     from: u64,
-    /// Scheduling strategy; with `portfolio`, the seed determines it
-    #[arg(long, value_name = "NAME", default_value = "portfolio")]
+    /// Order of events: random, fifo, pos or pctcp3. With portfolio, the seed chooses
+    #[arg(long, value_name = "NAME", default_value = "portfolio", hide_short_help = true)]
     schedule: Schedules,
     /// Try only N of the mutants that the stories reach, spread evenly over the code
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", help_heading = "Mutants")]
     sample: Option<usize>,
     /// Try only the mutant with this number
-    #[arg(long, value_name = "NUMBER", conflicts_with = "sample")]
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        conflicts_with = "sample",
+        help_heading = "Mutants",
+        hide_short_help = true
+    )]
     only: Option<u32>,
     /// Try shard I of N of the mutants
-    #[arg(long, value_name = "I/N", value_parser = crate::campaign::shard)]
+    #[arg(long, value_name = "I/N", value_parser = crate::campaign::shard, help_heading = "Mutants", hide_short_help = true)]
     shard: Option<Shard>,
     /// Features with which the program is built
-    #[arg(long, value_name = "FEATURES")]
+    #[arg(long, value_name = "FEATURES", help_heading = "Build", hide_short_help = true)]
     features: Vec<String>,
     /// Build the program without its default features
-    #[arg(long)]
+    #[arg(long, help_heading = "Build", hide_short_help = true)]
     no_default_features: bool,
     /// Folder for the results so far, so that an interrupted command resumes
-    #[arg(long, value_name = "DIR", default_value = "findings")]
+    #[arg(
+        long,
+        value_name = "DIR",
+        default_value = "findings",
+        help_heading = "Output",
+        hide_short_help = true
+    )]
     findings: PathBuf,
     /// Print the result as JSON, or write it to FILE
     #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "-",
-        value_parser = output_file(FileKind::Mutants))]
+        value_parser = output_file(FileKind::Mutants), help_heading = "Output")]
     json: Option<PathBuf>,
     /// Write the result to FILE as Markdown; - is stdout
-    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Markdown))]
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Markdown), help_heading = "Output", hide_short_help = true)]
     markdown: Option<PathBuf>,
     #[command(flatten)]
     workers: Workers,
@@ -101,7 +113,7 @@ impl Mutants {
         let seeds_of = |story| (0..seeds).map(move |n| schedule.unit(story, from.wrapping_add(n), None));
         let units: Vec<Unit> = stories.iter().copied().flat_map(seeds_of).collect();
         let progress = Progress::new(Some(units.len() as u64));
-        print_note(format!("{} runs without a mutant show which ones the stories reach", units.len()));
+        print_note(format!("finding the code that the stories reach, in {} runs", units.len()));
         let surveyed = survey(&mut self.workers.pool(), units, &|| progress.step())?;
         drop(progress);
 

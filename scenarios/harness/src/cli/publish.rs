@@ -105,13 +105,14 @@ impl Reports {
         self.known.as_deref().map(Known::load).transpose()
     }
 
-    /// Returns the options as words of a printed command.
-    pub fn arguments(&self) -> Vec<String> {
-        let files = [
-            argument("junit", &self.junit),
-            argument("markdown", &self.markdown),
-            argument("known", &self.known),
-        ];
+    /// Returns `--known` as a word of a printed command.
+    pub fn known_argument(&self) -> Option<String> {
+        argument("known", &self.known)
+    }
+
+    fn arguments(&self) -> Vec<String> {
+        let files =
+            [argument("junit", &self.junit), argument("markdown", &self.markdown), self.known_argument()];
         files.into_iter().flatten().chain(self.verbose.then(|| "-v".to_owned())).collect()
     }
 

@@ -38,6 +38,15 @@ pub fn print_note(text: impl Display) {
     _ = writeln!(anstream::stderr().lock(), "stormglass: {text}");
 }
 
+/// Prints a message without colours to stderr, and wraps its lines.
+pub(crate) fn print_wrapped_note(text: impl Display) {
+    _ = writeln!(
+        anstream::stderr().lock(),
+        "{}",
+        super::wrap::wrapped(&printable(&format!("stormglass: {text}")), 0)
+    );
+}
+
 /// Escapes the invisible characters of a text from a file, except line ends, so that it cannot control the
 /// terminal.
 pub fn printable(text: &str) -> String {

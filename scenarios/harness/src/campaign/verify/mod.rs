@@ -94,7 +94,7 @@ impl fmt::Display for Answer {
                 write!(f, "undecided: none of {tries} runs has this failure, but there is another one")
             }
             Answer::NotSeen { passed, baseline: Baseline { tries: 0, .. }, coverage } => {
-                write!(f, "not seen in {passed} runs; its rate before is unknown\n  {coverage}")
+                write!(f, "not seen in {passed} runs; its earlier failure rate is unknown\n  {coverage}")
             }
             Answer::NotSeen { passed, baseline: Baseline { failed, tries, .. }, coverage } => {
                 write!(f, "not seen in {passed} runs; it failed in {failed} of {tries} before\n  {coverage}")

@@ -73,7 +73,7 @@ impl Failure {
             _ => format!("to tolerate it for now, set known = {ids:?} and delete the kept file"),
         };
         let each = if ids.len() > 1 { " (one for each symptom)" } else { "" };
-        Some(format!("id:      {}{each}; {advice}", ids.join(", ")))
+        Some(format!("id:      {}{each}\n         {advice}", ids.join(", ")))
     }
 
     fn message(&self, seed: u64, lines: &[String]) -> String {
@@ -114,7 +114,7 @@ impl Failure {
             match shrink(self.unit.clone(), &[], &effort, &mut progress) {
                 Ok(shrunk) => {
                     let rest = match shrunk.minimal >= Minimal::Operations {
-                        false => ", or less: the setting `shrink` gives more time",
+                        false => "; not minimal yet, raise the setting `shrink`",
                         true if shrunk.after.has_many_delays() => "; the command `shrink` may remove delays",
                         true => "",
                     };
@@ -143,7 +143,7 @@ impl Failure {
     /// test's failure message.
     fn explain(&mut self, settings: &Settings, replay: &str) -> Result<Vec<String>, CommandError> {
         let summary = self.kept.as_ref().and_then(|kept| kept.finding.summary.as_deref());
-        let mut lines = Vec::from_iter(summary.map(|summary| format!("all it takes: {summary}")));
+        let mut lines = Vec::from_iter(summary.map(|summary| format!("shrunk to: {summary}")));
         let folder = tempfile::tempdir()?;
         let file = folder.path().join("trace.jsonl");
         let follows = self.outcome.disputed_value.clone();
