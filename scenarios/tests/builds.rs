@@ -70,32 +70,90 @@ fn a_command_that_needs_one_system_names_its_feature() {
 
 #[cfg(feature = "kv")]
 #[test]
-fn the_demo_finds_its_bug() {
+fn the_demo_shows_commands_that_print_what_it_shows() {
     let folder = tempfile::tempdir().unwrap();
-    let mut demo = Command::new(env!("CARGO_BIN_EXE_stormglass"));
-    demo.args(["demo", "--seeds", "3", "--findings", "out"])
-        .env_remove("CARGO")
-        .env("STORMGLASS_SHARD", "12/16");
-    let output = demo.current_dir(&folder).output().unwrap();
-    assert!(!folder.path().join("findings").exists());
-    let printed = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && printed.contains("shrunk and replayed"), "{output:?}");
-    assert_eq!(printed.contains("fuzz mapreduce/"), cfg!(feature = "mapreduce"));
-    assert_eq!(printed.contains("fuzz shardkv/"), cfg!(feature = "shardkv"));
-    assert!(printed.contains("demo.jsonl  NOT LINEARIZABLE") && !printed.contains("runs. 0 "), "{printed}");
-    assert!(
-        printed.lines().count() <= 60 && printed.lines().all(|line| line.chars().count() <= 100),
-        "{printed}"
-    );
-    assert!(printed.lines().all(|line| !line.ends_with('…') || line.starts_with("    [")), "{printed}");
+    let run = |line: &str| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+        command.args(line.split(' ')).env_remove("CARGO").env("STORMGLASS_SHARD", "12/16");
+        let output = command.current_dir(&folder).output().unwrap();
+        (output.status.code(), String::from_utf8(output.stdout).unwrap())
+    };
+    let (code, printed) = run("demo --seeds 2 --findings out");
+    assert!(code == Some(0) && !folder.path().join("findings").exists(), "{printed}");
+    assert_eq!(printed.contains(" mapreduce/"), cfg!(feature = "mapreduce"));
+    assert_eq!(printed.contains(" shardkv/"), cfg!(feature = "shardkv"));
+    let fits =
+        |line: &str| line.chars().count() <= 100 || line.contains("stormglass ") || line.contains("out/");
+    assert!(printed.lines().all(fits), "{printed}");
     // A walk finds the bug, and its faults wait for writes until the shrinker detaches them.
-    assert!(printed.contains("one client, two operations") || !cfg!(feature = "raft"), "{printed}");
+    assert!(printed.contains(" → 2\n") || !cfg!(feature = "raft"), "{printed}");
     let report = std::fs::read_to_string(folder.path().join("out/demo.html")).unwrap();
-    assert!(report.contains(if cfg!(feature = "raft") {
-        "reads-without-quorum"
-    } else {
-        "refuses-when-full"
-    }));
+
+    // Only the real time of a campaign differs.
+    let timeless = |text: &str| {
+        let stable = |line: &str| match line.starts_with("result:") {
+            true => line.split(" in ").next().unwrap().to_owned(),
+            false => line.to_owned(),
+        };
+        Vec::from_iter(text.lines().map(stable))
+    };
+    let steps =
+        Vec::from_iter(printed.split("\n$ stormglass ").skip(1).map(|step| step.split_once('\n').unwrap()));
+    assert_eq!(steps.len(), 5);
+    for (line, shown) in steps {
+        let (shown, _heading) = shown.trim_end().rsplit_once("\n\n").unwrap();
+        assert_eq!(timeless(&run(line).1), timeless(shown), "{line}");
+    }
+
+    let after = |text: &str, start: &str, end: char| {
+        text.split_once(start).unwrap().1.split(end).next().unwrap().to_owned()
+    };
+    let hints = printed
+        .lines()
+        .filter(|line| !line.starts_with('$'))
+        .filter_map(|line| line.split_once(" stormglass "));
+    let mut hints = std::collections::BTreeSet::from_iter(hints.map(|(_, line)| line.to_owned()));
+    hints.insert(after(&report, r#""replay":"stormglass "#, '"'));
+    let title = after(&report, "<title>", '<');
+    hints
+        .insert(format!("run {}", title.replace(", shrunk from seed", " --seed").replace(", bug", " --bug")));
+    assert!(hints.len() >= 4, "{hints:?}");
+    for line in hints {
+        let (code, said) = run(&line);
+        assert!(code == Some(1) && said.contains("NOT LINEARIZABLE"), "{line}: {said}");
+    }
+}
+
+#[cfg(all(feature = "mapreduce", feature = "shardkv"))]
+#[test]
+fn the_name_of_a_system_runs_its_main_story_and_logs_show_what_it_does() {
+    for (system, texts) in [
+        ("raft", ["using raft/swarm", "] leader of term", "] has committed up to entry", "] append "]),
+        ("mapreduce", ["using mapreduce/swarm", "] assigns map", "] runs reduce", "] accepts the result of"]),
+    ] {
+        let (code, printed) = stormglass(&format!("run {system} --seed 1 --logs"));
+        assert!(code == Some(0) && texts.iter().all(|text| printed.contains(text)), "{printed}");
+    }
+}
+
+#[cfg(feature = "shardkv")]
+#[test]
+fn a_client_has_the_name_of_its_node() {
+    let (_, printed) = stormglass("run shardkv/late_delete:1:frozen-answers-gets --history -");
+    let reader = printed
+        .lines()
+        .find(|line| line.contains("] read k0"))
+        .unwrap()
+        .split([' ', ']'])
+        .rfind(|word| word.starts_with('c'))
+        .unwrap();
+    let witness = printed.lines().skip_while(|line| !line.contains("NOT LINEARIZABLE")).nth(1).unwrap();
+    assert!(witness.trim_start().starts_with(reader), "{printed}");
+    // A client writes values that begin with the name of its node.
+    for client in 0..3 {
+        let write = printed.lines().find(|line| line.contains(&format!(r#""value":"c{client}."#))).unwrap();
+        assert!(write.contains(&format!(r#""client":{client},"#)), "{write}");
+    }
 }
 
 #[cfg(all(feature = "mapreduce", feature = "shardkv"))]
@@ -109,14 +167,8 @@ fn the_tutorial_of_the_built_in_systems_works() {
     };
     let outputs = Vec::from_iter(page.lines().filter_map(|line| line.strip_prefix("$ stormglass ")).map(run));
     assert_eq!(Vec::from_iter(outputs.iter().flat_map(|it| it.status.code())), [0, 1, 1, 1, 1]);
-    let legend = page.lines().find(|line| line.contains("In the history,")).unwrap();
-    let shown = [
-        ": ok. 20 runs",
-        "NOT LINEARIZABLE",
-        legend,
-        "after:   two clients, three operations",
-        "(120 operations",
-    ];
+    let shown =
+        [": ok. 20 runs", "NOT LINEARIZABLE", "[873 ms c1] read k0", "operations 120 → 3", "(120 operations"];
     for (output, text) in outputs.iter().zip(shown) {
         assert!(
             page.contains(text) && String::from_utf8_lossy(&output.stdout).contains(text),

@@ -12,8 +12,8 @@ use flate2::write::GzEncoder;
 use stormglass_harness::Finding;
 use stormglass_harness::internal::recording::{FOLDER, Manifest, is_hash};
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, FileKind, Inputs, Limits, Named, command_line, is_bundle,
-    is_stdout, manifest_of, os, output_file, output_or, print_line, printable, shell_word,
+    Catalog, CommandError, CommandResult, FileKind, Inputs, Limits, Named, command_line, describe_finding,
+    is_bundle, is_stdout, manifest_of, os, output_file, output_or, print_line, printable, shell_word,
 };
 use stormglass_sim::inputs::{Answer, Kind};
 
@@ -44,7 +44,7 @@ pub(crate) struct Bundle {
 
 impl Bundle {
     pub(crate) fn execute(mut self, stories: &Catalog) -> CommandResult {
-        let (given, folder) = (PathBuf::from(&self.run.what), tempfile::tempdir()?);
+        let (given, folder) = (PathBuf::from(&self.run.name.what), tempfile::tempdir()?);
         if is_bundle(&given) && self.output.is_none() && self.run.inputs.is_none() {
             return list(&given, &unpack(&given, folder.path()).map_err(CommandError::Usage)?);
         }
@@ -55,7 +55,7 @@ impl Bundle {
         let story = &subject.unit.story;
         if !subject.profile(stories).is_loaded_from_file() {
             return Err(CommandError::usage(format!(
-                "`{story}` is part of this program, which replays its findings as they are; a bundle is for a story file or `exec`"
+                "`{story}` is part of this program, which replays its findings as they are;\n  a bundle is for a story file or `exec`"
             )));
         }
         story_file::check_self_contained(story).map_err(CommandError::Usage)?;
@@ -163,7 +163,7 @@ fn extract(bundle: &Path, folder: &Path) -> io::Result<BTreeSet<String>> {
 
 /// Prints all that a bundle reveals.
 fn list(bundle: &Path, finding: &Path) -> CommandResult {
-    let (manifest, finding) = (manifest(finding)?, Finding::load(finding).map_err(CommandError::Usage)?);
+    let manifest = manifest(finding)?;
     let print = |line: String| print_line(&printable(&line).replace('\n', "\\n"));
     let mut others = BTreeSet::from_iter(manifest.answers.keys().map(|query| &query.name));
     for (query, answer) in &manifest.answers {
@@ -182,10 +182,7 @@ fn list(bundle: &Path, finding: &Path) -> CommandResult {
         others.len()
     ))?;
     print(format!("machine   {}", manifest.machine))?;
-    print(format!(
-        "finding   {}, seed {}, by Stormglass {}",
-        finding.story, finding.seed, finding.stormglass
-    ))?;
+    print(format!("finding   {}", describe_finding(finding)?))?;
     let (name, megabytes) = (bundle.display().to_string(), fs::metadata(bundle)?.len() as f64 / 1e6);
     print(format!(
         "{name} holds {} files in {megabytes:.1} MB. Some may be private: read the list before you share it",

@@ -16,7 +16,7 @@ use crate::{bundle, cargo, confirm, exec, generate, init, inspect, maelstrom, st
 
 #[derive(Subcommand)]
 enum Command {
-    /// Write a first story for the application in a folder, with a starter workload and a final check
+    /// Write a first story for the application in a folder
     Init(init::Init),
     /// Print shell completions, the man page, or the JSON Schema of story files
     Generate(generate::Generate),
@@ -26,24 +26,23 @@ enum Command {
     Check(Box<stormglass_check::Check>),
     /// Run a story's workload against a real cluster, write the history and check it
     Record(Box<story_file::Record>),
-    /// Stop a run of executables at a given time, and run a command on a node or copy its files
+    /// Stop a run at a given time, and run a command on a node or copy its files
     Inspect(Box<inspect::Inspect>),
-    /// Run a finding on the real kernel, in private namespaces, and count how often it fails in the same way
+    /// Repeat a failure on the real kernel, and count how often it recurs
     Confirm(Box<confirm::Confirm>),
     /// Run a finding once on the real kernel, on behalf of `confirm`
     #[command(hide = true)]
     ConfirmRun,
-    /// Pack a finding with its programs and files so that it replays on another host, or list a bundle
+    /// Pack a finding with its programs and files for another host, or list a bundle
     Bundle(bundle::Bundle),
-    /// Print a Compose file as Stormglass reads it, in JSON, or list its unsupported settings with
-    /// remedies
+    /// Print a Compose file as Stormglass reads it, or list its unsupported settings
     Compose {
         /// The Compose file, or a story file that names one. Its images are not needed
         file: PathBuf,
     },
     /// Test nodes that are written for Maelstrom, in virtual time
     Maelstrom(maelstrom::Maelstrom),
-    /// Run cargo so that threads can be preempted at each atomic operation: `stormglass cargo test`
+    /// Run cargo so that threads can be preempted at each atomic operation
     Cargo(cargo::Cargo),
     /// Run rustc for `cargo`
     #[command(hide = true)]

@@ -10,11 +10,12 @@ pub use crate::cli::output::{input_file, input_name, is_stdout, output_file, out
 pub use crate::cli::programs::{EarlyEnd, Programs};
 pub use crate::cli::progress::Progress;
 pub use crate::cli::publish::Reports;
-pub use crate::cli::run::{describe, run_one};
+pub use crate::cli::run::run_one;
+pub use crate::cli::run_text::describe;
 pub use crate::cli::save_failure::{Saved, save_failure};
-pub use crate::cli::search::{Search, search};
+pub use crate::cli::search::{Search, has_shard_variable, search};
 pub use crate::cli::second_run::repeats;
-pub use crate::cli::subject::{Inputs, Named, is_bundle, manifest_of};
+pub use crate::cli::subject::{Inputs, Named, describe_finding, is_bundle, manifest_of};
 pub use crate::cli::{Harness, parse, parse_words, test_command};
 pub use crate::dispute::{Contradiction, Dispute};
 pub use crate::faults::shared::Failover;

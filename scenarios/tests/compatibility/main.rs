@@ -65,7 +65,7 @@ fn released_findings_repeat_their_failures() {
             continue;
         }
         if path.ends_with(MENDED) {
-            let stalls = String::from_utf8_lossy(&output.stdout).contains("STALLED");
+            let stalls = String::from_utf8_lossy(&output.stdout).contains("TIMEOUT");
             assert!(stalls && errors.contains("the code may have changed since"), "{errors}");
             continue;
         }

@@ -29,8 +29,8 @@ use crate::story_file;
 #[command(
     after_help = "Exit codes: 1 or 2 reproduced (safety or liveness), 3 not reproduced, 64 invalid input, \
                   or this host cannot confine the programs.",
-    mut_arg("what", |it| it.value_name("FINDING").help("A finding of a story file, preferably from `shrink`")),
-    mut_arg("schedule", |it| it.hide(true)),
+    mut_arg("what", |it| it.help("A finding of a story file, preferably from `shrink`, or STORY:SEED")),
+    mut_arg("bug", |it| it.hide(true)),
     mut_arg("inputs", |it| it.hide(true))
 )]
 pub(crate) struct Confirm {
@@ -67,18 +67,28 @@ fn refusal(text: &str) -> CommandError {
 
 impl Confirm {
     pub(crate) fn execute(mut self, stories: &Catalog) -> CommandResult {
-        let name = self.finding.what.clone();
+        let name = self.finding.name.what.clone();
         if is_bundle(Path::new(&name)) || self.finding.inputs == Some(Inputs::Recorded) {
             return Err(refusal(
-                "`confirm` runs the story and the programs of this host; it cannot use a bundle or recorded inputs",
+                "`confirm` runs the story and the programs of this host;\n  it cannot use a bundle or recorded inputs",
             ));
         }
         self.finding.inputs = Some(Inputs::Current);
         let subject = self.finding.subject(stories)?;
-        let expected = subject.file.as_ref().and_then(|(_, finding)| finding.expected.clone());
-        let Some(expected) = expected.filter(|it| matches!(it.verdict, Verdict::Safety | Verdict::Liveness))
+        let folder = tempfile::tempdir()?;
+        let (path, finding) = match &subject.file {
+            Some(file) => file.clone(),
+            None => {
+                let path = folder.path().join("finding.json");
+                let finding = subject.confirmed(self.limits)?;
+                std::fs::write(&path, finding.text_with_inputs(stories, &path)?)?;
+                (path, finding)
+            }
+        };
+        let Some(expected) =
+            finding.expected.filter(|it| matches!(it.verdict, Verdict::Safety | Verdict::Liveness))
         else {
-            return Err(refusal(&format!("{name} is not the finding of a failure; `shrink` writes one")));
+            return Err(refusal(&format!("{name} does not fail, so there is nothing to confirm")));
         };
         if subject.profile(stories) != Profile::Cluster {
             return Err(refusal(&format!("{name}: `confirm` needs the finding of a story file")));
@@ -91,7 +101,7 @@ impl Confirm {
         if story_file::has_failover(&subject.unit.story) {
             return Err(refusal("the story has a `failover`, which `confirm` does not support"));
         }
-        let mut confirmation = Confirmation::prepare(Path::new(&name), subject.unit, self.limits)?;
+        let mut confirmation = Confirmation::prepare(&path, subject.unit, self.limits)?;
         if !confirmation.has_replayed {
             print_note("the finding does not replay in the simulator, so these runs may have other faults");
         }

@@ -11,7 +11,10 @@ pub(crate) const TESTS: &[Test] = &[
     ("list_names_claims_and_bugs", list),
     ("run_reports_each_kind_of_failure", run),
     ("output_files_can_be_stdout", stdout_files),
-    ("a_failure_has_three_lines", three_lines),
+    ("a_failure_has_its_evidence_and_the_next_commands", failure_text),
+    ("every_command_takes_every_name_of_a_run", names_of_a_run),
+    ("a_wrong_guess_prints_a_command_that_works", guesses),
+    ("all_help_fits_100_columns", help_width),
     ("bugs_gives_the_same_result_with_any_number_of_processes", bugs),
     ("a_reported_harmless_variant_is_1", harmless),
     ("a_missed_bug_is_1", missed),
@@ -25,7 +28,7 @@ fn usage() {
     for (line, words) in [
         ("run rough/hold-s", "did you mean `rough/holds`?"),
         ("run nothing", "no story is called `nothing`"),
-        ("run rough --seed 1", " stories, one is needed"),
+        ("run rough --seed 1", " stories; choose one, such as rough/"),
         ("run rough/holds --seed x", "'x' is not a seed"),
         ("run rough/bites --bug bites-oft", "did you mean `bites-often`?"),
         ("fuzz rough/holds --seeds -3", "unexpected argument '-3'"),
@@ -37,8 +40,10 @@ fn usage() {
             "run lock/two_nodes --bug bites-often",
             "`bites-often` is a bug of rough: it cannot be planted in stories of lock",
         ),
-        ("replay rough/holds", "no such file, and not a run, which is written STORY:SEED"),
-        ("run rough/holds:7", "`run rough/holds --seed 7`; or `replay rough/holds:7`"),
+        ("replay rough/holds", "rough replay rough/holds --seed 1"),
+        ("run rough/holds:7 --seed 8", "the seed is given twice, as 7 and as 8"),
+        ("replay gone.json", "gone.json: No such file"),
+        ("replay gone.json --seed 1", "has its own seed"),
         ("replay rough/holds:12x", "'12x' is not a seed"),
         ("replay rough/held:1", "did you mean `rough/holds`?"),
         ("squeeze rough/holds:1", "unrecognized subcommand"),
@@ -71,24 +76,20 @@ fn list() {
 
 fn run() {
     for (line, code, words) in [
-        ("rough/holds --seed 1", 0, "holds after"),
-        ("rough/bites --seed 1", 0, "holds after"),
+        ("rough/holds --seed 1", 0, "ok after"),
+        ("rough/bites --seed 1", 0, "ok after"),
         ("rough/excused --seed 1", 0, "inconclusive: all disks burnt"),
         ("rough/panics --seed 7", 1, "PANIC"),
-        ("rough/panics --seed 0x8", 0, "seed 8  holds"),
+        ("rough/panics --seed 0x8", 0, "seed 8: ok"),
+        ("rough/stalls --seed 1", 2, "TIMEOUT after 2 s (simulated), waiting until every client finishes"),
         (
             "rough/stalls --seed 1",
             2,
-            "STALLED: waited in vain until every client finishes after 2 s (simulated)",
-        ),
-        (
-            "rough/stalls --seed 1",
-            2,
-            "2 s after the calm began: c1 has not finished; server ended with an error at 0ns and was not started again: \
+            "after waiting 2 s: c1 has not finished; server ended with an error at 0ns and was not started again: \
              no such disk\n",
         ),
         ("rough/undecided --seed 1", 3, "UNDECIDED"),
-        ("rough/chatters --seed 1", 0, "holds"),
+        ("rough/chatters --seed 1", 0, "ok after"),
     ] {
         alone(&format!("run {line}")).code(code).stdout(words);
     }
@@ -102,33 +103,97 @@ fn run() {
 fn stdout_files() {
     let folder = tempfile::tempdir().unwrap();
     for line in ["run rough/holds --seed 1 --trace -", "replay rough/holds:1 --trace -"] {
-        let said = call(folder.path(), line).code(0).stderr("holds after");
+        let said = call(folder.path(), line).code(0).stderr("ok after");
         let events: Result<Vec<Value>, _> = said.out.lines().map(serde_json::from_str).collect();
         assert!(events.is_ok_and(|events| !events.is_empty()), "{}", said.out);
     }
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "no file is written");
 }
 
-fn three_lines() {
-    let said = (0..64)
-        .map(|seed| alone(&format!("run rough/bites --bug bites-often --seed {seed}")))
-        .find(|said| said.code == Some(1))
-        .unwrap();
-    let lines: Vec<&str> = said.out.lines().collect();
-    assert_eq!(lines[3..], ["  faults: none; 0 restarts", "  operations: none recorded"]);
-    assert!(
-        lines[0].starts_with("rough/bites  seed ") && lines[0].contains("  bug bites-often  "),
-        "{}",
-        lines[0]
-    );
-    assert!(
-        lines[0].contains("VIOLATED: no node is bitten after ") && lines[0].ends_with("(simulated)"),
-        "{}",
-        lines[0]
-    );
-    assert_eq!(lines[1], "  a was bitten by b, although b was on a leash");
-    let replay = lines[2].strip_prefix("  replay:  rough ").unwrap();
-    alone(replay).code(1).stdout(lines[0]);
+fn failure_text() {
+    let run = |seed| alone(&format!("run rough/bites --bug bites-often --seed {seed}"));
+    let seed = (0..64).find(|seed| run(*seed).code == Some(1)).unwrap();
+    let said = run(seed);
+    let (headline, rest) = said.out.split_once(" (simulated)\n").unwrap();
+    let expected = format!("rough/bites, seed {seed}, bug bites-often: VIOLATED: no node is bitten, after ");
+    assert!(headline.starts_with(&expected), "{headline}");
+    let lines = [
+        "  a was bitten by b, although b was on a leash",
+        "  faults: none; 0 restarts",
+        "  operations: none recorded",
+        &format!("  replay:  rough replay rough/bites:{seed}:bites-often"),
+        &format!("  next:    rough shrink rough/bites:{seed}:bites-often"),
+    ];
+    assert_eq!(Vec::from_iter(rest.lines()), lines);
+    alone(&format!("replay rough/bites:{seed}:bites-often -v"))
+        .code(1)
+        .stdout(headline)
+        .stdout("events, schedule ");
+    alone("run rough/panics:7 --cpu-limit 5s --memory 2G")
+        .code(1)
+        .stdout("replay rough/panics:7 --cpu-limit 5s --memory 2048M\n");
+}
+
+fn names_of_a_run() {
+    let folder = tempfile::tempdir().unwrap();
+    call(folder.path(), "fuzz rough/fragile --bug forgets-count --from 1 --seeds 1").code(1);
+    let names = [
+        "rough/fragile:1:forgets-count",
+        "rough/fragile --seed 1 --bug forgets-count",
+        "rough/fragile:1 --bug forgets-count",
+        "rough/fragile 1 --bug forgets-count",
+        "findings/rough.fragile-1-forgets-count.json",
+    ];
+    for command in [
+        "run",
+        "replay",
+        "shrink --budget 2 -o min.json",
+        "explain --moments 1 --futures 1",
+        "determinism",
+        "explore --budget 1",
+    ] {
+        let results = names.map(|name| call(folder.path(), &format!("{command} {name} --json")));
+        for said in &results {
+            assert!(said.out.starts_with('{'), "{command}: {}", said.err);
+            assert_eq!((said.code, &said.out), (results[0].code, &results[0].out), "{command}");
+        }
+    }
+}
+
+fn guesses() {
+    let folder = tempfile::tempdir().unwrap();
+    call(folder.path(), "fuzz rough/panics --from 7 --seeds 1").code(1);
+    for (line, code) in [
+        ("run rough/holds --seeds 2", 0),
+        ("run rough/holds:1 --pcap p.pcap", 0),
+        ("replay rough/holds", 0),
+        ("replay --story rough/panics --seed 7", 1),
+        ("replay findings", 1),
+        ("replay rough/panics:7 rough/holds:1", 1),
+        ("fuzz rough/panics:7", 1),
+    ] {
+        let said = call(folder.path(), line).code(64).stderr("try:");
+        call(folder.path(), said.err.split_once("try:     rough ").unwrap().1).code(code);
+    }
+}
+
+fn help_width() {
+    let overview = alone("-h").code(0).out;
+    let names = overview
+        .lines()
+        .filter(|line| line.get(13..15) == Some("  "))
+        .filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    // `cargo` passes its arguments on.
+    let names = Vec::from_iter(names.filter(|name| name.starts_with(char::is_lowercase) && *name != "cargo"));
+    assert!(names.len() > 15, "{overview}");
+    for name in names.into_iter().chain([""]) {
+        let help = alone(&format!("{name} -h")).code(0).out + &alone(&format!("{name} --help")).code(0).out;
+        assert!(help.lines().all(|line| line.chars().count() <= 100), "{help}");
+    }
+    for name in ["run", "replay", "shrink"] {
+        let help = alone(&format!("{name} -h")).stdout("Output:").out;
+        assert!(help.lines().count() <= 40 && !help.contains("--strategy"), "{help}");
+    }
 }
 
 fn bugs() {
@@ -170,9 +235,9 @@ fn determinism() {
     alone("determinism rough/holds:7 --schedule pct2").code(0).stdout("1 run twice");
     alone("determinism rough/differs:1 --schedule pos")
         .code(1)
-        .stdout("seed 1  DIFFERS")
+        .stdout("seed 1, schedule pos: DIFFERS")
         .stdout("differs-1-pos.a.trace");
-    alone("determinism rough/holds:7 --bug barks").code(64).stderr("STORY:SEED:BUG");
+    alone("determinism rough/holds:7 --bug barks").code(0).stdout("1 run twice");
     alone("determinism rough/holds --bug barks").code(0).stdout("20 runs twice");
     let said = alone("determinism rough/differs --seeds 2")
         .code(1)
@@ -229,7 +294,7 @@ while read -r unit; do printf '%s\n' "$unit" | sed 's/"seed":1,/"seed":7,/; /"se
     compare("--beside ./same --beside ./same").code(0).stdout("3 runs in each of 3 builds").stdout(digest);
     compare("--beside ./same --against ./other")
         .code(1)
-        .stdout("seed 1  DIFFERS in ./other")
+        .stdout("seed 1, schedule pos: DIFFERS in ./other")
         .stdout("the second run");
     let report: Value = serde_json::from_str(&compare("--against ./other --json").code(1).out).unwrap();
     assert_eq!((&report["seed"], &report["beside"]), (&json!(1), &json!("./other")));

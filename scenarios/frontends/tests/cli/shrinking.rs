@@ -2,7 +2,9 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Stdio;
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::Test;
@@ -18,6 +20,8 @@ pub(crate) const TESTS: &[Test] = &[
     ("the_result_does_not_depend_on_the_number_of_workers", any_jobs),
     ("a_run_that_continues_after_its_failure_is_cut_off", ends_earlier),
     ("a_run_that_ends_its_process_is_reduced", death),
+    ("a_shrunk_run_names_the_seed_that_it_came_from", lineage),
+    ("an_interrupted_shrink_keeps_its_smallest_run", interrupted),
     ("a_budget_is_kept", budget),
     ("a_passing_run_cannot_be_reduced", holds),
 ];
@@ -37,8 +41,43 @@ fn small() {
     assert_eq!(report["after"], "one crash, two clients, three operations", "{report}");
     assert_eq!((&report["faults"], &report["finished"]), (&1.into(), &true.into()), "{report}");
     let said = call(folder.path(), "replay min.json").code(1).stdout("VIOLATED: the count never goes back");
-    assert!(said.out.contains("all it takes: one crash, two clients, three operations"), "{}", said.out);
+    assert!(said.out.contains("shrunk to: one crash, two clients, three operations"), "{}", said.out);
     assert_eq!(said.err, "", "no warning about a difference");
+}
+
+fn lineage() {
+    let folder = tempfile::tempdir().unwrap();
+    let name = "rough/fragile, shrunk from seed 1, bug forgets-count";
+    for line in [
+        &format!("shrink {FAILS} --budget 9 -o a.json"),
+        "shrink a.json -o b.json --html b.html",
+        "replay b.json",
+    ] {
+        call(folder.path(), line).code(1).stdout(name);
+    }
+    assert!(fs::read_to_string(folder.path().join("b.html")).unwrap().contains("shrunk from seed 1"));
+    // Earlier versions did not store that seed.
+    fs::write(folder.path().join("old.json"), include_str!("fragile.min.json")).unwrap();
+    call(folder.path(), "replay old.json").code(1).stdout("rough/fragile, saved run");
+}
+
+fn interrupted() {
+    for signal in [Signal::INT, Signal::KILL] {
+        let folder = tempfile::tempdir().unwrap();
+        let mut shrink = command(folder.path(), &format!("shrink {FAILS} -j1 -o min.json"));
+        let mut child = shrink.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+        while !folder.path().join("min.json").exists() {
+            assert!(child.try_wait().unwrap().is_none());
+            std::thread::yield_now();
+        }
+        kill_process(Pid::from_child(&child), signal).unwrap();
+        let said = String::from_utf8(child.wait_with_output().unwrap().stderr).unwrap();
+        assert_eq!(said.contains(" shrink min.json"), signal == Signal::INT, "{said}");
+        let replayed =
+            call(folder.path(), "replay min.json").code(1).stdout("next:    rough shrink min.json");
+        assert_eq!(replayed.err, "");
+        assert_eq!(shrunk(folder.path(), FAILS)["finished"], true, "the file can be replaced");
+    }
 }
 
 /// Calms one decision of the file at a time.
@@ -168,10 +207,7 @@ fn ends_earlier() {
     let mut less = small;
     less["until_ns"] = (until / 8).into();
     fs::write(folder.path().join("corpus/less.json"), less.to_string()).unwrap();
-    call(folder.path(), "replay corpus/less.json")
-        .code(3)
-        .stdout("holds after")
-        .stderr("no fix explains that");
+    call(folder.path(), "replay corpus/less.json").code(3).stdout("ok after").stderr("no fix explains that");
     // The corpus cuts it off at the same time.
     fs::rename(folder.path().join("min.json"), folder.path().join("corpus/min.json")).unwrap();
     call(folder.path(), "fuzz rough/goes_on --from 0 --seeds 0 --corpus corpus --findings kept")
@@ -192,7 +228,7 @@ fn death() {
     call(folder.path(), "replay min.json")
         .code(1)
         .stdout("ABORT")
-        .stdout("all it takes: one crash, one operation");
+        .stdout("shrunk to: one crash, one operation");
     call(folder.path(), "explain --when min.json").code(64).stderr("it ended its process");
 }
 

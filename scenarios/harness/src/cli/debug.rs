@@ -10,11 +10,11 @@ use stormglass_sim::guard;
 
 use super::CommandResult;
 use super::debug_files::Copies;
-use super::run::describe;
+use super::run_text::describe;
 use super::select;
 use super::subject::{Named, Source, Subject};
 use crate::campaign::{Limits, Unit};
-use crate::outcome::ViolationKind;
+use crate::outcome::{RunResult, ViolationKind};
 use crate::run::catalog::Catalog;
 use crate::run::{self, mode};
 use crate::story::Story;
@@ -69,6 +69,10 @@ impl Debug {
         }
     }
 
+    fn describe(&self, outcome: &RunResult) -> String {
+        describe(outcome, &self.run.reference(Path::new(&self.run.name.what).is_file(), outcome, self.limits))
+    }
+
     /// Replaces this process by gdb. Returns only on failure.
     fn start_gdb(&self, unit: &Unit) -> Result<CommandError, CommandError> {
         let on_threads =
@@ -77,7 +81,9 @@ impl Debug {
         let mut arguments = vec!["debug".into(), format!("--here={how}").into()];
         arguments.extend(self.run.schedule.map(|schedule| format!("--schedule={schedule}").into()));
         arguments.extend(self.run.strategy.map(|strategy| format!("--strategy={strategy}").into()));
-        arguments.push(OsString::from(&self.run.what));
+        arguments.extend(self.run.name.seed.map(|seed| format!("--seed={seed}").into()));
+        arguments.extend(self.run.name.bug.as_ref().map(|bug| format!("--bug={bug}").into()));
+        arguments.extend([&self.run.name.what].into_iter().chain(&self.run.name.rest).map(OsString::from));
         let mut gdb = Command::new("gdb");
         // Each thread of a process is then one that gdb lists.
         gdb.env("STORMGLASS_KERNEL_THREADS", "1").arg("-q").args(SETUP.iter().flat_map(|line| ["-ex", line]));
@@ -95,7 +101,7 @@ impl Debug {
         let mode = if has_threads { mode::ExecutionMode::Threads } else { mode::ExecutionMode::Tasks };
         let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, &unit, mode, None));
         let outcome = ran.map_err(|error| CommandError::Internal(error.to_string()))?.attempt.outcome;
-        print_line(&describe(&outcome, &self.run.what))?;
+        print_line(&self.describe(&outcome))?;
         // A history is checked after the run.
         if outcome.violation_kind() == Some(ViolationKind::Linearizable) {
             stormglass_sim::property::stormglass_failure();
@@ -113,7 +119,7 @@ impl Debug {
             .map_err(unusable)?;
         let unit = Unit { cores: Some(std::path::absolute(own.path())?), ..unit };
         let outcome = self.limits.pool(1).run_all(vec![unit])?.remove(0);
-        print_line(&describe(&outcome, &self.run.what))?;
+        print_line(&self.describe(&outcome))?;
         let files = std::fs::read_dir(own.path())?.map(|entry| Ok(entry?.path()));
         let mut cores = files.collect::<std::io::Result<Vec<PathBuf>>>()?;
         cores.retain(|path| path.extension().is_some_and(|extension| extension == "core"));

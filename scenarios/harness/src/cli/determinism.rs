@@ -9,12 +9,13 @@ use owo_colors::OwoColorize;
 
 use super::args;
 use super::progress::Progress;
+use super::run_name::{RunName, names_run};
 use super::subject::Named;
 use super::trace_diff::{DifferenceReport, Recording, trace_diff};
 use super::{CommandResult, select};
 use crate::campaign::{Schedules, Unit, Workers};
 use crate::faults::Mix;
-use crate::outcome::{RunResult, Verdict, names_story_file};
+use crate::outcome::{RunResult, Verdict};
 use crate::run::catalog::Catalog;
 use crate::run::mode;
 use crate::story::Story;
@@ -25,9 +26,9 @@ use crate::support::units::counted;
 
 #[derive(Args)]
 pub(crate) struct Determinism {
-    /// Stories by name or prefix, TOML files, or one run: STORY:SEED, STORY:SEED:BUG, or a file from findings/ [default:
-    /// all stories]
-    #[arg(value_name = "STORY | STORY:SEED[:BUG] | FILE")]
+    /// Stories by name or prefix, TOML files, or one run: STORY:SEED[:BUG], STORY with --seed, or a finding
+    /// [default: all stories]
+    #[arg(value_name = "STORY | RUN")]
     stories: Vec<String>,
     /// Number of seeds per story
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..))]
@@ -35,15 +36,17 @@ pub(crate) struct Determinism {
     /// First seed
     #[arg(long, value_name = "N", default_value = "0", value_parser = args::seed)]
     from: u64,
+    /// Run only this seed
+    #[arg(long, value_name = "N", value_parser = args::seed, conflicts_with_all = ["seeds", "from"], requires = "stories")]
+    seed: Option<u64>,
     /// Switch on a planted bug
     #[arg(long, value_name = "NAME")]
     bug: Option<String>,
-    /// Scheduling strategy; with `portfolio`, the seed determines it. A file names its own
-    /// [default: portfolio]
-    #[arg(long, value_name = "NAME")]
+    /// Order of events: random, fifo, pos or pctcp3 [default: chosen by the seed]
+    #[arg(long, value_name = "NAME", hide_short_help = true)]
     schedule: Option<Schedules>,
-    /// Fault strategies from which the seed chooses, as for `fuzz`. A file names its own [default: mixed]
-    #[arg(long, value_name = "NAMES")]
+    /// Fault strategies from which the seed chooses, as for `fuzz` [default: mixed]
+    #[arg(long, value_name = "NAMES", hide_short_help = true)]
     strategy: Option<Mix>,
     /// Make the second run with another build of this program, such as one for another platform; may be repeated
     #[arg(long, alias = "beside", value_name = "PROGRAM")]
@@ -88,7 +91,8 @@ impl Determinism {
                 drop(progress);
                 let place = other.map(|program| format!(" in {}", program.display())).unwrap_or_default();
                 let differs = "DIFFERS".red().bold().to_string();
-                let headline = format!("{story}  seed {seed}  {differs}{place}: {}", contrast(one, two));
+                let headline =
+                    format!("{}: {differs}{place}\n{}", crate::report::run_name(one), contrast(one, two));
                 let unit = units.iter().find(|unit| unit.story == *story && unit.seed == *seed);
                 self.explain_difference(other, unit.expect("the seed was run"), &headline)?;
                 return Ok(1);
@@ -135,24 +139,13 @@ impl Determinism {
     /// Returns the runs to compare.
     fn units(&self, stories: &Catalog) -> Result<Vec<Unit>, CommandError> {
         let bug = self.bug.as_deref();
-        if let [what] = &self.stories[..]
-            && !names_story_file(what)
-            && (what.contains(':') || Path::new(what).is_file())
+        if let [what, rest @ ..] = &self.stories[..]
+            && (self.seed.is_some() || names_run(what, stories))
         {
-            return match bug {
-                None => {
-                    let run = Named {
-                        what: what.clone(),
-                        schedule: self.schedule,
-                        strategy: self.strategy,
-                        ..Named::default()
-                    };
-                    Ok(vec![run.subject(stories)?.unit])
-                }
-                Some(bug) => Err(CommandError::usage(format!(
-                    "--bug {bug}: name the bug of a single run as STORY:SEED:BUG"
-                ))),
-            };
+            let name =
+                RunName { what: what.clone(), rest: rest.to_vec(), seed: self.seed, bug: self.bug.clone() };
+            let run = Named { name, schedule: self.schedule, strategy: self.strategy, ..Named::default() };
+            return Ok(vec![run.subject(stories)?.unit]);
         }
         let chosen = select::with_bug(stories, select::stories(stories, &self.stories)?, bug)?;
         let runs = (0..self.seeds).flat_map(|n| chosen.iter().map(move |story| (story, n)));
@@ -249,9 +242,10 @@ impl Determinism {
             })?;
             return Ok(());
         }
-        let advice = "the difference needs other seeds in the same process: a static variable keeps state from run to run";
+        let advice = "the difference needs other seeds in the same process:\n  a static variable keeps state from run to run";
         print_line(
-            &diff.map_or_else(|| format!("  the two traces are equal: {advice}"), |found| found.describe()),
+            &diff
+                .map_or_else(|| format!("  the two traces are equal, so {advice}"), |found| found.describe()),
         )?;
         print_line(&format!(
             "  traces:  {}\n           {}{LIKELY_CAUSE}",
@@ -292,5 +286,5 @@ fn contrast(one: &RunResult, two: &RunResult) -> String {
         (None, Some(cause)) => format!("{verdict} with no digest: {}", cause.witness),
         (None, None) => format!("{verdict} with no digest"),
     };
-    format!("{}, then {}", shown(one), shown(two))
+    format!("  first:   {}\n  second:  {}", shown(one), shown(two))
 }

@@ -7,12 +7,11 @@ use clap::Args;
 use serde::Serialize;
 
 use super::CommandResult;
-use super::html::{
-    Comparison, WITHOUT_FAULTS, print_cause, repeat_with_trace, write_page, write_page_of_trace,
-};
+use super::html::{Comparison, WITHOUT_FAULTS, cause, repeat_with_trace, write_page, write_page_of_trace};
 use super::progress::Progress;
+use super::run_text::Verbosity;
 use super::subject::Named;
-use crate::campaign::{Limits, Unit, Workers};
+use crate::campaign::{Unit, Workers};
 use crate::cli::output::{output_file, write_output};
 use crate::explain::{DecisiveStep, Effort, Explanation, Moment, explain, plot};
 use crate::page::Page;
@@ -22,6 +21,7 @@ use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
 use crate::support::terminal::{print_json, print_line, printable};
 use crate::support::units::span;
+use crate::support::wrap::wrapped;
 
 #[derive(Args)]
 pub(crate) struct Explain {
@@ -37,15 +37,16 @@ pub(crate) struct Explain {
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..))]
     futures: u64,
     /// Write the failure probability at each moment to FILE as JSON; - is stdout
-    #[arg(long, short, value_name = "FILE", value_parser = output_file(FileKind::Explanation))]
+    #[arg(long, short, help_heading = "Output", value_name = "FILE", value_parser = output_file(FileKind::Explanation))]
     output: Option<PathBuf>,
-    /// Write an HTML report to FILE that shows the run, the decision, and a passing run for comparison. For a report without the
-    /// search, give a trace in place of the run
-    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html))]
+    /// Write an HTML report with the decision and a passing run to FILE. RUN may also be a trace
+    #[arg(long, help_heading = "Output", value_name = "FILE", alias = "report", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,
     /// Print the failure probability at each moment as JSON
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     json: bool,
+    #[command(flatten)]
+    verbosity: Verbosity,
     #[command(flatten)]
     workers: Workers,
 }
@@ -65,8 +66,8 @@ struct Report<'a> {
 
 impl Explain {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        if let Some(path) = self.html.as_ref().filter(|_| self.run.what.ends_with(".jsonl")) {
-            write_page_of_trace(path, Path::new(&self.run.what))?;
+        if let Some(path) = self.html.as_ref().filter(|_| self.run.name.what.ends_with(".jsonl")) {
+            write_page_of_trace(path, Path::new(&self.run.name.what))?;
             return Ok(0);
         }
         let subject = self.run.subject(stories)?;
@@ -90,19 +91,18 @@ impl Explain {
             write_output(path, &text)
                 .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))?;
         }
-        let replay = if subject.file.is_some() { self.run.what } else { outcome.reference() };
-        let limits = Limits::default();
+        let replay = self.run.reference(subject.file.is_some(), outcome, self.workers.limits());
+        let limits = self.workers.limits();
         let comparison = Comparison::new(self.html.is_some())?;
         let (_, trace) = repeat_with_trace(comparison.recording(&unit), limits, None)?;
         let summary = subject.file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
         if self.json {
             print_json(&report)?;
         } else {
-            print_line(&report::failure(outcome, &replay))?;
-            print_cause(outcome, summary, trace.as_deref())?;
-            print_line("  probability of this failure, if the random decisions after a moment are others:")?;
-            print_line(&plot(&found.curve, decisive_moment(&found)))?;
-            print_line(&text(&found))?;
+            let verdict = report::verdict(outcome, self.verbosity.verbose);
+            print_line(&format!("{verdict}\n{}", cause(outcome, summary, trace.as_deref())?))?;
+            print_curve(&found, self.verbosity)?;
+            print_line(&report::command_line("replay", &format!("replay {replay}")))?;
         }
         if let Some(path) = &self.html {
             let other = match &found.holding {
@@ -110,7 +110,7 @@ impl Explain {
                     let holding = Unit { overrides: overrides.clone(), ..unit };
                     (
                         repeat_with_trace(holding, limits, None)?.1,
-                        "a run that holds: the same until the decision",
+                        "a passing run that is the same until the decision",
                     )
                 }
                 None => (comparison.run(&unit, limits)?, WITHOUT_FAULTS),
@@ -128,6 +128,16 @@ impl Explain {
         }
         Ok(outcome.verdict.exit_code())
     }
+}
+
+fn print_curve(found: &Explanation, verbosity: Verbosity) -> std::io::Result<()> {
+    print_line("  probability of this failure if the run continues at random from each moment:")?;
+    print_line(&plot(&found.curve, decisive_moment(found)))?;
+    print_line(&wrapped(&text(found), 0))?;
+    if let Some(DecisiveStep { decision, .. }) = found.step.as_ref().filter(|_| verbosity.verbose) {
+        print_line(&format!("  the decision: {} of `{}`", decision.index, printable(&decision.stream)))?;
+    }
+    Ok(())
 }
 
 /// Returns the index of the first moment after the decisive step.
@@ -153,21 +163,19 @@ fn text(found: &Explanation) -> String {
             "  no decision made it more likely: the failure was certain from the start\n".to_owned()
         }
         None => format!("  no single decision made the failure likely: {gradually}"),
-        Some(DecisiveStep { before, after, decision, sentence }) => format!(
-            "  at {}: {} ({} before, {} after)\n  the decision: {} of `{}`\n",
+        Some(DecisiveStep { before, after, sentence, .. }) => format!(
+            "  at {}: {} ({} before, {} after)\n",
             at(*after),
             printable(sentence),
             percent(*before),
             percent(*after),
-            decision.index,
-            decision.stream
         ),
     };
     let rise = |step: &DecisiveStep| step.after.probability() - step.before.probability();
     if found.step.as_ref().is_some_and(|step| rise(step) < 0.2) {
         text.push_str(&format!("  but {gradually}"));
     }
-    text.push_str(&format!("  {} runs", found.runs));
+    text.push_str(&format!("  estimated from {} runs", found.runs));
     text
 }
 

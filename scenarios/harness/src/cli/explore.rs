@@ -9,30 +9,30 @@ use serde::Serialize;
 use stormglass_sim::Schedule;
 use stormglass_sim::schedule::search::{Explored, Search};
 
-use super::args;
 use super::progress::Progress;
+use super::run_name::RunName;
+use super::subject::Named;
 use super::{CommandResult, select};
 use crate::campaign::{Finding, Unit, write_atomically};
-use crate::outcome::{RunResult, Verdict};
+use crate::outcome::{Lineage, RunResult, Verdict};
 use crate::report;
 use crate::run;
 use crate::run::catalog::Catalog;
-use crate::story::{Story, Threads};
+use crate::story::Threads;
 use crate::support::error::CommandError;
+use crate::support::shell::shell_word;
 use crate::support::terminal::{print_json, print_line};
 use crate::support::units::span;
 use crate::support::wall::Stopwatch;
 
 #[derive(Args)]
+#[command(
+    mut_arg("what", |it| it.help("A story with few nodes and messages, STORY:SEED[:BUG], or a finding of one")),
+    mut_arg("seed", |it| it.help("Seed for all random decisions except the order of events [default: 0]"))
+)]
 pub(crate) struct Explore {
-    /// Story, by name or unique prefix. It should have few nodes and messages
-    story: String,
-    /// Seed for all random decisions except the order of events
-    #[arg(long, value_name = "N", default_value = "0", value_parser = args::seed)]
-    seed: u64,
-    /// Switch on a planted bug
-    #[arg(long)]
-    bug: Option<String>,
+    #[command(flatten)]
+    name: RunName,
     /// Maximum number of runs
     #[arg(long, alias = "most", value_name = "RUNS", default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..))]
     budget: u64,
@@ -60,21 +60,22 @@ struct Report<'a> {
 }
 
 impl Explore {
-    pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        if stories.profile(&self.story).is_loaded_from_file() {
+    pub(crate) fn execute(mut self, stories: &Catalog) -> CommandResult {
+        let named = Named { name: std::mem::take(&mut self.name), ..Named::default() };
+        let Unit { story, seed, bug, .. } = named.subject_or(stories, Some(0))?.unit;
+        if stories.profile(&story).is_loaded_from_file() {
             return Err(CommandError::usage(
                 "executables have too many orders of events to explore: use `fuzz`",
             ));
         }
-        let story = select::story(stories, &self.story)?;
-        select::with_bug(stories, vec![story], self.bug.as_deref())?;
+        let story = select::story(stories, &story)?;
         if story.threads() == Threads::AfterTrial {
             return Err(CommandError::usage(format!(
                 "{}: only a test with the setting `native = true` can be explored",
                 story.name()
             )));
         }
-        let unit = Unit::new(story.name(), self.seed, self.bug.as_deref()).under(Schedule::Asynchronous);
+        let unit = Unit::new(story.name(), seed, bug.as_deref()).under(Schedule::Asynchronous);
         let (clock, progress) = (Stopwatch::start(), Progress::searching());
         let mut search = Search::new(self.budget);
         let mut found = None;
@@ -86,18 +87,18 @@ impl Explore {
                 progress.message(format!("{} schedules", search.explored().schedules));
             }
             if outcome.violation().is_some() {
-                found = Some(Finding::new(outcome, overrides));
+                found = Some(Finding::new(RunResult { lineage: Lineage::Altered, ..outcome }, overrides));
                 break;
             }
         }
         drop(progress);
-        self.print(story, &search.explored(), found, clock.elapsed())
+        self.print(&unit, &search.explored(), found, clock.elapsed())
     }
 
     /// Saves the finding, and prints the result.
     fn print(
         &self,
-        story: &Story,
+        unit: &Unit,
         explored: &Explored,
         found: Option<Finding>,
         took: Duration,
@@ -112,11 +113,10 @@ impl Explore {
         let failure = found.as_ref().and_then(|finding| finding.expected.as_ref());
         if self.json {
             let Explored { schedules, redundant, longest, complete } = *explored;
-            let (name, seed) = (story.name(), self.seed);
             let file = file.clone();
             print_json(&Report {
-                story: name,
-                seed,
+                story: &unit.story,
+                seed: unit.seed,
                 schedules,
                 redundant,
                 longest,
@@ -126,25 +126,22 @@ impl Explore {
             })?;
         } else {
             if let (Some(outcome), Some(file)) = (failure, &file) {
-                print_line(&report::failure(outcome, &file.display().to_string()))?;
+                print_line(&report::failure(outcome, &shell_word(&file.to_string_lossy())))?;
             }
-            let story = story.name();
-            let name = story.bold();
+            let name = unit.story.bold();
             let (number, took) = (explored.schedules, span(took));
             print_line(&match (failure, explored.complete) {
-                (Some(_), _) => format!("{name}  found in schedule {number}, in {took}"),
+                (Some(_), _) => format!("{name}: found in schedule {number}, in {took}"),
                 (None, true) => {
                     let done = "explored completely".green();
                     format!(
-                        "{name}  {done}: {number} schedules, of up to {} events, in {took}",
+                        "{name}: {done}: {number} schedules, of up to {} events, in {took}",
                         explored.longest
                     )
                 }
                 (None, false) => {
                     let not = "not explored completely".yellow();
-                    format!(
-                        "{name}  {not}: no failure in {number} schedules, in {took}; try a larger --budget"
-                    )
+                    format!("{name}: {not}: no failure in {number} schedules, in {took}.\n  Raise --budget.")
                 }
             })?;
         }

@@ -14,7 +14,7 @@ use crate::support::file_kind::{FileKind, HISTORY_HEADER};
 #[derive(Args)]
 pub(super) struct HistoryExport {
     /// Write the history that the run checks to FILE, for `stormglass check`; - is stdout
-    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Prefixed(HISTORY_HEADER)))]
+    #[arg(long, alias = "export-history", help_heading = "Output", value_name = "FILE", value_parser = output_file(FileKind::Prefixed(HISTORY_HEADER)))]
     history: Option<PathBuf>,
 }
 
@@ -27,7 +27,7 @@ impl HistoryExport {
             trace.and_then(|trace| serde_json::from_str(trace.lines().next_back()?).ok());
         let history = last.as_ref().and_then(|line| line["history"].as_str()).ok_or_else(|| {
             CommandError::usage(
-                "--history: this run has no history to export; a story file needs [check], and a story in Rust a check of its history",
+                "--history: this run has no history to export.\n  A story file needs [check], and a story in Rust a check of its history",
             )
         })?;
         Ok(write_output(path, history.as_bytes())?)

@@ -17,7 +17,8 @@ use crate::shrink::without_faults;
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::link::link;
-use crate::support::terminal::print_line;
+use crate::support::terminal::{print_line, printable};
+use crate::support::wrap::wrapped;
 
 /// Runs a unit, and returns its trace with the outcome; `None` if the process of the run died. The trace is also
 /// written to `path`, if there is one.
@@ -43,10 +44,11 @@ fn repeat(unit: Unit, limits: Limits) -> Result<RunResult, CommandError> {
     outcome.ok_or_else(|| CommandError::Internal("the worker process returned no outcome".into()))
 }
 
-/// Does the same for the option `--logs`: shows on stderr all that the nodes print or log.
+/// Does the same for the option `--logs`: shows on stderr what the nodes print and do.
 pub(super) fn run_with_logs(
     unit: Unit,
     profile: Profile,
+    has_messages: bool,
     limits: Limits,
     path: Option<&Path>,
 ) -> Result<(RunResult, Option<String>), CommandError> {
@@ -57,45 +59,48 @@ pub(super) fn run_with_logs(
         // A run that ends its process leaves only what it has printed.
         return Ok((run_one(unit, limits)?, None));
     };
-    for line in (Page { trace: &trace, ..Page::default() }).log().map_err(CommandError::Internal)? {
+    let page = Page { trace: &trace, outcome: Some(&outcome), ..Page::default() };
+    for line in page.log(has_messages).map_err(CommandError::Internal)? {
         // Stderr may be closed.
         _ = writeln!(std::io::stderr(), "{line}");
     }
     Ok((outcome, Some(trace)))
 }
 
-/// Prints the steps that matter most to a failure, if it has a trace.
-pub(super) fn print_cause(
+/// Returns the events that matter most to a failure as indented lines, if it has a trace.
+pub(super) fn cause(
     outcome: &RunResult,
     summary: Option<&str>,
     trace: Option<&str>,
-) -> Result<(), CommandError> {
-    let Some(trace) = trace.filter(|_| outcome.verdict.is_failure()) else { return Ok(()) };
+) -> Result<String, CommandError> {
+    let Some(trace) = trace.filter(|_| outcome.verdict.is_failure()) else { return Ok(String::new()) };
     let cause = Page { trace, outcome: Some(outcome), summary, ..Page::default() }.cause();
-    for line in cause.map_err(CommandError::Internal)?.lines() {
-        print_line(&format!("    {line}"))?;
-    }
-    Ok(())
+    Ok(cause.map_err(CommandError::Internal)?.lines().map(|line| wrapped(line, 4) + "\n").collect())
 }
 
-/// Prints the cause of a failure that is not shrunk. Only for a violated history does it repeat the run to get a trace.
-pub(super) fn print_unshrunk_cause(
+/// Returns the excerpt that `run` and `replay` print. Only for a violated history does it repeat the run to get a trace.
+pub(super) fn excerpt(
     unit: &Unit,
     limits: Limits,
     outcome: &RunResult,
+    summary: Option<&str>,
     trace: Option<&str>,
-) -> Result<(), CommandError> {
+) -> Result<String, CommandError> {
+    if let Some(needs) = summary.filter(|_| outcome.violation().is_some()) {
+        let needs = wrapped(&printable(&format!("shrunk to: {needs}")), 2);
+        return Ok(format!("{needs}\n{}", cause(outcome, summary, trace)?));
+    }
     let is_disputed =
         outcome.failures.iter().any(|it| it.verdict == Verdict::Safety && it.violation.is_of_history());
     if trace.is_some() && (is_disputed || outcome.profile == Profile::Cluster) {
-        return print_cause(outcome, None, trace);
+        return cause(outcome, None, trace);
     }
     if !is_disputed || outcome.is_cut_short() {
-        return Ok(());
+        return Ok(String::new());
     }
     let unit = Unit { follows: outcome.disputed_value.clone(), ..unit.clone() };
     let (again, trace) = repeat_with_trace(unit, limits, None)?;
-    print_cause(outcome, None, trace.as_deref().filter(|_| again.digest == outcome.digest))
+    cause(outcome, None, trace.as_deref().filter(|_| again.digest == outcome.digest))
 }
 
 fn with_trace(
@@ -139,7 +144,7 @@ fn with_trace(
 }
 
 /// The label of the same run without faults.
-pub(super) const WITHOUT_FAULTS: &str = "the same run without its faults: it holds";
+pub(super) const WITHOUT_FAULTS: &str = "the same run without its faults, which passes";
 
 /// Repeats a failed run without its faults, so that the HTML report can compare the two. The faults
 /// to remove are read from the decisions that the failed run records while it is traced.

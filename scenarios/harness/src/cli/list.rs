@@ -8,6 +8,7 @@ use super::{CommandResult, select};
 use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::terminal::{print_json, print_line};
+use crate::support::wrap::wrapped;
 
 #[derive(Args)]
 pub(crate) struct List {
@@ -39,12 +40,17 @@ impl List {
         }
         let mut text = String::new();
         for story in chosen {
-            text.push_str(&format!("{}\n  {}\n", story.name().bold(), story.claim()));
+            text.push_str(&format!(
+                "{}{}\n{}\n",
+                story.name().bold(),
+                if story.is_main { " (main story)" } else { "" },
+                wrapped(story.claim(), 2)
+            ));
             if !story.bugs().is_empty() {
-                text.push_str(&format!("  catches: {}\n", story.bugs().join(", ")));
+                text += &(wrapped(&format!("catches: {}", story.bugs().join(", ")), 2) + "\n");
             }
             if !story.harmless().is_empty() {
-                text.push_str(&format!("  does not flag: {}\n", story.harmless().join(", ")));
+                text += &(wrapped(&format!("does not flag: {}", story.harmless().join(", ")), 2) + "\n");
             }
         }
         print_line(&text)?;

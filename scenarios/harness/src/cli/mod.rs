@@ -12,6 +12,7 @@ mod explore;
 mod first_night;
 mod fix;
 pub(crate) mod fuzz;
+mod guess;
 mod help;
 mod history;
 pub(crate) mod html;
@@ -25,6 +26,8 @@ pub(crate) mod progress;
 pub(crate) mod publish;
 mod replay;
 pub(crate) mod run;
+mod run_name;
+pub(crate) mod run_text;
 pub(crate) mod save_failure;
 pub(crate) mod search;
 pub(crate) mod second_run;
@@ -42,9 +45,10 @@ use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::error::{CommandError, CommandResult};
 use crate::support::exit::USAGE;
+use crate::support::terminal::print_note;
 
-const EXIT_CODES: &str = "Exit codes: 0 holds, 1 safety violated, 2 liveness violated, 3 undecided, 64 invalid arguments \
-                          or input, 70 an error of Stormglass itself.";
+const EXIT_CODES: &str = "Exit codes: 0 passed, 1 safety violated, 2 liveness violated, 3 undecided, 64 invalid input, 70 internal error.\n\
+                          `COMMAND -h` shows the common options of a command, and `COMMAND --help` all of them.";
 
 const ABOUT: &str =
     "Runs distributed systems in a simulator, with faults chosen from a seed, and checks their behaviour";
@@ -59,27 +63,27 @@ pub struct Harness {
 
 #[derive(Subcommand)]
 enum Command {
-    /// List the stories with their claims and planted bugs
+    /// List the stories and their planted bugs
     List(list::List),
     /// Run a story once
     Run(run::Run),
-    /// Run many seeds on all cores; each failure is saved as a file that replays
+    /// Run many seeds on all cores, and save each failure as a finding
     Fuzz(fuzz::Fuzz),
     /// Merge the results of a campaign that ran in shards
     Merge(merge::Merge),
-    /// Repeat a run and write its trace; after a code change, verify the fix with further runs
+    /// Repeat a seed or a finding; after a code change, verify the fix
     Replay(replay::Replay),
     /// Reduce a failed run to the smallest one that fails in the same way
     Shrink(shrink::Shrink),
     /// Find the random decision after which a failure became likely
     Explain(explain::Explain),
-    /// Repeat a run under gdb, and stop at its failure; write core files of executables
+    /// Repeat a run under gdb, or write core files of its executables
     Debug(debug::Debug),
-    /// Explore all event orders of a small story (DPOR)
+    /// Run a small story in every order of its events
     Explore(explore::Explore),
     /// Switch on each planted bug, and count the seeds until its story catches it
     Bugs(bugs::Bugs),
-    /// Mutate the code under test, one change at a time, and list the mutants that no story notices
+    /// Mutate the code under test, and list the mutants that no story notices
     Mutants(mutants::Mutants),
     /// Run each seed twice, in two processes, and show the first event that differs
     Determinism(determinism::Determinism),
@@ -120,18 +124,31 @@ pub fn test_command(stories: Vec<Story>, arguments: &[OsString]) -> CommandResul
 
 /// Parses these arguments, as [`parse`] does those of the process.
 pub fn parse_words(command: clap::Command, arguments: &[OsString]) -> Result<ArgMatches, u8> {
-    help::grouped(command)
-        .no_binary_name(true)
-        .try_get_matches_from(help::forwarded(arguments.to_vec()))
-        .map_err(print_message)
+    parse_after(command.no_binary_name(true), None, arguments.to_vec())
 }
 
 /// Parses the command line. If clap has printed a message instead, returns the exit code.
 pub fn parse(command: clap::Command) -> Result<ArgMatches, u8> {
     let mut words = crate::support::os::arguments();
     let program = words.next();
-    let words = program.into_iter().chain(help::forwarded(words.collect()));
-    help::grouped(command).try_get_matches_from(words).map_err(print_message)
+    parse_after(command, program, words.collect())
+}
+
+fn parse_after(
+    command: clap::Command,
+    program: Option<OsString>,
+    words: Vec<OsString>,
+) -> Result<ArgMatches, u8> {
+    guess::remember(&words);
+    let mut command = help::grouped(command);
+    let parsed = command.try_get_matches_from_mut(program.into_iter().chain(help::forwarded(words)));
+    parsed.map_err(|error| match guess::correction(&command, &error) {
+        Some(text) => {
+            print_note(text);
+            USAGE
+        }
+        None => print_message(error),
+    })
 }
 
 /// Prints what clap has to say, and returns the exit code.

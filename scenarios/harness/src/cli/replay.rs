@@ -7,10 +7,9 @@ use serde::Serialize;
 
 use super::CommandResult;
 use super::fix::{FixSearch, Verification, is_unchanged};
-use super::html::{
-    Comparison, WITHOUT_FAULTS, print_cause, print_unshrunk_cause, run_with_logs, run_with_trace, write_page,
-};
-use super::run::{describe, run_traced};
+use super::html::{Comparison, WITHOUT_FAULTS, excerpt, run_with_logs, run_with_trace, write_page};
+use super::run::run_traced;
+use super::run_text::{self, Verbosity, describe};
 use super::second_run::repeats;
 use super::subject::{Named, Source, Subject};
 use crate::campaign::{Finding, Limits, Unit, Workers, build, unused_streams};
@@ -24,31 +23,33 @@ use crate::support::error::CommandError;
 use crate::support::exit::INTERNAL;
 use crate::support::file_kind::FileKind;
 use crate::support::json::from_bytes;
-use crate::support::terminal::{print_json, print_line, print_note};
+use crate::support::terminal::{print_json, print_line, print_note, printable};
 use crate::support::unguarded::LIKELY_CAUSE;
-use crate::support::units::span;
+use crate::support::wrap::WIDTH;
 
 #[derive(Args)]
 pub(crate) struct Replay {
     #[command(flatten)]
     run: Named,
-    /// Write the trace to FILE; - is stdout. By default it goes next to the replayed file, or into findings/
-    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Trace))]
+    /// Write the trace to FILE; - is stdout [default: next to the finding, or in findings/]
+    #[arg(long, help_heading = "Output", value_name = "FILE", value_parser = output_file(FileKind::Trace))]
     trace: Option<PathBuf>,
     /// Write an HTML report of the run to FILE
-    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html))]
+    #[arg(long, help_heading = "Output", value_name = "FILE", alias = "report", value_parser = output_file(FileKind::Html))]
     html: Option<PathBuf>,
     /// Write all TCP and UDP traffic to FILE, for Wireshark; - is stdout
-    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Pcap))]
+    #[arg(long, help_heading = "Output", value_name = "FILE", hide_short_help = true, value_parser = output_file(FileKind::Pcap))]
     pcap: Option<PathBuf>,
     #[command(flatten)]
     history: super::history::HistoryExport,
-    /// Show the output and logs of all nodes on stderr, with virtual timestamps
-    #[arg(long)]
+    /// Show on stderr what the nodes print and do, with virtual times
+    #[arg(long, help_heading = "Output")]
     logs: bool,
     /// Print the outcome as JSON
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     json: bool,
+    #[command(flatten)]
+    verbosity: Verbosity,
     #[command(flatten)]
     search: FixSearch,
     #[command(flatten)]
@@ -69,25 +70,26 @@ impl Replay {
         let Subject { unit, file, source } = self.run.subject(stories)?;
         let limits = self.workers.limits();
         let unit = Unit { traces_packets: self.pcap.is_some(), ..unit };
-        let default = match &file {
-            Some((path, _)) => path.with_extension("trace.jsonl"),
-            None => Path::new("findings").join(format!("{}.trace.jsonl", unit.name())),
-        };
-        let trace = output_or(self.trace, default, FileKind::Trace)?;
-        trace.parent().map_or(Ok(()), create_folder)?;
+        let trace = trace_file(self.trace, file.as_ref().map(|(path, _)| &**path), &unit)?;
         let summary = file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
         let comparison = Comparison::new(self.html.is_some())?;
         let recording = comparison.recording(&unit);
         let (outcome, text) =
             match (self.logs, self.html.is_some() || self.pcap.is_some() || summary.is_some()) {
-                (true, _) => run_with_logs(recording, stories.profile(&unit.story), limits, Some(&trace))?,
+                (true, _) => run_with_logs(
+                    recording,
+                    stories.profile(&unit.story),
+                    self.verbosity.verbose,
+                    limits,
+                    Some(&trace),
+                )?,
                 (false, true) => run_with_trace(recording, limits, Some(&trace))?,
                 (false, false) => (run_traced(recording, limits, &trace)?, None),
             };
         if let Some(path) = &self.pcap {
             super::pcap::write(path, text.as_deref())?;
         }
-        let replay = if file.is_some() { self.run.what } else { outcome.reference() };
+        let replay = self.run.reference(file.is_some(), &outcome, limits);
         let verification = match &file {
             Some((path, finding)) if self.search.is_wanted() && needs_search(finding, &source, &outcome) => {
                 Some(self.search.run(stories, path, finding, &source, self.workers)?)
@@ -102,17 +104,12 @@ impl Replay {
             }
             print_line(&verification.text())?;
         } else {
-            print_line(&describe(&outcome, &replay))?;
-            if let Some(summary) = summary {
-                print_line(&format!("  all it takes: {summary}"))?;
-                print_cause(&outcome, Some(summary), text.as_deref())?;
-            } else {
-                print_unshrunk_cause(&unit, limits, &outcome, text.as_deref())?;
-            }
+            let excerpt = excerpt(&unit, limits, &outcome, summary, text.as_deref())?;
+            print_line(&run_text::body(&outcome, &excerpt, self.verbosity))?;
             if let Some(manifest) = &source.manifest {
                 print_line(&format!("  inputs:  as recorded, {} files", manifest.contents().count()))?;
             }
-            print_line(&trace_lines(&outcome, &trace)?)?;
+            print_line(&trace_line(&outcome, &trace))?;
         }
         self.history.write(&unit, limits)?;
         if let Some(path) = &self.html {
@@ -120,6 +117,10 @@ impl Replay {
             let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
             let page = Page { outcome: Some(&outcome), summary, other, hides_other: true, ..Page::default() };
             write_page(path, stories, &replay, text.as_deref(), page)?;
+        }
+        if !self.json && verification.is_none() {
+            run_text::next(&outcome, &replay, summary.is_some(), stories)
+                .map_or(Ok(()), |line| print_line(&line))?;
         }
         match (verification, file) {
             (Some(verification), Some((_, finding))) => {
@@ -133,6 +134,16 @@ impl Replay {
             (_, None) => Ok(outcome.verdict.exit_code()),
         }
     }
+}
+
+/// Chooses the file for the trace, and creates its folder.
+fn trace_file(given: Option<PathBuf>, finding: Option<&Path>, unit: &Unit) -> Result<PathBuf, CommandError> {
+    let default = match finding {
+        Some(path) => path.with_extension("trace.jsonl"),
+        None => Path::new("findings").join(format!("{}.trace.jsonl", unit.name())),
+    };
+    let trace = output_or(given, default, FileKind::Trace)?;
+    trace.parent().map_or(Ok(()), create_folder).map(|()| trace)
 }
 
 fn create_folder(folder: &Path) -> Result<(), CommandError> {
@@ -166,7 +177,7 @@ fn compare(
     };
     if let Some(removed) = removed_schedule(path, finding) {
         print_note(format!(
-            "{}: its run was made under the schedule `{removed}`, which this version does not have; under `{}` the seed means \
+            "{}: its run was made under the schedule `{removed}`, which this version does not have;\n  under `{}` the seed means \
                  another run",
             path.display(),
             finding.schedule
@@ -179,14 +190,14 @@ fn compare(
     }
     if is_fixed(finding, outcome) && is_unchanged(finding, source) {
         print_note(
-            "undecided: it no longer fails, but its programs are unchanged; this version plans other faults",
+            "undecided: it no longer fails, but its programs are unchanged;\n  this version plans other faults",
         );
         return Ok(Verdict::Undecided.exit_code());
     }
     let unused = unused_streams(finding, &mut limits.pool(1))?;
     if !unused.is_empty() {
         difference.push_str(&format!(
-            ". The file overrides decisions of {}, which the run does not make",
+            ".\n  The file overrides decisions of {}, which the run does not make",
             unused.join(", ")
         ));
     }
@@ -220,22 +231,19 @@ fn print_likely_source(
                 .unwrap_or_else(|| "another --memory, or a file that changed during the first run".to_owned())
         }
     };
-    print_note(format!("here the run repeats; the likely source of the difference is {likely}"));
+    print_note(format!("here the run repeats; the likely source of the difference is\n  {likely}"));
     Ok(())
 }
 
-/// Returns the last lines of the output: the size of the run, and where its trace is and how to read it.
-fn trace_lines(outcome: &RunResult, trace: &Path) -> Result<String, CommandError> {
+/// Returns the line with the place and the size of the trace.
+fn trace_line(outcome: &RunResult, trace: &Path) -> String {
     let Some(digest) = outcome.digest else {
-        return Ok("  the run ended its process, so there is no digest and no trace".into());
+        return "  the run ended its process, so there is no digest and no trace".into();
     };
-    let (events, time) = (outcome.events, span(outcome.at()));
-    let mut text = format!("  {events} events in {time} (simulated), digest {digest:#018x}");
-    if !is_stdout(trace) {
-        text.push_str(&format!("\n  trace:   {}", std::path::absolute(trace)?.display()));
-    }
-    text.push_str("\n  It has one event per line: `at` (ns), `node`, `event`, and `cause`, the `id` of the event that led to it");
-    Ok(text)
+    let place = if is_stdout(trace) { "stdout".to_owned() } else { printable(&trace.display().to_string()) };
+    let size = format!("({} events, digest {digest:#018x})", outcome.events);
+    let line = format!("  trace:   {place} {size}");
+    if line.chars().count() <= WIDTH { line } else { format!("  trace:   {place}\n           {size}") }
 }
 
 /// Returns the schedule that the file names, if this version has replaced it by another.
@@ -274,12 +282,12 @@ fn difference(finding: &Finding, outcome: &RunResult, has_same_programs: bool) -
     if is_fixed(finding, outcome) {
         let failure = titles(expected);
         let why = if is_same_build {
-            "although this program wrote the file; either the file or a limit was changed, or the run is not deterministic: \
+            "although this program wrote the file; either the file or a limit was changed,\n  or the run is not deterministic: \
              `determinism` finds out"
         } else {
             "because the cause is fixed, or because the code has changed so that the seed means another run"
         };
-        return Some(format!("it no longer fails ({failure}), {why}"));
+        return Some(format!("it no longer fails ({failure}),\n  {why}"));
     }
     let why = if is_same_build && outcome.profile.is_loaded_from_file() {
         "neither the story nor its programs have changed".to_owned()
@@ -292,5 +300,5 @@ fn difference(finding: &Finding, outcome: &RunResult, has_same_programs: bool) -
     } else {
         format!("another build wrote the file ({}), and the code may have changed since", finding.stormglass)
     };
-    Some(format!("the run differs from its file: {what} was {then}, is {now}; {why}"))
+    Some(format!("the run differs from its file: {what} was {then}, is {now};\n  {why}"))
 }

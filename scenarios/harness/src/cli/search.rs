@@ -3,10 +3,15 @@
 use std::cell::RefCell;
 
 use super::progress::Progress;
-use crate::campaign::{Limits, Schedules, Unit, cores};
+use crate::campaign::{Limits, Schedules, Unit, cores, shard_of_environment};
 use crate::outcome::{RunResult, Verdict};
 use crate::story::Story;
 use crate::support::error::CommandError;
+
+/// Returns whether `fuzz` would take a shard from the environment, as in a CI job.
+pub fn has_shard_variable() -> bool {
+    !matches!(shard_of_environment(&|name| std::env::var(name).ok()), Ok(None))
+}
 
 /// The result of [`search`].
 #[derive(Debug)]

@@ -3,10 +3,13 @@
 
 use std::collections::BTreeSet;
 
+use super::{guess, run_name};
 use crate::outcome::names_story_file;
 use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::error::CommandError;
+use crate::support::shell::shell_word;
+use crate::support::terminal::{print_note, printable};
 
 /// Returns the stories that any of the patterns names, or all of them without a pattern.
 ///
@@ -46,6 +49,12 @@ fn by_name<'a>(stories: &'a [Story], patterns: &[String]) -> Result<Vec<&'a Stor
             matches(&|name| !wanted.is_empty() && name.starts_with(&wanted)),
         ];
         let Some(found) = found.into_iter().find(|found| !found.is_empty()) else {
+            if run_name::names_run(pattern, stories) {
+                let text = format!("{} names one run, but this command takes stories", shell_word(pattern));
+                return Err(CommandError::Usage(
+                    text + &guess::suggestion(&["replay".into(), pattern.clone()]),
+                ));
+            }
             let names = stories.iter().flat_map(|story| [story.name(), story.system()]);
             let text = unknown("story", pattern, names, "`list` shows them all");
             return Err(CommandError::NoStory { name: Some(pattern.clone()), text });
@@ -55,19 +64,22 @@ fn by_name<'a>(stories: &'a [Story], patterns: &[String]) -> Result<Vec<&'a Stor
     Ok(stories.iter().zip(chosen).filter(|(_, chosen)| *chosen).map(|(story, _)| story).collect())
 }
 
-/// Returns the one story that a pattern names.
+/// Returns the one story that a pattern names. The name of a built-in system selects its main story.
 pub(crate) fn story<'a>(all: &'a Catalog, pattern: &str) -> Result<&'a Story, CommandError> {
     let found = stories(all, &[pattern.to_owned()])?;
-    match found[..] {
-        [story] => Ok(story),
-        _ => {
-            let names: Vec<&str> = found.iter().map(|story| story.name()).collect();
-            let count = names.len();
-            Err(CommandError::usage(format!(
-                "`{pattern}` names {count} stories, one is needed: {}",
-                names.join(", ")
-            )))
+    let main = found.iter().find(|story| story.is_main && story.system() == pattern.trim_end_matches('/'));
+    match (&found[..], main) {
+        ([story], _) => Ok(story),
+        (_, Some(main)) => {
+            print_note(format!("using {}, the main story of {}", main.name(), main.system()));
+            Ok(main)
         }
+        _ => Err(CommandError::usage(format!(
+            "`{pattern}` names {} stories; choose one, such as {}\n  list:    {}",
+            found.len(),
+            found[0].name(),
+            crate::report::command(&format!("list {}", shell_word(pattern)))
+        ))),
     }
 }
 
@@ -105,8 +117,8 @@ pub(crate) fn with_bug<'a>(
 /// Returns the message for a name that does not exist, with the closest one that does.
 fn unknown<'a>(what: &str, name: &str, known: impl Iterator<Item = &'a str>, advice: &str) -> String {
     let closest = known.min_by_key(|known| strsim::levenshtein(known, name));
-    let hint = closest.map_or_else(|| ";".to_owned(), |closest| format!(", did you mean `{closest}`?"));
-    format!("no {what} is called `{name}`{hint} {advice}")
+    let hint = closest.map_or_else(String::new, |closest| format!(", did you mean `{closest}`?"));
+    printable(&format!("no {what} is called `{name}`{hint}\n  {advice}"))
 }
 
 #[cfg(test)]

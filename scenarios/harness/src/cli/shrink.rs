@@ -7,18 +7,23 @@ use clap::Args;
 use serde::Serialize;
 
 use super::CommandResult;
-use super::html::{print_cause, repeat_with_trace};
+use super::html::{Comparison, WITHOUT_FAULTS, cause, repeat_with_trace, write_page};
 use super::progress::Progress;
+use super::run_text::Verbosity;
 use super::subject::{Named, Subject};
 use crate::campaign::{Finding, OnExt4, TimeBudget, Workers, build};
-use crate::cli::output::{is_stdout, output_file, output_or, write_output};
+use crate::cli::output::{descriptor, output_file, output_or, write_output};
 use crate::outcome::{Failure, Profile, RunResult, Tolerance};
+use crate::page::Page;
 use crate::run::catalog::Catalog;
-use crate::shrink::{Effort, Limit, Minimal, shrink};
+use crate::shrink::{Effort, Limit, Minimal, Shrunk, shrink_and_save};
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
-use crate::support::terminal::{print_json, print_line};
+use crate::support::interrupt;
+use crate::support::shell::shell_word;
+use crate::support::terminal::{print_json, print_line, print_note, printable};
 use crate::support::units::{counted, duration};
+use crate::support::wrap::wrapped;
 use crate::{page, report};
 
 #[derive(Args)]
@@ -26,24 +31,28 @@ pub(crate) struct Shrink {
     #[command(flatten)]
     run: Named,
     /// File for the shrunk finding; - is stdout [default: next to the given file, or in findings/]
-    #[arg(long, short, value_name = "FILE", value_parser = output_file(FileKind::Finding))]
+    #[arg(long, short, alias = "out", help_heading = "Output", value_name = "FILE", value_parser = output_file(FileKind::Finding))]
     output: Option<PathBuf>,
+    /// Write an HTML report of the shrunk run to FILE
+    #[arg(long, help_heading = "Output", value_name = "FILE", value_parser = output_file(FileKind::Html))]
+    html: Option<PathBuf>,
     /// Maximum number of runs [default: 5000]
     #[arg(long, value_name = "RUNS", value_parser = clap::value_parser!(u64).range(1..))]
     budget: Option<u64>,
-    /// Real time after which the smallest run so far is taken [default: 1m of CPU time per job for a TOML file
-    /// without --budget]
+    /// Stop after this much real time [default for a story file without --budget: 1m of CPU time per job]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     time: Option<Duration>,
     /// The id of the failure to keep, if the run has several [default: those of its first violation]
-    #[arg(long, value_name = "ID")]
+    #[arg(long, value_name = "ID", hide_short_help = true)]
     failure: Option<String>,
     /// Also print the remaining faults as a `sequence` for the story file
-    #[arg(long, conflicts_with = "json")]
+    #[arg(long, conflicts_with = "json", help_heading = "Output", hide_short_help = true)]
     sequence: bool,
     /// Print the result as JSON
-    #[arg(long)]
+    #[arg(long, help_heading = "Output")]
     json: bool,
+    #[command(flatten)]
+    verbosity: Verbosity,
     #[command(flatten)]
     workers: Workers,
 }
@@ -64,7 +73,7 @@ struct Report<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     ended_by: Option<Limit>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    on_ext4: Option<OnExt4>,
+    on_ext4: Option<&'a OnExt4>,
 }
 
 /// Returns the default effort for a story. A run of a story file takes seconds.
@@ -112,7 +121,7 @@ fn ids_to_keep(
             Vec::from_iter(outcome.failures.iter().map(id)).join(", ")
         ))),
         None if finding.is_some_and(|it| !it.is_repeated_by(&outcome)) => Err(CommandError::usage(
-            "the programs have changed, and the run no longer has the finding's failure; `replay` searches for one that does",
+            "the programs have changed, and the run no longer has the finding's failure;\n  `replay` searches for one that does",
         )),
         _ => Ok(ids),
     }
@@ -131,13 +140,32 @@ fn sequence(outcome: &RunResult) -> String {
     )
 }
 
-fn print_limit(ended_by: Option<Limit>) -> Result<(), CommandError> {
-    match ended_by {
-        Some(Limit::Time) => print_line("  shrinking ran out of time (--time)")?,
-        Some(Limit::Runs) => print_line("  shrinking used up its budget of runs (--budget)")?,
-        None => {}
+/// Says whether the result is minimal, and if not, why the search ended.
+fn conclusion(shrunk: &Shrunk, is_costly: bool) -> String {
+    let state = match shrunk.minimal {
+        Minimal::Everything => "minimal: none of these can be removed",
+        Minimal::Operations if !is_costly => "no fault and no operation can be removed",
+        // A removal from a costly run is tried only a few times.
+        Minimal::Operations => "no further fault or operation could be removed",
+        Minimal::Faults => "not minimal yet, but no further fault could be removed",
+        Minimal::Nothing => "not minimal yet",
+    };
+    let runs = counted(shrunk.runs, "run");
+    match shrunk.ended_by {
+        Some(Limit::Time) => format!("{state}; ran out of time after {runs} (--time)"),
+        Some(Limit::Runs) => format!("{state}; stopped after {runs} (--budget)"),
+        None => format!("{state} ({runs})"),
     }
-    Ok(())
+}
+
+/// Returns whether a path is a pipe or a device, which can take only one finding.
+fn is_stream(path: &Path) -> bool {
+    descriptor(path).is_some() || path.metadata().is_ok_and(|found| !found.is_file())
+}
+
+fn write(path: &Path, finding: &[u8]) -> Result<(), CommandError> {
+    write_output(path, finding)
+        .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))
 }
 
 impl Shrink {
@@ -147,7 +175,7 @@ impl Shrink {
             Some((path, _)) => path.with_extension("min.json"),
             None => Path::new("findings").join(format!("{}.min.json", subject.unit.name())),
         };
-        let path = output_or(self.output, default, FileKind::Finding)?;
+        let path = output_or(self.output.clone(), default, FileKind::Finding)?;
         let mut effort = effort(subject.profile(stories), self.workers);
         if self.sequence && stories.profile(&subject.unit.story) != Profile::Cluster {
             return Err(CommandError::usage("--sequence: only a story file can have a `sequence`"));
@@ -156,15 +184,11 @@ impl Shrink {
             (effort.budget, effort.time) = (budget, TimeBudget::UNLIMITED);
         }
         effort.time = self.time.map_or(effort.time, TimeBudget::Real);
-        let ids = ids_to_keep(&subject, self.failure, self.workers)?;
-        let progress = Progress::searching();
-        let shrunk = shrink(subject.unit, &ids, &effort, &mut |size| progress.message(size.to_string()))?;
-        drop(progress);
-
+        let ids = ids_to_keep(&subject, self.failure.clone(), self.workers)?;
+        let shrunk = self.search(subject, &ids, &effort, stories, &path)?;
         let outcome = shrunk.finding.expected.clone().expect("a new finding has an outcome");
-        let finding = Finding { summary: shrunk.summary(), ..shrunk.finding };
-        write_output(&path, &finding.text_with_baseline(stories, &path, shrunk.baseline.clone())?)
-            .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))?;
+        let finding = Finding { summary: shrunk.summary(), ..shrunk.finding.clone() };
+        write(&path, &finding.text_with_baseline(stories, &path, shrunk.baseline.clone())?)?;
         let on_ext4 = OnExt4::of(&finding, &shrunk.baseline, self.workers, effort.time)?;
         if self.json {
             print_json(&Report {
@@ -178,40 +202,95 @@ impl Shrink {
                 finished_outside: shrunk.minimal >= Minimal::Operations,
                 signature: finding.signature.as_deref(),
                 ended_by: shrunk.ended_by,
-                on_ext4,
+                on_ext4: on_ext4.as_ref(),
             })?;
-        } else {
-            let replay = if is_stdout(&path) { "FILE".to_owned() } else { path.display().to_string() };
-            print_line(&report::failure(&outcome, &replay))?;
-            print_line(&format!("  before:  {}", shrunk.before))?;
-            print_line(&format!("  after:   {}", shrunk.after))?;
-            if effort.is_costly {
-                report::weather(&outcome).lines().try_for_each(print_line)?;
-            }
-            let (_, trace) = repeat_with_trace(finding.unit(), self.workers.limits(), None)?;
-            print_cause(&outcome, finding.summary.as_deref(), trace.as_deref())?;
-            if let Some(on_ext4) = on_ext4 {
-                print_line(&format!("  {on_ext4}"))?;
-            }
-            let remaining = match shrunk.minimal {
-                Minimal::Everything => "none of these can be removed",
-                Minimal::Faults | Minimal::Operations if effort.is_costly => {
-                    "the failure did not recur in any run that lacked one of these faults"
-                }
-                _ if effort.time != TimeBudget::UNLIMITED => {
-                    "fewer may be enough: shrink the result again, or give more --time"
-                }
-                Minimal::Operations => {
-                    "no fault and no operation can be removed; for the rest the budget was too small, try a larger --budget"
-                }
-                _ => "the budget was too small, try a larger --budget",
-            };
-            print_line(&format!("  {}; {remaining}", counted(shrunk.runs, "run")))?;
-            print_limit(shrunk.ended_by)?;
+        }
+        if !self.json || self.html.is_some() {
+            let lines = self.summary_lines(&shrunk, effort.is_costly, on_ext4);
+            self.show(&finding, &outcome, &lines, stories, &path)?;
+        }
+        if !self.json && shrunk.minimal < Minimal::Operations {
+            print_line(&report::command_line("next", &format!("shrink {}", self.reference(&path))))?;
         }
         if self.sequence {
             print_line(&sequence(&outcome))?;
         }
         Ok(outcome.verdict.exit_code())
+    }
+
+    /// Shrinks the run. However that ends, the smallest run so far is in the file at `path`.
+    fn search(
+        &self,
+        subject: Subject,
+        ids: &[String],
+        effort: &Effort,
+        stories: &Catalog,
+        path: &Path,
+    ) -> Result<Shrunk, CommandError> {
+        let _signals = interrupt::catch();
+        let progress = Progress::searching();
+        let mut smallest = None;
+        let mut save = |finding: Finding| {
+            let text = smallest.insert(finding.text_with_inputs(stories, path)?);
+            if is_stream(path) { Ok(()) } else { write(path, text) }
+        };
+        let shrunk = shrink_and_save(
+            subject.unit,
+            ids,
+            effort,
+            &mut |size| progress.message(size.to_string()),
+            &mut save,
+        );
+        drop(progress);
+        if let Some(text) = smallest.filter(|_| shrunk.is_err() && interrupt::signal().is_some()) {
+            write(path, &text)?;
+            let next = report::command_line("next", &format!("shrink {}", self.reference(path)));
+            print_note(format!("the smallest run so far is saved, but it is not minimal yet\n{next}"));
+        }
+        shrunk
+    }
+
+    /// Returns the arguments that name the result in another command.
+    fn reference(&self, path: &Path) -> String {
+        let file = if is_stream(path) { "FILE".to_owned() } else { shell_word(&path.to_string_lossy()) };
+        file + &self.run.options(self.workers.limits())
+    }
+
+    fn summary_lines(&self, shrunk: &Shrunk, is_costly: bool, on_ext4: Option<OnExt4>) -> String {
+        let Shrunk { before, after, .. } = shrunk;
+        let mut lines = vec![format!("shrunk:  {}", before.change_to(after))];
+        if self.verbosity.verbose {
+            lines.extend([format!("before:  {before}"), format!("after:   {after}")]);
+        }
+        lines.push(conclusion(shrunk, is_costly));
+        lines.extend(on_ext4.map(|it| it.to_string()));
+        wrapped(&printable(&lines.join("\n")), 2)
+    }
+
+    /// Prints the shrunk failure above `lines`, and writes its HTML report.
+    fn show(
+        &self,
+        finding: &Finding,
+        outcome: &RunResult,
+        lines: &str,
+        stories: &Catalog,
+        path: &Path,
+    ) -> Result<(), CommandError> {
+        let unit = finding.unit();
+        let limits = self.workers.limits();
+        let summary = finding.summary.as_deref();
+        let comparison = Comparison::new(self.html.is_some())?;
+        let (traced, trace) = repeat_with_trace(comparison.recording(&unit), limits, None)?;
+        if !self.json {
+            let verdict = report::verdict(outcome, self.verbosity.verbose);
+            let faults = if self.verbosity.verbose { report::weather(outcome) } else { String::new() };
+            print_line(&format!("{verdict}\n{}{faults}{lines}", cause(outcome, summary, trace.as_deref())?))?;
+            print_line(&report::command_line("replay", &format!("replay {}", self.reference(path))))?;
+        }
+        let Some(html) = &self.html else { return Ok(()) };
+        let other = comparison.run_if_needed(&unit, limits, &traced, trace.as_deref())?;
+        let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
+        let page = Page { outcome: Some(&traced), summary, other, hides_other: true, ..Page::default() };
+        write_page(html, stories, &self.reference(path), trace.as_deref(), page)
     }
 }

@@ -8,10 +8,11 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use stormglass_sim::World;
 
-use super::{args, select};
+use super::run_name::{Parts, RunName};
+use super::{args, guess, select};
 use crate::campaign::{Attachments, Finding, Limits, Schedules, Unit, story_near};
 use crate::faults::Mix;
-use crate::outcome::{Profile, RunResult, names_story_file};
+use crate::outcome::{Profile, RunResult};
 use crate::recording::changes::{Changes, listed};
 use crate::recording::{self, FOLDER, Manifest, Store, Trust};
 use crate::run::catalog::Catalog;
@@ -19,27 +20,27 @@ use crate::run::visit::visit;
 use crate::story::Threads;
 use crate::support::error::CommandError;
 use crate::support::inputs::changes;
+use crate::support::shell::shell_word;
 use crate::support::terminal::{print_note, printable};
 
 /// The arguments that name a run.
 #[derive(Args, Default)]
 pub struct Named {
-    /// STORY:SEED, STORY:SEED:BUG, a file from findings/, or a bundle
-    #[arg(value_name = "STORY:SEED[:BUG] | FILE", value_parser = super::output::input_name)]
-    pub what: String,
-    /// Scheduling strategy; with `portfolio`, the seed determines it. A file names its own
-    /// [default: portfolio]
-    #[arg(long, value_name = "NAME")]
+    /// The run as it was typed.
+    #[command(flatten)]
+    pub name: RunName,
+    /// Order of events: random, fifo, pos or pctcp3 [default: chosen by the seed]
+    #[arg(long, value_name = "NAME", help_heading = "Variants", hide_short_help = true)]
     pub(super) schedule: Option<Schedules>,
-    /// Fault strategies from which the seed chooses, as for `fuzz`. A file names its own [default: mixed]
-    #[arg(long, value_name = "NAMES")]
+    /// Fault strategies from which the seed chooses, as for `fuzz` [default: mixed]
+    #[arg(long, value_name = "NAMES", help_heading = "Variants", hide_short_help = true)]
     pub(super) strategy: Option<Mix>,
-    /// Use the programs and files recorded with the finding, or those now on the host [default: recorded; current if you have
-    /// changed the story or one of your own programs or files]
-    #[arg(long, value_name = "WHICH")]
+    /// Use the programs and files recorded with a finding, or those now on the host [default: recorded, unless you
+    /// have changed the story or your programs]
+    #[arg(long, value_name = "WHICH", help_heading = "Variants", hide_short_help = true)]
     pub inputs: Option<Inputs>,
     /// Let the story recorded with a finding run its `model-program` on this host, outside of the simulation
-    #[arg(long)]
+    #[arg(long, help_heading = "Variants", hide_short_help = true)]
     pub(super) allow_host_commands: bool,
 }
 
@@ -87,18 +88,39 @@ pub fn manifest_of(finding: &Path) -> io::Result<Option<Manifest>> {
     Attachments::read(finding).inputs.map_or(Ok(None), |hash| Store::next_to(finding)?.manifest(&hash))
 }
 
+/// Describes the finding in a file by its run and the version that wrote it.
+pub fn describe_finding(path: &Path) -> Result<String, CommandError> {
+    let finding = Finding::load(path).map_err(CommandError::Usage)?;
+    let lineage = finding.unit().lineage();
+    let name =
+        finding.expected.map_or(finding.story, |run| crate::report::run_name(&RunResult { lineage, ..run }));
+    Ok(format!("{name}, by Stormglass {}", finding.stormglass))
+}
+
 impl Named {
     /// Returns the run, and makes this command use its inputs. Fails if its story or its bug does not exist.
     pub fn subject(&self, stories: &Catalog) -> Result<Subject, CommandError> {
-        let what = &self.what;
-        if names_story_file(what) {
-            return Err(CommandError::usage(format!(
-                "`{what}` is a story; a run of it is written {what}:SEED"
-            )));
-        }
-        let mut subject = match Path::new(what).is_file() {
-            true => self.open(stories)?,
-            false => Subject { unit: reference(what)?, file: None, source: Source::default() },
+        self.subject_or(stories, None)
+    }
+
+    /// Does the same for a command that has a seed of its own if none is given.
+    pub(super) fn subject_or(
+        &self,
+        stories: &Catalog,
+        default_seed: Option<u64>,
+    ) -> Result<Subject, CommandError> {
+        let what = &self.name.what;
+        let mut subject = match self.name.parts(stories)? {
+            None => self.open(stories)?,
+            Some(Parts { story, seed, bug }) => {
+                let story = select::story(stories, &story).map_err(|error| self.explain(error, stories))?;
+                let seed = seed.or(default_seed).ok_or_else(|| self.name.missing_seed())?;
+                Subject {
+                    unit: Unit::new(story.name(), seed, bug.as_deref()),
+                    file: None,
+                    source: Source::default(),
+                }
+            }
         };
         if self.inputs == Some(Inputs::Recorded) && subject.source.manifest.is_none() {
             return Err(CommandError::usage(format!("--inputs recorded: {what} has no recorded inputs")));
@@ -125,8 +147,46 @@ impl Named {
         }
     }
 
+    /// Replaces the error about an unknown story if the argument is a seed or a folder of findings.
+    fn explain(&self, error: CommandError, stories: &Catalog) -> CommandError {
+        let what = &self.name.what;
+        if args::seed(what).is_err() {
+            return self.name.folder_error().unwrap_or(error);
+        }
+        let example = stories
+            .iter()
+            .find(|story| story.is_main)
+            .or(stories.first())
+            .map_or("story.toml", |it| it.name());
+        let complete = |word: &String| if word == what { format!("{example}:{what}") } else { word.clone() };
+        let words = Vec::from_iter(guess::typed().iter().map(complete));
+        CommandError::Usage(format!(
+            "seed {what} needs its story, such as {example}{}",
+            guess::suggestion(&words)
+        ))
+    }
+
+    /// Returns the arguments with which another command repeats the run that has this outcome.
+    pub(super) fn reference(&self, is_file: bool, outcome: &RunResult, limits: Limits) -> String {
+        let mut words = if is_file { shell_word(&self.name.what) } else { outcome.reference() };
+        let inputs = self.inputs.and_then(|inputs| inputs.to_possible_value());
+        words.extend(inputs.map(|inputs| format!(" --inputs {}", inputs.get_name())));
+        words + &self.options(limits)
+    }
+
+    /// Returns the options that the run needs and no finding records, each after a space.
+    pub(super) fn options(&self, limits: Limits) -> String {
+        let mut words = String::from_iter(self.allow_host_commands.then_some(" --allow-host-commands"));
+        words.extend(limits.timeout.map(|limit| format!(" --cpu-limit {}s", limit.as_secs_f64())));
+        words.extend((limits.memory != Limits::default().memory).then(|| match limits.memory % (1 << 20) {
+            0 => format!(" --memory {}M", limits.memory >> 20),
+            _ => format!(" --memory {}", limits.memory),
+        }));
+        words
+    }
+
     fn open(&self, stories: &Catalog) -> Result<Subject, CommandError> {
-        let (what, given) = (&self.what, Path::new(&self.what));
+        let (what, given) = (&self.name.what, Path::new(&self.name.what));
         let unpacked = is_bundle(given).then(tempfile::tempdir).transpose()?;
         let path = match &unpacked {
             Some(folder) => stories.unpack(given, folder.path()).map_err(CommandError::Usage)?,
@@ -243,36 +303,5 @@ impl Subject {
         }
         let timeout = limits.timeout.or(story.timeout).or(Some(limits.timeout()));
         Ok(visit(&story, Unit { timeout, ..unit }, time, visitor))
-    }
-}
-
-/// Parses `STORY:SEED[:BUG]`.
-fn reference(text: &str) -> Result<Unit, CommandError> {
-    if let Some((file, seed)) = text.rsplit_once(':').filter(|(file, _)| names_story_file(file)) {
-        let seed = args::seed(seed).map_err(|error| CommandError::usage(format!("`{text}`: {error}")))?;
-        return Ok(Unit::new(file, seed, None));
-    }
-    let mut parts = text.splitn(3, ':');
-    let (story, seed, bug) = (parts.next().unwrap_or_default(), parts.next(), parts.next());
-    let Some(seed) = seed else {
-        return Err(CommandError::usage(format!(
-            "`{text}`: no such file, and not a run, which is written STORY:SEED or STORY:SEED:BUG"
-        )));
-    };
-    let seed = args::seed(seed).map_err(|error| CommandError::usage(format!("`{text}`: {error}")))?;
-    Ok(Unit::new(story, seed, bug))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_run_reference_is_parsed_with_its_bug() {
-        let unit = reference("kv/x:0x1a1:late-ack").unwrap();
-        assert_eq!((unit.story.as_str(), unit.seed, unit.bug.as_deref()), ("kv/x", 417, Some("late-ack")));
-        for bad in ["kv/x", "kv/x:", "kv/x:y"] {
-            assert!(matches!(reference(bad), Err(CommandError::Usage(_))), "{bad}");
-        }
     }
 }

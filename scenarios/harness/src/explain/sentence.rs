@@ -47,7 +47,7 @@ impl Trace {
 pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &Trace) -> String {
     let Decision { stream, kind, value, calm, index, .. } = decision;
     let happened = if value == calm { "did not happen" } else { "happened" };
-    let took_part = if value == calm { "stayed away" } else { "took part" };
+    let took_part = if value == calm { "was left out" } else { "took part" };
     match RandomStream::from(stream.as_str()) {
         RandomStream::Happens(fault) => format!("a {} {happened}", weather_fault(fault, decision, trace)),
         RandomStream::Timing(fault) => {

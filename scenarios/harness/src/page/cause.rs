@@ -1,4 +1,4 @@
-//! A run as text for the terminal: the steps that matter most, and what the nodes logged.
+//! A run as text for the terminal: the steps that matter most.
 
 use stormglass_checker::Sort;
 
@@ -18,6 +18,9 @@ const OUTAGES: usize = 3;
 
 /// The most characters of a line.
 const LONGEST: usize = 200;
+
+/// The columns of the terminal that remain after the indentation.
+const ROW: usize = crate::support::wrap::WIDTH - 4;
 
 /// The most tasks that are named for a stalled run.
 const WAITS: usize = 8;
@@ -93,9 +96,15 @@ fn predicate<'a>(sentence: &'a str, node: &str) -> &'a str {
     rest.filter(|rest| !rest.starts_with("and ")).unwrap_or(sentence)
 }
 
-fn step_line(trace: &Trace<'_>, step: &Step) -> String {
+pub(super) fn step_line(trace: &Trace<'_>, step: &Step) -> String {
     let text = predicate(&step.text, trace.called(step.node));
-    let text = if step.said.is_empty() { text.to_owned() } else { format!("{text} ({})", step.said) };
+    // A payload without a string rarely has the data of a client, so it gets only the rest of the line.
+    let used = line(trace, step.first, step.node, text).chars().count() + " (…)".chars().count();
+    let room = if step.said.contains('"') { LONGEST } else { ROW.saturating_sub(used) };
+    let text = match cut(&step.said, room) {
+        said if said.is_empty() || room == 0 => text.to_owned(),
+        said => format!("{text} ({said})"),
+    };
     line(trace, step.first, step.node, &cut(&text, LONGEST))
 }
 
@@ -120,13 +129,7 @@ pub(super) fn trail(run: &Run<'_, '_>, steps: &[Step], trail: &Trail) -> String 
     Vec::from_iter(lines.into_iter().map(|line| line.text)).join("\n")
 }
 
-/// Returns every line that the nodes printed or logged.
-pub(super) fn log(trace: &Trace<'_>) -> Vec<String> {
-    let logs = (0..trace.events.len()).filter(|index| trace.events[*index].kind == Kind::Log);
-    logs.map(|index| line(trace, index, trace.events[index].node, &trace.detail(index).logged())).collect()
-}
-
-fn line(trace: &Trace<'_>, event: usize, node: usize, text: &str) -> String {
+pub(super) fn line(trace: &Trace<'_>, event: usize, node: usize, text: &str) -> String {
     let event = &trace.events[event];
     one_line(&format!("[{} {}] {text}", time(event.at), trace.nodes[node]))
 }

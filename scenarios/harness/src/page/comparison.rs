@@ -39,10 +39,10 @@ pub(super) fn mark_difference(
     let text = match at.cmp(&others_at) {
         _ if own != others => own,
         Ordering::Less => format!("{own}, {apart} earlier"),
-        Ordering::Equal => format!("{own}, with another content"),
+        Ordering::Equal => format!("{own}, with different content"),
         Ordering::Greater => format!("{own}, {apart} later"),
     };
-    let text = format!("both runs are the same until here; next in this one: {text}");
+    let text = format!("the runs differ from here on: {text}");
     let step = Step::new(Look::Difference, difference, trace.events[difference].node, text, 1e6);
     let place = steps.partition_point(|step| step.first < difference);
     steps.insert(place, step);

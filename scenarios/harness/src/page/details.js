@@ -57,9 +57,9 @@ function showDetails(view, step, message) {
   const start = message ? message.sent : step.look === 'violation' ? run.chain[0] ?? run.end : step.first;
   const why = causes(view, start).map(event => eventItem(view, event));
   if (step.facts) parts.push(definitions(step.facts));
-  if (!data.is_history) parts.push(element('h3', {}, 'Because'), why.length ? longList(why, 10, 'earlier cause') : element('p', { class: 'quiet' }, 'nothing earlier led to it'));
+  if (!data.is_history) parts.push(element('h3', {}, 'Caused by'), why.length ? longList(why, 10, 'earlier cause') : element('p', { class: 'quiet' }, 'no earlier event'));
   const effects = main?.arrived === undefined ? [] : run.events.cause.flatMap((cause, event) => cause === main.arrived && owners(view).has(event) ? [eventItem(view, event)] : []);
-  if (effects.length) parts.push(element('h3', {}, 'It led to'), longList(effects, 8, 'more event'));
+  if (effects.length) parts.push(element('h3', {}, 'Effects'), longList(effects, 8, 'more event'));
   if (!message && step.messages?.length > 1) {
     const items = step.messages.map(m => element('li', {}, element('button', { click: () => pick(view, step, m) }, messageText(view, m))));
     parts.push(element('h3', {}, 'Messages'), longList(items, 12, 'more message'));

@@ -159,8 +159,15 @@ fn payload(run: &Run<'_, '_>, message: &Message, most: usize) -> String {
     match run.trace.detail(message.sent).payload {
         text if message.role != Role::Call => cut(&without_runs(&text), most),
         text if text == "null" => String::new(),
-        text => values::payload(&text, most),
+        text => values::payload(only_name(&text).unwrap_or(&text), most),
     }
+}
+
+/// Returns `Done` for a payload without data, such as `Done null` or `Done (Done null)`.
+fn only_name(payload: &str) -> Option<&str> {
+    let mut words = payload.trim_end_matches(')').strip_suffix(" null")?.split(" (");
+    let name = words.next().filter(|it| it.starts_with(char::is_uppercase) && !it.contains(' '))?;
+    words.all(|word| word == name).then_some(name)
 }
 
 /// Returns what the calls of an exchange said: a request, and the different answers.
@@ -248,15 +255,15 @@ fn sentence(run: &Run<'_, '_>, exchange: &Exchange) -> String {
     let longest =
         |some: &[&Message]| time(some.iter().filter_map(|one| messages.delay(trace, one)).max().unwrap_or(0));
     let took = longest(&late);
-    say(&late, &format!("it arrives after {took}"), &format!("after {took} it reaches"));
+    say(&late, &format!("it arrives after {took}"), &format!("it takes {took} to reach"));
     say(
         &all_that(&|request| answer(request).is_some_and(|answer| answer.lost.is_some())),
         "the answer is lost",
-        "lost are the answers of",
+        "the answer is lost from",
     );
     let slow = all_that(&|request| answer(request).is_some_and(|answer| messages.is_late(trace, answer)));
     let took = longest(&slow.iter().filter_map(|request| answer(request)).collect::<Vec<_>>());
-    say(&slow, &format!("the answer takes {took}"), &format!("after {took} answers"));
+    say(&slow, &format!("the answer takes {took}"), &format!("the answer takes {took} from"));
     let end = trace.events.last().map_or(0, |event| event.at);
     let silent = all_that(&|request| {
         let had_time = end.saturating_sub(trace.events[request.sent].at) > 8 * messages.usual_delay;

@@ -82,7 +82,7 @@ impl HistoryPage<'_> {
             verdict: self.verdict.clone(),
             failed: self.is_violated,
             witness: &self.sentences,
-            about: format!("{} · {}", self.title, self.about),
+            about: format!("{}, {}", self.title, self.about),
             remarks: self.remarks,
             is_history: true,
             untimed: !self.is_timed,

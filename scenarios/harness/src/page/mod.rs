@@ -20,6 +20,7 @@ mod failures;
 mod history;
 mod html;
 mod injected;
+mod log;
 mod messages;
 mod past;
 mod relevance;
@@ -51,7 +52,7 @@ use self::steps::{Run, Step, steps};
 use self::trace::Trace;
 use self::words::{cut, time};
 use crate::explain::{DecisiveStep, Explanation, Moment};
-use crate::outcome::{Clue, RunResult, Violation};
+use crate::outcome::{Clue, RunResult, Violation, ViolationKind};
 use crate::{report, shrink};
 
 /// The number of log lines from which a trace is taken for one of real servers.
@@ -98,7 +99,7 @@ struct Data<'a> {
     clues: &'a [Clue],
     /// What the tasks of a stalled run wait for.
     waits: Vec<String>,
-    /// The violated claim, and what the story claims.
+    /// The failed check, and what the story claims.
     violated: Option<&'a str>,
     claim: Option<&'a str>,
     about: String,
@@ -158,12 +159,9 @@ impl Page<'_> {
         if let Some((name, other)) = &other {
             runs.push(second_run(name, other, &trace, difference.unwrap_or(0), trace.events[past.end].at));
         }
-        let title = self.outcome.map_or_else(
-            || self.title.to_owned(),
-            |outcome| format!("{}, seed {}", outcome.story, outcome.seed),
-        );
+        let title = self.outcome.map_or_else(|| self.title.to_owned(), report::run_name);
         let data = Data {
-            verdict: self.outcome.map_or_else(|| verdict(violation), verdict_of),
+            verdict: self.outcome.map_or_else(|| verdict(violation), report::label),
             failed: violation.is_some(),
             failures: self.outcome.filter(|_| cluster.is_some()).map(failures).unwrap_or_default(),
             other_failures: self.outcome.into_iter().flat_map(report::other_failures).collect(),
@@ -173,7 +171,7 @@ impl Page<'_> {
                 .map(|it| cut(&it.witness, 20_000)),
             clues: self.outcome.map_or(&[], |outcome| &outcome.clues),
             waits: waits(&trace, &witness),
-            violated: violation.map(|violation| &*violation.claim),
+            violated: violation.map(check_name),
             claim: self.claim,
             about: self.about(&title, &trace),
             summary: self.summary,
@@ -261,23 +259,19 @@ impl Page<'_> {
             .inspect(|cluster| cluster.weigh(run.trace, steps))
     }
 
-    /// Returns all that the nodes printed or logged, as lines for a terminal.
+    /// Returns what the nodes printed and did, as lines for a terminal.
     ///
     /// # Errors
     /// If the text is not a trace.
-    pub(crate) fn log(&self) -> Result<Vec<String>, String> {
-        Ok(cause::log(&Trace::read(self.trace)?))
+    pub(crate) fn log(&self, has_messages: bool) -> Result<Vec<String>, String> {
+        self.with_run(|run| log::log(run, has_messages))
     }
 
     /// Returns the line with the facts of the run.
     fn about(&self, title: &str, trace: &Trace<'_>) -> String {
         let mut parts = vec![title.to_owned()];
         if let Some(outcome) = self.outcome {
-            parts.extend(outcome.bug.as_ref().map(|bug| format!("planted bug {bug}")));
             parts.extend(outcome.tested.file_system().map(|model| format!("file system {model}")));
-            if outcome.schedule != stormglass_sim::Schedule::default() {
-                parts.push(format!("schedule {}", outcome.schedule));
-            }
         }
         let end = trace.events.last().map_or(0, |event| event.at);
         parts.push(format!("{} events in {} (simulated)", trace.count(), time(end)));
@@ -308,11 +302,9 @@ fn verdict(violation: Option<&Violation>) -> String {
     if violation.is_some() { "VIOLATED" } else { "TRACE" }.into()
 }
 
-/// Returns the first words of the headline: `VIOLATED`, `NOT LINEARIZABLE`, `PANIC`.
-fn verdict_of(outcome: &RunResult) -> String {
-    let headline = report::headline(&RunResult { digest: None, ..outcome.clone() });
-    let headline = headline.split(" on ").next().unwrap_or_default();
-    headline.split(": ").next().unwrap_or_default().to_uppercase()
+/// Names the check that has failed. Its claim identifies the failure, but would read like a result.
+fn check_name(violation: &Violation) -> &str {
+    if violation.kind() == ViolationKind::Linearizable { "linearizability" } else { &violation.claim }
 }
 
 /// Returns what the tasks of a stalled run wait for, unless the witness has it. The story itself only waits for the recovery.

@@ -46,21 +46,21 @@ function head() {
   const folded = data.cluster && rest.length > 1 ? rest.splice(rest[0].startsWith('|') ? 0 : 1) : [];
   $('witness').textContent = rest.join('\n');
   if (folded.length) $('witness').append(element('details', {}, element('summary', { class: 'quiet' }, plural(folded.length, 'more line')), element('code', {}, folded.join('\n'))));
-  if (data.whole_witness) $('witness').append(element('details', {}, element('summary', { class: 'quiet' }, 'with whole values'), element('code', {}, data.whole_witness)));
+  if (data.whole_witness) $('witness').append(element('details', {}, element('summary', { class: 'quiet' }, 'Show full values'), element('code', {}, data.whole_witness)));
   if (data.failures.length) showFailures();
-  else if (data.violated) fact('Violated', element('b', {}, data.violated.replaceAll('_', ' ')));
+  else if (data.violated) fact('Failed check', element('b', {}, data.violated.replaceAll('_', ' ')));
   if (data.other_failures.length) fact('Also failed', ...data.other_failures.map(title => element('div', {}, title)));
-  if (data.claim && !data.failures.length) fact('Story', element('span', { class: 'quiet' }, data.claim));
+  if (data.claim && !data.failures.length) fact('Expected', element('span', { class: 'quiet' }, data.claim));
   if (data.clues.length) clues();
   faults(view);
   const losses = run.steps.filter(step => step.look === 'loss' && step.first <= run.end).slice(-3);
   if (losses.length && !data.cluster?.is_explained_by_trail && !timeline?.trails[0]?.has_copies) fact('Lost', ...losses.map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text.replace(' power loss:', ''))));
   if (data.waits.length && !data.cluster) fact('Waiting', longList(data.waits.map(wait => element('li', {}, wait)), 3, 'more task'));
-  if (data.silence && !data.cluster) fact('Out of touch', element('span', { class: 'unheard' }, data.silence, '. In a run where it hears from them, all holds. What it could not know is shaded.'));
+  if (data.silence && !data.cluster) fact('Cut off', element('span', { class: 'unheard' }, data.silence, '. Without the faults, the messages arrive and the run passes. The events that it missed are shaded.'));
   if (run.cycle) fact('Because', ...run.cycle.map(([from, , why]) => element('div', {}, element('button', { class: 'chip', click: () => reveal(view, stepOf(view, from)) }, why))));
   if (data.decision) decision(view);
   for (const remark of data.remarks) fact('Note', remark);
-  if (run.left_out && !data.cluster) fact('Large', `${count(run.events.at.length)} of ${count(run.total)} events are on this page: those that matter most, and those nearest to the ${data.failed ? 'failure' : 'end'}.`);
+  if (run.left_out && !data.cluster) fact('Shortened', `${count(run.events.at.length)} of ${count(run.total)} events are on this page: those that matter most, and those nearest to the ${data.failed ? 'failure' : 'end'}.`);
   if (data.replay) fact('Replay', element('code', {}, data.replay));
   legend(run);
 }
@@ -88,16 +88,16 @@ function faults(view) {
   const MOST = data.cluster?.is_explained_by_trail ? 3 : 4, chips = [...all.values()].sort((a, b) => b.score - a.score).slice(0, MOST).sort((a, b) => a.first - b.first).map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text));
   const more = all.size > MOST ? `and ${count(all.size - MOST)} more ` : '';
   const rest = chips.length && data.summary?.startsWith('no faults') ? '(the story itself injects these)' : chips.length ? `(${data.summary})` : data.summary;
-  if (data.summary) fact('All it takes', ...chips, element('span', { class: 'quiet' }, `${more}${rest}`));
-  else if (chips.length && !timeline?.trails[0]?.title) fact('Faults', ...chips, element('span', { class: 'quiet' }, `${more}${data.failed && !data.is_history ? '(stormglass shrink finds out which of them are needed)' : ''}`));
+  if (data.summary) fact('Shrunk to', ...chips, element('span', { class: 'quiet' }, `${more}${rest}`));
+  else if (chips.length && !timeline?.trails[0]?.title) fact('Faults', ...chips, element('span', { class: 'quiet' }, `${more}${data.failed && !data.is_history ? '(shrinking the run shows which of them matter)' : ''}`));
 }
 
 function decision(view) {
   const { before, after, sentence } = data.decision, part = ({ failed, futures }) => failed / futures, share = moment => `${Math.round(100 * part(moment))} %`;
-  if (part(after) - part(before) < 0.2) return fact('Decided', element('span', { class: 'quiet' }, `by no single decision: of all runs that begin alike, ${share(data.curve[0])} fail as well`));
+  if (part(after) - part(before) < 0.2) return fact('Turning point', element('span', { class: 'quiet' }, `No single decision caused the failure: ${share(data.curve[0])} of the runs with the same start also fail.`));
   const { at } = view.run.events, step = view.run.steps.findLast(step => at[step.first] <= after.at_ns) || view.run.steps[0];
-  fact('Decided', element('button', { class: 'chip', click: () => reveal(view, step) }, `at ${clock(after.at_ns)}: ${sentence}`),
-    element('span', { class: 'quiet' }, `Of all continuations, ${share(before)} failed before it and ${share(after)} after it: the red line.`));
+  fact('Turning point', element('button', { class: 'chip', click: () => reveal(view, step) }, `at ${clock(after.at_ns)}: ${sentence}`),
+    element('span', { class: 'quiet' }, `The probability of the failure (the red line) rises from ${share(before)} to ${share(after)} here.`));
 }
 
 // Goes to the event that the address of the report names.

@@ -45,12 +45,17 @@ pub(super) fn confirm(
             && messages.all.iter().any(is_missed)
             && other.as_ref().is_some_and(is_heard)
     });
-    let last = past.known.values().map(|index| trace.events[*index].at).max()?;
+    // News can also travel through other nodes, so the link has usually been silent for longer than `known` says.
+    let direct = messages.all.iter().filter(|it| it.to == decided_by && past.known.contains_key(&it.from));
+    let last = direct.filter_map(|it| it.arrived).filter(|arrival| *arrival <= end).max();
+    let duration = last.map(|last| format!(" for {}", time(now.saturating_sub(trace.events[last].at))));
     let names: Vec<&str> = past.known.keys().map(|node| trace.called(*node)).collect();
-    Some(format!(
-        "{} had heard nothing of {} for {}",
-        trace.called(decided_by),
-        list(&names),
-        time(now.saturating_sub(last))
-    ))
+    (!names.is_empty()).then(|| {
+        format!(
+            "{} had received no message from {}{}",
+            trace.called(decided_by),
+            list(&names),
+            duration.unwrap_or_default()
+        )
+    })
 }

@@ -170,7 +170,7 @@ impl Reader<'_, '_> {
                 return self.spans.push(Span { last: Some(index), ..exit });
             }
             "crash" => "crashes",
-            "power off" => "loses its power",
+            "power off" => "loses power",
             other => return self.moment(index, other.to_owned(), other),
         };
         // A node's states and operations end with its process.

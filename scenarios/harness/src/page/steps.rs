@@ -239,7 +239,8 @@ fn notable(state: &str) -> f64 {
     if is_notable { 3.0 } else { 0.0 }
 }
 
-fn until(trace: &Trace<'_>, span: &Span) -> String {
+/// Describes how long a fault lasts.
+pub(super) fn until(trace: &Trace<'_>, span: &Span) -> String {
     let start = trace.events[span.first].at;
     match span.last {
         // A note states its own duration.

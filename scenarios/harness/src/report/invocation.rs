@@ -30,7 +30,14 @@ fn spell(program: &Path, by_cargo: bool, arguments: &str) -> String {
     // With another profile, as in `cargo demo`, a plain `cargo run` would build everything again.
     let has_own_profile = !matches!(profile.as_deref(), Some("debug" | "release"));
     if is_relative && (!by_cargo || has_own_profile) {
-        return format!("{} {arguments}", program.display());
+        return format!(
+            "{} {arguments}",
+            if cfg!(windows) {
+                program.display().to_string()
+            } else {
+                shell_word(&program.to_string_lossy())
+            }
+        );
     }
     if !by_cargo {
         return format!("{name} {arguments}");

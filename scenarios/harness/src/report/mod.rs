@@ -29,6 +29,6 @@ pub(crate) use standing::Counts;
 pub(crate) use summary::{Detail, opening};
 pub use tested::remark_lines;
 pub(crate) use tested::{brief_lines, notes, tested_lines};
+pub(crate) use text::{command_line, label, other_failures, run_name, verdict, weather};
 pub use text::{details, failure, headline};
-pub(crate) use text::{other_failures, verdict_line, weather};
 pub(crate) use witness::witness;

@@ -1,58 +1,95 @@
 //! The text of one run. A failure has three parts: the violated claim, the witness, and the command that
 //! replays it.
 
-use owo_colors::OwoColorize;
-use stormglass_sim::Schedule;
+use owo_colors::{OwoColorize, Style};
 
 use super::values::{cut, without_runs};
 use super::{command, title, witness};
-use crate::outcome::{Failure, Identity, Profile, RunResult, Verdict, Violation, ViolationKind as Kind};
+use crate::outcome::{
+    Failure, Identity, Lineage, Profile, RunResult, Verdict, Violation, ViolationKind as Kind, is_default,
+};
 use crate::support::terminal::printable;
 use crate::support::units::span;
-
-/// The column at which the headline of a failure begins, if the text before it is short enough.
-const HEADLINE: usize = 64;
+use crate::support::wrap::{WIDTH, wrapped};
 
 /// The maximum number of failed tests that are listed before the witness.
 const MAX_TESTS: usize = 5;
 
-/// Returns the text of a failure.
+/// The maximum number of settings that are listed without `-v`.
+const MAX_SETTINGS: usize = 6;
+
+/// Returns the text of a failure, with the command that replays it.
 pub fn failure(outcome: &RunResult, replay: &str) -> String {
-    if outcome.violation().is_none() {
-        return verdict_line(outcome);
+    let text = verdict(outcome, false);
+    match outcome.violation() {
+        Some(_) => format!("{text}\n{}", command_line("replay", &format!("replay {replay}"))),
+        None => text,
     }
-    let mut title = format!("{}  seed {}", outcome.story.bold(), outcome.seed.bold());
-    let mut width = outcome.story.len() + 7 + outcome.seed.to_string().len();
-    if let Some(bug) = &outcome.bug {
-        title.push_str(&format!("  bug {bug}"));
-        width += 6 + bug.len();
-    }
-    if outcome.schedule != Schedule::default() {
-        let under = format!("  under {}", outcome.schedule);
-        title.push_str(&under);
-        width += under.len();
-    }
-    let gap = " ".repeat(HEADLINE.saturating_sub(width).max(2));
-    let replay = command(&format!("replay {replay}"));
-    format!(
-        "{title}{gap}{}{}\n  replay:  {}",
-        printable(&headline(outcome)).red().bold(),
-        details(outcome),
-        replay.cyan()
-    )
+}
+
+/// Returns an indented line with a label and a command of this program.
+pub(crate) fn command_line(label: &str, arguments: &str) -> String {
+    format!("  {:<9}{}", format!("{label}:"), command(arguments).cyan())
+}
+
+/// Names a run by all that is needed to reproduce its failure: `raft/generic, shrunk from seed 7, bug NAME`.
+pub(crate) fn run_name(outcome: &RunResult) -> String {
+    let (origin, schedule) = match outcome.lineage {
+        Lineage::Seed => (format!("seed {}", outcome.seed), outcome.explicit_schedule()),
+        Lineage::Shrunk { seed, schedule } => (format!("shrunk from seed {seed}"), schedule),
+        Lineage::Altered => ("saved run".to_owned(), None),
+    };
+    let mut parts = vec![outcome.story.clone(), origin];
+    parts.extend(outcome.bug.as_ref().map(|bug| format!("bug {bug}")));
+    parts.extend(schedule.map(|schedule| format!("schedule {schedule}")));
+    parts
+        .extend(Some(outcome.rules.strategy).filter(|it| !is_default(it)).map(|it| format!("strategy {it}")));
+    printable(&parts.join(", "))
+}
+
+/// Returns the name of a run with its verdict, and below them the witness.
+pub(crate) fn verdict(outcome: &RunResult, is_verbose: bool) -> String {
+    let (result, style) = match outcome.verdict {
+        _ if outcome.violation().is_some() => (printable(&headline(outcome)), Style::new().red().bold()),
+        Verdict::Holds => (ending("ok", outcome), Style::new().green()),
+        other => (ending(&other.to_string(), outcome), Style::new().yellow()),
+    };
+    let name = run_name(outcome);
+    let fits = name.chars().count() + ": ".len() + result.chars().count() <= WIDTH;
+    let result = if fits { format!(" {result}") } else { format!("\n{}", wrapped(&result, 2)) };
+    let reason = outcome.inconclusive.iter().filter(|_| outcome.violation().is_none());
+    let lines = evidence(outcome).into_iter().chain(reason.map(|reason| format!("inconclusive: {reason}")));
+    format!("{}:{}{}", name.bold(), result.style(style), indented(lines.chain(settings(outcome, is_verbose))))
+}
+
+fn ending(verdict: &str, outcome: &RunResult) -> String {
+    let digest = outcome.digest.map(|digest| format!(", digest {digest:#018x}")).unwrap_or_default();
+    format!("{verdict} after {} (simulated){digest}", span(outcome.at()))
 }
 
 /// Returns the lines of the witness that the headline does not have, each indented after a line break.
 pub fn details(outcome: &RunResult) -> String {
-    let Some(violation) = outcome.violation() else { return String::new() };
+    indented(evidence(outcome).into_iter().chain(outcome.violation().and(settings(outcome, false))))
+}
+
+/// Puts each line after a line break, and wraps it unless it is the output of a program.
+fn indented(lines: impl Iterator<Item = String>) -> String {
+    let line = |line: String| match line.starts_with("| ") {
+        true => format!("\n  {line}"),
+        false => format!("\n{}", wrapped(&line, 2)),
+    };
+    lines.map(|text| line(printable(&text))).collect()
+}
+
+fn evidence(outcome: &RunResult) -> Vec<String> {
+    let Some(violation) = outcome.violation() else { return Vec::new() };
     let has_headline = event(violation, outcome.profile).is_some();
     let lines = failed_tests(outcome).into_iter().chain(witness(violation)).skip(usize::from(has_headline));
     let others = other_failures(outcome).map(|title| format!("also: {title}"));
     let clues = outcome.clues.iter().filter(|clue| clue.is_relevant);
     let clues =
         clues.flat_map(|clue| [format!("clue:    {}", clue.what), format!("         {}", clue.since)]);
-    let lines = lines.chain(clues).chain(others).chain(super::file_system_line(outcome));
-    lines.chain(settings(outcome)).map(|line| format!("\n  {}", printable(&line))).collect()
+    lines.chain(clues).chain(others).chain(super::file_system_line(outcome)).collect()
 }
 
 /// Returns the title of each failure that the first violation does not describe.
@@ -81,84 +118,64 @@ pub(super) fn event(violation: &Violation, profile: Profile) -> Option<&str> {
     violation.witness.lines().next().filter(|_| is_built_in && is_told)
 }
 
+/// Returns the verdict in a word or two: `VIOLATED`, `NOT LINEARIZABLE`, `PANIC`.
+pub(crate) fn label(outcome: &RunResult) -> String {
+    let Some(Failure { verdict, violation, .. }) = outcome.failures.first() else {
+        return if outcome.verdict == Verdict::Holds {
+            "OK".to_owned()
+        } else {
+            outcome.verdict.to_string().to_uppercase()
+        };
+    };
+    let is_event = event(violation, outcome.profile).is_some();
+    match (violation.kind(), *verdict) {
+        (_, Verdict::Undecided) if is_event => "UNDECIDED",
+        _ if is_event => "FAILED",
+        (Kind::Linearizable, Verdict::Safety) => "NOT LINEARIZABLE",
+        (Kind::Converges, _) => "TIMEOUT",
+        (Kind::Harness, _) => "BROKEN",
+        (Kind::Unreachable, _) => "REACHED",
+        (Kind::OutOfTime | Kind::OutOfMemory | Kind::Panic, _) => return violation.oracle.to_uppercase(),
+        (_, Verdict::Undecided) => return format!("UNDECIDED ({})", violation.oracle),
+        (Kind::History, Verdict::Safety) | (Kind::Always | Kind::Invariant | Kind::Claim, _) => "VIOLATED",
+        _ => return violation.oracle.to_uppercase(),
+    }
+    .to_owned()
+}
+
 /// Returns what has happened or the violated claim, with its node and time.
 pub fn headline(outcome: &RunResult) -> String {
-    let Some(Failure { verdict, violation, .. }) = outcome.failures.first() else {
-        return outcome.verdict.to_string().to_uppercase();
+    let label = label(outcome);
+    let Some(Failure { verdict, violation, .. }) = outcome.failures.first() else { return label };
+    let node = violation.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
+    let time =
+        outcome.digest.map(|_| format!(" after {} (simulated)", span(outcome.at()))).unwrap_or_default();
+    let claim = cut(&without_runs(&violation.claim), 200);
+    let what = match (event(violation, outcome.profile), violation.kind()) {
+        (Some(event), _) => failed_tests(outcome).into_iter().next().unwrap_or_else(|| event.to_owned()),
+        (_, Kind::Converges) => return format!("{label}{node}{time}, waiting until {claim}"),
+        (_, Kind::Harness) => format!("expected that {claim}"),
+        (_, Kind::History) if *verdict == Verdict::Safety => claim,
+        (_, Kind::Always | Kind::Invariant | Kind::Claim | Kind::Unreachable) => claim,
+        _ => return format!("{label}{node}{time}"),
     };
-    let event = event(violation, outcome.profile);
-    let mut headline = match (violation.kind(), *verdict) {
-        (_, verdict) if event.is_some() => {
-            let label = if verdict == Verdict::Undecided { "UNDECIDED" } else { "FAILED" };
-            let test = failed_tests(outcome).into_iter().next();
-            format!("{label}: {}", test.as_deref().or(event).unwrap_or_default())
-        }
-        (Kind::OutOfTime | Kind::OutOfMemory, _) => violation.oracle.to_uppercase(),
-        (Kind::Linearizable, Verdict::Safety) => "NOT LINEARIZABLE".to_owned(),
-        (Kind::History, Verdict::Safety) => labelled_claim(violation),
-        (Kind::Panic, _) => "PANIC".to_owned(),
-        (
-            Kind::Always
-            | Kind::Invariant
-            | Kind::Claim
-            | Kind::Unreachable
-            | Kind::Converges
-            | Kind::Harness,
-            _,
-        ) => labelled_claim(violation),
-        (_, Verdict::Undecided) => format!("UNDECIDED ({})", violation.oracle),
-        _ => violation.oracle.to_uppercase(),
-    };
-    if let Some(node) = &violation.node {
-        headline.push_str(&format!(" on {node}"));
-    }
-    if outcome.digest.is_some() {
-        headline.push_str(&format!(" after {} (simulated)", span(outcome.at())));
-    }
-    headline
+    // Without the comma, the time would read as a part of the claim.
+    format!("{label}: {what}{node}{}{time}", if time.is_empty() { "" } else { "," })
 }
 
-fn labelled_claim(violation: &Violation) -> String {
-    let label = match violation.kind() {
-        Kind::Converges => "STALLED: waited in vain until",
-        Kind::Harness => "BROKEN: expected that",
-        Kind::Unreachable => "REACHED:",
-        _ => "VIOLATED:",
-    };
-    format!("{label} {}", cut(&without_runs(&violation.claim), 200))
-}
-
-/// Returns the line with the settings that a run has drawn, if it has any.
-fn settings(outcome: &RunResult) -> Option<String> {
-    let settings = Vec::from_iter(
-        outcome.settings.iter().map(|(name, value)| format!("{name} = {value}").replace('\n', "\\n")),
-    );
-    (!settings.is_empty()).then(|| format!("settings: {}", settings.join(", ")))
-}
-
-/// Returns the line for a run that did not fail.
-pub(crate) fn verdict_line(outcome: &RunResult) -> String {
-    let verdict = match outcome.verdict {
-        Verdict::Holds => outcome.verdict.green().to_string(),
-        verdict => verdict.yellow().to_string(),
-    };
-    let digest = outcome.digest.map_or_else(|| "none".into(), |digest| format!("{digest:#018x}"));
-    let mut line = format!("{}  seed {}", outcome.story.bold(), outcome.seed.bold());
-    if let Some(bug) = &outcome.bug {
-        line.push_str(&format!("  bug {bug}"));
+/// Returns the line with the settings that a run has drawn. Unless `is_verbose`, many are only counted.
+fn settings(outcome: &RunResult, is_verbose: bool) -> Option<String> {
+    let setting = |(name, value)| format!("{name} = {value}").replace('\n', "\\n");
+    match outcome.settings.len() {
+        0 => None,
+        count if count > MAX_SETTINGS && !is_verbose => outcome
+            .violation()
+            .map(|_| format!("settings: {count} drawn from the seed; `replay -v` lists them")),
+        _ => Some(format!("settings: {}", Vec::from_iter(outcome.settings.iter().map(setting)).join(", "))),
     }
-    if outcome.schedule != Schedule::default() {
-        line.push_str(&format!("  under {}", outcome.schedule));
-    }
-    line.push_str(&format!("  {verdict} after {} (simulated), digest {digest}", span(outcome.at())));
-    line.extend(settings(outcome).map(|settings| format!("\n  {}", printable(&settings))));
-    if let Some(reason) = &outcome.inconclusive {
-        line.push_str(&format!("\n  inconclusive: {reason}"));
-    }
-    line
 }
 
 /// Returns the lines about the random faults of a run.
 pub(crate) fn weather(outcome: &RunResult) -> String {
-    outcome.weather.iter().map(|line| format!("  fault: {line}\n")).collect()
+    outcome.weather.iter().map(|line| wrapped(&printable(&format!("fault: {line}")), 2) + "\n").collect()
 }

@@ -2,9 +2,9 @@
 
 use stormglass_sim::chance::{Decision, Overrides};
 
-use super::{Effort, Limit, Locate, Moment};
+use super::{Effort, Limit, Locate, Moment, Save};
 use crate::campaign::{Baseline, Finding, Meter, Pool, TimeBudget, Unit, measure};
-use crate::outcome::{Failure, Profile, RunResult, Tolerance, Verdict};
+use crate::outcome::{Failure, Lineage, Profile, RunResult, Tolerance, Verdict};
 use crate::run::MAX_EVENTS;
 use crate::support::error::CommandError;
 use crate::support::unguarded::LIKELY_CAUSE;
@@ -98,7 +98,7 @@ impl Goal {
         let Some(first) = failures.first().filter(|it| it.verdict.is_failure() || it.is_of_system()) else {
             return Err(CommandError::usage(format!(
                 "{}: {}, there is no failure to explain or to shrink",
-                outcome.reference(),
+                crate::report::run_name(outcome),
                 failures.first().map_or(outcome.verdict, |it| it.verdict)
             )));
         };
@@ -130,7 +130,10 @@ impl Goal {
 }
 
 /// Runs candidates in worker processes.
-pub(super) struct WorkerCandidates {
+pub(super) struct WorkerCandidates<'a> {
+    save: Save<'a>,
+    /// The lineage of every smaller run.
+    lineage: Lineage,
     pub(super) profile: Profile,
     unit: Unit,
     /// The limit on the events of a candidate, which is computed from the failing run.
@@ -189,13 +192,14 @@ impl Record {
     }
 }
 
-impl WorkerCandidates {
+impl<'a> WorkerCandidates<'a> {
     /// Runs the original unit. Returns an error if it does not fail.
     pub(super) fn new(
         mut unit: Unit,
         ids: &[String],
         effort: &Effort,
-    ) -> Result<WorkerCandidates, CommandError> {
+        save: Save<'a>,
+    ) -> Result<Self, CommandError> {
         let Effort { workers, budget, time, is_costly, keeps_many_delays, locate } = *effort;
         let mut pool = workers.pool();
         let meter = Meter::start(&pool);
@@ -210,6 +214,8 @@ impl WorkerCandidates {
         let max_events = event_limit(&outcome);
         unit.max_events = max_events;
         Ok(WorkerCandidates {
+            save,
+            lineage: outcome.lineage_of_shrunk(),
             profile: outcome.profile,
             unit,
             max_events,
@@ -244,12 +250,23 @@ impl WorkerCandidates {
         Ok(())
     }
 
-    /// Removes from the finding all failures that shrinking did not have to preserve.
+    /// Removes from the finding all failures that shrinking did not have to preserve, and notes where it came from.
     pub(super) fn narrow(&self, finding: &mut Finding) {
-        finding
-            .expected
-            .iter_mut()
-            .for_each(|outcome| outcome.failures.retain(|it| self.failure.includes(it)));
+        if let Some(outcome) = &mut finding.expected {
+            outcome.failures.retain(|it| self.failure.includes(it));
+            outcome.lineage = self.lineage;
+        }
+    }
+
+    /// Saves a candidate that has the failure. One with redraws is another run, which need not be smaller.
+    fn save(&mut self, unit: Unit, outcome: &RunResult) -> Result<(), CommandError> {
+        if !unit.overrides.redraws.is_empty() {
+            return Ok(());
+        }
+        let mut finding =
+            Finding { until_ns: unit.until_ns, ..Finding::new(outcome.clone(), unit.overrides) };
+        self.narrow(&mut finding);
+        (self.save)(finding)
     }
 
     /// Measures the shrunk finding's reproduction rate, using what is left of the run budget. Stops
@@ -284,6 +301,7 @@ impl WorkerCandidates {
             let found = outcomes.iter().position(|outcome| self.has_failure(outcome));
             self.count_runs(found.map_or(outcomes.len(), |found| found + 1));
             if let Some(found) = found {
+                self.save(candidate(from + found), &outcomes[found])?;
                 return Ok(Some(Found { index: from + found, outcome: outcomes.swap_remove(found) }));
             }
         }
@@ -316,7 +334,7 @@ impl WorkerCandidates {
     }
 }
 
-impl Candidates for WorkerCandidates {
+impl Candidates for WorkerCandidates<'_> {
     fn subject(&mut self) -> &mut Unit {
         &mut self.unit
     }
@@ -351,8 +369,7 @@ impl Candidates for WorkerCandidates {
         let (outcome, decisions) = self.recorded(self.unit(overrides))?;
         if !self.failure.matches(&outcome) {
             return Err(CommandError::Internal(format!(
-                "{} did not repeat its failure; `determinism {}` finds the reason{LIKELY_CAUSE}",
-                outcome.reference(),
+                "{0} did not repeat its failure;\n  `determinism {0}` finds the reason{LIKELY_CAUSE}",
                 outcome.story
             )));
         }
@@ -374,6 +391,7 @@ impl Candidates for WorkerCandidates {
         let fails = self.has_failure(&outcome);
         if fails {
             self.unit.until_ns = Some(until_ns);
+            self.save(self.unit(overrides), &outcome)?;
         }
         Ok(fails)
     }

@@ -104,9 +104,27 @@ pub(crate) fn shrink(
     effort: &Effort,
     progress: &mut dyn FnMut(&Size),
 ) -> Result<Shrunk, CommandError> {
+    shrink_and_save(unit, ids, effort, progress, &mut |_| Ok(()))
+}
+
+/// Receives each smaller run that has the failure, as soon as it is found.
+type Save<'a> = &'a mut dyn FnMut(Finding) -> Result<(), CommandError>;
+
+/// Does the same as [`shrink`], and passes each improvement to `save`.
+pub(crate) fn shrink_and_save(
+    unit: Unit,
+    ids: &[String],
+    effort: &Effort,
+    progress: &mut dyn FnMut(&Size),
+    save: Save<'_>,
+) -> Result<Shrunk, CommandError> {
     // Reserve a sixth of the time for measuring the reproduction rate of the result.
-    let mut candidates =
-        WorkerCandidates::new(unit, ids, &Effort { time: effort.time.map(|it| it / 6 * 5), ..*effort })?;
+    let mut candidates = WorkerCandidates::new(
+        unit,
+        ids,
+        &Effort { time: effort.time.map(|it| it / 6 * 5), ..*effort },
+        save,
+    )?;
     let is_file = candidates.profile.is_loaded_from_file();
     let named = |size: &Size| if is_file { size.with_fixed_clients() } else { size.clone() };
     let cost = match candidates.is_costly() {

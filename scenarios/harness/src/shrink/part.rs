@@ -203,6 +203,38 @@ impl Size {
     pub(crate) fn faults(&self) -> usize {
         self.faults.values().sum()
     }
+
+    /// Describes what has become of this size: "partitions 5 → 1, other faults 9 → 0, operations 139 → 73".
+    pub(crate) fn change_to(&self, after: &Size) -> String {
+        let mut parts = Vec::new();
+        let mut add = |name: &str, before: usize, after: usize| {
+            parts.extend((before + after > 0).then(|| format!("{name} {before} → {after}")));
+        };
+        for (fault, left) in &after.faults {
+            add(&plural_phrase(fault), self.faults.get(fault).copied().unwrap_or(0), *left);
+        }
+        let removed = self.faults.iter().filter(|(fault, _)| !after.faults.contains_key(*fault));
+        add(
+            if after.faults.is_empty() { "faults" } else { "other faults" },
+            removed.map(|(_, count)| count).sum(),
+            0,
+        );
+        add("extra servers", self.extra_servers, after.extra_servers);
+        add("clients", self.clients, after.clients);
+        add("extra clients", self.extra_clients, after.extra_clients);
+        add("operations", self.operations, after.operations);
+        // Timing is worth naming only if a few decisions remain, which are then a part of the cause.
+        for (name, before, after) in [
+            ("preemptions", self.switches, after.switches),
+            ("delayed messages", self.delayed, after.delayed),
+            ("reordered events", self.choices, after.choices),
+        ] {
+            if (1..=MANY_DELAYS).contains(&after) {
+                add(name, before, after);
+            }
+        }
+        if parts.is_empty() { after.to_string() } else { parts.join(", ") }
+    }
 }
 
 impl fmt::Display for Size {
@@ -236,17 +268,26 @@ fn count(number: usize, noun: &str) -> String {
         "twelve",
     ];
     let text = WORDS.get(number).map_or_else(|| number.to_string(), |word| (*word).to_owned());
-    // Stories name their faults freely.
-    if noun.ends_with('s') && !noun.ends_with("ss") && !noun.contains(" right ") {
+    if is_plural(noun) {
         return if number == 1 { noun.to_owned() } else { format!("{noun} ({text} times)") };
     }
     if number == 1 {
         return format!("{text} {noun}");
     }
+    format!("{text} {}", plural_phrase(noun))
+}
+
+/// Returns whether a name is in the plural already. Stories name their faults freely.
+fn is_plural(noun: &str) -> bool {
+    noun.ends_with('s') && !noun.ends_with("ss") && !noun.contains(" right ")
+}
+
+fn plural_phrase(noun: &str) -> String {
     // The word that gets the plural is the first of "choice of the schedule", and the last of "lost message".
     match [" of ", " right "].iter().find_map(|joint| Some((noun.split_once(joint)?, joint))) {
-        Some(((noun, rest), joint)) => format!("{text} {}{joint}{rest}", plural(noun)),
-        None => format!("{text} {}", plural(noun)),
+        _ if is_plural(noun) => noun.to_owned(),
+        Some(((noun, rest), joint)) => format!("{}{joint}{rest}", plural(noun)),
+        None => plural(noun),
     }
 }
 

@@ -353,7 +353,12 @@ impl Stage {
             if waited() >= within && !self.use_fair_schedule() {
                 let mut parts = vec![describe()];
                 parts.extend(self.world.errors());
-                let witness = format!("{} after the calm began: {}", span(waited()), parts.join("; "));
+                let delay = if waited().is_zero() {
+                    String::new()
+                } else {
+                    format!("after waiting {}: ", span(waited()))
+                };
+                let witness = delay + &parts.join("; ");
                 self.stall(claim, witness, &stuck()).await;
             }
             stormglass_sim::time::sleep(POLL_INTERVAL).await;

@@ -28,6 +28,8 @@ enum Verdict {
 impl Verdict {
     /// Returns `None` if Stormglass could not run the story.
     fn of(code: i32, output: &str, expect: &[String]) -> Option<Self> {
+        // A phrase may be wrapped.
+        let output = Vec::from_iter(output.lines().map(str::trim)).join(" ");
         match code {
             0 if !output.contains("this seed tested nothing") => Some(Self::Holds),
             0 | 3 => Some(Self::Undecided),

@@ -17,7 +17,7 @@ enum Command {
     Demo(demo::Demo),
     /// List the built-in systems and the commands that run them on real machines
     Systems(Systems),
-    /// Run all servers of a system on the host, kill some under load, and check the clients' history
+    /// Run a system on the host, kill servers under load, and check the history
     Cluster(Cluster),
 }
 

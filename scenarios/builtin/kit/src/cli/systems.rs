@@ -52,10 +52,10 @@ impl Systems {
         for Entry { name, summary, stories, bugs, harmless, known_failure, commands } in entries {
             text.push_str(&format!("{}\n  {summary}\n", name.bold()));
             text.push_str(&format!(
-                "  {stories} stories, {bugs} planted bugs, {harmless} harmless variants\n"
+                "  stories: {stories}, planted bugs: {bugs}, harmless variants: {harmless}\n"
             ));
             if let Some(KnownFailure { text: failure, command }) = known_failure {
-                text.push_str(&format!("  best-known failure: {failure}\n  stormglass {command}\n"));
+                text.push_str(&format!("  best-known failure:\n    {failure}\n    stormglass {command}\n"));
             }
             for command in commands {
                 text.push_str(&format!("  stormglass {command}\n"));

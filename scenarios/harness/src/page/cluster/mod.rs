@@ -66,10 +66,7 @@ impl Cluster {
         let mut trails = trails(run, &logs, identities);
         let is_explained_by_trail =
             trails.iter().any(|trail| trail.value.is_some()) && is_failure_of_client(run, identities);
-        trails.splice(
-            ..0,
-            disputed_trail(run, &logs, outcome.map(|it| it.profile)).filter(|_| !is_explained_by_trail),
-        );
+        trails.splice(..0, disputed_trail(run, &logs, outcome).filter(|_| !is_explained_by_trail));
         if let Some(Identity::Test { .. }) = identities.first() {
             // Exclude the test runner's output from the key lines, because the headline already
             // shows the important part.
@@ -92,7 +89,7 @@ impl Cluster {
 
     /// Returns only the lanes and the trail of a violated history, for a run that is explained by its messages.
     pub(super) fn without_logs(run: &Run<'_, '_>, outcome: Option<&RunResult>) -> Cluster {
-        let trail = disputed_trail(run, &logs::entries(run.trace), outcome.map(|it| it.profile));
+        let trail = disputed_trail(run, &logs::entries(run.trace), outcome);
         Cluster { bars: bars(run), trails: Vec::from_iter(trail), ..Cluster::default() }
     }
 

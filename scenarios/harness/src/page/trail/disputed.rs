@@ -12,7 +12,7 @@ use super::copies::Copies;
 use super::operations::{Operation, has_content, operations, servers};
 use super::rows::{Rank, Row};
 use crate::dispute::{Dispute, Disputed};
-use crate::outcome::Profile;
+use crate::outcome::{Profile, RunResult};
 use crate::page::cluster::key_lines::{self, Window};
 use crate::page::cluster::logs::Entry;
 use crate::page::explained::Explained;
@@ -53,7 +53,7 @@ struct Group {
 pub(in crate::page) fn disputed_trail(
     run: &Run<'_, '_>,
     logs: &[Entry],
-    profile: Option<Profile>,
+    outcome: Option<&RunResult>,
 ) -> Option<Trail> {
     // The history may be wrong besides the failure that the report is about.
     let explained = &Explained::of(run.trace, run.spans)?;
@@ -107,6 +107,8 @@ pub(in crate::page) fn disputed_trail(
         Some(_) => format!("What happened to the value {name}"),
         None => "The operations that contradict each other".to_owned(),
     };
+    // Advice on changing the workload does not help someone who is looking at a planted bug.
+    let profile = outcome.filter(|it| it.bug.is_none()).map(|it| it.profile);
     let note = note(&explained.dispute, &copies, &name, profile);
     Some(Trail {
         value: disputed.map(|_| name.clone()),

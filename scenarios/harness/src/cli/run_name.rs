@@ -1,0 +1,146 @@
+//! Parses the ways to name a run: `STORY:SEED[:BUG]`, `STORY --seed N --bug NAME`, or a file.
+
+use std::fmt::Display;
+use std::path::Path;
+
+use clap::Args;
+
+use super::{args, guess};
+use crate::outcome::names_story_file;
+use crate::story::Story;
+use crate::support::error::CommandError;
+use crate::support::shell::shell_word;
+use crate::support::terminal::printable;
+
+#[derive(Args, Default)]
+pub struct RunName {
+    /// STORY:SEED[:BUG], a story with --seed, or a finding. A story is a TOML file, a name from `list`, or a
+    /// built-in system
+    #[arg(value_name = "RUN", value_parser = super::output::input_name)]
+    pub what: String,
+    /// Further words, so that `STORY SEED` works and several findings get a helpful message.
+    #[arg(hide = true)]
+    pub(super) rest: Vec<String>,
+    /// Seed of the run
+    #[arg(long, value_name = "N", value_parser = args::seed)]
+    pub(super) seed: Option<u64>,
+    /// Switch on a planted bug
+    #[arg(long, value_name = "NAME")]
+    pub(super) bug: Option<String>,
+}
+
+/// A story, as it was typed, with the seed and the bug if they were given.
+#[derive(Debug, PartialEq)]
+pub(super) struct Parts {
+    pub(super) story: String,
+    pub(super) seed: Option<u64>,
+    pub(super) bug: Option<String>,
+}
+
+/// Returns whether an argument names one run instead of stories.
+pub(super) fn names_run(text: &str, stories: &[Story]) -> bool {
+    !names_story_file(text) && (text.contains(':') || names_finding(text, stories))
+}
+
+/// Returns whether an argument is meant as a finding or a bundle, whether or not it exists.
+fn names_finding(text: &str, stories: &[Story]) -> bool {
+    let path = Path::new(text);
+    !names_story_file(text)
+        && stories.iter().all(|story| story.name() != text && story.system() != text)
+        && (path.is_file() || path.extension().is_some_and(|it| it == "json" || it == "bundle"))
+}
+
+impl RunName {
+    /// Returns the story with its seed and bug, or `None` for a finding. The name of a story wins over a file
+    /// with that name, such as a program called `raft`.
+    pub(super) fn parts(&self, stories: &[Story]) -> Result<Option<Parts>, CommandError> {
+        let seed = agree("seed", self.seed, self.trailing_seed()?)?;
+        if names_finding(&self.what, stories) {
+            if seed.is_some() || self.bug.is_some() {
+                let text = format!("{} has its own seed and bug; leave out --seed and --bug", self.what);
+                return Err(CommandError::Usage(printable(&text)));
+            }
+            return Ok(None);
+        }
+        let named = split(&self.what)?;
+        Ok(Some(Parts {
+            seed: agree("seed", named.seed, seed)?,
+            bug: agree("bug", named.bug, self.bug.clone())?,
+            story: named.story,
+        }))
+    }
+
+    fn trailing_seed(&self) -> Result<Option<u64>, CommandError> {
+        let Some(first) = self.rest.first() else { return Ok(None) };
+        args::seed(first).ok().filter(|_| self.rest.len() == 1).map(Some).ok_or_else(|| {
+            let is_kept = |word: &&String| !self.rest.contains(word);
+            let words = Vec::from_iter(guess::typed().iter().filter(is_kept).cloned());
+            let text = format!("this command takes one run, but {} follows it", shell_word(first));
+            CommandError::Usage(text + &guess::suggestion(&words))
+        })
+    }
+
+    /// Returns the error for a story without its seed.
+    pub(super) fn missing_seed(&self) -> CommandError {
+        let words = [guess::typed(), &["--seed".to_owned(), "1".to_owned()]].concat();
+        let text = format!("{} is a story; add the seed of the run", shell_word(&self.what));
+        CommandError::Usage(text + &guess::suggestion(&words))
+    }
+
+    /// Returns the error for a folder of findings, if that is what was given.
+    pub(super) fn folder_error(&self) -> Option<CommandError> {
+        let paths = Path::new(&self.what).read_dir().ok()?.flatten().map(|entry| entry.path());
+        let first = paths.filter(|path| crate::campaign::Finding::load(path).is_ok()).min()?;
+        let replace =
+            |word: &String| if *word == self.what { first.display().to_string() } else { word.clone() };
+        let words = Vec::from_iter(guess::typed().iter().map(replace));
+        let text = format!("{} is a folder; name one of its findings", shell_word(&self.what));
+        Some(CommandError::Usage(text + &guess::suggestion(&words)))
+    }
+}
+
+/// Returns the value that was given in either or both of two places.
+fn agree<T: Display + PartialEq>(
+    noun: &str,
+    one: Option<T>,
+    other: Option<T>,
+) -> Result<Option<T>, CommandError> {
+    match (one, other) {
+        (Some(one), Some(other)) if one != other => Err(CommandError::Usage(printable(&format!(
+            "the {noun} is given twice, as {one} and as {other}"
+        )))),
+        (one, other) => Ok(one.or(other)),
+    }
+}
+
+/// Parses `STORY[:SEED[:BUG]]`. The path of a story file may contain colons.
+fn split(text: &str) -> Result<Parts, CommandError> {
+    let colons = text.rmatch_indices(':').map(|(at, _)| at);
+    let after_file = std::iter::once(text.len()).chain(colons).find(|at| names_story_file(&text[..*at]));
+    let (story, rest) = text.split_at(after_file.or(text.find(':')).unwrap_or(text.len()));
+    let mut rest = rest.splitn(3, ':').skip(1);
+    let seed = rest.next().map(args::seed).transpose();
+    Ok(Parts {
+        story: story.to_owned(),
+        seed: seed.map_err(|error| CommandError::Usage(printable(&format!("`{text}`: {error}"))))?,
+        bug: rest.next().map(str::to_owned),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_is_split_after_its_story() {
+        let parts = |story: &str, seed, bug: Option<&str>| Parts {
+            story: story.into(),
+            seed,
+            bug: bug.map(Into::into),
+        };
+        assert_eq!(split("kv/x:0x1a1:late-ack").unwrap(), parts("kv/x", Some(417), Some("late-ack")));
+        assert_eq!(split("C:/a.toml:3").unwrap(), parts("C:/a.toml", Some(3), None));
+        assert_eq!(split("C:/a.toml").unwrap(), parts("C:/a.toml", None, None));
+        assert!(split("kv/x:").is_err() && split("kv/x:y").is_err());
+    }
+}
