@@ -20,7 +20,7 @@ fn expect(line: &str, code: i32, text: &str) {
 #[test]
 fn every_build_checks_histories_and_merges_results() {
     expect("check stale_read.jsonl --model kv", 1, "NOT LINEARIZABLE");
-    expect("merge ../../scenarios/tests/released/campaign.json", 0, "600 runs");
+    expect("merge ../../scenarios/tests/released/campaign.json", 0, "600 passed");
 }
 
 #[test]

@@ -10,8 +10,8 @@ use stormglass_checker::Sort;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::{
     Catalog, CommandError, CommandResult, EarlyEnd, Identity, Programs, Saved, Tested, TimeBudget, Unit,
-    failure_details, failure_headline, failure_title, print_json, print_line, print_note, printable, repeats,
-    save_failure, span,
+    failure_headline, failure_title, print_json, print_line, print_note, printable, repeats, save_failure,
+    span,
 };
 use stormglass_harness::internal::{Failure, RunResult};
 
@@ -161,7 +161,7 @@ impl Exec {
         runs: &mut Runs,
     ) -> Result<(), CommandError> {
         let unit = command.unit(from)?;
-        programs.run(index, &unit, self.workers, &mut |outcome, is_new| {
+        programs.run(index, &unit, self.workers, &mut |outcome, new_failure| {
             runs.done.insert(outcome.seed);
             runs.tested.add(&outcome.tested);
             if outcome.seed == from {
@@ -171,14 +171,8 @@ impl Exec {
                 count(&mut runs.kinds, command, &outcome);
                 runs.failures.insert(outcome.seed, outcome.clone());
             }
-            if is_new {
-                let repeat = self.repeat(command, outcome.seed);
-                self.say(&format!(
-                    "{}{}\n  repeat:  {}",
-                    headline(&outcome),
-                    failure_details(&outcome),
-                    repeat.cyan()
-                ))?;
+            if let Some(text) = new_failure {
+                self.say(&format!("{text}\n  repeat:  {}", self.repeat(command, outcome.seed).cyan()))?;
             } else if self.reports.verbose && outcome.verdict.is_failure() {
                 self.say(&headline(&outcome))?;
             }

@@ -58,7 +58,7 @@ fn random_commands_take_turns_on_their_own_nodes() {
              [faults]\nkinds = ['commands']\nmax-actions = {limit}"
         );
         let Some(folder) = story(&toml, SERVER) else { return };
-        let ran = call(folder.path(), "fuzz s.toml --from 1 --seeds 4")
+        let ran = call(folder.path(), "fuzz s.toml --from 1 --seeds 4 -v")
             .code(0)
             .stdout("action a: ")
             .stdout("action b: ");
@@ -83,7 +83,7 @@ fn a_member_is_replaced() {
     run(&keeping, server).unwrap().code(0).stderr("db1: serving with db1,db2, id , files c.sh data");
     run(&keeping.replace("['db1']", "['db3']"), server).unwrap().code(0).stderr("db3: serving");
     let folder = story(&format!("{NODES}{table}[faults]"), server).unwrap();
-    call(folder.path(), "fuzz s.toml --from 1 --seeds 8").code(0).stdout("action leave: ");
+    call(folder.path(), "fuzz s.toml --from 1 --seeds 8 -v").code(0).stdout("action leave: ");
 }
 
 fn a_member_that_quits_has_not_converged() {

@@ -47,7 +47,7 @@ fn each_kind_passes_and_fails() {
     ] {
         for (condition, code) in [None, Some(true), Some(false)].into_iter().zip(codes) {
             let Some(folder) = story(CLIENT, &send(kind, condition)) else { return };
-            let text = ["holds", "it is so", "", "never seen in 2 runs: it is so"][code as usize];
+            let text = ["result: ok", "it is so", "", "never seen in 2 runs: it is so"][code as usize];
             call(folder.path(), "fuzz s.toml --from 1 --seeds 2 --jobs 1").code(code).stdout(text);
         }
     }

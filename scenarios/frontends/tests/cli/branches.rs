@@ -152,7 +152,7 @@ fn a_block_of_seeds_has_one_start() {
         earlier[0] != first[0] && first[0] == last[0] && first.get(1) != last.get(1),
         "{first:?} {last:?}"
     );
-    call(folder.path(), "fuzz s.toml --from 0 --seeds 6 --jobs 1")
+    call(folder.path(), "fuzz s.toml --from 0 --seeds 6 --jobs 1 -v")
         .stderr("in 4 of the runs")
         .stderr("bin/od");
 }

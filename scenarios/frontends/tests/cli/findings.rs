@@ -41,8 +41,7 @@ fn dedup() {
     let files = names(folder.path(), "findings");
     let lowest = failure["seeds"].as_array().unwrap()[..3].iter().map(|seed| seed.as_u64().unwrap());
     assert_eq!(seeds(&files), lowest.collect(), "{files:?}");
-    let rest = count - 3;
-    assert!(said.out.contains(&format!("; {rest} more runs failed\n")), "{}", said.out);
+    assert!(said.out.contains(&format!(" passed, {count} failed")), "{}", said.out);
     for file in files {
         call(folder.path(), &format!("replay findings/{file}")).code(1).stdout("VIOLATED: no node is bitten");
     }
@@ -204,7 +203,7 @@ fn progress() {
 
 fn time() {
     let folder = tempfile::tempdir().unwrap();
-    call(folder.path(), "fuzz rough/holds --time 300ms").code(0).stdout("holds");
+    call(folder.path(), "fuzz rough/holds --time 300ms").code(0).stdout("result: ok");
 }
 
 fn unwritable() {

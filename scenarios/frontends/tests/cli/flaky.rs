@@ -54,7 +54,7 @@ fn a_race_within_an_instruction_is_reduced_to_its_line() {
     let found = call(folder, "exec --from 1 --shrink-time 5m -- ./a.out plain")
         .code(1)
         .stdout("uses the same memory in work (flaky.c:14)");
-    let finding = found.out.lines().find_map(|line| line.strip_prefix("  replay:  rough replay ")).unwrap();
+    let finding = found.out.lines().find_map(|line| line.strip_prefix("next: rough replay ")).unwrap();
     call(folder, &format!("replay {finding}")).code(1).stdout("is preempted for");
     assert!(
         fs::read_to_string(folder.join(finding.replace("min.json", "html"))).unwrap().contains("flaky.c:14")

@@ -118,9 +118,9 @@ fn a_stall_has_its_role_and_last_error() {
     accept_all(folder, FUZZ)
         .stdout("db is stuck, after: ERROR pid")
         .stdout("; 1 distinct failure")
-        .stdout("2 ended at a failure");
+        .stdout("2 runs ended at a failure");
     fuzz_edited(folder, "sleep 99").code(2);
-    fuzz_edited(folder, "echo 'fatal: torn log' >&2; exit 1").code(2).stdout("torn log  (seeds");
+    fuzz_edited(folder, "echo 'fatal: torn log' >&2; exit 1").code(2).stdout("torn log id ");
 }
 
 fn a_failure_that_a_runner_only_counted_cannot_be_known() {
@@ -202,7 +202,7 @@ fn a_crash_loop_hides_no_stall_of_another_role() {
         [[node]]\nname = 'db'\nrun = ['sh', 'c.sh']\nready = 'up'";
     let Some(folder) = story(toml, "echo up; sleep 999") else { return };
     accept_all(folder.path(), FUZZ);
-    fuzz_edited(folder.path(), "echo flushing >&2; sleep 999").code(2).stdout("db is stuck  (seeds");
+    fuzz_edited(folder.path(), "echo flushing >&2; sleep 999").code(2).stdout("db is stuck id ");
 }
 
 fn a_queue_without_final_reads_has_its_symptoms() {
@@ -236,7 +236,7 @@ fn a_last_warning_tells_exits_apart() {
     for (toml, code) in [(CLIENT, 1), (restarted, 2)] {
         let Some(folder) = story(toml, &script("Bad log at 17", 0.0)) else { return };
         let folder = folder.path();
-        accept_all(folder, FUZZ).stdout(": Bad log at 17  (seeds");
+        accept_all(folder, FUZZ).stdout(": Bad log at 17 id ");
         fuzz_edited(folder, &script("Bad log at 29", 0.0)).code(0);
         fuzz_edited(folder, &script("Bad cluster file", 0.0)).code(code);
         // An older warning leaves the id of a silent exit, which earlier versions gave to all of these.

@@ -76,13 +76,13 @@ fn array() {
         finish(&mut command)
     };
     let line = "fuzz rough/holds --from 0 --seeds 7";
-    slurm(["2", "1", "4"], "", line)
+    slurm(["2", "1", "4"], "", &format!("{line} -v"))
         .code(0)
-        .stdout("shard 2/4 of the campaign, by SLURM_ARRAY_TASK_ID")
+        .stdout("SLURM_ARRAY_TASK_ID selects shard 2/4")
         .stdout("2 runs");
     // A Slurm task that is resubmitted alone runs its original shard if `STORMGLASS_SHARDS` gives
     // the number of shards. Otherwise it refuses to run.
-    slurm(["4", "4", "1"], "4", line).code(0).stdout("shard 4/4 of the campaign").stdout("1 run ");
+    slurm(["4", "4", "1"], "4", line).code(0).stdout("shard 4/4").stdout("1 passed");
     slurm(["4", "4", "1"], "", line).code(64).stderr("STORMGLASS_SHARDS");
     slurm(["2", "1", "4"], "", &format!("{line} --shard 1/1")).code(0).stdout("7 runs");
     slurm(["2", "1", "4"], "", "fuzz rough/holds --seeds 8").code(64).stderr("needs --from");
@@ -96,7 +96,7 @@ fn exit_zero() {
     let folder = tempfile::tempdir().unwrap();
     call(folder.path(), "fuzz rough/panics --from 0 --seeds 10 --exit-zero --json r.json")
         .code(0)
-        .stdout("safety violated");
+        .stdout("result: FAILED");
     assert_eq!(result(folder.path(), "r.json")["verdict"], "safety_violated");
     call(folder.path(), "merge r.json").code(1);
     call(folder.path(), "merge r.json --exit-zero").code(0);
@@ -107,7 +107,9 @@ fn exit_zero() {
 fn released() {
     let folder = tempfile::tempdir().unwrap();
     let files = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/released");
-    call(folder.path(), &format!("merge {files}/campaign.json --json again.json")).code(0).stdout("600 runs");
+    call(folder.path(), &format!("merge {files}/campaign.json --json again.json"))
+        .code(0)
+        .stdout("600 passed");
     let again = result(folder.path(), "again.json");
     assert_eq!((&again["format"], &again["stormglass"]), (&json!(1), &json!("0.1.0")));
     // Schedules that are one today.

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -16,6 +17,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("summary_of_one_failure", of_one_failure),
     ("summary_has_warnings_within_100_columns", has_warnings),
     ("summary_of_exec_with_junit_and_known_failures", of_exec),
+    ("summary_of_maelstrom_with_junit_and_known_failures", of_maelstrom),
     ("summary_after_a_signal", after_a_signal),
     ("summary_of_exec_does_not_wait_for_a_run", does_not_wait),
     ("summary_after_a_write_error", after_a_write_error),
@@ -58,7 +60,22 @@ fn of_a_pass() {
 fn of_one_failure() {
     let folder = tempfile::tempdir().unwrap();
     let ran = call(folder.path(), "fuzz rough/bites --bug bites-often --from 0 --seeds 100 -j1").code(1);
-    assert_snapshot(&ran, &["SNAP1"]);
+    assert_snapshot(
+        &ran,
+        &[
+            "running rough/bites: 100 seeds from 0, bug bites-often",
+            "rough/bites, seed 0, bug bites-often: VIOLATED: no node is bitten, after 123 ms (simulated)",
+            "  a was bitten by b, although b was on a leash",
+            "  replay:  rough replay rough/bites:0:bites-often",
+            "rough/bites: FAILED. 100 runs",
+            "  checked: \"The bug is caught by a claim\"",
+            "  46 × violated: no node is bitten",
+            "    id f1990c6555, in 46 of 100 runs (seeds 0, 3, 4, 5, 7, 9, 13, 15, 16, 17, 21, …)",
+            "    best finding findings/rough.bites-0-bites-often.json",
+            "next: rough shrink findings/rough.bites-0-bites-often.json",
+            "result: FAILED. 54 passed, 46 failed; 1 distinct failure; took …",
+        ],
+    );
     call(folder.path(), printed(&ran.out, "next:")).code(1).stdout(".min.json");
 }
 
@@ -97,6 +114,25 @@ fn of_exec() {
             "result: ok. 3 passed, 0 failed; took …",
         ],
     );
+}
+
+fn of_maelstrom() {
+    let Some(folder) = story("", "#!/bin/sh\nexit 3") else { return };
+    let folder = folder.path();
+    fs::set_permissions(folder.join("c.sh"), fs::Permissions::from_mode(0o755)).unwrap();
+    let test = |known: &str| {
+        fs::write(folder.join("known"), known).unwrap();
+        call(
+            folder,
+            "maelstrom test -w echo --bin ./c.sh --node-count 1 --seed 3 --seeds 2 --known known --junit r.xml",
+        )
+    };
+    let ran = test("").code(1);
+    assert!(ran.out.lines().last().unwrap().starts_with("result: FAILED. 0 passed, 2 failed"), "{}", ran.out);
+    call(folder, printed(&read(folder, "r.xml"), "replay:")).code(1);
+    let accepted =
+        test(ran.out.lines().find(|line| line.ends_with("REASON")).unwrap()).stdout("known: REASON");
+    assert!(!accepted.out.contains("FAILED"), "{}", accepted.out);
 }
 
 /// Returns the arguments of the command after a label.

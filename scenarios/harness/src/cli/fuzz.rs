@@ -280,7 +280,9 @@ impl Fuzz {
         }
         let found = shard_of_environment(&|name| std::env::var(name).ok()).map_err(CommandError::Usage)?;
         let Some((shard, variable)) = found else { return Ok(None) };
-        print_line(&format!("shard {shard} of the campaign, by {variable}"))?;
+        if self.from.is_none() || self.publish.reports.verbose {
+            print_line(&format!("{variable} selects shard {shard} of the campaign"))?;
+        }
         Ok(Some(shard))
     }
 
@@ -307,7 +309,7 @@ impl Fuzz {
         let plan = campaign.plan();
         let is_verbose = self.publish.reports.verbose;
         let mut awaits_estimate = plan.time_ms.or(plan.cpu_budget_ms).is_none();
-        let progress = Progress::of_campaign(plan.total(), is_verbose);
+        let progress = Progress::of_campaign(plan.total().filter(|_| awaits_estimate), is_verbose);
         progress.skip(campaign.done());
         campaign.run(pool, known, &stop, &mut |event| match event {
             Event::Failure(outcome, replay) => progress.aside(|| print(outcome, replay)),

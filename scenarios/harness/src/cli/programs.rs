@@ -72,13 +72,13 @@ impl Programs {
         report::opening(&self.plan, "programs")
     }
 
-    /// Runs all seeds of a program. `done` gets each result, and whether it has a failure that is new and not known.
+    /// Runs all seeds of a program. `done` gets each result, with its text if it has a failure that is new and not known.
     pub fn run(
         &mut self,
         program: usize,
         unit: &Unit,
         workers: Workers,
-        done: &mut dyn FnMut(RunResult, bool) -> std::io::Result<()>,
+        done: &mut dyn FnMut(RunResult, Option<String>) -> std::io::Result<()>,
     ) -> Result<(), CommandError> {
         let Plan { from, seeds, .. } = self.plan;
         let unit = Unit { rules: self.known.rules(EXEC), ..unit.clone() };
@@ -92,7 +92,9 @@ impl Programs {
                     && !outcome.failures.iter().all(|it| self.knows(it));
                 progress
                     .step_and(|| format!("{} failed", Counts::of(&self.tallies[program..=program]).failed));
-                if let Err(error) = progress.aside(|| done(outcome, is_new)) {
+                let named = || RunResult { story: self.plan.stories[program].clone(), ..outcome.clone() };
+                let text = is_new.then(|| report::verdict(&named(), false));
+                if let Err(error) = progress.aside(|| done(outcome, text)) {
                     failed.get_or_init(|| error);
                 }
             });

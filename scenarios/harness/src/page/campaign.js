@@ -49,6 +49,7 @@ function fill(id, title, ...content) {
 
 document.body.classList.toggle('failed', data.failed);
 $('verdict').textContent = data.verdict;
+if (!data.passed && !data.failed) $('verdict').style.color = 'var(--fault)';
 $('about').textContent = data.about;
 $('title').textContent = data.title;
 $('theme').onclick = otherTheme;

@@ -23,6 +23,7 @@ pub(crate) struct CampaignPage<'a> {
 struct Data<'a> {
     verdict: String,
     failed: bool,
+    passed: bool,
     title: String,
     about: String,
     /// What keeps the campaign from passing, and the warnings about no particular story.
@@ -82,6 +83,7 @@ impl CampaignPage<'_> {
         let data = Data {
             verdict: overview.standing().to_string().to_uppercase(),
             failed: result.verdict.is_failure(),
+            passed: overview.standing().is_pass(),
             title: overview.totals(),
             about: about.join(" · "),
             open_parts: [overview.obstacles(), overview.warnings.clone()].concat(),

@@ -130,6 +130,8 @@ impl StoryOverview<'_> {
         let answered = tested.before_storm.ok + tested.during_storm.ok + tested.after_storm.ok;
         let mut parts = vec![counted(self.tally.runs, "run")];
         parts.extend((faults > 0).then(|| counted(faults, "fault")));
+        let actions = tested.actions.values().map(|it| it.ok).sum();
+        parts.extend((actions > 0).then(|| counted(actions, "action")));
         parts.extend((answered > 0).then(|| counted(answered, "completed operation")));
         parts.join(", ")
     }

@@ -133,7 +133,7 @@ pub(super) fn campaign_lines(tally: &StoryTally) -> Vec<String> {
     let time = |nanos| span(Duration::from_nanos(nanos));
     let mut lines = vec![format!("simulated time: {}", time(tally.simulated_ns))];
     // A run that is undecided may not have recovered at all.
-    if tally.slowest_convergence_ns > 0 && tally.undecided == 0 {
+    if tally.slowest_convergence_ns > 0 && tally.undecided == 0 && !tally.tested.faults.is_empty() {
         lines.push(format!("slowest recovery after the faults: {}", time(tally.slowest_convergence_ns)));
     }
     if let starts @ 1.. = tally.tested.shared_starts.len() {
