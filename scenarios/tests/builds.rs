@@ -92,7 +92,7 @@ fn the_demo_shows_commands_that_print_what_it_shows() {
     // Only the real time of a campaign differs.
     let timeless = |text: &str| {
         let stable = |line: &str| match line.starts_with("result:") {
-            true => line.split(" in ").next().unwrap().to_owned(),
+            true => line.split("; took ").next().unwrap().to_owned(),
             false => line.to_owned(),
         };
         Vec::from_iter(text.lines().map(stable))

@@ -138,7 +138,7 @@ fn a_breach_of_the_protocol_is_explained(folder: &Path) {
         (reply(r#""type":"init","in_reply_to":1"#), 1, "expected the type \"init_ok\""),
     ];
     expect(&mut test_of_node(folder, "echo", "--message-limit 5"), 2, "raise --message-limit");
-    expect(&mut test_of_node(folder, "echo", "--rate 0"), 0, "holds");
+    expect(&mut test_of_node(folder, "echo", "--rate 0"), 0, "ok after");
     for (script, code, text) in cases {
         expect(
             maelstrom(folder, "test -w echo --nodes n1 --seed 1 --bin /bin/sh -- -c").arg(script),
@@ -154,7 +154,7 @@ fn a_wrapper_finds_its_files(folder: &Path) {
     let (name, path) = (program.file_name().unwrap().display(), program.parent().unwrap().display());
     let mut command = maelstrom(folder, &format!("test -w echo --nodes n1 --time-limit 2 --env {ROLE}=node"));
     command.args(["--bin", "/bin/sh", "--", "-c", &format!("exec {name} $(cat workload.txt)")]);
-    expect(command.env("PATH", format!("{path}:/usr/bin:/bin")), 0, "holds");
+    expect(command.env("PATH", format!("{path}:/usr/bin:/bin")), 0, "ok after");
 }
 
 /// A node in a script without `#!`. It stores nothing, and reads as its first argument says.

@@ -163,7 +163,7 @@ fn a_campaign_has_a_page_that_links_to_its_failures() {
     let link = browser.evaluate("document.querySelector('#failures a').getAttribute('href')");
     browser.open(&folder.path().join("pages").join(link.as_str().expect("a link")));
     let needed = browser.evaluate("document.getElementById('facts').textContent");
-    assert!(needed.as_str().is_some_and(|facts| facts.contains("All it takes")), "{needed}");
+    assert!(needed.as_str().is_some_and(|facts| facts.contains("Shrunk to")), "{needed}");
     assert_eq!(browser.complaints(), Vec::<&serde_json::Value>::new());
 
     // A single shard of a campaign also gets an HTML report, which names the missing shards.

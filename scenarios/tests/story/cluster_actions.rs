@@ -63,7 +63,7 @@ fn faults_strike_during_a_short_action() {
             command(&format!("stormglass run {story} --bug not-atomic --seed {seed}")).code == Some(1)
         })
         .unwrap();
-    let shrunk = command(&format!("stormglass shrink {story}:{seed}:not-atomic")).text;
+    let shrunk = command(&format!("stormglass shrink {story}:{seed}:not-atomic -v")).text;
     assert!(shrunk.contains("after:   one command, one crash"), "{shrunk}");
 }
 

@@ -95,7 +95,7 @@ fn a_member_that_quits_has_not_converged() {
         );
         let Some(ran) = run(&toml, SERVER) else { return };
         assert_eq!(ran.out.contains("checked: the convergence"), passes, "{}", ran.out);
-        assert_eq!(ran.out.contains("holds"), passes, "{}", ran.out);
+        assert_eq!(ran.out.contains("ok after"), passes, "{}", ran.out);
     }
 }
 

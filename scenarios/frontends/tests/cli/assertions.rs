@@ -113,7 +113,7 @@ fn the_story_waits_for_the_setup() {
     // Without `ready`, a script that mentions `antithesis_setup` but never sends it still passes.
     // If the mention is in a comment, the run does not even wait for the message.
     run(&toml, &never).unwrap().code(0).stdout("did not send it before the deadline");
-    run(NODE, &format!("# {done}\nsleep 999")).unwrap().code(0).stdout("holds after 10");
+    run(NODE, &format!("# {done}\nsleep 999")).unwrap().code(0).stdout("ok after 10");
 }
 
 fn a_line_that_a_signal_cuts_is_no_error() {
@@ -133,7 +133,7 @@ fn exec_hears_them() {
 fn details_may_be_any_json() {
     let deep = "[".repeat(200) + &"]".repeat(200);
     for details in [r#""a\udcff \\udcff""#, "1e999", &deep] {
-        for (condition, code, expected) in [(true, 0, "holds"), (false, 1, "\u{fffd}\u{1f600}")] {
+        for (condition, code, expected) in [(true, 0, "ok after"), (false, 1, "\u{fffd}\u{1f600}")] {
             let line = message("Always", Some(condition))
                 .replace('7', details)
                 .replace("is so", r"\ud800\ud83d\ude00");

@@ -232,7 +232,7 @@ fn corpus() {
     call(folder.path(), "fuzz rough/panics --from 100 --seeds 10 --corpus corpus")
         .code(1)
         .stdout("1 finding run, 1 still fail")
-        .stdout("rough/panics  seed 7");
+        .stdout("rough/panics, seed 7");
     call(folder.path(), "fuzz rough/holds --from 100 --seeds 10 --corpus corpus")
         .code(0)
         .stdout("0 findings run, 0 still fail");
@@ -300,7 +300,7 @@ fn memory() {
     let folder = tempfile::tempdir().unwrap();
     call(folder.path(), "fuzz rough/hungry --from 0 --seeds 10 --jobs 1 --memory 400M --json r.json")
         .code(1)
-        .stdout("rough/hungry  seed 7")
+        .stdout("rough/hungry, seed 7")
         .stdout("10 runs");
     let replay = "replay findings/rough.hungry-7.json";
     call(folder.path(), &format!("{replay} --memory 400M")).code(1).stdout("ABORT");

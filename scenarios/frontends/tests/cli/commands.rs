@@ -42,6 +42,8 @@ fn usage() {
         ),
         ("replay rough/holds", "rough replay rough/holds --seed 1"),
         ("run rough/holds:7 --seed 8", "the seed is given twice, as 7 and as 8"),
+        ("replay --seed 42", "rough replay STORY --seed 42"),
+        ("replay 42", "rough replay STORY:42"),
         ("replay gone.json", "gone.json: No such file"),
         ("replay gone.json --seed 1", "has its own seed"),
         ("replay rough/holds:12x", "'12x' is not a seed"),
@@ -77,7 +79,7 @@ fn list() {
 fn run() {
     for (line, code, words) in [
         ("rough/holds --seed 1", 0, "ok after"),
-        ("rough/bites --seed 1", 0, "ok after"),
+        ("rough/bites --seed 1", 0, "checked: \"The bug is caught by a claim\""),
         ("rough/excused --seed 1", 0, "inconclusive: all disks burnt"),
         ("rough/panics --seed 7", 1, "PANIC"),
         ("rough/panics --seed 0x8", 0, "seed 8: ok"),
@@ -119,8 +121,7 @@ fn failure_text() {
     assert!(headline.starts_with(&expected), "{headline}");
     let lines = [
         "  a was bitten by b, although b was on a leash",
-        "  faults: none; 0 restarts",
-        "  operations: none recorded",
+        "  faults: none; 0 restarts; operations: none recorded",
         &format!("  replay:  rough replay rough/bites:{seed}:bites-often"),
         &format!("  next:    rough shrink rough/bites:{seed}:bites-often"),
     ];

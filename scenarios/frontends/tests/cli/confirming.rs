@@ -277,6 +277,6 @@ fn it_refuses_without_namespaces() {
         }
     }
     call(folder.path(), "confirm-run").code(64).stderr("internal");
-    call(folder.path(), "confirm s.toml:1").code(64).stderr("not the finding of a failure");
+    call(folder.path(), "confirm s.toml --seed 1 --runs 1").code(1).stdout("REPRODUCED: 1 of 1");
     call(folder.path(), "confirm f.json --inputs recorded").code(64).stderr("recorded inputs");
 }

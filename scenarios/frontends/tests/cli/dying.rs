@@ -37,7 +37,7 @@ fn dies(story: &str, oracle: &str, headline: &str, code: i32) {
             format!("fuzz rough/{story} --from 0 --seeds 20 --jobs {jobs} --patience 2s --json r.json");
         call(folder.path(), &line)
             .code(code)
-            .stdout(&format!("rough/{story}  seed {FATAL}  "))
+            .stdout(&format!("rough/{story}, seed {FATAL}:"))
             .stdout(headline)
             .stdout(&format!("  replay:  rough replay rough/{story}:{FATAL}\n"));
         let report = read(folder.path().join("r.json"));
@@ -64,7 +64,7 @@ fn crawls() {
 fn waits() {
     alone("fuzz rough/waits --from 0 --seeds 20 --jobs 2 --timeout 200ms")
         .code(2)
-        .stdout(&format!("rough/waits  seed {FATAL}  "))
+        .stdout(&format!("rough/waits, seed {FATAL}:"))
         .stdout("HANG\n  the run had not ended after 2 s of real time: it is slow (raise the limit with --cpu-limit), or a task waits for something outside the run; killed");
 }
 

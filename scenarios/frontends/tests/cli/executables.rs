@@ -58,7 +58,7 @@ fn a_file_is_a_story() {
     fs::create_dir(folder.join("conf")).unwrap();
     fs::write(folder.join("conf/c1"), "one").unwrap();
     fs::write(folder.join("conf/c2"), "two").unwrap();
-    let first = call(folder, "run s.toml --seed 1 --logs --trace t.jsonl").code(0).stdout("holds after 60");
+    let first = call(folder, "run s.toml --seed 1 --logs --trace t.jsonl").code(0).stdout("ok after 60");
     let first = first.stderr("c1: c1 ${name} 1 one c.sh lib\n").stderr("c2: c2 ${name} 2 two c.sh lib\n");
     assert!(!folder.join("made").exists());
     assert_eq!(call(folder, "run ./s.toml --seed 1").out, first.out, "the new trace changes nothing");
@@ -90,14 +90,14 @@ fn a_wrong_file_is_named() {
 fn a_program_that_fails_is_a_failure() {
     let Some(ran) = run(CLIENT, "printf 'no \\033[2J luck\\n'; exit 3") else { return };
     ran.code(1)
-        .stdout("FAILED: c ended with exit code 3 after")
+        .stdout("FAILED: c ended with exit code 3, after")
         .stdout("\n  | no \\u{1b}[2J luck")
         .stdout("replay s.toml:1");
     let node = CLIENT.replace("client", "node");
     run(&node, "kill -SEGV $$").unwrap().code(1).stdout("c ended by itself with signal 11");
-    run(&format!("{node}[faults]"), "sleep 100").unwrap().code(0).stdout("holds after 20 s");
+    run(&format!("{node}[faults]"), "sleep 100").unwrap().code(0).stdout("ok after 20 s");
     run(&format!("deadline = '5s'\n{CLIENT}"), "sleep 6").unwrap().code(2).stdout("c has not finished");
-    run(&format!("{CLIENT}[faults]"), "sleep 2").unwrap().code(0).stdout("holds after 2");
+    run(&format!("{CLIENT}[faults]"), "sleep 2").unwrap().code(0).stdout("ok after 2");
 }
 
 fn a_node_with_restart_starts_again() {
@@ -125,14 +125,14 @@ fn printed_operations_are_checked() {
         (&[put, done, get, unknown], 3, "UNDECIDED: no read was answered"),
         (&[put, unknown, &invoked, &read], 3, "no write was acknowledged"),
         (&[put, failed, &invoked, &read], 1, "NOT LINEARIZABLE"),
-        (&[whole, &read], 0, "holds"),
+        (&[whole, &read], 0, "ok after"),
         (&[&read, whole], 1, "NOT LINEARIZABLE"),
         (&[other, timed_out], 3, "no write was acknowledged"),
         (&[whole, put], 70, "has printed only answers"),
         (&[&format!("{whole}\n{read}")], 70, "flush stdout"),
         (&[r#"{"type":"done"}"#], 70, "expected \"invoke\""),
-        (&[put, "a remark", done, get, found], 0, "holds"),
-        (&[put, whole, get, found], 0, "holds"),
+        (&[put, "a remark", done, get, found], 0, "ok after"),
+        (&[put, whole, get, found], 0, "ok after"),
         (&[put, get, missing, get, found], 3, "no write was acknowledged"),
         (&[put, done, get, missing], 1, "NOT LINEARIZABLE"),
         (&[put], 3, "no operation returned"),

@@ -51,7 +51,7 @@ fn found() {
         serde_json::from_str(&fs::read_to_string(folder.path().join("curve.json")).unwrap()).unwrap();
     assert_eq!(file, report);
 
-    let said = call(folder.path(), &format!("explain rough/poisoned:{seed}")).code(1);
+    let said = call(folder.path(), &format!("explain rough/poisoned:{seed} -v")).code(1);
     assert!(said.out.contains("the story made its choice of `coin`, and waited for 50 ms"), "{}", said.out);
     assert!(said.out.contains(&format!("the decision: {round} of `coin`")), "{}", said.out);
     assert!(said.out.contains("▲ here"), "{}", said.out);

@@ -151,7 +151,7 @@ fn shrinking_keeps_the_failure() {
     let toml = format!("{NODE}[faults]\nkinds = ['crashes']\nafter = '1s'\nstorm = '10s'");
     let Some(folder) = story(&toml, "[ -e seen ] && exit 3; : >seen; sleep 9; exit 4") else { return };
     let shrink = "shrink s.toml:1 --jobs 1 -o min.json";
-    call(folder.path(), shrink).code(1).stdout("exit code 3").stdout("after:   one crash");
+    call(folder.path(), shrink).code(1).stdout("exit code 3").stdout("shrunk:  crashes ").stdout(" → 1");
     call(folder.path(), &format!("{shrink} --time 1ms")).code(1).stdout("ran out of time");
     call(folder.path(), &format!("{shrink} --budget 1 --json")).code(1).stdout("\"runs\"\n");
 }

@@ -137,10 +137,10 @@ fn only_a_certain_loss_fails() {
 fn a_bank_keeps_its_transfers() {
     let [before, after] = [r#""op":"read","output":[5,5]"#, r#""op":"read","output":[3,7]"#];
     for (answer, last, code, text) in [
-        (r#","ok":true"#, after, 0, "holds"),
+        (r#","ok":true"#, after, 0, "ok after"),
         (r#","ok":true"#, before, 1, "acknowledged writes are lost"),
-        ("", after, 0, "holds"),
-        ("", before, 0, "holds"),
+        ("", after, 0, "ok after"),
+        ("", before, 0, "ok after"),
         (r#","ok":false"#, before, 3, "no write was acknowledged"),
     ] {
         let transfer = format!(r#""op":"transfer","from":0,"to":1,"amount":2{answer}"#);

@@ -49,7 +49,7 @@ fn cut() {
     let seed = (1..20).find(|seed| shrink(*seed, 1)["faults"] != 0).unwrap();
     let whole = shrink(seed, 1);
     assert!(whole["before"].as_str().unwrap().contains("two extra clients"), "{whole}");
-    assert!(!call(folder.path(), "replay min.json").code(1).out.contains("all it takes"));
+    assert!(!call(folder.path(), "replay min.json").code(1).out.contains("shrunk to"));
     assert_eq!(shrink(seed, 2)["faults"], 0);
 }
 

@@ -56,7 +56,7 @@ fn stories_run() {
     for (server, story) in [("/usr/bin/redis-server", "redis.toml"), ("/usr/bin/etcd", "etcd.toml")] {
         let Some(folder) = copies(&[server, "/usr/bin/python3"]) else { continue };
         let mut run = command(folder.path(), &format!("run {story} --seed 1 --timeout 5m"));
-        finish(run.env("PATH", "/usr/bin")).code(0).stdout("holds");
+        finish(run.env("PATH", "/usr/bin")).code(0).stdout("ok after");
     }
 }
 

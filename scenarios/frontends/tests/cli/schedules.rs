@@ -160,11 +160,9 @@ fn portfolio() {
     let said = call(folder.path(), "fuzz order/overtaken --from 0 --seeds 300 -v --json r.json").code(1);
     let said = said.stdout("distinct failure").stdout("\n  pos: ");
     let replay = said.out.lines().find_map(|line| line.trim().strip_prefix("replay:  rough ")).unwrap();
-    assert!(replay.contains(" --schedule "), "{replay}");
+    assert!(!replay.contains(" --schedule "), "the seed implies it: {replay}");
     call(folder.path(), replay).code(1).stdout("the other one was");
-    let without = replay.split(" --schedule").next().unwrap();
-    call(folder.path(), without).code(1);
-    call(folder.path(), &format!("{without} --schedule random")).code(0);
+    call(folder.path(), &format!("{replay} --schedule random")).code(0);
 
     let result: Value = serde_json::from_slice(&fs::read(folder.path().join("r.json")).unwrap()).unwrap();
     let runs = result["stories"][0]["schedules"].as_object().unwrap();
@@ -184,7 +182,7 @@ fn file() {
         .collect();
     files.sort();
     assert!(files[0].ends_with("-pos.json"), "{files:?}");
-    call(folder.path(), &format!("replay findings/{}", files[0])).code(1).stdout("under pos");
+    call(folder.path(), &format!("replay findings/{} -v", files[0])).code(1).stdout("schedule pos");
     call(folder.path(), &format!("replay findings/{} --schedule pctcp3", files[0]))
         .code(64)
         .stderr("describes a run under pos");
@@ -205,7 +203,7 @@ fn overtaken() {
         fs::read_dir(folder.path().join("pos")).unwrap().map(|file| file.unwrap().path()).collect();
     files.sort();
     let line = format!("shrink {} -o small.json", files[0].display());
-    call(folder.path(), &line).code(1).stdout("after:   one choice of the schedule");
+    call(folder.path(), &format!("{line} -v")).code(1).stdout("after:   one choice of the schedule");
     call(folder.path(), "replay small.json").code(1).stdout("the other one was");
 }
 

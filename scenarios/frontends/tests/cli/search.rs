@@ -71,7 +71,7 @@ fn a_longer_timeout_is_no_fix() {
     let Some(folder) = story(&toml, script) else { return };
     let folder = folder.path();
     let fails = |seed: &u32| {
-        !call(folder, &format!("run s.toml --seed {seed} --strategy rotation")).out.contains("holds")
+        !call(folder, &format!("run s.toml --seed {seed} --strategy rotation")).out.contains("ok after")
     };
     let seed = (1..20).find(fails).unwrap();
     call(folder, &format!("shrink s.toml:{seed} --strategy rotation -o min.json"))

@@ -42,7 +42,8 @@ fn a_result_counts_faults_and_operations() {
     let script = format!("{WRITE}; sleep 2; {READ}; {others}; sleep 2; {READ}");
     let Some(folder) = story(&format!("{NODE}{CLIENT}{faults}"), &script) else { return };
     let call = |line| call(folder.path(), line).code(0);
-    call("run s.toml --seed 1")
+    call("run s.toml --seed 1").stdout("faults: 1 crash; 1 restart; operations: ");
+    call("run s.toml --seed 1 -v")
         .stdout("faults: 1 crash; 1 restart\n")
         .stdout("in the storm 1 ok, 1 failed, 1 unknown; after it 1 ok, 0 failed, 0 unknown");
     call("fuzz s.toml --from 1 --seeds 2 -v").stdout("faults: 2 crashes; 2 restarts\n");
@@ -116,7 +117,7 @@ fn a_second_server_is_checked_like_the_first() {
         ("", format!("{once}; kill -SEGV $$"), 1, "`started` command of db ended with signal 11"),
         ("", format!("{once}; exit 101"), 1, "`started` command of db ended with exit code 101"),
         ("restart = '1s'", format!("{once}; exit 101"), 0, "exit code 101 and was restarted"),
-        ("", "[ -e once ] && exit; touch once; sleep 3; exit 1".to_owned(), 0, "holds"),
+        ("", "[ -e once ] && exit; touch once; sleep 3; exit 1".to_owned(), 0, "ok after"),
     ] {
         run(&format!("{toml}{more}"), &script).map(|ran| ran.code(code).stdout(expected));
     }
@@ -126,9 +127,9 @@ fn jobs_and_supervised_exits_are_no_false_alarms() {
     let client = "ready = 'up'\n[[client]]\nname = 'c'\nrun = ['sleep', '3']";
     for (keys, script, code, expected) in [
         ("ready = 'up'", "echo up; sleep 3", 2, "give it `job = true`"),
-        ("ready = 'up'\njob = true", "echo up; sleep 30", 0, "holds after 30"),
+        ("ready = 'up'\njob = true", "echo up; sleep 30", 0, "ok after 30"),
         ("job = true", "sleep 999", 2, "n has not finished"),
-        (client, "echo up; sleep 2.9", 0, "holds"),
+        (client, "echo up; sleep 2.9", 0, "ok after"),
         ("restart = '1s'", "sleep 2", 0, "exit code 0 and was restarted"),
         ("restart = '1s'", "mkdir once && kill -ABRT $$; sleep 999", 0, "(SIGABRT) and was restarted"),
         ("restart = '5s'", "[ $(date +%S) -ge 30 ] && sleep 999", 0, "(6 times)"),
@@ -153,7 +154,7 @@ fn clients_must_reach_a_server_that_listens() {
     let checked = format!("{client}[check]\nmodel = 'register'");
     let restarted = format!("ready = 'up'\n{}", fault("crashes"));
     for (more, server, client, code, expected) in [
-        (client, "serve 0 999", "call 80", 0, "holds"),
+        (client, "serve 0 999", "call 80", 0, "ok after"),
         (client, "serve 0 999", "call 81", 3, "c was refused at n1:81"),
         (&checked, "serve 0 999", &format!("{WRITE}; {READ}"), 3, "without contacting any node"),
         (&restarted, "echo up; mkdir lock && serve 0 999; sleep 999", ":", 3, "has not listened"),

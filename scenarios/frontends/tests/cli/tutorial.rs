@@ -126,5 +126,5 @@ fn sentinel_loses_writes() {
     let finding = names.filter(|name| name.ends_with(".json")).min().unwrap();
     finish(command(folder.path(), &format!("shrink findings/{finding} --budget 2")).env("PATH", "/usr/bin"))
         .code(1)
-        .stdout("  after:   ");
+        .stdout("  shrunk:  ");
 }

@@ -31,9 +31,19 @@ pub(super) fn suggestion(words: &[String]) -> String {
 
 /// Returns a message to print in place of clap's, if another command line is a likely fit.
 pub(super) fn correction(root: &Command, error: &clap::Error) -> Option<String> {
-    let (name, arguments) = typed().split_first().filter(|_| error.kind() == ErrorKind::UnknownArgument)?;
+    let (name, arguments) = typed().split_first()?;
     let unknown = error.get(ContextKind::InvalidArg)?.to_string();
     let mut words = typed().to_vec();
+    if error.kind() == ErrorKind::MissingRequiredArgument && unknown == "<RUN>" && !arguments.is_empty() {
+        words.insert(1, "STORY".to_owned());
+        return Some(format!(
+            "{name} needs a story: a TOML file, or a name from `list`{}",
+            suggestion(&words)
+        ));
+    }
+    if error.kind() != ErrorKind::UnknownArgument {
+        return None;
+    }
     if ["--story", "--system", "--finding", "--file"].contains(&&*unknown) {
         words.remove(words.iter().position(|word| *word == unknown)?);
     } else {

@@ -47,8 +47,8 @@ use crate::support::error::{CommandError, CommandResult};
 use crate::support::exit::USAGE;
 use crate::support::terminal::print_note;
 
-const EXIT_CODES: &str = "Exit codes: 0 passed, 1 safety violated, 2 liveness violated, 3 undecided, 64 invalid input, 70 internal error.\n\
-                          `COMMAND -h` shows the common options of a command, and `COMMAND --help` all of them.";
+const EXIT_CODES: &str = "Exit codes: 0 passed, 1 safety violated, 2 liveness violated, 3 undecided, 64 invalid input,\n\
+                          70 internal error. `COMMAND -h` shows the common options, and `COMMAND --help` all of them.";
 
 const ABOUT: &str =
     "Runs distributed systems in a simulator, with faults chosen from a seed, and checks their behaviour";

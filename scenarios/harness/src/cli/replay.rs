@@ -105,7 +105,7 @@ impl Replay {
             print_line(&verification.text())?;
         } else {
             let excerpt = excerpt(&unit, limits, &outcome, summary, text.as_deref())?;
-            print_line(&run_text::body(&outcome, &excerpt, self.verbosity))?;
+            print_line(&run_text::body(&outcome, &excerpt, stories, self.verbosity))?;
             if let Some(manifest) = &source.manifest {
                 print_line(&format!("  inputs:  as recorded, {} files", manifest.contents().count()))?;
             }

@@ -76,7 +76,7 @@ impl Run {
             print_json(&outcome)?;
         } else {
             let excerpt = excerpt(&unit, self.limits, &outcome, summary, trace.as_deref())?;
-            print_line(&run_text::body(&outcome, &excerpt, self.verbosity))?;
+            print_line(&run_text::body(&outcome, &excerpt, stories, self.verbosity))?;
         }
         self.history.write(&unit, self.limits)?;
         if let Some(path) = &self.html {

@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use crate::outcome::{Profile, RunResult};
+use crate::outcome::{Profile, RunResult, Verdict};
 use crate::report;
 use crate::story::Story;
 use crate::support::terminal::printable;
@@ -19,11 +19,16 @@ pub(super) struct Verbosity {
 /// Returns the text of a run without an excerpt of its events.
 pub fn describe(outcome: &RunResult, replay: &str) -> String {
     let replay = outcome.violation().map(|_| report::command_line("replay", &format!("replay {replay}")));
-    body(outcome, "", Verbosity::default()) + &replay.unwrap_or_default()
+    body(outcome, "", &[], Verbosity::default()) + &replay.unwrap_or_default()
 }
 
 /// Returns the verdict, the witness, the `cause` and the counts of a run. Every line ends with a line break.
-pub(super) fn body(outcome: &RunResult, cause: &str, Verbosity { verbose }: Verbosity) -> String {
+pub(super) fn body(
+    outcome: &RunResult,
+    cause: &str,
+    stories: &[Story],
+    Verbosity { verbose }: Verbosity,
+) -> String {
     let mut text = format!("{}\n{cause}", report::verdict(outcome, verbose));
     // Without an excerpt, the faults are the only hint at why executables failed.
     if verbose || cause.is_empty() && outcome.violation().is_some() && outcome.profile == Profile::Cluster {
@@ -31,6 +36,13 @@ pub(super) fn body(outcome: &RunResult, cause: &str, Verbosity { verbose }: Verb
     }
     // A run that killed its worker process has no counts.
     let Some(digest) = outcome.digest else { return text };
+    // A story in Rust may not name its checks, but it states what they show.
+    let is_unnamed = outcome.verdict == Verdict::Holds
+        && outcome.tested.checks.is_empty()
+        && outcome.tested.nothing.is_empty();
+    if let Some(story) = stories.iter().find(|story| is_unnamed && story.name() == outcome.story) {
+        text += &format!("  checked: \"{}\"\n", printable(story.claim()));
+    }
     if verbose {
         text += &report::tested_lines(&outcome.tested, 1);
         text += &format!(

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use stormglass_sim::chance::Overrides;
 
-use super::html::{page_html, repeat_with_trace};
+use super::html::{cause, page_html, repeat_with_trace};
 use super::shrink::effort;
 use crate::campaign::{Baseline, Finding, TimeBudget, Unit, Workers, write_atomically};
 use crate::outcome::RunResult;
@@ -16,6 +16,7 @@ use crate::support::error::CommandError;
 use crate::support::link::link;
 use crate::support::shell::shell_word;
 use crate::support::terminal::print_note;
+use crate::support::wrap::wrapped;
 
 #[doc(hidden)]
 pub struct Saved {
@@ -68,7 +69,7 @@ pub fn save_failure(
     let effort = Effort { time, ..effort(profile, workers) };
     let shrunk = match shrink(unit, &[], &effort, &mut |_| {}) {
         Err(CommandError::Usage(why) | CommandError::Internal(why)) => {
-            print_note(format!("{} is not reduced: {why}", path.display()));
+            print_note(format!("{} is not shrunk: {why}", path.display()));
             return Ok(Saved { path, reduced: None });
         }
         shrunk => shrunk?,
@@ -81,11 +82,11 @@ pub fn save_failure(
     let trace = &trace.unwrap_or_default();
     let page =
         Page { trace, outcome: Some(&outcome), summary: finding.summary.as_deref(), ..Page::default() };
-    let mut text =
-        format!("  reduced: {}{}", shrunk.after, if is_minimal { "" } else { "; `shrink` may remove more" });
-    text.extend(page.cause().map_err(CommandError::Internal)?.lines().flat_map(|line| ["\n    ", line]));
+    let rest = if is_minimal { "" } else { "; `shrink` may remove more" };
+    let mut text = wrapped(&format!("shrunk to: {}{rest}", shrunk.after), 2) + "\n";
+    text += &cause(&outcome, finding.summary.as_deref(), Some(trace))?;
     let replay = shell_word(&path.display().to_string());
     write_atomically(&html, page_html(stories, &replay, trace, page)?.as_bytes())?;
-    text += &format!("\n  report:  {}", link(&html)?);
+    text += &format!("  report:  {}", link(&html)?);
     Ok(Saved { path, reduced: Some(Reduced { outcome, is_minimal, text }) })
 }

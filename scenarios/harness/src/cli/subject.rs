@@ -113,7 +113,7 @@ impl Named {
         let mut subject = match self.name.parts(stories)? {
             None => self.open(stories)?,
             Some(Parts { story, seed, bug }) => {
-                let story = select::story(stories, &story).map_err(|error| self.explain(error, stories))?;
+                let story = select::story(stories, &story).map_err(|error| self.explain(error))?;
                 let seed = seed.or(default_seed).ok_or_else(|| self.name.missing_seed())?;
                 Subject {
                     unit: Unit::new(story.name(), seed, bug.as_deref()),
@@ -148,20 +148,15 @@ impl Named {
     }
 
     /// Replaces the error about an unknown story if the argument is a seed or a folder of findings.
-    fn explain(&self, error: CommandError, stories: &Catalog) -> CommandError {
+    fn explain(&self, error: CommandError) -> CommandError {
         let what = &self.name.what;
         if args::seed(what).is_err() {
             return self.name.folder_error().unwrap_or(error);
         }
-        let example = stories
-            .iter()
-            .find(|story| story.is_main)
-            .or(stories.first())
-            .map_or("story.toml", |it| it.name());
-        let complete = |word: &String| if word == what { format!("{example}:{what}") } else { word.clone() };
+        let complete = |word: &String| if word == what { format!("STORY:{what}") } else { word.clone() };
         let words = Vec::from_iter(guess::typed().iter().map(complete));
         CommandError::Usage(format!(
-            "seed {what} needs its story, such as {example}{}",
+            "seed {what} needs a story: a TOML file, or a name from `list`{}",
             guess::suggestion(&words)
         ))
     }

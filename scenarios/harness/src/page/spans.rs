@@ -176,6 +176,16 @@ impl Reader<'_, '_> {
         // A node's states and operations end with its process.
         let node = self.trace.events[index].node;
         let spans = &mut self.spans;
+        // A crash point stops the process first, and cuts the power in the same instant. That is one fault.
+        if let Some(crash) = self.open.get(&(node, Topic::Life)).map(|span| &mut spans[*span])
+            && self.trace.events[crash.first].at == self.trace.events[index].at
+        {
+            if detail.what == "power off" {
+                crash.text = down.into();
+                crash.first = index;
+            }
+            return;
+        }
         self.open.retain(|(of, topic), span| {
             let ends = *of == node && matches!(topic, Topic::State(_) | Topic::Pause);
             if ends {
@@ -259,6 +269,14 @@ impl Reader<'_, '_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_crash_with_a_power_loss_is_one_fault() {
+        let text = r#"{"id":1,"at":5,"node":"a","event":"node","what":"crash"}
+{"id":2,"at":5,"node":"a","event":"node","what":"power off"}"#;
+        let spans = spans(&Trace::read(text).unwrap(), None);
+        assert_eq!(Vec::from_iter(spans.iter().map(|span| &*span.text)), ["loses power"]);
+    }
 
     #[test]
     fn faults_states_and_operations_have_an_end() {

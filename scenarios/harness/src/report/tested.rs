@@ -28,7 +28,19 @@ pub(crate) fn tested_lines(tested: &Tested, runs: u64) -> String {
 pub(crate) fn brief_lines(tested: &Tested, runs: u64) -> String {
     let checks = Vec::from_iter(tested.checks.keys().map(String::as_str));
     let checked = (!checks.is_empty()).then(|| format!("checked: {}", checks.join("; ")));
-    indented(checked.into_iter().chain(activity_lines(tested)).chain(warning_lines(tested, runs)))
+    let phases = [tested.before_storm, tested.during_storm, tested.after_storm];
+    let sum = |count: fn(&Operations) -> u64| phases.iter().map(count).sum::<u64>();
+    let operations = match [sum(|it| it.ok), sum(|it| it.failed), sum(|it| it.unknown)] {
+        [0, 0, 0] => "none recorded".to_owned(),
+        [ok, failed, unknown] => format!("{ok} ok, {failed} failed, {unknown} unknown"),
+    };
+    let [faults, _] = activity_lines(tested);
+    indented(
+        checked
+            .into_iter()
+            .chain([format!("{faults}; operations: {operations}")])
+            .chain(warning_lines(tested, runs)),
+    )
 }
 
 fn indented(lines: impl Iterator<Item = String>) -> String {

@@ -30,7 +30,7 @@ model = 'kv'
 
 fn run(bench: &Bench, story: &str, sabotage: &str) -> Finished {
     bench.0.write("s.toml", story.replace("NAME", sabotage));
-    bench.0.call("run s.toml --seed 1")
+    bench.0.call("run s.toml --seed 1 -v")
 }
 
 /// Returns the selected combinations of what is out, and how. The sample has each of these once.
