@@ -45,21 +45,31 @@ impl Options {
             _ => paired(file, format, Events::new(file, format, input), self)?,
         };
         let operations = &mut imported.history.operations;
-        for operation in operations.iter_mut() {
-            let answer =
-                if let Outcome::Ok { answer, .. } = &mut operation.outcome { Some(answer) } else { None };
-            for value in operation.key.iter_mut().chain([&mut operation.value]).chain(answer) {
-                if self.loose_types {
-                    value.loosen();
-                } else if matches!(format, Format::Jsonl | Format::Json) {
-                    value.unify_numbers();
-                }
-            }
-        }
+        operations.iter_mut().for_each(|operation| self.unify_values(operation, format));
         if format != Format::Jsonl && !self.pairs_are_values && has_pairs(operations, self.expects_keys) {
             operations.iter_mut().for_each(take_key);
         }
         Ok(imported)
+    }
+
+    /// Reads the object of one JSON line, without its client.
+    #[doc(hidden)]
+    pub fn read_operation(&self, object: &Value) -> Result<Operation, Expected> {
+        let (_, mut operation) = of_line(object, self)?;
+        self.unify_values(&mut operation, Format::Jsonl);
+        Ok(operation)
+    }
+
+    fn unify_values(&self, operation: &mut Operation, format: Format) {
+        let answer =
+            if let Outcome::Ok { answer, .. } = &mut operation.outcome { Some(answer) } else { None };
+        for value in operation.key.iter_mut().chain([&mut operation.value]).chain(answer) {
+            if self.loose_types {
+                value.loosen();
+            } else if matches!(format, Format::Jsonl | Format::Json) {
+                value.unify_numbers();
+            }
+        }
     }
 
     fn operation_lines(&self, file: &str, input: impl BufRead) -> Result<Imported<Recorded>, Error> {

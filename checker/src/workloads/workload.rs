@@ -94,7 +94,7 @@ impl Workload {
             Workload::GSet | Workload::Set | Workload::SetFull => &["add", "read"],
             Workload::GCounter | Workload::PnCounter | Workload::Counter => &["add", "inc", "read"],
             Workload::LinKv => &["read", "write", "cas"],
-            Workload::Kafka => &["send", "poll", "assign", "crash", "debug-topic-partitions"],
+            Workload::Kafka => &["send", "poll", "txn", "assign", "crash", "debug-topic-partitions"],
             Workload::TxnListAppend | Workload::TxnRwRegister => &["txn"],
             Workload::Bank => &["transfer", "read"],
             Workload::TotalQueue => &["enqueue", "dequeue", "drain"],

@@ -6,17 +6,19 @@
 //! [[:poll]]        ends as  [[:poll {"k" [[3 7] [5 8]]}]]
 //! ```
 //!
+//! A poll may name its log and its least offset, as `[[:poll "k" 3]]`. An operation may have several sends or polls.
+//!
 //! This file compares all clients' views of a log; `order` follows each client.
 
+mod actions;
 mod order;
-mod steps;
 
 use super::kind::Kind;
 use super::operation::Element;
 use super::report::Malformed;
 use super::run::{Case, Entry, Run};
+use actions::{Action, ClientAction, Record};
 use std::collections::BTreeMap;
-use steps::{Action, Record, Step};
 
 /// All that is known of one key.
 #[derive(Default)]
@@ -36,7 +38,7 @@ struct Message<'a> {
 }
 
 impl<'a> Log<'a> {
-    fn place(&mut self, entry: Entry<'a>, record: &'a Record) -> &mut Message<'a> {
+    fn insert(&mut self, entry: Entry<'a>, record: &'a Record) -> &mut Message<'a> {
         let message = self.messages.entry(&record.message).or_default();
         if let Some(offset) = record.offset {
             self.offsets.entry(offset).or_default().entry(&record.message).or_insert(entry);
@@ -47,18 +49,18 @@ impl<'a> Log<'a> {
 }
 
 pub(super) fn check(run: &mut Run<'_>, entries: &[Entry<'_>]) -> Result<(), Malformed> {
-    let steps = steps::of(entries)?;
+    let actions = actions::of(entries)?;
     let mut logs: BTreeMap<&Element, Log<'_>> = BTreeMap::new();
-    for Step { entry, action } in &steps {
+    for ClientAction { entry, action } in &actions {
         match action {
             Action::Send { key, record } => {
                 run.count("acknowledged", usize::from(entry.is_ok()));
-                logs.entry(key).or_default().place(*entry, record).sends.push(*entry);
+                logs.entry(key).or_default().insert(*entry, record).sends.push(*entry);
             }
-            Action::Poll { key, records } => {
+            Action::Poll { key, records, .. } => {
                 run.count("polled", records.len());
                 for record in records {
-                    let message = logs.entry(key).or_default().place(*entry, record);
+                    let message = logs.entry(key).or_default().insert(*entry, record);
                     if message.poll.is_none_or(|poll| entry.end() < poll.end()) {
                         message.poll = Some(*entry);
                     }
@@ -86,7 +88,7 @@ pub(super) fn check(run: &mut Run<'_>, entries: &[Entry<'_>]) -> Result<(), Malf
             }
         }
     }
-    order::check(run, &steps, &logs);
+    order::check(run, &actions, &logs);
     Ok(())
 }
 

@@ -1,7 +1,7 @@
 //! The order in which each client sends and polls the messages of a key.
 
 use super::Log;
-use super::steps::{Action, Step, requested_offset};
+use super::actions::{Action, ClientAction};
 use crate::workloads::kind::Kind;
 use crate::workloads::operation::Element;
 use crate::workloads::run::{Case, Entry, Run};
@@ -22,9 +22,13 @@ struct Client<'a> {
     polled: BTreeMap<&'a Element, Position<'a>>,
 }
 
-pub(super) fn check<'a>(run: &mut Run<'_>, steps: &'a [Step<'a>], logs: &BTreeMap<&Element, Log<'_>>) {
+pub(super) fn check<'a>(
+    run: &mut Run<'_>,
+    actions: &'a [ClientAction<'a>],
+    logs: &BTreeMap<&Element, Log<'_>>,
+) {
     let mut clients: BTreeMap<u64, Client<'_>> = BTreeMap::new();
-    for Step { entry, action } in steps {
+    for (index, ClientAction { entry, action }) in actions.iter().enumerate() {
         let Client { sent, polled } = clients.entry(entry.client).or_default();
         let at = |offset| Position { entry: *entry, offset, is_idle: false };
         match action {
@@ -43,15 +47,22 @@ pub(super) fn check<'a>(run: &mut Run<'_>, steps: &'a [Step<'a>], logs: &BTreeMa
                 }
             }
             Action::Send { .. } => {}
-            Action::Poll { key, records } => {
+            Action::Poll { key, from, records } => {
                 run.key = Some(key.clone());
+                // A poll that names its offset does not depend on the earlier ones.
+                if from.is_some() {
+                    polled.remove(key);
+                }
                 if let Some(last) = polled.get_mut(key).filter(|_| records.is_empty()) {
                     last.is_idle = true;
                 }
                 for next in records.iter().filter_map(|record| record.offset).map(at) {
-                    match polled.insert(key, next) {
-                        Some(last) => next_poll(run, &logs[key], last, next),
-                        None => first_poll(run, &logs[key], next),
+                    if let Some(last) = polled.insert(key, next) {
+                        next_poll(run, &logs[key], last, next);
+                    } else if let Some(from) = *from {
+                        let is_polled_later =
+                            |offset| has_polled(&actions[index..], entry.client, key, offset);
+                        first_message(run, &logs[key], from, next, &is_polled_later);
                     }
                 }
             }
@@ -60,18 +71,38 @@ pub(super) fn check<'a>(run: &mut Run<'_>, steps: &'a [Step<'a>], logs: &BTreeMa
     run.key = None;
 }
 
-/// Checks that a poll begins at the offset that it has asked for. What a final one lacks counts as lost instead.
-fn first_poll(run: &mut Run<'_>, log: &Log<'_>, Position { entry, offset, .. }: Position<'_>) {
-    let Some(from) = requested_offset(entry).filter(|from| *from < offset && !entry.is_final) else { return };
-    if let Some((skipped, _)) = log.offsets.range(from..offset).next() {
-        run.found(Kind::PollSkip, format!("[{from} {offset}]"), |run| {
-            let name = run.name(entry);
-            Case::new(
-                &[entry],
-                format!("{name} from {from} begins at {offset}, and so skipped the message at {skipped}"),
-            )
-        });
-    }
+fn has_polled(actions: &[ClientAction<'_>], client: u64, log: &Element, offset: i64) -> bool {
+    actions.iter().filter(|it| it.entry.client == client).any(|it| match &it.action {
+        Action::Poll { key, records, .. } => key == log && records.iter().any(|it| it.offset == Some(offset)),
+        _ => false,
+    })
+}
+
+/// Checks that a poll begins with the first message at or after the offset `from`.
+fn first_message(
+    run: &mut Run<'_>,
+    log: &Log<'_>,
+    from: i64,
+    first: Position<'_>,
+    is_polled_later: &dyn Fn(i64) -> bool,
+) {
+    let Position { entry, offset, .. } = first;
+    // If the head of a log stays missing from the final polls, their comparison with the acknowledged sends says so.
+    let is_lost = |skipped: i64| {
+        let mut sends = log.offsets[&skipped].keys().flat_map(|message| &log.messages[message].sends);
+        entry.is_final && from == 0 && sends.any(|send| send.is_ok()) && !is_polled_later(skipped)
+    };
+    let (kind, effect) = if offset < from {
+        (Kind::NonmonotonicPoll, "repeated a message".to_owned())
+    } else if let Some((skipped, _)) = log.offsets.range(from..offset).next().filter(|(at, _)| !is_lost(**at))
+    {
+        (Kind::PollSkip, format!("skipped the message at {skipped}"))
+    } else {
+        return;
+    };
+    run.found(kind, format!("[{from} {offset}]"), |run| {
+        Case::new(&[entry], format!("{} from {from} begins at {offset}, and so {effect}", run.name(entry)))
+    });
 }
 
 /// Checks that `next` is the message after `last`.

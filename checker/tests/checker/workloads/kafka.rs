@@ -56,3 +56,36 @@ fn sends_have_one_offset_each() {
         expect("kafka", &[(&steps.join("; "), expected)]);
     }
 }
+
+#[test]
+fn a_poll_is_checked_against_the_offset_that_it_names() {
+    let from =
+        |offset: u64, records| poll(1, records).replace("[[:poll]]", &format!("[[:poll \"k\" {offset}]]"));
+    let start = [
+        send(0, 7, 0),
+        send(0, 8, 2),
+        send(0, 9, 5),
+        poll(2, "[0 7] [2 8] [5 9]"),
+        from(0, "[0 7]"),
+        from(1, ""),
+    ]
+    .join("; ");
+    for (next, expected) in [
+        (from(1, "[2 8]"), "holds"),
+        (from(0, "[0 7]"), "holds"),
+        (from(3, "[5 9]"), "holds"),
+        (from(1, "[5 9]"), "violated, poll-skip key k: [1 5]"),
+        (from(1, "[0 7] [2 8]"), "violated, nonmonotonic-poll key k: [1 0]"),
+    ] {
+        expect("kafka", &[(&format!("{start}; {next}"), expected)]);
+    }
+}
+
+#[test]
+fn an_operation_may_have_several_sends_and_polls() {
+    let sends = "0 send [[:send 1 7] [:send 1 8]] = [[:send 1 [0 7]] [:send 1 [1 8]]]";
+    for (polled, expected) in [("[0 7] [1 8] [2 9]", "holds"), ("[1 8] [2 9]", "violated, lost key 1: 7")] {
+        let txn = format!("1 txn [[:send 1 9] [:poll]] = [[:send 1 [2 9]] [:poll {{1 [{polled}]}}]]");
+        expect("kafka", &[(&format!("{sends}; {txn}"), expected)]);
+    }
+}
