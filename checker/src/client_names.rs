@@ -51,7 +51,7 @@ impl ClientNames {
             return format!("c{name:.20}");
         }
         let is_plain = name.starts_with(char::is_alphanumeric)
-            && name.chars().all(|c| c.is_alphanumeric() || "-_.:/@".contains(c));
+            && name.chars().all(|c| c.is_alphanumeric() || "-_.:/@#".contains(c));
         let short: String = name.chars().take(LONGEST).collect();
         let cut = if short.len() < name.len() { "…" } else { "" };
         if is_plain { format!("{short}{cut}") } else { format!("{short:?}{cut}") }

@@ -7,7 +7,7 @@ use crate::direct::{self, Ruling};
 use crate::fault::Fault;
 use crate::history::Operation;
 use crate::model::Model;
-use crate::models::lock;
+use crate::models::{MAX_SHOWN, lock};
 use crate::object::{Modelled, Object, View};
 use crate::role::Role;
 use crate::verdict::Counterexample;
@@ -94,7 +94,7 @@ impl<'a, M: Model> Explainer<'a, M> {
                 name: self.clients.show(operation.client),
                 call: operation.call,
                 ret: operation.returned_at(),
-                label: escaped(&self.model.describe(&operation.input, operation.output()).to_string()),
+                label: self.label(operation),
                 marked: *index == counterexample.culprit,
             }
         };
@@ -104,15 +104,20 @@ impl<'a, M: Model> Explainer<'a, M> {
     /// Returns an operation in words: "c1's write x = 2".
     pub fn name(&self, index: usize) -> String {
         let operation = &self.history[index];
-        let phrase = self.model.describe(&operation.input, operation.output()).to_string();
-        format!("{}'s {}", self.clients.show(operation.client), escaped(&phrase))
+        format!("{}'s {}", self.clients.show(operation.client), self.label(operation))
+    }
+
+    fn label(&self, operation: &Operation<M::Input, M::Output>) -> String {
+        let phrase = self.model.describe(&operation.input, operation.output());
+        escaped(&if phrase.has_verb() { phrase.to_string() } else { phrase.rest })
     }
 
     /// Explains a counterexample as the function [`explain`] does.
     pub fn explain(&self, found: &Counterexample) -> String {
         let culprit = &self.history[found.culprit];
         let phrase = self.model.describe(&culprit.input, culprit.output());
-        let did = format!("{} {} {}", self.clients.show(culprit.client), phrase.past, escaped(&phrase.rest));
+        let verb = if phrase.has_verb() { format!(" {}", phrase.past) } else { ":".to_owned() };
+        let did = format!("{}{verb} {}", self.clients.show(culprit.client), escaped(&phrase.rest));
         let others = found.operations.iter().copied().filter(|index| *index != found.culprit);
         let precedes = |index: usize| {
             let other = &self.history[index];
@@ -135,7 +140,12 @@ impl<'a, M: Model> Explainer<'a, M> {
                     false => "had been acknowledged",
                 };
                 let name = self.name(index);
-                format!("{did}, although {name} {ended} {distance} before the {} began", phrase.verb)
+                match phrase.has_verb() {
+                    true => {
+                        format!("{did}, although {name} {ended} {distance} before the {} began", phrase.verb)
+                    }
+                    false => format!("{did}, but {name} had completed {distance} before"),
+                }
             }
             None if found.operations.len() == 1 => {
                 let object = Modelled::new(self.model, self.history);
@@ -143,16 +153,16 @@ impl<'a, M: Model> Explainer<'a, M> {
             }
             None if found.operations.len() <= 4 => {
                 let names: Vec<String> = others.map(|index| self.name(index)).collect();
-                format!("{did}, which fits no order with {}", names.join(" and "))
+                format!("{did}, which contradicts {}", names.join(" and "))
             }
-            None => format!("{did}, which fits no order of these {} operations", found.operations.len()),
+            None => format!("{did}, but no order of these {} operations allows that", found.operations.len()),
         };
         let perhaps_fewer = match found.minimal {
             true => "",
-            false => "\nfewer of these operations may already be wrong: to find out would take too long",
+            false => "\nThis counterexample may not be minimal.",
         };
         let difference = self.difference(found.culprit, &found.operations);
-        format!("{what}{difference}\n{}{perhaps_fewer}", self.why_nothing_fits(found))
+        format!("{what}{difference}\n{}{perhaps_fewer}", self.longest_prefix(found))
     }
 
     /// Returns a line, after a line break, that shows where a long value differs from those of other operations.
@@ -168,20 +178,17 @@ impl<'a, M: Model> Explainer<'a, M> {
         line.map(|line| format!("\n{}", escaped(&line))).unwrap_or_default()
     }
 
-    /// Names the end of the longest prefix that can be explained, and the operations of which one had to come
-    /// next.
-    fn why_nothing_fits(&self, found: &Counterexample) -> String {
-        let next: Vec<String> = found.candidates.iter().take(3).map(|index| self.name(*index)).collect();
-        let more = match found.candidates.len().saturating_sub(3) {
-            0 => String::new(),
-            more => format!(" or {more} more"),
+    /// Says how many operations can be linearized, and in which state they end.
+    fn longest_prefix(&self, found: &Counterexample) -> String {
+        let role = |index: usize| self.model.role(&self.history[index].input, self.history[index].output());
+        let operations = match found.explained.len() {
+            0 => return format!("Initial state: {}.", self.state(found)),
+            1 => "1 operation".to_owned(),
+            count => format!("{count} operations"),
         };
-        let explained = match found.explained.len() {
-            0 => "at the beginning".to_owned(),
-            1 => "1 operation can be explained; after it".to_owned(),
-            count => format!("{count} operations can be explained; after them"),
-        };
-        format!("{explained} {}, and next must come {}{more}", self.state(found), next.join(" or "))
+        let roles = Vec::from_iter(found.explained.iter().map(|index| role(*index)));
+        let state = sizes(&roles, role(found.culprit)).unwrap_or_else(|| self.state(found));
+        format!("Longest linearizable prefix: {operations}, leaving {state}.")
     }
 
     /// Describes the model's state after the operations that could be linearized. A model knows
@@ -200,6 +207,28 @@ impl<'a, M: Model> Explainer<'a, M> {
             None => escaped(&found.state),
         }
     }
+}
+
+/// Compares the size of a list or set after `prefix` with what a read has returned, if it is too long to be shown.
+fn sizes(prefix: &[Role<'_>], read: Role<'_>) -> Option<String> {
+    let returned = match read {
+        Role::Elements(list) => list.len(),
+        Role::Members(set) => set.len(),
+        _ => return None,
+    };
+    let mut appended = 0;
+    let mut members = std::collections::BTreeSet::new();
+    for role in prefix {
+        match *role {
+            Role::AppendElement(_) => appended += 1,
+            Role::Add(element) => _ = members.insert(element),
+            Role::Remove(element) => _ = members.remove(element),
+            Role::Other => return None,
+            _ => {}
+        }
+    }
+    let size = appended + members.len();
+    (size > MAX_SHOWN).then(|| format!("{size} elements. The read returned {returned}"))
 }
 
 /// Says why a reply is wrong regardless of all others: no operation explains it, or none that was called in

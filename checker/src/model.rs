@@ -165,7 +165,7 @@ pub trait Model {
             Some(output) => format!("{input:?} -> {output:?}"),
             None => format!("{input:?}"),
         };
-        Phrase { verb: "operation", past: "did", rest }
+        Phrase { verb: Phrase::NO_VERB, past: "did", rest }
     }
 
     /// Describes a state. `key` is that of the partition.
@@ -204,6 +204,15 @@ pub struct Phrase {
     pub past: &'static str,
     /// The object and the outcome.
     pub rest: String,
+}
+
+impl Phrase {
+    /// The `verb` of a phrase whose `rest` describes the whole operation. Explanations leave it out.
+    pub const NO_VERB: &'static str = "operation";
+
+    pub(crate) fn has_verb(&self) -> bool {
+        self.verb != Phrase::NO_VERB
+    }
 }
 
 impl Display for Phrase {

@@ -164,11 +164,23 @@ pub enum Why {
     },
 }
 
+impl Why {
+    /// Returns the reason in words, with the number of states that were `explored` if a limit has ended the search.
+    pub fn after(self, explored: u64) -> String {
+        let states = if explored == 1 { "state" } else { "states" };
+        match self {
+            Why::States => format!("the search stopped after {explored} {states}"),
+            Why::Memo => format!("{self} after {explored} {states}"),
+            _ => self.to_string(),
+        }
+    }
+}
+
 impl Display for Why {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
         match self {
-            Why::States => write!(f, "the budget of states ran out; allow more states"),
-            Why::Memo => write!(f, "the budget of memory ran out; allow more memory"),
+            Why::States => write!(f, "the search used up its budget of states"),
+            Why::Memo => write!(f, "the search reached its memory limit"),
             Why::TooWide { operations } => {
                 write!(f, "{operations} operations of one key in flight at once; at most 1024 can be checked")
             }

@@ -97,9 +97,7 @@ pub(super) fn gather<M: Model>(
             let explainer = Explainer::new(model, history).clock(clock).clients(clients.clone());
             ("NOT LINEARIZABLE", explainer.explain(wrong).lines().map(|line| cut(line, 1000)).collect())
         }
-        Verdict::Undecided { explored, why, .. } => {
-            ("undecided", vec![format!("{why} ({explored} states explored)")])
-        }
+        Verdict::Undecided { explored, why, .. } => ("undecided", vec![why.after(*explored)]),
     };
     let mut keys: BTreeMap<Option<&str>, Vec<usize>> = BTreeMap::new();
     for (index, operation) in history.iter().enumerate() {

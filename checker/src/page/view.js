@@ -27,7 +27,7 @@ function show(index) {
   $('focus').hidden = $('core').hidden = !part.wrong;
   document.querySelectorAll('.forwrong').forEach(p => p.hidden = !part.wrong);
   document.querySelectorAll('.fororder').forEach(p => p.hidden = !shape.order.length);
-  if (part.wrong) text('dots', 'where it took effect in the longest prefix that can be explained, numbered in that order');
+  if (part.wrong) text('dots', 'where it took effect in the longest linearizable prefix, numbered in that order');
   $('list').replaceChildren(...part.operations.filter(o => o.role === 'core' || o.role === 'culprit').map(o => {
     const item = document.createElement('li');
     item.textContent = `${data.clients[o.client]} ${o.label}` + (o.role === 'culprit' ? ' (cannot be explained)' : '');

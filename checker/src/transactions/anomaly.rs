@@ -217,13 +217,12 @@ pub enum Why {
     },
 }
 
-const REPEATED: &str = "so orders had to be tried, and the budget ran out; allow more states, or write each value \
-                        to a key once";
+const REPEATED: &str = "so a search was needed, which used up its budget. Unique values need no search";
 
 impl Display for Why {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
         match self {
-            Why::States => write!(f, "the budget of states ran out; allow more states"),
+            Why::States => write!(f, "the search used up its budget of states"),
             Why::RepeatedWrite { key, value, transactions: [one, other] } if one == other => {
                 write!(f, "T{one} wrote {value} to {key} twice, {REPEATED}")
             }

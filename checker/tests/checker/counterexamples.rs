@@ -140,7 +140,7 @@ fn the_write_of_what_was_read_stays() {
     assert_eq!(
         found.sentence,
         "c2 read x = 1, although c1's write x = 2 had been acknowledged 40 ms before the read began\n\
-         2 operations can be explained; after them x = 2, and next must come c2's read x = 1"
+         Longest linearizable prefix: 2 operations, leaving x = 2."
     );
     assert_eq!(
         draw(&Register, &history, found, 80),
@@ -159,7 +159,7 @@ fn a_lost_value_is_explained_by_its_read() {
     assert_eq!(
         found.sentence,
         "c3 read x = 1, although c2's write x = 2 had been acknowledged 10 ms before the read began\n\
-         3 operations can be explained; after them x = 2, and next must come c3's read x = 1"
+         Longest linearizable prefix: 3 operations, leaving x = 2."
     );
     assert_eq!((&found.candidates[..], found.culprit), (&[3][..], 3));
 }
@@ -182,9 +182,7 @@ fn a_counterexample_that_may_not_be_minimal_says_so() {
     assert!(wrong.minimal && !text.contains("fewer"), "{text}");
     wrong.minimal = false;
     let text = explain(&Register, &history, &wrong, Clock::Nanoseconds);
-    assert!(
-        text.ends_with("fewer of these operations may already be wrong: to find out would take too long")
-    );
+    assert!(text.ends_with("This counterexample may not be minimal."));
 }
 
 /// Two reads contradict each other and the writes. The first one that no order explains is wrong, not the last one.

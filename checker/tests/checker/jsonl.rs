@@ -208,15 +208,15 @@ fn a_value_of_the_wrong_kind_is_named() {
     );
     assert_eq!(
         error_of::<Set>(r#"{"client":0,"op":"read","key":"k","output":"a","call":1,"return":2}"#),
-        r#"h:1: expected "output" (a list of strings, since the operation returned)"#
+        r#"h:1: expected "output" to be a list of strings; it is "a""#
     );
     assert_eq!(
         error_of::<Queue>(r#"{"client":0,"op":"dequeue","key":"k","output":[],"call":1,"return":2}"#),
-        r#"h:1: expected "output" (a string, or null if missing, since the operation returned)"#
+        r#"h:1: expected "output" to be a string, or null for a missing value; it is []"#
     );
     assert_eq!(
         error_of::<Bank>(r#"{"client":0,"op":"read","output":{"a":"5"},"call":1,"return":2}"#),
-        r#"h:1: expected "output" (an object of numbers, since the operation returned)"#
+        r#"h:1: expected "output" to be an object of numbers; it is {"a":"5"}"#
     );
     assert_eq!(
         error_of::<Bank>(r#"{"client":0,"op":"deposit","to":"a","amount":-1,"call":1}"#),
@@ -255,11 +255,11 @@ fn an_unreadable_line_is_named() {
         (r#"{"client":0,"op":"put","key":"k","call":1}"#, r#"h.jsonl:3: expected "value" (a string)"#),
         (
             r#"{"client":0,"op":"get","key":"k","call":1,"return":2}"#,
-            r#"h.jsonl:3: expected "output" (a string, or null if missing, since the operation returned)"#,
+            r#"h.jsonl:3: expected "output" (a string, or null for a missing value)"#,
         ),
         (
             r#"{"client":0,"op":"cas","key":"k","from":"1","value":"2","call":1,"return":2}"#,
-            r#"h.jsonl:3: expected "ok" (true or false, since the operation returned)"#,
+            r#"h.jsonl:3: expected "ok" (true or false)"#,
         ),
         (
             r#"{"client":0,"op":"cas","key":"k","value":"2","call":1}"#,

@@ -14,6 +14,7 @@ use stormglass_checker::models::{
 };
 use stormglass_checker::{Model, Next, Phrase, Role, Seen};
 
+use super::ModelName;
 use super::program::Program;
 
 /// A model that is a variant of [`AnyModel`]. The methods unwrap states and operations into the
@@ -127,6 +128,28 @@ macro_rules! any_model {
 }
 
 any_model!(Register CasRegister Kv VersionedKv AppendList Set Counter Queue Stack PriorityQueue Lock Bank Program);
+
+impl AnyModel {
+    /// Creates the selected data type's model, or returns `None` if transactions are selected. The
+    /// caller still has to set a bank's initial balances.
+    pub(super) fn of(name: ModelName, missing_is_empty: bool) -> Option<AnyModel> {
+        Some(match name {
+            ModelName::Kv => AnyModel::Kv(if missing_is_empty { Kv::lab() } else { Kv::default() }),
+            ModelName::Register => AnyModel::Register(Register),
+            ModelName::CasRegister => AnyModel::CasRegister(CasRegister),
+            ModelName::VersionedKv => AnyModel::VersionedKv(VersionedKv),
+            ModelName::AppendList => AnyModel::AppendList(AppendList),
+            ModelName::Set => AnyModel::Set(Set),
+            ModelName::Counter => AnyModel::Counter(Counter),
+            ModelName::Queue => AnyModel::Queue(Queue),
+            ModelName::Stack => AnyModel::Stack(Stack),
+            ModelName::PriorityQueue => AnyModel::PriorityQueue(PriorityQueue),
+            ModelName::Lock => AnyModel::Lock(Lock),
+            ModelName::Bank => AnyModel::Bank(Bank::default()),
+            ModelName::ListAppend | ModelName::RwRegister => return None,
+        })
+    }
+}
 
 // The lint ensures that every method is forwarded. Otherwise the trait's default would silently
 // replace the wrapped model's implementation.

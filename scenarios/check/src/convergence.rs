@@ -12,8 +12,8 @@ use stormglass_checker::consistency::{Bound, Convergence, converged};
 use stormglass_checker::format::fields::{Fields, Lines};
 use stormglass_checker::format::value::Value;
 
+use super::Level;
 use super::initial::show;
-use super::level::Level;
 use super::objects::File;
 use super::result::FileResult;
 

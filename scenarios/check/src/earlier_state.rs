@@ -11,7 +11,7 @@ use stormglass_checker::{CollectByInsert, Sort, check, check_client_order, holds
 use super::hints::fields;
 use super::initial::{self, Initial};
 use super::objects::File;
-use super::{Against, AnyModel};
+use super::{AnyModel, ModelName};
 
 /// The most operations of a key that are checked again, and what that may cost.
 const MOST: usize = 100_000;
@@ -20,7 +20,7 @@ const BUDGET: Budget = Budget { states: 200_000, memo: 200_000 };
 /// Returns a hint with the argument that gives the state.
 pub(super) fn hint(
     model: &AnyModel,
-    against: Against,
+    against: ModelName,
     imported: &File<AnyModel>,
     found: &Counterexample,
 ) -> Option<String> {
@@ -43,12 +43,12 @@ pub(super) fn hint(
     let mut state = candidates(against, &returned).into_iter().find(explains)?;
     if let Value::Number(holder) = state
         && let Some(name) = imported.clients.get(holder.unsigned_abs())
-        && against == Against::Lock
+        && against == ModelName::Lock
     {
         state = name.into();
     }
     let states = match state {
-        Value::Map(balances) if against == Against::Bank => balances,
+        Value::Map(balances) if against == ModelName::Bank => balances,
         state => [(key.to_owned(), state)].into(),
     };
     Some(format!(
@@ -90,13 +90,13 @@ pub(super) fn money<M: Lines>(history: &[Operation<M::Input, M::Output>]) -> Opt
 
 /// Returns states that the first replies show and that nothing before them explains. `returned` are the
 /// operations in the order of their returns.
-fn candidates(against: Against, returned: &[Fields]) -> Vec<Value> {
+fn candidates(against: ModelName, returned: &[Fields]) -> Vec<Value> {
     let state = match against {
-        Against::Queue | Against::Stack | Against::PriorityQueue => Some(elements(against, returned)),
-        Against::AppendList => beginning(returned),
-        Against::Counter => count(returned),
-        Against::Bank => balances(returned),
-        Against::Lock => {
+        ModelName::Queue | ModelName::Stack | ModelName::PriorityQueue => Some(elements(against, returned)),
+        ModelName::AppendList => beginning(returned),
+        ModelName::Counter => count(returned),
+        ModelName::Bank => balances(returned),
+        ModelName::Lock => {
             let release = returned.iter().find(|fields| fields.op == "release" && fields.ok != Some(false));
             release.and_then(|fields| i64::try_from(fields.client?).ok()).map(Value::Number)
         }
@@ -136,15 +136,15 @@ fn written(returned: &[Fields]) -> BTreeSet<String> {
 }
 
 /// Returns the elements that were taken and never put, as they stood in the queue or stack.
-fn elements(against: Against, returned: &[Fields]) -> Value {
+fn elements(against: ModelName, returned: &[Fields]) -> Value {
     let put = written(returned);
     let taken = returned.iter().filter_map(|fields| fields.output.clone());
     let is_from_before = |taken: &Value| taken.text().is_some_and(|text| !put.contains(&text));
     let mut taken: Vec<Value> = taken.filter(is_from_before).collect();
     match against {
-        Against::Stack => taken.reverse(),
+        ModelName::Stack => taken.reverse(),
         // Those that were taken first had the least priorities.
-        Against::PriorityQueue => {
+        ModelName::PriorityQueue => {
             let least = returned.iter().filter_map(|fields| fields.priority).min().unwrap_or(0);
             let first = least.saturating_sub_unsigned(taken.len() as u64);
             let pairs = taken.into_iter().zip(first..);

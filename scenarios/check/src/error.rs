@@ -6,7 +6,7 @@ use stormglass_checker::format;
 use stormglass_checker::workloads::{Kind, Workload};
 
 use super::workloads::{kinds, list};
-use super::{Against, Level};
+use super::{Level, ModelName};
 
 /// Where the user gave the options, which decides how error messages spell their names.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -22,10 +22,10 @@ pub enum Spelling {
 pub enum SpecError {
     NoSubject,
     SeveralSubjects,
-    MissingLevel(Against),
+    MissingLevel(ModelName),
     LevelOfOtherModel {
         level: Level,
-        model: Against,
+        model: ModelName,
     },
     /// The log of a Jepsen or Maelstrom run names several isolation levels, or an unknown one.
     LevelsOfRun(String),
@@ -33,6 +33,7 @@ pub enum SpecError {
     InitialAtWeakLevel,
     InitialWithWorkload(Workload),
     MissingIsEmptyWithoutKv,
+    ScansOfOtherCheck,
     TotalWithoutBank,
     TotalWithInitial,
     RulesWithoutWorkload {
@@ -73,7 +74,7 @@ impl SpecError {
             Self::LevelsOfRun(asked) => {
                 format!(
                     "the run asks for {asked:.80}; give one {dash}level of {}",
-                    levels(Against::ListAppend)
+                    levels(ModelName::ListAppend)
                 )
             }
             Self::LevelWithWorkload(workload) => match spelling {
@@ -90,6 +91,9 @@ impl SpecError {
                 )
             }
             Self::MissingIsEmptyWithoutKv => format!("{dash}missing-is-empty goes with {dash}model kv only"),
+            Self::ScansOfOtherCheck => format!(
+                "{dash}scans needs {dash}model kv at the level linearizable, without {dash}initial or {dash}missing-is-empty"
+            ),
             Self::TotalWithoutBank => format!("{dash}total goes with {dash}workload bank only"),
             Self::TotalWithInitial => format!("give either {dash}total or {dash}initial"),
             Self::RulesWithoutWorkload { subject } => {
@@ -129,6 +133,8 @@ pub enum CheckError {
     Program(String),
     /// An error has ended the recording.
     Aborted(String),
+    /// The file is the trace of a run.
+    Trace,
 }
 
 impl CheckError {
@@ -145,6 +151,9 @@ impl fmt::Display for CheckError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             CheckError::Open(error) => error.fmt(f),
+            CheckError::Trace => {
+                f.write_str("this is a trace, not a history. Export one with replay --history FILE.")
+            }
             CheckError::Invalid { why, .. } | CheckError::Initial(why) => f.write_str(why),
             CheckError::Empty(expected) => write!(f, "{expected}, so there is nothing to check"),
             CheckError::Aborted(why) => write!(f, "the recording ended with an error: {why}"),

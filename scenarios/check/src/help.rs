@@ -1,30 +1,43 @@
-//! The formats of histories, for `stormglass check --help`.
+//! The headings, examples and formats in the help of `stormglass check`.
+
+pub(super) const RULES: &str = "What to check";
+pub(super) const INPUT: &str = "Input";
+pub(super) const LIMITS: &str = "Limits";
+pub(super) const OUTPUT: &str = "Output";
+
+pub(super) const EXAMPLES: &str = "Examples:
+  stormglass check history.jsonl      an export names its model; for others, one is suggested
+  stormglass check history.edn --model cas-register
+  stormglass check history.edn --model list-append --level serializable
+  stormglass check store/latest       a run of Jepsen or Maelstrom";
 
 pub(super) const LINES: &str = r#"JSON lines: one operation per line, "call" and "return" in nanoseconds of one clock.
   {"client":0,"op":"put","key":"x","value":"1","call":10,"return":20}
   {"client":"web-2","op":"get","key":"x","output":"1","call":30,"return":40}
   {"client":0,"op":"put","key":"x","value":"2","call":50}
-The last one has no "return": its outcome is unknown. "output":null is a missing or empty value. If there is only
-one object, leave out "key" everywhere.
+The last one has no "return": its outcome is unknown. "output":null is a missing or empty value.
+If there is only one object, leave out "key" everywhere.
 
 Operations of each model, without "client", "key", "call" and "return":
   register        {"op":"write","value":1}   {"op":"read","output":1}
   cas-register    these, and {"op":"cas","from":1,"value":2,"ok":true}
   kv              {"op":"put","value":"a"}   {"op":"get","output":"a"}   {"op":"delete"}
                   {"op":"append","value":"b"}   {"op":"cas","from":"a","value":"b","ok":false}
-  versioned-kv    {"op":"put","value":"a","version":0,"result":"ok"}   {"op":"get","output":"a","version":1}
+  versioned-kv    {"op":"put","value":"a","version":0,"result":"ok"}
+                  {"op":"get","output":"a","version":1}
   list            {"op":"append","value":1}   {"op":"read","output":[1]}
-  set             {"op":"add","value":1}   {"op":"remove","value":1}   {"op":"contains","value":1,"ok":false}
-                  {"op":"read","output":[]}
+  set             {"op":"add","value":1}   {"op":"remove","value":1}
+                  {"op":"contains","value":1,"ok":false}   {"op":"read","output":[]}
   counter         {"op":"inc","value":3}   {"op":"read","output":3}
   queue           {"op":"enqueue","value":1}   {"op":"dequeue","output":1}
   stack           {"op":"push","value":1}   {"op":"pop","output":1}
   priority-queue  {"op":"push","value":"a","priority":2}   {"op":"pop","output":"a"}
   lock            {"op":"acquire"}   {"op":"release"}   with "ok":false if refused
-  bank            {"op":"deposit","to":"a","amount":5}   {"op":"transfer","from":"a","to":"b","amount":3,"ok":true}
+  bank            {"op":"deposit","to":"a","amount":5}
+                  {"op":"transfer","from":"a","to":"b","amount":3,"ok":true}
                   {"op":"read","output":{"a":2,"b":3}}   no "key"
-  list-append     {"client":0,"txn":[["append","x",1],["r","x",[1]]],"type":"ok","call":10,"return":20}
-  rw-register     {"client":0,"txn":[["w","x",1],["r","y",null]],"type":"ok","call":10,"return":20}
+  list-append     {"txn":[["append","x",1],["r","x",[1]]],"type":"ok"}
+  rw-register     {"txn":[["w","x",1],["r","y",null]],"type":"ok"}
 
 Events, as Jepsen, Maelstrom and Porcupine write them, in EDN, JSON or text logs:
   {:process 0, :type :invoke, :f :write, :value 1}
@@ -50,9 +63,10 @@ Workloads, with the verdicts of Maelstrom's and Jepsen's checkers. A store folde
 
 A --model-program answers each line of its input with one line. No "output" is an unknown outcome.
   {"type":"init"}                                                {"protocol":2,"state":0}
-  {"type":"step","state":0,"op":"add","value":2,"output":null}   {"states":[2]}, or {"states":[]} if impossible
+  {"type":"step","state":0,"op":"add","value":2,"output":null}   {"states":[2]}
+An impossible operation gets {"states":[]}.
 Other fields of an operation arrive in "fields" and "output_fields". A refusal may have a "reason".
 
-With --follow, JSON lines have each operation twice: when it is called, without "return", and when it returned.
+With --follow, JSON lines have each operation twice: at its call, without "return", and at its end.
 
-Exit codes: 0 the histories hold, 1 a violation, 3 undecided, 64 a file or an argument that cannot be used."#;
+Exit codes: 0 the histories hold, 1 a violation, 3 undecided, 64 an unusable file or argument."#;

@@ -13,7 +13,7 @@ use stormglass_checker::models::Text;
 use stormglass_checker::models::bank::Bank;
 use stormglass_checker::{CollectByInsert, Model, Operation, Returned};
 
-use super::{Against, AnyModel};
+use super::{AnyModel, ModelName};
 
 /// The client of the operations that make the initial state.
 pub(super) const CLIENT: u64 = u64::MAX;
@@ -38,7 +38,7 @@ impl Initial {
         if text == "first-read" {
             return Ok(Initial::FirstRead);
         }
-        if let Some(file) = text.strip_prefix('@').or(text.ends_with(".json").then_some(text)) {
+        if let Some(file) = Initial::file_in(text) {
             return Initial::read(Path::new(file));
         }
         match serde_json::from_str(text) {
@@ -46,6 +46,20 @@ impl Initial {
             Err(_) if text.contains('=') => pairs(text).map(Initial::Keys),
             Err(_) => Ok(Initial::Every(Value::Text(text.to_owned()))),
         }
+    }
+
+    /// Returns the argument of `--initial` for this state, which needs no file.
+    pub(super) fn to_argument(&self) -> String {
+        match self {
+            Initial::FirstRead => "first-read".to_owned(),
+            Initial::Every(value) => serde_json::to_string(value).unwrap_or_default(),
+            Initial::Keys(keys) => Initial::Every(Value::Map(keys.clone())).to_argument(),
+        }
+    }
+
+    /// Returns the file that an argument of `--initial` names, if it names one.
+    pub(super) fn file_in(text: &str) -> Option<&str> {
+        text.strip_prefix('@').or(text.ends_with(".json").then_some(text))
     }
 
     /// Reads the state from a JSON file.
@@ -82,7 +96,7 @@ fn pairs(text: &str) -> Result<BTreeMap<String, Value>, String> {
 pub(super) fn add(
     initial: &Initial,
     model: &AnyModel,
-    against: Against,
+    against: ModelName,
     history: &mut Vec<OperationOf<AnyModel>>,
     clients: &mut ClientNames,
 ) -> Result<(), String> {
@@ -133,7 +147,7 @@ type Steps<M> = Vec<(u64, <M as Model>::Input, <M as Model>::Output)>;
 /// Returns the operations that lead to `value`, each with its place among them.
 fn operations(
     model: &AnyModel,
-    against: Against,
+    against: ModelName,
     key: &str,
     value: &Value,
     clients: &ClientNames,
@@ -154,16 +168,16 @@ fn operations(
     };
     let steps: Vec<Fields> = match against {
         _ if *value == Value::Null => Vec::new(),
-        Against::Register | Against::CasRegister | Against::Kv => vec![named("put", value)],
-        Against::VersionedKv => {
+        ModelName::Register | ModelName::CasRegister | ModelName::Kv => vec![named("put", value)],
+        ModelName::VersionedKv => {
             versions(value).ok_or_else(|| wrong("a value, or {\"value\":…,\"version\":…},"))?
         }
-        Against::AppendList => list()?.iter().map(|item| named("append", item)).collect(),
-        Against::Set => list()?.iter().map(|item| named("add", item)).collect(),
-        Against::Counter => vec![named("inc", value)],
-        Against::Queue => list()?.iter().map(|item| named("enqueue", item)).collect(),
-        Against::Stack => list()?.iter().map(|item| named("push", item)).collect(),
-        Against::PriorityQueue => {
+        ModelName::AppendList => list()?.iter().map(|item| named("append", item)).collect(),
+        ModelName::Set => list()?.iter().map(|item| named("add", item)).collect(),
+        ModelName::Counter => vec![named("inc", value)],
+        ModelName::Queue => list()?.iter().map(|item| named("enqueue", item)).collect(),
+        ModelName::Stack => list()?.iter().map(|item| named("push", item)).collect(),
+        ModelName::PriorityQueue => {
             let push = |item: &Value| match item {
                 Value::List(pair) => match &pair[..] {
                     [value, Value::Number(priority)] => {
@@ -176,7 +190,7 @@ fn operations(
             let pushes: Option<Vec<Fields>> = list()?.iter().map(push).collect();
             pushes.ok_or_else(|| wrong("a list of [value, priority]"))?
         }
-        Against::Lock => {
+        ModelName::Lock => {
             let holder = match value {
                 Value::Number(number) => u64::try_from(*number).ok(),
                 value => value.text().and_then(|name| clients.find(&name)),
@@ -184,7 +198,7 @@ fn operations(
             let holder = holder.ok_or_else(|| wrong("the client that holds it"))?;
             vec![Fields { op: "acquire".to_owned(), client: Some(holder), ..Fields::default() }]
         }
-        Against::Bank => {
+        ModelName::Bank => {
             let Value::Map(balances) = value else { return Err(wrong("balances by account")) };
             let deposit = |(account, balance): (&String, &Value)| {
                 let amount = if let Value::Number(balance @ 0..) = balance {
@@ -196,7 +210,7 @@ fn operations(
             };
             balances.iter().map(deposit).collect()
         }
-        Against::ListAppend | Against::RwRegister => Vec::new(),
+        ModelName::ListAppend | ModelName::RwRegister => Vec::new(),
     };
     let decode = |(at, fields): (usize, Fields)| {
         let client = fields.client.or(Some(CLIENT));

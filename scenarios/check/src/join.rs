@@ -72,7 +72,7 @@ impl Input {
     }
 }
 
-fn is_regular(history: &History) -> bool {
+pub(super) fn is_regular(history: &History) -> bool {
     history.file != STDIN && Path::new(&history.file).is_file()
 }
 

@@ -1,20 +1,19 @@
 //! Checks histories, both for the `stormglass check` command and for simulated runs.
 //!
 //! A [`CheckSpec`] is built from command-line flags, from a story file's `[check]` table (`table`)
-//! or by the Maelstrom front end. It reads a history (`source`) and passes it to one of these
+//! or from the header of an export. It reads a history (`source`) and passes it to one of these
 //! modules: `objects` checks operations against a model, `transactions` checks isolation,
 //! `workloads` has Maelstrom's and Jepsen's checks, `program` queries an external model program,
 //! and `follow` checks a history that is still being written.
 //!
 //! For the command, `store` finds the history files, `join` merges them, `recording` adds the evidence in a file of
-//! `record`, and `result` formats the output. For a simulated run, `report` builds the result and `read_back`
-//! checks that the final reads include every acknowledged write.
+//! `record`, and `result` formats the output. `run` offers the checkers to the harness, which turns their
+//! decisions into failures.
 
 #![expect(missing_docs, reason = "only the front ends use this crate, and clap would print some comments")]
 
 mod announcement;
 mod any_model;
-mod class;
 mod convergence;
 mod earlier_state;
 mod earlier_values;
@@ -25,21 +24,19 @@ mod hints;
 mod initial;
 mod initial_reads;
 mod join;
-mod level;
 mod line_process;
-mod models;
 mod objects;
 mod page;
 mod program;
-mod read_back;
 pub mod recording;
-mod report;
 mod result;
+mod run;
 mod sessions;
 mod source;
 mod spec;
 mod store;
 mod subject;
+mod suggestion;
 mod table;
 mod transactions;
 mod weakness;
@@ -49,49 +46,50 @@ use std::path::PathBuf;
 
 use clap::Args;
 use stormglass_harness::Verdict;
+use stormglass_harness::internal::history::{AnomalyClass, BuiltIn, Level, ModelName};
 use stormglass_harness::internal::{
     CommandError, CommandResult, FileKind, USAGE, input_name, output_file, print_json, print_line,
     print_note, printable, save,
 };
 
 use self::any_model::AnyModel;
-pub use self::class::AnomalyClass;
+
 pub use self::error::{CheckError, SpecError, Spelling};
-pub use self::level::Level;
+
 pub use self::line_process::{Deadline, LineProcess};
-pub use self::models::Against;
-pub use self::read_back::{
-    Coverage, Ledger, READ_BACK_CLAIM, Replicas, attempt_of, changes, is_refusal, observes,
-};
-pub use self::report::{Conclusion, Report, edn};
+
+use self::recording::Opened;
 use self::result::{FileResult, Outcome};
 use self::source::Source;
 pub use self::spec::CheckSpec;
 use self::spec::FailedCas;
 use self::store::{History, Test};
-pub use self::subject::BuiltIn;
+
 pub use self::table::CheckTable;
 
 #[derive(Args, Clone)]
-#[command(after_long_help = help::LINES)]
+#[command(after_help = help::EXAMPLES, after_long_help = help::LINES)]
 pub struct Check {
     /// Histories, or store folders of Jepsen or Maelstrom; - reads standard input
     #[arg(value_name = "FILE", required = true, value_parser = input_name)]
     files: Vec<String>,
     #[command(flatten)]
     spec: CheckSpec,
-    /// Check the files as parts of one history, such as one file for each client. All must use the same clock
-    #[arg(long, conflicts_with = "follow")]
+    /// Check the files as parts of one history, which share a clock
+    #[arg(long, conflicts_with = "follow", help_heading = help::INPUT)]
     join: bool,
-    /// Check standard input while it grows, and stop at the first violation
-    #[arg(long)]
+    /// Check standard input as it grows, up to the first violation
+    #[arg(long, help_heading = help::INPUT)]
     follow: bool,
-    /// Write an HTML report of the history and the result; only for a single history
-    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html))]
+    /// Write an HTML report of one history
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Html), help_heading = help::OUTPUT)]
     html: Option<PathBuf>,
     /// Print the results as JSON
-    #[arg(long)]
+    #[arg(long, help_heading = help::OUTPUT)]
     json: bool,
+    /// Also name the algorithms that have decided
+    #[arg(short, long, help_heading = help::OUTPUT)]
+    verbose: bool,
 }
 
 impl Check {
@@ -109,10 +107,7 @@ impl Check {
         for files in histories.chunks(if self.join { usize::MAX } else { 1 }) {
             let result = self.history(files);
             if result.outcome == Outcome::Unreadable {
-                // Escape line breaks, so that text quoted from the file cannot pose as a line of output.
-                print_note(result::safe(
-                    &result.sentence.as_deref().unwrap_or_default().replace('\n', "\\n"),
-                ));
+                print_note(result.error_text());
             } else if !self.json {
                 print_line(&result.text())?;
             }
@@ -120,8 +115,8 @@ impl Check {
         }
         if are_separate && self.spec.look_like_parts(&histories) {
             print_note(
-                "these files were checked separately, but their clients suggest that they are parts of one history; \
-                 if so, the verdicts mean nothing: add --join",
+                "these files were checked separately, but they seem to be parts of one history\n  \
+                 If they are, the verdicts mean nothing: add --join",
             );
         }
         if self.json {
@@ -139,45 +134,81 @@ impl Check {
     /// that the other histories are still checked.
     fn history(&self, files: &[History]) -> FileResult {
         let History { file, error, test } = &files[0];
-        let unreadable = |error| FileResult::unreadable(file, self.spec.level(), error);
-        let spec = match (error, self.spec_for(test)) {
-            (Some(error), _) => return unreadable(error.clone()),
-            (None, Err(error)) => return unreadable(format!("{file}: {}", error.message(Spelling::Flags))),
-            (None, Ok(spec)) => spec,
-        };
         let name = source::name_of(file);
-        let result = if files.len() > 1 {
-            spec.check_joined(files)
-                .unwrap_or_else(|error| FileResult::unreadable(&join::name(files), spec.level(), error))
-        } else {
-            spec.check_file(file, test)
-                .unwrap_or_else(|error| FileResult::unreadable(name, spec.level(), error.in_file(name)))
+        let unreadable = |error| FileResult::unreadable(name, self.spec.level(), error);
+        if let Some(error) = error {
+            return unreadable(error.clone());
+        }
+        // Joining reads each file itself, and a pipe can be read only once.
+        let is_opened = files.len() == 1 || !self.spec.subject.is_given() && join::is_regular(&files[0]);
+        let opened = match is_opened.then(|| Opened::of(file, self.follow)).transpose() {
+            Ok(opened) => opened,
+            Err(error) => return unreadable(error.in_file(name)),
         };
+        let stored = opened.as_ref().and_then(|opened| opened.stored.clone());
+        let spec = match self.spec_for(test, stored.as_ref()) {
+            Ok(spec) => spec,
+            Err(error) => {
+                let opened = opened.filter(|_| matches!(error, SpecError::NoSubject) && !self.follow);
+                let remarks = Vec::from_iter(opened.and_then(|opened| self.spec.suggestion(opened)));
+                return FileResult {
+                    remarks,
+                    ..unreadable(format!("{name}: {}", error.message(Spelling::Flags)))
+                };
+            }
+        };
+        let mut result = match opened.filter(|_| files.len() == 1) {
+            None => spec
+                .check_joined(files)
+                .unwrap_or_else(|error| FileResult::unreadable(&join::name(files), spec.level(), error)),
+            Some(opened) => spec.check_file(name, opened, test).unwrap_or_else(|error| {
+                let may_fit_another =
+                    matches!(error, CheckError::Invalid { .. }) && join::is_regular(&files[0]);
+                let suggestion = may_fit_another.then(|| spec.suggestion(Opened::of(file, false).ok()?));
+                FileResult {
+                    remarks: Vec::from_iter(suggestion.flatten()),
+                    ..FileResult::unreadable(name, spec.level(), error.in_file(name))
+                }
+            }),
+        };
+        if stored.is_some() && !self.spec.subject.is_given() {
+            result.stored_subject = Some(spec.subject_in_words());
+        }
         let mut result = spec.with_workload(result);
-        let is_default =
-            spec.level() == Level::StrictSerializable && self.spec.level.is_none() && test.levels.is_empty();
+        let is_default = spec.level() == Level::StrictSerializable
+            && self.spec.level.is_none()
+            && test.levels.is_empty()
+            && stored.is_none();
         if is_default && result.outcome == Outcome::Checked(Verdict::Safety) {
             result.remarks.push("this is Maelstrom's default level; --level gives another".to_owned());
         }
         result
     }
 
-    /// Returns the check options for one history. Missing options are filled in from `test`, the
-    /// settings of the Jepsen or Maelstrom run that produced the history.
-    fn spec_for(&self, test: &Test) -> Result<CheckSpec, SpecError> {
+    /// Returns the check options for one history. Missing options are filled in from those that the file has
+    /// `stored`, and from `test`, the settings of the Jepsen or Maelstrom run that produced the history.
+    fn spec_for(&self, test: &Test, stored: Option<&CheckSpec>) -> Result<CheckSpec, SpecError> {
         let spec = CheckSpec {
             follow: self.follow,
             wants_page: self.html.is_some(),
             announces: !self.json,
+            is_verbose: self.verbose,
             ..self.spec.clone()
         };
-        spec.completed(test)
+        spec.with_stored(stored).completed(test)
     }
 
     fn validate(&self) -> Result<(), CommandError> {
-        if self.spec.subject.is_given() {
-            self.spec_for(&Test::default())
-                .map_err(|error| CommandError::usage(error.message(Spelling::Flags)))?;
+        // A file may still supply what is missing.
+        match self.spec_for(&Test::default(), None) {
+            Ok(_)
+            | Err(
+                SpecError::NoSubject | SpecError::MissingLevel(_) | SpecError::RulesWithoutWorkload { .. },
+            ) => {}
+            Err(error) => return Err(CommandError::usage(error.message(Spelling::Flags))),
+        }
+        if self.join && !self.spec.rules.scans.is_empty() {
+            return Err(CommandError::usage("--scans does not go with --join"));
         }
         if self.files.iter().filter(|file| *file == STDIN).count() > 1 {
             return Err(CommandError::usage("- is given twice, but stdin can be read only once"));

@@ -10,19 +10,20 @@ use stormglass_checker::models::versioned_kv;
 use stormglass_checker::{
     self as checker, Budget, CheckResult, Clock, CollectByInsert, Explainer, Refined, Why,
 };
+use stormglass_harness::internal::history::Entry;
 
+use super::Level;
 use super::announcement::{Announced, announcing};
 use super::any_model::Output;
-use super::level::Level;
 use super::result::{FileResult, Outcome, count};
 use super::source::with_line;
 use super::{
-    Against, AnyModel, CheckError, CheckSpec, FailedCas, Source, Verdict, convergence, earlier_state, hints,
-    initial, page, sessions,
+    AnyModel, CheckError, CheckSpec, FailedCas, ModelName, Source, Verdict, convergence, earlier_state,
+    hints, initial, page, sessions,
 };
 
-/// Columns of a drawn counterexample.
-pub(super) const WIDTH: usize = 100;
+/// The columns of the output, after its indentation.
+pub(super) const WIDTH: usize = 98;
 
 /// The most operations that a sentence names.
 pub(super) const NAMED: usize = 12;
@@ -101,7 +102,10 @@ impl CheckSpec {
         if is_violation && let AnyModel::Program(program) = &model {
             program.explain(&mut result, &imported);
         }
-        if is_violation && self.model == Against::Bank && self.initial.is_none() && result.remarks.is_empty()
+        if is_violation
+            && self.model == ModelName::Bank
+            && self.initial.is_none()
+            && result.remarks.is_empty()
         {
             result.remarks.extend(earlier_state::money::<AnyModel>(&imported.history.operations));
         }
@@ -125,7 +129,7 @@ impl CheckSpec {
     }
 
     /// Runs the linearizability checker. `size` describes the history in the headline of a violation.
-    fn decide(
+    fn search(
         &self,
         model: &AnyModel,
         source: Source<'_>,
@@ -140,7 +144,13 @@ impl CheckSpec {
             checker::check_announcing(threads, model, history, self.budget(), &|path| {
                 if program.is_none_or(|program| program.failure().is_none()) {
                     let violated = FileResult::violated(source.name(), Level::Linearizable, String::new());
-                    announce(FileResult { remark: format!("{size}, refuted by {path}"), ..violated }.text());
+                    announce(
+                        FileResult {
+                            remark: format!("{size}{}", self.if_verbose(format!(", refuted by {path}"))),
+                            ..violated
+                        }
+                        .text(),
+                    );
                 }
             })
         };
@@ -161,7 +171,7 @@ impl CheckSpec {
     ) -> FileResult {
         let file = source.name();
         let Announced { value: found, is_printed } =
-            self.decide(model, source, &imported.history.operations, size);
+            self.search(model, source, &imported.history.operations, size);
         let in_client_order = match &found.verdict {
             checker::Verdict::Linearizable { witness } if refined.coarse > 0 => {
                 Some(checker::check_client_order(
@@ -176,24 +186,33 @@ impl CheckSpec {
         refined.restore(&mut imported.history.operations);
         let recorded = &imported.history;
         let history = &recorded.operations;
-        let (decided_by, remark) = (decided_by(&found), format!(", {found}"));
+        let decided_by = decided_by(&found);
+        let remark = match decided_by.values().sum() {
+            keys @ 2_usize.. if found.verdict.is_linearizable() && !self.is_verbose => {
+                format!(", {keys} keys")
+            }
+            _ => self.if_verbose(format!(", {found}")),
+        };
         let result = match found.verdict {
-            checker::Verdict::Linearizable { witness, .. } => match in_client_order {
-                Some(checker::Verdict::Linearizable { witness }) => FileResult {
-                    keeps_client_order: true,
-                    ..FileResult::holds(file, Level::Linearizable, witness)
-                },
-                Some(checker::Verdict::NotLinearizable(found)) => {
-                    return against_client_order(model, file, imported, *found);
+            checker::Verdict::Linearizable { witness, .. } => {
+                match in_client_order {
+                    Some(checker::Verdict::Linearizable { witness }) => FileResult {
+                        keeps_client_order: true,
+                        ..FileResult::holds(file, Level::Linearizable, witness)
+                    },
+                    Some(checker::Verdict::NotLinearizable(found)) => {
+                        return against_client_order(model, file, imported, *found);
+                    }
+                    Some(checker::Verdict::Undecided { explored, why }) => {
+                        let remarks = vec!["times are equal, so an order that keeps that of each client had to be searched for".to_owned()];
+                        return FileResult {
+                            remarks,
+                            ..FileResult::stopped(file, Level::Linearizable, why, explored)
+                        };
+                    }
+                    None => FileResult::holds(file, Level::Linearizable, witness),
                 }
-                Some(checker::Verdict::Undecided { explored, why }) => {
-                    let why = format!(
-                        "times are equal, and no order that keeps that of each client was found: {why} ({explored} states explored)"
-                    );
-                    return FileResult::undecided(file, Level::Linearizable, why);
-                }
-                None => FileResult::holds(file, Level::Linearizable, witness),
-            },
+            }
             checker::Verdict::NotLinearizable(counterexample) => {
                 let clock = if recorded.timed { Clock::Nanoseconds } else { Clock::Events };
                 let explainer = Explainer::new(model, history).clock(clock).clients(imported.clients.clone());
@@ -203,6 +222,7 @@ impl CheckSpec {
                     remarks: self.hints(model, imported, &counterexample),
                     lost_writes: checker::describe_lost_writes(model, history, counterexample.culprit),
                     counterexample: Some(counterexample.clone()),
+                    entries: if self.has_final_reads { Entry::all_of(model, history) } else { Vec::new() },
                     key: counterexample.key,
                     minimal: Some(counterexample.minimal),
                     lines: counterexample.operations.iter().map(|index| recorded.lines[*index]).collect(),
@@ -212,11 +232,14 @@ impl CheckSpec {
                 }
             }
             checker::Verdict::Undecided { explored, why, .. } => {
-                let why = format!("{why} ({explored} states explored)");
-                FileResult::undecided(file, Level::Linearizable, why)
+                FileResult::stopped(file, Level::Linearizable, why, explored)
             }
         };
         FileResult { remark, decided_by, is_announced: is_printed, ..result }
+    }
+
+    fn if_verbose(&self, text: String) -> String {
+        if self.is_verbose { text } else { String::new() }
     }
 
     /// Names what else might explain a violation.
@@ -253,10 +276,11 @@ fn against_client_order<M: Lines>(
     let names = found.operations.iter().zip(&lines).take(NAMED);
     let names: Vec<String> = names.map(|(index, line)| with_line(explainer.name(*index), *line)).collect();
     let more = if lines.len() > NAMED { " and more" } else { "" };
-    let sentence =
-        format!("no order that keeps the order of each client explains together: {}{more}", names.join(", "));
+    let sentence = format!(
+        "these operations contradict the order in which their clients called them: {}{more}",
+        names.join(", ")
+    );
     FileResult {
-        remark: format!(", refuted by {}", checker::Path::Search),
         decided_by: BTreeMap::from([(checker::Path::Search.to_string(), 1)]),
         key: found.key,
         minimal: Some(found.minimal),
@@ -308,8 +332,8 @@ fn sequential<M: Lines>(
             };
             let sentence = format!(
                 "no order explains all operations and keeps the order of each client\n\
-                 at most {} can be explained; next must come {next}{more}",
-                explained.len()
+                 Longest consistent prefix: {}. It cannot continue with {next}{more}.",
+                count("operation", explained.len(), 0)
             );
             FileResult {
                 order: explained,
@@ -322,7 +346,7 @@ fn sequential<M: Lines>(
             FileResult::undecided(file, Level::Sequential, sessions::overlapping(lines))
         }
         consistency::Verdict::Undecided { explored, why } => {
-            FileResult::undecided(file, Level::Sequential, format!("{why} ({explored} states explored)"))
+            FileResult::stopped(file, Level::Sequential, why, explored)
         }
     }
 }

@@ -7,10 +7,10 @@ use stormglass_checker::format::events::NemesisEvent;
 use stormglass_checker::format::fields::Lines;
 use stormglass_checker::page::states_after;
 use stormglass_checker::transactions::Recorded;
-use stormglass_checker::workloads;
+use stormglass_checker::{ClientNames, workloads};
 use stormglass_harness::internal::{HistoryPage, Operation, circle};
 
-use super::level::Level;
+use super::Level;
 use super::objects::File;
 use super::result::{FileResult, Outcome};
 use super::transactions::in_words;
@@ -45,16 +45,16 @@ pub(super) fn transactions(file: &Imported<Recorded>) -> Vec<Operation> {
 }
 
 /// Converts a workload's operations to the form that the HTML report draws.
-pub(super) fn of_workload(file: &Imported<workloads::Recorded>) -> Vec<Operation> {
+pub(super) fn of_workload(history: &[workloads::Operation], clients: &ClientNames) -> Vec<Operation> {
     let operation = |operation: &workloads::Operation| Operation {
-        client: file.clients.show(operation.client),
+        client: clients.show(operation.client),
         call: operation.call,
         returned: operation.returned_at(),
         text: operation.to_string(),
         line: operation.line,
         state: None,
     };
-    file.history.operations.iter().map(operation).collect()
+    history.iter().map(operation).collect()
 }
 
 /// Adds the states after the operations, in the order that explains them.
@@ -119,10 +119,7 @@ impl CheckSpec {
     ) -> Page {
         let first_fault = operations.len();
         operations.extend(faults(nemesis));
-        let subject = match self.own_workload() {
-            Some(workload) => workload.to_string(),
-            None => format!("{} · {}", self.subject_name(), level.name()),
-        };
+        let subject = self.subject_in_words();
         Page { subject, level, is_timed, operations, first_fault }
     }
 }
@@ -144,7 +141,7 @@ impl Page {
             verdict,
             is_violated,
             sentences: sentences(result),
-            about: format!("{subject} · {}", result.remark),
+            about: format!("{subject}, {}", result.remark),
             remarks: &Vec::from_iter(result.lost_writes.iter().cloned().chain(result.all_remarks())),
             is_timed,
             operations,

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use owo_colors::OwoColorize;
 use serde::Serialize;
-use stormglass_checker::{Counterexample, workloads};
+use stormglass_checker::{Counterexample, Why};
+use stormglass_harness::internal::{history, wrapped};
 
-use super::level::Level;
+use super::Level;
+use super::objects::WIDTH;
 use super::{AnomalyClass, USAGE, Verdict, printable};
 
 /// The verdict on one file.
@@ -34,7 +36,7 @@ pub(super) struct FileResult {
     pub(super) unknown_outcomes: usize,
     /// The number of keys by what decided them; of a violation, what found it.
     pub(super) decided_by: BTreeMap<String, usize>,
-    /// What decided, in words.
+    /// The counts in the headline.
     #[serde(skip)]
     pub(super) remark: String,
     /// Violated: what is wrong, in words. Undecided: what ran out. Unreadable: what was expected.
@@ -84,7 +86,19 @@ pub(super) struct FileResult {
     pub(super) classes: Vec<AnomalyClass>,
     /// The anomalies that the workload allows.
     #[serde(skip)]
-    pub(super) allowed: Vec<workloads::Anomaly>,
+    pub(super) allowed: Vec<history::Anomaly>,
+    /// Of a history that Stormglass has recorded: the signatures of its failures, as a run would have them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) signatures: Vec<String>,
+    /// The reads and writes of such a history, if it is not linearizable.
+    #[serde(skip)]
+    pub(super) entries: Vec<history::Entry>,
+    /// The model or workload, if the file has named it.
+    #[serde(skip)]
+    pub(super) stored_subject: Option<String>,
+    /// The option whose limit has ended the search.
+    #[serde(skip)]
+    pub(super) limit: Option<&'static str>,
     /// The evidence that the history is not linearizable.
     #[serde(skip)]
     pub(super) counterexample: Option<Box<Counterexample>>,
@@ -164,6 +178,16 @@ impl FileResult {
         Self { sentence: Some(why), ..Self::new(file, level, "undecided", outcome) }
     }
 
+    /// Returns the result of a search that has ended without a verdict.
+    pub(super) fn stopped(file: &str, level: Level, why: Why, explored: u64) -> Self {
+        let limit = match why {
+            Why::States => Some("budget"),
+            Why::Memo => Some("memory"),
+            _ => None,
+        };
+        Self { limit, ..Self::undecided(file, level, why.after(explored)) }
+    }
+
     /// Returns the result of a history in which no `unit`, such as an operation, has succeeded.
     pub(super) fn without_success(file: &str, level: Level, unit: &str) -> Self {
         Self::undecided(file, level, format!("no {unit} succeeded, so there is nothing to check"))
@@ -200,6 +224,10 @@ impl FileResult {
             focus: Vec::new(),
             classes: Vec::new(),
             allowed: Vec::new(),
+            signatures: Vec::new(),
+            entries: Vec::new(),
+            stored_subject: None,
+            limit: None,
             counterexample: None,
             lost_writes: None,
             page: None,
@@ -252,17 +280,47 @@ impl FileResult {
             true => format!("{:?}", self.file),
             false => safe(&self.file),
         };
-        let remark =
-            if self.remark.is_empty() { String::new() } else { format!("  ({})", safe(&self.remark)) };
-        let headline = format!("{file}  {verdict}{remark}");
+        let details = Vec::from_iter(
+            [&self.remark]
+                .into_iter()
+                .chain(&self.stored_subject)
+                .filter(|it| !it.is_empty())
+                .map(|it| safe(it)),
+        )
+        .join(", ");
+        let width = file.chars().count()
+            + self.adjective.len().max("undecided".len())
+            + details.len()
+            + "  NOT   ()".len();
+        let headline = match details {
+            details if details.is_empty() => format!("{file}  {verdict}"),
+            details if width > WIDTH => format!("{file}  {verdict}\n{}", indented(&format!("({details})"))),
+            details => format!("{file}  {verdict}  ({details})"),
+        };
+        let advice = self.limit.map(|option| format!(". Raise --{option}.")).unwrap_or_default();
+        let sentence = self.sentence.clone().map(|sentence| sentence + &advice);
         let mut lines = Vec::from_iter((!self.is_announced).then_some(headline));
-        for part in
-            self.sentence.iter().chain(&self.lost_writes).chain(&self.drawing).chain(&self.all_remarks())
-        {
-            lines.extend(safe(part).lines().map(|line| format!("  {line}")));
-        }
+        lines.extend(sentence.iter().chain(&self.lost_writes).map(|text| indented(text)));
+        lines.extend(self.drawing.iter().flat_map(|it| it.lines()).map(|line| format!("  {}", safe(line))));
+        lines.extend(self.all_remarks().iter().map(|text| indented(text)));
         lines.join("\n")
     }
+
+    /// Returns why the file is unreadable, and what might help.
+    pub(super) fn error_text(&self) -> String {
+        // Escape line breaks, so that text quoted from the file cannot pose as a line of output.
+        let error = safe(&self.sentence.as_deref().unwrap_or_default().replace('\n', "\\n"));
+        self.remarks.iter().fold(error, |text, remark| text + "\n" + &indented(remark))
+    }
+}
+
+/// Indents a text, and wraps its long lines.
+fn indented(text: &str) -> String {
+    // GitHub runs a line that begins with `::`, also after blanks.
+    let escape = |it: &str| {
+        if it.trim_start().starts_with("::") { it.replacen(':', "\\u{3a}", 1) } else { it.to_owned() }
+    };
+    Vec::from_iter(wrapped(&safe(text), 2).lines().map(escape)).join("\n")
 }
 
 /// Escapes what could steer a terminal or a CI service: GitHub and Azure run `##[command]` anywhere in a

@@ -6,7 +6,7 @@ use stormglass_checker::consistency::{self, Forks, Sessions, SessionsOpen};
 use stormglass_checker::format::fields::Lines;
 use stormglass_checker::{Budget, Explainer, Operation, Sort, Why};
 
-use super::level::Level;
+use super::Level;
 use super::objects::{File, NAMED};
 use super::result::{FileResult, count};
 use super::source::{NO_LINE, with_line};
@@ -74,8 +74,8 @@ pub(super) fn forks<M: Lines>(model: &M, file: &str, imported: &File<M>, budget:
                 }
             });
             let remark = match views.len() {
-                0 | 1 => ", one world".to_owned(),
-                several => format!(", {several} worlds"),
+                0 | 1 => ", no fork".to_owned(),
+                several => format!(", forked into {several} views"),
             };
             let order = if let [only] = &mut views[..] { std::mem::take(only) } else { Vec::new() };
             FileResult { remark, keeps_client_order: true, ..FileResult::holds(file, level, order) }
@@ -87,9 +87,9 @@ pub(super) fn forks<M: Lines>(model: &M, file: &str, imported: &File<M>, budget:
             let unnamed = operations.len().saturating_sub(NAMED);
             let earlier = (unnamed > 0).then(|| count("earlier operation", unnamed, 0));
             let names: Vec<String> = earlier.into_iter().chain(names.skip(unnamed)).collect();
-            let smallest = if minimal { "" } else { "\nfewer of them may already be wrong" };
+            let smallest = if minimal { "" } else { "\nThis counterexample may not be minimal." };
             let sentence = format!(
-                "no views of the clients, which may part but never join again, explain together: {}{smallest}",
+                "these operations contradict each other, even if the server has forked its clients: {}{smallest}",
                 names.join(", ")
             );
             contradicts(FileResult::violated(file, level, sentence), imported, operations)
@@ -97,9 +97,7 @@ pub(super) fn forks<M: Lines>(model: &M, file: &str, imported: &File<M>, budget:
         Forks::Undecided { why: Why::Malformed { operation }, .. } => {
             FileResult::undecided(file, level, malformed(imported.history.lines[operation]))
         }
-        Forks::Undecided { explored, why } => {
-            FileResult::undecided(file, level, format!("{why} ({explored} states explored)"))
-        }
+        Forks::Undecided { explored, why } => FileResult::stopped(file, level, why, explored),
         Forks::TooManyClients { clients } => {
             FileResult::undecided(file, level, format!("{clients} clients; at most 64 can be checked"))
         }

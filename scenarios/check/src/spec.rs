@@ -5,13 +5,14 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use stormglass_checker::Budget;
 use stormglass_checker::format::{self, Format, Options};
-use stormglass_checker::workloads::{Kind, Workload};
+use stormglass_harness::internal::history::{CheckRules, Producer};
 use stormglass_harness::internal::{bytes, duration};
 
+use super::help::{INPUT, LIMITS, RULES};
 use super::initial::Initial;
 use super::subject::Subject;
-use super::workloads::Rules;
-use super::{Against, AnyModel, CheckError, FileResult, Level, Source, SpecError, Test};
+use super::workloads::RuleFlags;
+use super::{AnyModel, CheckError, FileResult, Level, ModelName, Source, SpecError, Test};
 
 // This struct has no doc comment, because clap would show it as the command's description.
 #[derive(Args, Clone)]
@@ -19,45 +20,45 @@ pub struct CheckSpec {
     #[command(flatten)]
     pub(super) subject: Subject,
     /// The model in effect, which [`CheckSpec::completed`] derives from `--model` or the workload
-    #[arg(skip = Against::Register)]
-    pub(super) model: Against,
+    #[arg(skip = ModelName::Register)]
+    pub(super) model: ModelName,
     /// The consistency level to check. Objects: linearizable by default, or a weaker one. Transactions: an
     /// isolation level, required with --model
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, help_heading = RULES)]
     pub(super) level: Option<Level>,
     /// The format of the histories
-    #[arg(long, value_enum, default_value = "auto")]
+    #[arg(long, value_enum, default_value = "auto", help_heading = INPUT, hide_short_help = true)]
     pub(super) format: Written,
     /// Treat a missing key and an empty value as the same, as the labs of MIT 6.5840 do (model kv)
-    #[arg(long)]
+    #[arg(long, help_heading = RULES, hide_short_help = true)]
     pub(super) missing_is_empty: bool,
     /// State before the first operation: a value for every key, key=value,…, @FILE with JSON, or first-read
     /// for what the first read of each key returned. The default is missing, empty, zero or free
-    #[arg(long, value_name = "STATE", value_parser = Initial::parse, alias = "opening")]
+    #[arg(long, value_name = "STATE", value_parser = Initial::parse, alias = "opening", help_heading = RULES)]
     pub(super) initial: Option<Initial>,
     /// Meaning of a compare-and-set that ends with :fail in an event log
-    #[arg(long, value_enum, default_value = "not-executed", value_name = "MEANING")]
+    #[arg(long, value_enum, default_value = "not-executed", value_name = "MEANING", help_heading = INPUT, hide_short_help = true)]
     pub(super) failed_cas: FailedCas,
     /// Read a pair [1 2] in an event as one value, not as the value 2 of the key 1
-    #[arg(long)]
+    #[arg(long, help_heading = INPUT, hide_short_help = true)]
     pub(super) pairs_are_values: bool,
     /// Treat values of events that are spelled alike as the same: 4, "4" and 4.0
-    #[arg(long)]
+    #[arg(long, help_heading = INPUT, hide_short_help = true)]
     pub(super) loose_types: bool,
     #[command(flatten)]
-    pub(super) rules: Rules,
+    pub(super) rules: RuleFlags,
     /// Time that a model program has for one answer
-    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30s")]
+    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30s", help_heading = LIMITS, hide_short_help = true)]
     pub(super) model_timeout: Duration,
     /// Skip these fields of JSON lines. Any other unknown field is an error, or is passed to a model program
-    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', help_heading = INPUT, hide_short_help = true)]
     pub(super) ignore_fields: Vec<String>,
     /// Maximum number of states to explore before the result is "undecided"
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", help_heading = LIMITS)]
     pub(super) budget: Option<u64>,
     /// Memory for the search before the result is "undecided", such as 500M or 4G. Default: 200M, and 1G for
     /// the level sequential
-    #[arg(long, value_name = "SIZE", value_parser = bytes)]
+    #[arg(long, value_name = "SIZE", value_parser = bytes, help_heading = LIMITS, hide_short_help = true)]
     pub(super) memory: Option<u64>,
     /// Whether the history is checked while it is still being written (`--follow`)
     #[arg(skip)]
@@ -68,6 +69,12 @@ pub struct CheckSpec {
     /// Whether the first line of a violation may be printed before the check returns
     #[arg(skip)]
     pub(super) announces: bool,
+    /// Whether the headline names the algorithms
+    #[arg(skip)]
+    pub(super) is_verbose: bool,
+    /// Whether Stormglass has recorded the history, so that its final reads are known
+    #[arg(skip)]
+    pub(super) has_final_reads: bool,
     /// The format of the history, if it was joined from several files
     #[arg(skip)]
     pub(super) joined_format: Option<Format>,
@@ -115,7 +122,7 @@ impl CheckSpec {
     pub(super) fn of_run() -> CheckSpec {
         CheckSpec {
             subject: Subject::default(),
-            model: Against::Register,
+            model: ModelName::Register,
             level: None,
             format: Written::Jsonl,
             missing_is_empty: false,
@@ -123,7 +130,7 @@ impl CheckSpec {
             failed_cas: FailedCas::NotExecuted,
             pairs_are_values: false,
             loose_types: false,
-            rules: Rules::default(),
+            rules: RuleFlags::default(),
             model_timeout: Duration::from_secs(30),
             ignore_fields: Vec::new(),
             budget: None,
@@ -131,20 +138,61 @@ impl CheckSpec {
             follow: false,
             wants_page: false,
             announces: false,
+            is_verbose: false,
+            has_final_reads: true,
             joined_format: None,
         }
     }
 
-    /// Returns the options for checking a Maelstrom workload. The anomalies in `forbid` count as
-    /// violations even if the workload normally allows them.
-    pub fn of_workload(workload: Workload, level: Option<Level>, forbid: Vec<Kind>) -> CheckSpec {
-        CheckSpec {
-            subject: Subject { workload: Some(workload), ..Subject::default() },
-            model: super::subject::model_of(workload).unwrap_or(Against::Register),
-            level,
-            rules: Rules { forbid, ..Rules::default() },
-            ..CheckSpec::of_run()
+    /// Returns the rules for the harness.
+    pub fn rules(&self, producer: Producer) -> CheckRules {
+        let RuleFlags { allow, forbid, scans, total } = self.rules.clone();
+        let options = [
+            self.missing_is_empty.then(|| "--missing-is-empty".to_owned()),
+            self.loose_types.then(|| "--loose-types".to_owned()),
+            self.initial.as_ref().map(|initial| format!("--initial={}", initial.to_argument())),
+            total.map(|total| format!("--total={total}")),
+            (!self.ignore_fields.is_empty())
+                .then(|| format!("--ignore-fields={}", self.ignore_fields.join(","))),
+            self.budget.map(|states| format!("--budget={states}")),
+            self.memory.map(|bytes| format!("--memory={bytes}")),
+        ];
+        let options = options.into_iter().flatten().collect();
+        CheckRules {
+            allow,
+            forbid,
+            scans,
+            options,
+            ..CheckRules::new(producer, self.built_in(), self.level())
         }
+    }
+
+    /// Fills in the options that a file has stored, unless the command line asks for another model or workload.
+    pub(super) fn with_stored(mut self, stored: Option<&CheckSpec>) -> CheckSpec {
+        let Some(stored) = stored.cloned() else { return self };
+        if !self.subject.is_given() {
+            self.subject = stored.subject.clone();
+        }
+        self.has_final_reads = true;
+        if self.built_in() != stored.built_in() {
+            return self;
+        }
+        self.missing_is_empty |= stored.missing_is_empty;
+        self.loose_types |= stored.loose_types;
+        self.ignore_fields.extend(stored.ignore_fields);
+        self.budget = self.budget.or(stored.budget);
+        self.memory = self.memory.or(stored.memory);
+        self.level = self.level.or(stored.level);
+        if self.initial.is_none() && self.rules.total.is_none() {
+            self.initial = stored.initial;
+            self.rules.total = stored.rules.total;
+        }
+        if self.level() == Level::Linearizable && self.rules.scans.is_empty() {
+            self.rules.scans = stored.rules.scans;
+        }
+        let RuleFlags { allow, forbid, .. } = &mut self.rules;
+        forbid.extend(stored.rules.forbid.iter().filter(|kind| !allow.contains(kind)));
+        self
     }
 
     pub(super) fn level(&self) -> Level {
@@ -163,8 +211,15 @@ impl CheckSpec {
             Err(SpecError::MissingLevel(self.model))
         } else if !level.suits(self.model) {
             Err(SpecError::LevelOfOtherModel { level, model: self.model })
-        } else if self.missing_is_empty && self.model != Against::Kv {
+        } else if self.missing_is_empty && self.model != ModelName::Kv {
             Err(SpecError::MissingIsEmptyWithoutKv)
+        } else if !self.rules.scans.is_empty()
+            && (self.model != ModelName::Kv
+                || level != Level::Linearizable
+                || self.initial.is_some()
+                || self.missing_is_empty)
+        {
+            Err(SpecError::ScansOfOtherCheck)
         } else if self.initial.is_some() && !takes_initial {
             Err(SpecError::InitialAtWeakLevel)
         } else if self.follow && (level != Level::Linearizable || self.initial.is_some()) {
@@ -178,7 +233,7 @@ impl CheckSpec {
     /// own checker or a model program. The caller still has to set a bank's initial balances.
     pub(super) fn object_model(&self) -> Option<AnyModel> {
         let is_built_in = self.own_workload().is_none() && !self.has_program();
-        self.model.object(self.missing_is_empty).filter(|_| is_built_in)
+        AnyModel::of(self.model, self.missing_is_empty).filter(|_| is_built_in)
     }
 
     /// Reads a history and checks it.

@@ -7,59 +7,22 @@ use clap::error::ErrorKind;
 use clap::{Arg, Args, Command, ValueEnum};
 use stormglass_checker::workloads::Workload;
 
-use super::level::Level;
+use super::Level;
+use super::help::RULES;
 use super::store::Test;
-use super::{Against, CheckSpec, SpecError};
-
-/// A built-in checker.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum BuiltIn {
-    Model(Against),
-    Workload(Workload),
-}
-
-impl BuiltIn {
-    /// Finds a checker by its name. A workload takes precedence over a model of the same name.
-    pub(super) fn named(name: &str) -> Option<BuiltIn> {
-        let model = Against::from_str(name, false).ok().map(BuiltIn::Model);
-        name.parse().ok().map(BuiltIn::Workload).or(model)
-    }
-
-    /// Returns the name of the option that selects this checker.
-    pub fn option(self) -> &'static str {
-        match self {
-            BuiltIn::Model(_) => "model",
-            BuiltIn::Workload(_) => "workload",
-        }
-    }
-
-    pub fn name(self) -> String {
-        match self {
-            BuiltIn::Model(model) => model.name(),
-            BuiltIn::Workload(workload) => workload.to_string(),
-        }
-    }
-
-    /// Returns the consistency levels that this checker supports.
-    pub fn levels(self) -> Vec<Level> {
-        match self {
-            BuiltIn::Model(model) => Level::all_of(model),
-            BuiltIn::Workload(workload) => model_of(workload).map(Level::all_of).unwrap_or_default(),
-        }
-    }
-}
+use super::{BuiltIn, CheckSpec, ModelName, SpecError};
 
 #[derive(Args, Clone, Default)]
 #[group(multiple = false)]
 pub(super) struct Subject {
-    /// The data type, or the kind of transactions, to check the history against
-    #[arg(long = "model", id = "model", value_name = "MODEL", value_parser = Named(EnumValueParser::<Against>::new()))]
-    pub(super) model: Option<Against>,
+    /// The data type, or the kind of transactions, to check against. Default: that of an export
+    #[arg(long = "model", id = "model", value_name = "MODEL", value_parser = Named(EnumValueParser::<ModelName>::new()), help_heading = RULES)]
+    pub(super) model: Option<ModelName>,
     /// The workload of Maelstrom or Jepsen whose check applies. Default in a store folder: that of the run
-    #[arg(long, value_name = "NAME", value_parser = Named(workloads()))]
+    #[arg(long, value_name = "NAME", value_parser = Named(workloads()), help_heading = RULES)]
     pub(super) workload: Option<Workload>,
     /// A shell command that implements the model: it answers questions about states in JSON lines
-    #[arg(long, value_name = "CMD")]
+    #[arg(long, value_name = "CMD", help_heading = RULES)]
     pub(super) model_program: Option<String>,
 }
 
@@ -100,16 +63,6 @@ impl Subject {
     }
 }
 
-/// Returns the model of a workload that is checked as one.
-pub(super) fn model_of(workload: Workload) -> Option<Against> {
-    match workload {
-        Workload::LinKv => Some(Against::CasRegister),
-        Workload::TxnListAppend => Some(Against::ListAppend),
-        Workload::TxnRwRegister => Some(Against::RwRegister),
-        _ => None,
-    }
-}
-
 impl CheckSpec {
     /// Fills in missing options from `test`, the settings of the Jepsen or Maelstrom run that
     /// produced the history. Fails if the resulting options conflict.
@@ -118,7 +71,7 @@ impl CheckSpec {
             self.subject.workload = Some(test.workload.ok_or(SpecError::NoSubject)?);
         }
         let workload = self.subject.workload;
-        self.model = self.subject.model.or(workload.and_then(model_of)).unwrap_or(self.model);
+        self.model = self.built_in().and_then(BuiltIn::model).unwrap_or(self.model);
         if workload.is_some() && self.model.keys().is_some() && self.level.is_none() {
             let asked = test.levels.join(", ");
             self.level = Some(match asked.is_empty() {
@@ -137,6 +90,11 @@ impl CheckSpec {
 
     pub fn has_program(&self) -> bool {
         self.subject.model_program.is_some()
+    }
+
+    /// Returns what the history is checked against, as in "model kv".
+    pub(super) fn subject_in_words(&self) -> String {
+        format!("{} {}", self.built_in().map_or("model program", BuiltIn::option), self.subject_name())
     }
 
     /// Returns the name of what the history is checked against.

@@ -21,7 +21,7 @@ pub struct CheckTable<'a> {
 
 impl<'a> CheckTable<'a> {
     /// The options that say what is checked. The others are about files and their formats.
-    pub const KEYS: [&'static str; 14] = [
+    pub const KEYS: [&'static str; 15] = [
         "model",
         "workload",
         "level",
@@ -29,6 +29,7 @@ impl<'a> CheckTable<'a> {
         "initial",
         "allow",
         "forbid",
+        "scans",
         "total",
         "missing-is-empty",
         "loose-types",
@@ -74,6 +75,7 @@ impl<'a> CheckTable<'a> {
             }
             "allow" => spec.rules.allow = items.map(kind).collect::<Result<_, _>>()?,
             "forbid" => spec.rules.forbid = items.map(kind).collect::<Result<_, _>>()?,
+            "scans" => spec.rules.scans = items.map(variant).collect::<Result<_, _>>()?,
             "total" => spec.rules.total = Some(parsed(value, "a whole number")?),
             "missing-is-empty" => spec.missing_is_empty = parsed(value, "true or false")?,
             "loose-types" => spec.loose_types = parsed(value, "true or false")?,
@@ -86,25 +88,34 @@ impl<'a> CheckTable<'a> {
         Ok(())
     }
 
+    /// Reads the arguments that an export or a recording has stored. The file may be a stranger's, so they can neither
+    /// run a program nor read another file.
+    pub(super) fn stored(arguments: &[String]) -> Result<CheckSpec, String> {
+        let mut table = CheckTable::new(Path::new(""));
+        let mut words = arguments.iter().map(String::as_str).peekable();
+        while let Some(flag) = words.next().map(|word| word.trim_start_matches('-')) {
+            let (key, value) = flag
+                .split_once('=')
+                .unwrap_or_else(|| (flag, words.next_if(|it| !it.starts_with("--")).unwrap_or("true")));
+            match key {
+                "model-program" => {}
+                "initial" if Initial::file_in(value).is_some() => {
+                    return Err("its initial state must not be a file".to_owned());
+                }
+                _ => table.set(key, value)?,
+            }
+        }
+        Ok(table.spec)
+    }
+
     /// Returns the specification, or an error if the keys conflict.
-    pub fn finish(mut self) -> Result<CheckSpec, SpecError> {
+    pub fn finish(self) -> Result<CheckSpec, SpecError> {
         let Subject { model, workload, model_program } = &self.spec.subject;
         if [model.is_some(), workload.is_some(), model_program.is_some()].iter().filter(|is| **is).count() > 1
         {
             return Err(SpecError::SeveralSubjects);
         }
-        // Take `lost` and `diverged` out of `allow` during validation, which could reject them.
-        // They also apply to the final-read check, which simulated runs have but the command does
-        // not.
-        let rules = &mut self.spec.rules;
-        let of_final_reads =
-            |kind: &mut Kind| matches!(kind, Kind::Lost | Kind::Diverged) && !rules.forbid.contains(kind);
-        let allowed = Vec::from_iter(rules.allow.extract_if(.., of_final_reads));
         let mut spec = self.spec.completed(&Test::default())?;
-        if !allowed.is_empty() && spec.own_workload().is_none() && spec.read_back_data().is_none() {
-            return Err(SpecError::RulesWithoutWorkload { subject: spec.subject_name() });
-        }
-        spec.rules.allow.extend(allowed);
         // Unanswered operations are allowed, because a story, unlike Maelstrom, may cut off a client.
         // `forbid` overrides this.
         spec.rules.allow.push(Kind::Unanswered);

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use stormglass_checker::CollectByInsert;
 use stormglass_checker::format::Imported;
-use stormglass_checker::transactions::{self, Dependency, Keys, Recorded, Status, Verdict, check_from};
+use stormglass_checker::transactions::{self, Dependency, Keys, Recorded, Status, Verdict, Why, check_from};
 
+use super::Level;
 use super::initial_reads::Problem;
-use super::level::Level;
 use super::result::{Anomaly, Edge, FileResult, count};
 use super::source::NO_LINE;
 use super::{AnomalyClass, CheckError, CheckSpec, Source, earlier_values, initial_reads, page};
@@ -44,8 +44,10 @@ impl CheckSpec {
             Ok(initial) => {
                 match check_from(&initial, &imported.history.transactions, isolation, self.budget()) {
                     Verdict::Holds { order } => FileResult::holds(file, level, order),
-                    Verdict::Undecided { explored, why } => {
-                        FileResult::undecided(file, level, format!("{why}{}", effort(explored)))
+                    Verdict::Undecided { why, .. } => {
+                        let limit =
+                            matches!(why, Why::States | Why::RepeatedWrite { .. }).then_some("budget");
+                        FileResult { limit, ..FileResult::undecided(file, level, why.to_string()) }
                     }
                     Verdict::Violated { anomalies } => {
                         let mut result = violated(file, level, &anomalies, &imported);
@@ -65,10 +67,6 @@ impl CheckSpec {
             drawn.map(|operations| self.page(level, imported.history.timed, operations, &imported.nemesis));
         Ok(result)
     }
-}
-
-fn effort(explored: u64) -> String {
-    if explored == 0 { String::new() } else { format!(" ({explored} transactions placed)") }
 }
 
 fn violated(

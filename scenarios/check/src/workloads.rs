@@ -1,32 +1,37 @@
 //! `--workload`: the checks of Maelstrom and Jepsen that need no model.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use clap::Args;
 use serde::Serialize;
-use stormglass_checker::Sort;
 use stormglass_checker::format::value::Value;
 use stormglass_checker::workloads::{
     self, Anomaly, Kind, Malformed, Outcome, Report, Settings, Verdict, Workload,
 };
+use stormglass_checker::{ClientNames, Sort};
+use stormglass_harness::internal::history::{Conclusion, Decision, Producer, ScanRule, describe_anomaly};
 
+use super::Level;
+use super::help::RULES;
 use super::initial::Initial;
-use super::level::Level;
 use super::result::{FileResult, count};
+use super::source::NO_LINE;
 use super::store::Test;
-use super::subject::model_of;
-use super::{AnomalyClass, CheckError, CheckSpec, Source, SpecError, page};
+use super::{BuiltIn, CheckError, CheckSpec, Source, SpecError, page};
 
 #[derive(Args, Clone, Default)]
-pub(super) struct Rules {
+pub(super) struct RuleFlags {
     /// Anomalies of the workload to tolerate, such as negative-balance
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = kind)]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = kind, help_heading = RULES)]
     pub(super) allow: Vec<Kind>,
     /// Anomalies to report as violations although the workload allows them, such as stale
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = kind)]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = kind, help_heading = RULES)]
     pub(super) forbid: Vec<Kind>,
+    /// What the scans of a key/value store must be, in a story, its export or a recording
+    #[arg(long, value_name = "RULES", value_delimiter = ',', value_enum, help_heading = RULES, hide_short_help = true)]
+    pub(super) scans: Vec<ScanRule>,
     /// The sum of all balances (workload bank)
-    #[arg(long, value_name = "N", conflicts_with = "initial", allow_negative_numbers = true)]
+    #[arg(long, value_name = "N", conflicts_with = "initial", allow_negative_numbers = true, help_heading = RULES, hide_short_help = true)]
     pub(super) total: Option<i64>,
 }
 
@@ -78,7 +83,7 @@ struct Finding {
 impl CheckSpec {
     /// Returns the workload, if it has a check of its own and not that of a model.
     pub(super) fn own_workload(&self) -> Option<Workload> {
-        self.subject.workload.filter(|workload| model_of(*workload).is_none())
+        self.subject.workload.filter(|workload| BuiltIn::Workload(*workload).model().is_none())
     }
 
     /// Names the workload in a result.
@@ -89,14 +94,16 @@ impl CheckSpec {
 
     /// Checks that the arguments go with the workload, or with its absence.
     pub(super) fn suits_workload(&self) -> Result<(), SpecError> {
-        let Rules { allow, forbid, total } = &self.rules;
+        let RuleFlags { allow, forbid, total, .. } = &self.rules;
         let own = self.own_workload();
-        let is_foreign = |kind: &&Kind| own.is_none_or(|workload| kinds(workload).all(|own| own != **kind));
+        let rules = self.rules(Producer::File);
+        let is_foreign =
+            |kind: &&Kind| !(rules.has_anomaly(**kind) || self.has_final_reads && rules.can_allow(**kind));
         Err(match (own, allow.iter().chain(forbid).find(is_foreign)) {
             _ if total.is_some() && own != Some(Workload::Bank) => SpecError::TotalWithoutBank,
             _ if total.is_some() && self.initial.is_some() => SpecError::TotalWithInitial,
             (None, Some(_)) => SpecError::RulesWithoutWorkload { subject: self.subject_name() },
-            (None, None) => return Ok(()),
+
             (Some(workload), Some(&kind)) => SpecError::AnomalyOfOtherWorkload { workload, kind },
             _ if allow.iter().any(|kind| forbid.contains(kind)) => SpecError::AllowedAndForbidden,
             (Some(workload), None) if self.level.is_some() || self.follow => {
@@ -117,22 +124,41 @@ impl CheckSpec {
         test: &Test,
     ) -> Result<FileResult, CheckError> {
         let file = source.name();
-        let mut imported = self.options().read_operations(file, source.open())?;
-        let lines = Vec::from_iter(imported.history.operations.iter().map(|operation| operation.line));
-        source.hide_lines(imported.history.operations.iter_mut().map(|operation| &mut operation.line));
-        let history = &imported.history.operations;
+        let imported = self.options().read_operations(file, source.open())?;
+        let history = &self.rules(Producer::File).convert(&imported.history.operations);
+        let is_timed = imported.history.timed;
+        let mut result = self.check_workload(workload, history, &imported.clients, is_timed, test)?;
+        result.file = file.to_owned();
+        result.remarks.extend_from_slice(&imported.remarks);
+        result.format = Some(imported.history.format.to_string());
+        let drawn = self.wants_page.then(|| page::of_workload(history, &imported.clients));
+        result.page = drawn.map(|drawn| self.page(Level::Linearizable, is_timed, drawn, &imported.nemesis));
+        Ok(result)
+    }
+
+    /// Checks operations that were read. The result names no file.
+    pub(super) fn check_workload(
+        &self,
+        workload: Workload,
+        history: &[workloads::Operation],
+        clients: &ClientNames,
+        is_timed: bool,
+        test: &Test,
+    ) -> Result<FileResult, CheckError> {
         if history.is_empty() {
             return Err(CheckError::Empty("expected operations; there is none in it".to_owned()));
         }
-        let malformed =
-            |error: Malformed| CheckError::Invalid { line: lines[error.operation], why: error.to_string() };
+        let malformed = |error: Malformed| CheckError::Invalid {
+            line: line_of(history, error.operation),
+            why: error.to_string(),
+        };
         let mut settings = self.settings(test)?;
-        (settings.clients, settings.timed) = (imported.clients.clone(), imported.history.timed);
+        (settings.clients, settings.timed) = (clients.clone(), is_timed);
         if self.initial == Some(Initial::FirstRead) {
             settings.open_bank_by_first_read(history).map_err(malformed)?;
         }
         let report = workloads::check(workload, history, &settings).map_err(malformed)?;
-        let mut result = result(workload, file, &report, history);
+        let mut result = result(workload, &report, history);
         let has_total = self.initial.is_some() || self.rules.total.or(test.total).is_some();
         if !has_total && report.anomalies.iter().any(|anomaly| anomaly.kind == Kind::WrongTotal) {
             let hint = "the bank was taken to begin empty: give its --total, or its balances with --initial \
@@ -143,24 +169,15 @@ impl CheckSpec {
             let hint = "the run has only a log; if it was interrupted, its final reads are missing";
             result.remarks.push(hint.to_owned());
         }
-        result.remarks.extend(report.remarks.into_iter().chain(imported.remarks.iter().cloned()));
-        result.format = Some(imported.history.format.to_string());
-        if self.wants_page {
-            result.page = Some(self.page(
-                Level::Linearizable,
-                settings.timed,
-                page::of_workload(&imported),
-                &imported.nemesis,
-            ));
-        }
+        result.remarks.extend(report.remarks);
         Ok(result)
     }
 
-    pub(super) fn settings(&self, test: &Test) -> Result<Settings, CheckError> {
-        let mut settings = Settings::default();
-        (settings.allowed, settings.forbidden) = (self.rules.allow.clone(), self.rules.forbid.clone());
+    fn settings(&self, test: &Test) -> Result<Settings, CheckError> {
+        let mut settings =
+            self.rules(if self.has_final_reads { Producer::File } else { Producer::Maelstrom }).settings();
         settings.total = self.rules.total.or(test.total).unwrap_or(0).into();
-        settings.level = self.level().isolation().unwrap_or(settings.level);
+
         settings.accounts.clone_from(&test.accounts);
         match &self.initial {
             Some(Initial::Keys(balances)) => {
@@ -184,24 +201,23 @@ impl CheckSpec {
     }
 }
 
-pub(super) fn result(
-    workload: Workload,
-    file: &str,
-    report: &Report,
-    history: &[workloads::Operation],
-) -> FileResult {
-    let (violations, allowed): (Vec<&Anomaly>, Vec<&Anomaly>) =
-        report.anomalies.iter().partition(|anomaly| anomaly.is_violation);
+/// Returns the line of an operation, or else its number from 1.
+pub(super) fn line_of(history: &[workloads::Operation], index: usize) -> u64 {
+    if history[index].line == NO_LINE { index as u64 + 1 } else { history[index].line }
+}
+
+fn result(workload: Workload, report: &Report, history: &[workloads::Operation]) -> FileResult {
+    let Decision { conclusion, classes, allowed, contradiction, .. } = Decision::of_workload(report);
     let lines =
         |operations: &[usize]| operations.iter().map(|index| history[*index].line).collect::<Vec<_>>();
-    let level = Level::Linearizable;
-    let result = match &report.verdict {
-        Verdict::Holds => FileResult { verdict: "holds", ..FileResult::holds(file, level, Vec::new()) },
-        Verdict::Undecided(why) => FileResult::undecided(file, level, why.clone()),
-        Verdict::Violated => {
-            let sentence = violations.iter().map(|anomaly| in_words(anomaly)).collect::<Vec<_>>().join("\n");
-            FileResult { verdict: "violated", ..FileResult::violated(file, level, sentence) }
+    let (file, level) = ("", Level::Linearizable);
+    let result = match conclusion {
+        Conclusion::Holds => FileResult { verdict: "holds", ..FileResult::holds(file, level, Vec::new()) },
+        Conclusion::Undecided(why) => FileResult::undecided(file, level, why),
+        Conclusion::Violated(why) => {
+            FileResult { verdict: "violated", ..FileResult::violated(file, level, why) }
         }
+        Conclusion::Failed(_) => unreachable!("a workload's report has no failure of its own"),
     };
     let finding = |anomaly: &Anomaly| Finding {
         name: anomaly.kind.name(),
@@ -213,16 +229,16 @@ pub(super) fn result(
     };
     let unknown = history.iter().filter(|operation| operation.outcome == Outcome::Unknown).count();
     let counts: String = report.counts.iter().map(|(name, count)| format!(", {name}: {count}")).collect();
-    let contradiction = violations.first().map_or_else(Vec::new, |anomaly| anomaly.operations.clone());
-    let phenomena = report.phenomena.iter().copied().map(AnomalyClass::Isolation);
+    let contradiction = contradiction.operations;
+    let tolerated = report.anomalies.iter().filter(|anomaly| !anomaly.is_violation);
     FileResult {
         adjective: "valid",
         operations: history.len(),
         unknown_outcomes: unknown,
         remark: format!("{}{counts}", count("operation", history.len(), unknown)),
-        remarks: allowed.iter().map(|anomaly| format!("allowed, {}", in_words(anomaly))).collect(),
-        allowed: allowed.into_iter().cloned().collect(),
-        classes: phenomena.chain(violations.iter().map(|it| AnomalyClass::Workload(it.kind))).collect(),
+        remarks: tolerated.map(|anomaly| format!("allowed, {}", describe_anomaly(anomaly))).collect(),
+        allowed,
+        classes,
         lines: lines(&contradiction),
         contradiction,
         focus: report.anomalies.first().map_or_else(Vec::new, |anomaly| anomaly.operations.clone()),
@@ -233,18 +249,4 @@ pub(super) fn result(
         }),
         ..result
     }
-}
-
-/// Returns one case of an anomaly, and below it the first of all values, if there are several.
-fn in_words(anomaly: &Anomaly) -> String {
-    const MOST: usize = 10;
-    let Anomaly { kind, sentence, values, .. } = anomaly;
-    if values.len() < 2 {
-        return format!("{kind}: {sentence}");
-    }
-    let mut seen = BTreeSet::new();
-    let mut different = values.iter().filter(|value| seen.insert(*value));
-    let first: Vec<String> = different.by_ref().take(MOST).map(|value| format!("{value:.60}")).collect();
-    let more = if different.next().is_some() { ", …" } else { "" };
-    format!("{kind}: {sentence}\n  ({} cases: {}{more})", values.len(), first.join(", "))
 }

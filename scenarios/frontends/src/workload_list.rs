@@ -2,7 +2,7 @@
 //! tests can cover every combination.
 
 use crate::workloads::{Generated, WORKLOADS};
-use stormglass_harness::internal::cluster::generator::Mix;
+use stormglass_harness::internal::workloads::generator::Mix;
 
 /// A description of a generated workload, for tests that must cover all of them.
 #[derive(Clone, Debug)]

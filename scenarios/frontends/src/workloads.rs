@@ -3,8 +3,8 @@
 
 use stormglass_checker::workloads::Workload;
 
-use stormglass_check::{Against, BuiltIn};
-use stormglass_harness::internal::cluster::generator::Mix;
+use stormglass_harness::internal::history::{BuiltIn, ModelName};
+use stormglass_harness::internal::workloads::generator::Mix;
 
 /// A workload whose operations Stormglass generates.
 pub(crate) struct Generated {
@@ -23,7 +23,7 @@ pub(crate) struct Verbs {
     pub(crate) write: &'static str,
 }
 
-const fn model(model: Against, mix: Mix, read: &'static str, write: &'static str) -> Generated {
+const fn model(model: ModelName, mix: Mix, read: &'static str, write: &'static str) -> Generated {
     Generated { checker: BuiltIn::Model(model), mix, verbs: Verbs { read, write } }
 }
 
@@ -32,15 +32,15 @@ const fn workload(workload: Workload, mix: Mix, read: &'static str, write: &'sta
 }
 
 pub(crate) const WORKLOADS: &[Generated] = &[
-    model(Against::Register, Mix::Registers, "read", "write"),
-    model(Against::Kv, Mix::Registers, "get", "put"),
-    model(Against::CasRegister, Mix::CasRegisters, "read", "write"),
-    model(Against::Set, Mix::OnlyAdds, "read", "add"),
-    model(Against::AppendList, Mix::Set, "read", "append"),
-    model(Against::Counter, Mix::GCounter, "read", "add"),
-    model(Against::Bank, Mix::Bank, "read", "transfer"),
-    model(Against::ListAppend, Mix::ListAppend, "txn", "txn"),
-    model(Against::RwRegister, Mix::RwRegister, "txn", "txn"),
+    model(ModelName::Register, Mix::Registers, "read", "write"),
+    model(ModelName::Kv, Mix::Registers, "get", "put"),
+    model(ModelName::CasRegister, Mix::CasRegisters, "read", "write"),
+    model(ModelName::Set, Mix::OnlyAdds, "read", "add"),
+    model(ModelName::AppendList, Mix::Set, "read", "append"),
+    model(ModelName::Counter, Mix::GCounter, "read", "add"),
+    model(ModelName::Bank, Mix::Bank, "read", "transfer"),
+    model(ModelName::ListAppend, Mix::ListAppend, "txn", "txn"),
+    model(ModelName::RwRegister, Mix::RwRegister, "txn", "txn"),
     workload(Workload::LinKv, Mix::CasRegisters, "read", "write"),
     workload(Workload::Set, Mix::OnlyAdds, "read", "add"),
     workload(Workload::SetFull, Mix::Set, "read", "add"),

@@ -35,7 +35,7 @@ pub use crate::story::starts::SharedStarts;
 pub use crate::support::error::{CommandError, CommandResult};
 pub use crate::support::exit::{USAGE, exit_code};
 pub use crate::support::file_kind::{FileKind, HISTORY_HEADER};
-pub use crate::support::history_file::HistoryNote;
+
 pub use crate::support::inputs::{Hashes, UNREADABLE, hash_text};
 pub use crate::support::log_line::{Level as LogLevel, Line as LogLine};
 pub use crate::support::os;
@@ -45,6 +45,7 @@ pub use crate::support::terminal::{print_json, print_line, print_note, printable
 pub use crate::support::test_program::TestProgram;
 pub use crate::support::units::{bytes, date, duration, span};
 pub use crate::support::wall::Stopwatch;
+pub use crate::support::wrap::wrapped;
 pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest};
 
 /// The evidence that front ends record about a run, and the rule for judging a whole campaign.
@@ -60,6 +61,16 @@ pub mod verdict {
 /// The phases, workloads and invariants of a cluster test, for the front ends that are built on them.
 pub mod cluster {
     pub use crate::cluster::engine::*;
+}
+
+/// The recording, checking and export of histories.
+pub mod history {
+    pub use crate::history::*;
+}
+
+/// The generators of workloads, and their validation of replies.
+pub mod workloads {
+    pub use crate::workloads::*;
 }
 
 /// Prepares findings to be repeated on the real kernel, for `stormglass confirm`.

@@ -10,6 +10,7 @@ mod confirm;
 mod dispute;
 mod explain;
 mod faults;
+mod history;
 #[doc(hidden)]
 pub mod internal;
 mod mutants;
@@ -25,6 +26,7 @@ mod support;
 mod testing;
 mod verdict;
 pub mod weather;
+mod workloads;
 
 pub use stormglass_checker as checker;
 /// Makes `async fn name(stage: Stage)` a test, for `cargo test` and nextest.

@@ -7,8 +7,8 @@ use std::time::Duration;
 use stormglass::checker::transactions::Level;
 use stormglass::checker::{Model, Next};
 use stormglass::cluster::{
-    Cluster, Consistency, Feature, KvOp, LogOp, Message, OpError, Record, StoreOp, StoreReply, TxnOp,
-    Workload,
+    Anomaly, Cluster, Consistency, Feature, KvOp, LogOp, Message, OpError, Record, StoreOp, StoreReply,
+    TxnOp, Workload,
 };
 use stormglass::sim::time::sleep;
 use stormglass::{Stage, Weather, story};
@@ -282,6 +282,27 @@ fn an_own_check_gets_the_final_reads() {
     detects("own_check", "no-check", 70, "needs `checked_by`");
 }
 
+/// Clients only write, and nothing but the replicas' states is checked.
+#[story(edition = 2, seeds = 3, from = 1, native = true, catches = ["stays-behind", "allows-loss"])]
+async fn only_convergence(stage: Stage) {
+    let sum = std::rc::Rc::new(std::cell::Cell::new(0));
+    let (stored, lags) = (sum.clone(), stage.bug() == Some("stays-behind"));
+    let allowed = (stage.bug() == Some("allows-loss")).then_some(Anomaly::Lost);
+    let cluster =
+        idle_servers(&stage).converges(async move |server| Ok(stored.get() - u64::from(lags && server == 2)));
+    let add = async move |_, amount| {
+        sum.update(|sum| sum + amount);
+        Ok(())
+    };
+    cluster.run(Workload::custom(|_| 1_u64, |_| false).allow(allowed), add).await;
+}
+
+#[test]
+fn convergence_needs_no_model() {
+    detects("only_convergence", "stays-behind", 2, "have the same state");
+    detects("only_convergence", "allows-loss", 70, "has no anomaly `Lost`");
+}
+
 /// A counter without the hints that shorten a search.
 #[derive(Clone)]
 struct Sum;
@@ -341,10 +362,8 @@ fn an_exported_history_keeps_its_verdict() {
                 (1..20)
                     .any(|seed| run(folder.path(), &Vec::from_iter(line(seed).split(' '))).code == expected)
             );
-            let file = std::fs::read_to_string(folder.path().join("h")).unwrap();
-            let arguments = file.lines().nth(2).unwrap().replace("# stormglass check FILE", "check h");
             let mut check = std::process::Command::new(env!("CARGO_BIN_EXE_stormglass"));
-            let checked = check.args(arguments.split(' ')).current_dir(&folder).output().unwrap();
+            let checked = check.args(["check", "h"]).current_dir(&folder).output().unwrap();
             assert_eq!(checked.status.code(), expected, "{story}{flags}: {checked:?}");
         }
     }

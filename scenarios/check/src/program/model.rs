@@ -210,7 +210,7 @@ impl Model for Program {
                 input.partition.as_deref().filter(|_| !self.declared.classifies),
             ),
         };
-        Phrase { verb: "operation", past: "ran", rest }
+        Phrase { verb: Phrase::NO_VERB, past: "ran", rest }
     }
 
     fn show(&self, key: Option<&str>, state: &Text) -> String {

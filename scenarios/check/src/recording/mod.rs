@@ -1,37 +1,41 @@
 //! The file of `stormglass record`, which is the whole evidence for its verdict.
 //!
 //! `note` defines the lines that are no operations, and a [`Recording`] collects what all lines say. `verdict`
-//! derives the result from that, for both `record` and `check`, with the help of `addresses` and `recovery`.
-//! `exported` is the simpler file with the history of a simulated run.
+//! finds what is missing for a pass, with the help of `addresses` and `recovery`. `file` checks a recording, for both
+//! `record` and `check`, and also the export of a simulated run.
 
 mod addresses;
-mod exported;
-mod line;
+mod file;
 mod note;
 mod recovery;
 mod verdict;
 
 use stormglass_checker::ClientNames;
+use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
 use stormglass_harness::internal::cluster::availability::Availability;
+use stormglass_harness::internal::history::Completeness;
+use stormglass_harness::internal::history::line::{self, Parsed};
 
 pub(crate) use self::addresses::Outcomes;
-use self::line::Line;
+
+pub(crate) use self::file::{Opened, ignored_evidence};
 pub use self::note::{End, Note, Phase, Setup, Target, header};
-pub(crate) use self::verdict::ignored_evidence;
-use crate::{CheckError, Replicas};
+use crate::CheckError;
 
 /// The evidence in the lines of a recording, complete or not.
 #[derive(Default)]
 pub struct Recording {
     setup: Setup,
-    /// The operations, whose clients are indices of adapters. To save memory, only final reads keep a whole
-    /// set or list.
+    /// The operations, whose clients are indices of adapters. To save memory while the file is written, only
+    /// final reads keep a whole set or list.
     pub operations: Vec<Operation>,
     clients: ClientNames,
     adapters: Vec<Adapter>,
     pub availability: Availability,
     phase: Phase,
+    /// The number of the current line, if the file is being read.
+    line: Option<u64>,
     end: Option<End>,
     /// The final reads that came before the probes of the recovery, which may overwrite a loss.
     first_round: Option<Round>,
@@ -40,7 +44,7 @@ pub struct Recording {
 /// A history that ends with final reads.
 struct Round {
     operations: Vec<Operation>,
-    replicas: Replicas,
+    replicas: Completeness,
 }
 
 #[derive(Clone, Default)]
@@ -57,6 +61,7 @@ impl Recording {
     fn read(text: &str) -> Result<Recording, CheckError> {
         let mut recording = Recording::default();
         for (number, line) in (1..).zip(text.split_inclusive('\n')) {
+            recording.line = Some(number);
             // A recording that is killed can leave a part of its last line, which is then a comment.
             if let Err(why) = recording.add(line)
                 && (line.ends_with('\n') || !line.starts_with('#'))
@@ -71,12 +76,12 @@ impl Recording {
     pub fn add(&mut self, line: &str) -> Result<(), String> {
         let invalid = |error| format!("expected a line of a recording: {error}");
         if let Some(note) = line.strip_prefix(note::PREFIX) {
-            self.add_note(serde_json::from_str(note).map_err(invalid)?)
+            self.add_note(serde_json::from_str(note).map_err(|error| invalid(error.to_string()))?)
         } else if let Some(rest) = line.strip_prefix("#\"") {
             // The call of an operation that has failed.
             self.add(&format!("{{\"{rest}"))
         } else if line.trim_start().starts_with('{') {
-            self.add_operation(serde_json::from_str(line).map_err(invalid)?)
+            self.add_operation(line::parse(line).map_err(invalid)?)
         } else {
             Ok(())
         }
@@ -113,17 +118,26 @@ impl Recording {
         Ok(())
     }
 
-    fn add_operation(&mut self, mut line: Line) -> Result<(), String> {
-        let adapter = self.index_of(&line.client)?;
-        let is_final = self.phase == Phase::FinalReads;
-        if !is_final {
-            line.drop_list();
+    fn add_operation(&mut self, Parsed { client, mut operation }: Parsed) -> Result<(), String> {
+        let adapter = self.index_of(&client)?;
+        operation.client = adapter as u64;
+        operation.is_final = self.phase == Phase::FinalReads;
+        operation.line = self.line.unwrap_or_default();
+        if self.line.is_none() && !operation.is_final {
+            operation.details = None;
+            if let Outcome::Ok { answer: answer @ Value::List(_), .. } = &mut operation.outcome
+                && operation.f != "txn"
+            {
+                *answer = Value::Nil;
+            }
         }
-        let operation = line.operation(adapter as u64, is_final);
         let returned = operation.answer().and(operation.returned_at());
         let latest = &mut self.adapters[adapter].latest;
         match latest.filter(|index| self.operations[*index].call == operation.call) {
-            Some(index) => self.operations[index] = operation,
+            Some(index) => {
+                operation.line = self.operations[index].line;
+                self.operations[index] = operation;
+            }
             None => {
                 *latest = Some(self.operations.len());
                 self.operations.push(operation);

@@ -56,6 +56,9 @@ pub struct Setup {
     pub has_state: bool,
     /// The names of the anomalies that the story allows.
     pub allow: Vec<String>,
+    /// The other rules of the check, as arguments of `stormglass check`.
+    #[serde(default)]
+    pub arguments: Vec<String>,
     pub partial_outages: PartialOutages,
 }
 

@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use stormglass_harness::cluster::PartialOutages;
+use stormglass_harness::internal::history::{attempt_of, changes};
 use stormglass_harness::internal::verdict::Gap;
 
 use super::{Phase, Recording, Round};
-use crate::{attempt_of, changes};
 
 impl Recording {
     pub(super) fn begin(&mut self, phase: Phase, time: u64) {

@@ -46,7 +46,7 @@ struct Messages {
 
 impl Figures {
     pub(super) fn of(journal: &Journal, workload: Workload) -> Figures {
-        let history = &journal.history.operations;
+        let history = &journal.history.recorder.operations;
         let mut operations: BTreeMap<String, Outcomes> = BTreeMap::new();
         // Do not count simulated client crashes, which say nothing about the nodes. Also skip the
         // final reads that only Stormglass makes, so that the availability matches Maelstrom's.

@@ -1,23 +1,19 @@
 //! The operations of a run, for the checker and as Jepsen's `history.edn`.
 
+use std::time::Duration;
+
 use serde_json::Value as Json;
-use stormglass_checker::ClientNames;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
-
-use stormglass_check::edn;
+use stormglass_harness::internal::history::Recorder;
 
 #[derive(Default)]
 pub(super) struct History {
-    pub(super) operations: Vec<Operation>,
-    /// The client that runs each process. After an unknown outcome a client continues as a new process.
-    pub(super) names: ClientNames,
+    /// Its clients are processes. After an unknown outcome a client continues as a new process with the same name.
+    pub(super) recorder: Recorder,
     /// The number of clients that gave up before completing their final reads.
     pub(super) abandoned_reads: usize,
     events: Vec<Event>,
-    /// The latest timestamp, in nanoseconds. Each event gets a distinct timestamp, because the
-    /// checker treats equal timestamps as concurrent.
-    latest: u64,
 }
 
 enum Event {
@@ -27,37 +23,41 @@ enum Event {
 }
 
 impl History {
-    pub(super) fn time(&mut self, now: std::time::Duration) -> u64 {
-        self.latest = u64::try_from(now.as_nanos()).unwrap_or(u64::MAX).max(self.latest + 1);
-        self.latest
-    }
-
     /// Records a call, and returns its index.
-    pub(super) fn call(&mut self, mut operation: Operation) -> usize {
-        self.events.push(Event::Call(self.operations.len()));
+    pub(super) fn call(&mut self, client: u64, mut operation: Operation, now: Duration) -> usize {
+        self.recorder.clients.insert(operation.client, format!("c{client}"));
+        self.events.push(Event::Call(self.recorder.operations.len()));
         operation.line = self.events.len() as u64;
-        self.operations.push(operation);
-        self.operations.len() - 1
+        let at = self.recorder.timestamp(now);
+        self.recorder.call(operation, at)
     }
 
-    pub(super) fn end(&mut self, operation: usize, at: u64, outcome: Outcome, error: Option<String>) {
-        self.operations[operation].outcome = outcome;
-        self.operations[operation].error = error.clone().map(Value::Text);
+    pub(super) fn end(
+        &mut self,
+        operation: usize,
+        mut ended: Operation,
+        error: Option<String>,
+        now: Duration,
+    ) {
+        ended.error = error.clone().map(Value::Text);
+        let at = self.recorder.end(operation, ended, now);
         self.events.push(Event::End { operation, at, error });
     }
 
-    pub(super) fn nemesis(&mut self, at: u64, f: String, what: String) {
-        self.events.push(Event::Nemesis { at, f, what });
+    pub(super) fn nemesis(&mut self, now: Duration, f: String, what: String) {
+        self.events.push(Event::Nemesis { at: self.recorder.timestamp(now), f, what });
     }
 
     pub(super) fn latest_of(&self, process: u64) -> Option<&Operation> {
-        self.operations.iter().rfind(|operation| operation.client == process)
+        self.recorder.operations.iter().rfind(|operation| operation.client == process)
     }
 
     /// Returns the reason why the last operation with this name did not succeed.
     pub(super) fn last_error(&self, f: &str) -> Option<&str> {
         self.events.iter().rev().find_map(|event| match event {
-            Event::End { operation, error, .. } if self.operations[*operation].f == f => error.as_deref(),
+            Event::End { operation, error, .. } if self.recorder.operations[*operation].f == f => {
+                error.as_deref()
+            }
             _ => None,
         })
     }
@@ -66,11 +66,11 @@ impl History {
         let line = |(index, event): (usize, &Event)| {
             let (at, rest) = match event {
                 Event::Call(operation) => {
-                    let operation = &self.operations[*operation];
+                    let operation = &self.recorder.operations[*operation];
                     (operation.call, fields(operation, "invoke", &operation.value))
                 }
                 Event::End { operation, at, error } => {
-                    let operation = &self.operations[*operation];
+                    let operation = &self.recorder.operations[*operation];
                     let mut rest = match &operation.outcome {
                         Outcome::Ok { answer, .. } => fields(operation, "ok", answer),
                         Outcome::Failed { .. } => fields(operation, "fail", &operation.value),
@@ -105,7 +105,7 @@ fn fields(operation: &Operation, kind: &str, value: &Value) -> String {
 pub(super) fn micro_operations(json: &Json) -> Value {
     let part = |(at, part): (usize, &Json)| match part {
         Json::String(name) if at == 0 => Value::Keyword(name.clone()),
-        _ => edn(part),
+        _ => part.into(),
     };
     let one =
         |parts: &Json| Value::List(parts.as_array().into_iter().flatten().enumerate().map(part).collect());

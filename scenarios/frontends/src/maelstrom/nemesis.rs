@@ -91,8 +91,7 @@ fn record(test: &Test, verb: &str, kind: Nemesis, what: String) {
     world.note(format!("{f} {what}").trim_end());
     test.network.journal.borrow_mut().availability.begin_faults();
     let history = &mut test.network.journal.borrow_mut().history;
-    let at = history.time(world.now());
-    history.nemesis(at, f, what);
+    history.nemesis(world.now(), f, what);
 }
 
 struct Fault<'a> {

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_harness::internal::cluster::availability::{Availability, Next, PROBE_TIMEOUT, Probes};
-use stormglass_harness::internal::cluster::generator::Generator;
+use stormglass_harness::internal::workloads::generator::Generator;
 use stormglass_harness::weather::Dice;
 use stormglass_sim::time::sleep;
 
@@ -36,7 +36,7 @@ impl Test {
     pub(super) async fn probe(&self, generator: &RefCell<Generator>) {
         let world = self.stage.world();
         if self.settings.nemesis.is_empty()
-            && self.network.journal.borrow().history.operations.iter().all(is_answered)
+            && self.network.journal.borrow().history.recorder.operations.iter().all(is_answered)
         {
             return;
         }

@@ -8,8 +8,11 @@ use clap::ValueEnum;
 use serde_json::json;
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::{Kind, Operation, Outcome};
-use stormglass_harness::internal::Dispute;
 use stormglass_harness::internal::Failure;
+use stormglass_harness::internal::history::{
+    AnomalyClass, BuiltIn, CheckRules, Completeness, Coverage, Level, Producer, Recorder, changes, check,
+    decide, observes,
+};
 use stormglass_harness::internal::verdict::{Answers, Evidence, Gap};
 use stormglass_harness::internal::{print_note, printable};
 use stormglass_harness::{Stage, Verdict, Violation};
@@ -18,20 +21,14 @@ use stormglass_sim::activity::Phase;
 use super::client::Client;
 use super::figures::{Figures, Outcomes};
 use super::history::is_answered;
-use super::journal::{ANSWERS, Journal, UNDECIDED};
+use super::journal::{Journal, UNDECIDED};
 use super::message::quoted;
 use super::nemesis::Nemesis;
 use super::settings::Settings;
 use super::store::Store;
 use super::workload::Workload;
-use stormglass_check::{
-    AnomalyClass, CheckSpec, Conclusion, Coverage, Level, READ_BACK_CLAIM, Replicas, Report, changes,
-    observes,
-};
 
 pub(super) const STRICT: &str = " (--strict fails on this)";
-
-const LOST: &str = "final reads lack acknowledged writes";
 
 type Found = Option<Failure>;
 
@@ -125,10 +122,10 @@ impl Drop for Ending {
 /// Adds a summary of a complete run's operations to `evidence`.
 fn record_operations(journal: &Journal, settings: &Settings, evidence: &mut Evidence) {
     // A client's own crash says nothing about the nodes.
-    let called = journal.history.operations.iter().filter(|operation| operation.f != "crash");
+    let called = journal.history.recorder.operations.iter().filter(|operation| operation.f != "crash");
     let answered = called.clone().filter(|operation| is_answered(operation));
     let phase = |operation: &Operation| if operation.is_final { Phase::Calm } else { Phase::Storm };
-    let coverage = Coverage::of(&journal.history.operations);
+    let coverage = Coverage::of(&journal.history.recorder.operations);
     evidence.answers = Some(Answers {
         answered: answered.clone().count() as u64,
         last_read: answered.clone().rfind(|it| observes(it)).map(phase),
@@ -172,7 +169,7 @@ fn availability(figures: &Figures, settings: &Settings) -> Found {
 fn final_reads(journal: &Journal, settings: &Settings, tolerated: &mut Vec<String>) -> Found {
     let unanswered = journal.history.abandoned_reads;
     let answered =
-        journal.history.operations.iter().filter(|read| read.is_final && is_answered(read)).count();
+        journal.history.recorder.operations.iter().filter(|read| read.is_final && is_answered(read)).count();
     let witness = format!("{unanswered} of {} final reads did not succeed", answered + unanswered);
     if unanswered > 0 && settings.strict {
         return Some(Failure::new(
@@ -198,49 +195,52 @@ fn workload(
             || settings.workload != Workload::Echo
             || operation.outcome != Outcome::Unknown
     };
-    let history: Vec<Operation> = journal.history.operations.iter().filter(has_ended).cloned().collect();
+    let mut history = Recorder::default();
+    history.operations.extend(journal.history.recorder.operations.iter().filter(has_ended).cloned());
+    history.clients.clone_from(&journal.history.recorder.clients);
     let workload = settings.workload.checked_as();
     let forbidden = workload.allows().iter().copied().filter(|kind| settings.strict && is_wrong(*kind));
     let levels = match settings.workload.has_transactions() {
         true => settings
             .consistency_models
             .iter()
-            .map(|name| Some(Level::from_str(name, false).expect("the flag was validated")))
+            .map(|name| Level::from_str(name, false).expect("the flag was validated"))
             .collect(),
-        false => vec![None],
+        false => vec![Level::Linearizable],
+    };
+    let completeness = match journal.is_complete {
+        false => Completeness::Unfinished,
+        true if settings.strict => Completeness::Settled,
+        true => Completeness::MayLag,
     };
     let at_level = |level| {
-        let check = CheckSpec::of_workload(workload, level, forbidden.clone().collect());
-        stage.evidence(|evidence| evidence.request_check(&check.title()));
-        if check.needs_complete_history() && !journal.is_complete {
-            return Vec::new();
-        }
-        let mut report = match check.check_operations(&history, &journal.history.names) {
-            Ok(report) => report,
-            Err(error) => {
-                return vec![Failure::new(
-                    Verdict::Safety,
-                    Violation::new("claim", ANSWERS, error.to_string()),
-                )];
+        let mut rules = CheckRules::new(Producer::Maelstrom, Some(BuiltIn::Workload(workload)), level);
+        rules.forbid.extend(forbidden.clone());
+        stage.evidence(|evidence| evidence.request_check(&rules.title()));
+        let assessment = check(&history, &rules, &completeness.into(), &mut |operations| {
+            let mut decision = decide(&rules, operations, &history.clients);
+            if settings.workload == Workload::TxnRwRegister
+                && decision.classes.first() == Some(&AnomalyClass::Isolation(Phenomenon::GarbageRead))
+            {
+                let hint =
+                    "a missing key must read as null; if your nodes answer 0 on purpose, add --initial 0";
+                decision.remarks.push(hint.to_owned());
             }
-        };
-        if journal.is_complete {
-            let replicas = if settings.strict { Replicas::MustAgree } else { Replicas::MayLag };
-            check.read_back(&mut report, &history, &journal.history.names, replicas);
-        }
-        stage.evidence(|evidence| {
-            report.record(&check.title(), evidence);
-            // For `kafka`, take the number of unread writes from the checker. A poll returns only
-            // part of a log, so a later poll does not prove that a message was read.
-            let unseen = report.allowed.iter().find(|anomaly| anomaly.kind == Kind::Unseen);
-            if let Some((answers, unseen)) = evidence.answers.as_mut().zip(unseen) {
-                answers.unread_writes = unseen.cases as u64;
-            }
+            decision
         });
-        if matches!(report.conclusion, Conclusion::Violated { .. }) {
-            stage.keep_dispute(Dispute::of_workload(&Vec::from_iter(&history), report.contradiction.clone()));
+        for anomaly in assessment.allowed.iter().filter(|anomaly| is_wrong(anomaly.kind)) {
+            tolerated.push(format!("{} × {}: {}{STRICT}", anomaly.cases, anomaly.kind, anomaly.sentence));
+            // A poll returns only part of a log, so only the checker knows how many messages were not read.
+            if anomaly.kind == Kind::Unseen {
+                stage.evidence(|it| {
+                    it.answers.iter_mut().for_each(|it| it.unread_writes = anomaly.cases as u64)
+                });
+            }
         }
-        failures(report, settings.workload, level, tolerated)
+        if assessment.failures.is_empty() && assessment.further.is_empty() {
+            tolerated.extend_from_slice(&assessment.remarks);
+        }
+        assessment.record(stage, &rules)
     };
     // The last level comes first in reports.
     Vec::from_iter(levels.into_iter().map(at_level)).into_iter().rev().flatten().collect()
@@ -250,51 +250,4 @@ fn workload(
 /// eventually consistent system has them.
 fn is_wrong(kind: Kind) -> bool {
     kind != Kind::Stale
-}
-
-/// Converts the checker's report into failures. Adds
-/// descriptions of the anomalies that do not fail the test to `tolerated`.
-fn failures(
-    report: Report,
-    workload: Workload,
-    level: Option<Level>,
-    tolerated: &mut Vec<String>,
-) -> Vec<Failure> {
-    for anomaly in report.allowed.iter().filter(|anomaly| is_wrong(anomaly.kind)) {
-        tolerated.push(format!("{} × {}: {}{STRICT}", anomaly.cases, anomaly.kind, anomaly.sentence));
-    }
-    let name = level.map_or_else(|| workload.name().to_owned(), Level::name);
-    let claim = match level {
-        Some(_) => format!("the transactions are {name}"),
-        None => format!("the history satisfies {name}"),
-    };
-    let mut identities = Vec::new();
-    let (verdict, mut violation) = match report.conclusion {
-        Conclusion::NoViolation => {
-            tolerated.extend(report.remarks);
-            return Vec::new();
-        }
-        Conclusion::Undecided { why } => (Verdict::Undecided, Violation::new(UNDECIDED, claim, why)),
-        Conclusion::Violated { class, identities: found, explanation } => {
-            identities = found;
-            let (claim, headline) = match class {
-                AnomalyClass::ReadBack(_) => (READ_BACK_CLAIM.to_owned(), LOST.to_owned()),
-                _ => (claim, format!("the history violates {name}")),
-            };
-            let hint = match (workload, class) {
-                (Workload::TxnRwRegister, AnomalyClass::Isolation(Phenomenon::GarbageRead)) => {
-                    "\na missing key must read as null; if your nodes answer 0 on purpose, add --initial 0"
-                }
-                _ => "",
-            };
-            (Verdict::Safety, Violation::new("claim", claim, format!("{headline}\n{explanation}{hint}")))
-        }
-    };
-    violation.witness.extend(report.remarks.iter().map(|remark| format!("\n{remark}")));
-    let mut found = Failure::new(verdict, violation).split(identities);
-    if let Some(Conclusion::Violated { identities, explanation, .. }) = report.further {
-        let violation = Violation::new("claim", READ_BACK_CLAIM, format!("{LOST}\n{explanation}"));
-        found.extend(Failure::new(Verdict::Safety, violation).split(identities));
-    }
-    found
 }

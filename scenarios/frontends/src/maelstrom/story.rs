@@ -23,7 +23,7 @@ use super::settings::Settings;
 use super::store::Store;
 use super::workload::{Worker, Workload, generator};
 use super::{nemesis, results, services};
-use stormglass_harness::internal::cluster::generator::Generator;
+use stormglass_harness::internal::workloads::generator::Generator;
 
 /// The time in which a node must answer `init` and `topology`.
 const SETUP: Duration = Duration::from_secs(10);

@@ -88,7 +88,7 @@ fn weaker() {
     let said = check(&[("back", &back)], "--model kv --level sequential")
         .code(1)
         .stdout("NOT SEQUENTIALLY CONSISTENT");
-    assert!(said.out.contains("next must come c2's read k = 1 (line 4)"), "{}", said.out);
+    assert!(said.out.contains("cannot continue with c2's read k = 1 (line 4)"), "{}", said.out);
     check(&[("back", &back)], "--model kv --level sequential --budget 1").code(3).stdout("undecided");
     let list = r#"{"client":0,"op":"append","key":"k","value":"1","call":10,"return":20}
 {"client":1,"op":"read","key":"k","output":["1"],"call":30,"return":40}
@@ -130,6 +130,6 @@ fn sessions_and_forks() {
     level("fork-linearizable", ANSWER).code(1).stdout("NOT FORK-LINEARIZABLE");
     let hidden = ANSWER.replace("\"output\":\"2\"", "\"output\":null");
     level("fork-linearizable", &hidden).code(0).stdout("2 worlds");
-    level("fork-linearizable", GOOD).code(0).stdout("one world");
+    level("fork-linearizable", GOOD).code(0).stdout("no fork");
     level("fork-linearizable --budget 1", &hidden).code(3).stdout("undecided");
 }

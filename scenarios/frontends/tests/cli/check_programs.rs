@@ -98,10 +98,7 @@ fn early_verdict() {
     command.arg(LOCK.replace("case $", wait)).env("INIT", FREE);
     finish(command.stdout(fs::File::create(folder.path().join("out")).unwrap())).code(1);
     let out = fs::read_to_string(folder.path().join("out")).unwrap();
-    assert!(
-        out.starts_with("h  NOT LINEARIZABLE  (2 operations, refuted by search)\n  c0 ran take"),
-        "{out}"
-    );
+    assert!(out.starts_with("h  NOT LINEARIZABLE  (2 operations)\n  c0: take"), "{out}");
 }
 
 fn failures() {

@@ -62,7 +62,7 @@ fn coarse() {
 {"client":1,"op":"get","key":"j","output":null,"call":0,"return":5}
 {"client":1,"op":"get","key":"j","output":null,"call":5,"return":9}
 "#;
-    check(own, "--model kv").code(1).stdout("no order that keeps the order of each client explains together");
+    check(own, "--model kv").code(1).stdout("contradict the order in which their clients called them");
     // A violation elsewhere does not depend on these times.
     let wrong = fine.replace("\"output\":\"2\"", "\"output\":\"9\"");
     let said = check(&wrong, "--model kv").code(1);
@@ -172,8 +172,8 @@ fn ran_out() {
             "{{\"client\":{client},\"op\":\"get\",\"key\":\"k\",\"output\":{value},\"call\":20,\"return\":30}}\n"
         ));
     }
-    check(&text, "--model kv --budget 1000").code(3).stdout("allow more states");
-    check(&text, "--model kv --memory 5K").code(3).stdout("allow more memory");
+    check(&text, "--model kv --budget 1000").code(3).stdout("states. Raise --budget.");
+    check(&text, "--model kv --memory 5K").code(3).stdout("states. Raise --memory.");
     check(&text, "--model kv --memory lots").code(64).stderr("'lots' is not a size");
 }
 

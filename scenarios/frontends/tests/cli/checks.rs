@@ -53,10 +53,12 @@ pub(crate) fn check(files: &[(&str, &str)], flags: &str) -> Finished {
 }
 
 fn verdicts() {
-    check(&[("good", GOOD)], "--model kv").code(0).stdout("good  linearizable  (2 operations, decided by ");
+    check(&[("good", GOOD)], "--model kv -v")
+        .code(0)
+        .stdout("good  linearizable  (2 operations, decided by ");
     let said = check(&[("stale", STALE)], "--model kv").code(1).stdout("NOT LINEARIZABLE");
     assert!(said.out.contains("c2 ") && said.out.contains("|="), "a sentence and a drawing:\n{}", said.out);
-    check(&[("twice", TWICE)], "--model kv").code(0).stdout("decided by search (1 key)");
+    check(&[("twice", TWICE)], "--model kv -v").code(0).stdout("decided by search (1 key)");
     check(&[("twice", TWICE)], "--model kv --budget 1").code(3).stdout("undecided");
     let said = check(&[("stale", STALE)], "--model kv --json").code(1);
     let json: Value = serde_json::from_str(&said.out).unwrap();

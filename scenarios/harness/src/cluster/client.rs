@@ -10,12 +10,12 @@ use stormglass_sim::time::sleep;
 
 use super::caller::{Caller, Functions};
 use super::engine::availability::{Attempt, Probe, Task};
-use super::engine::generator::Bias;
 use super::engine::{Adapter, CatchUp, Ending, Keep, Meter, Purpose};
 use super::workload::Started;
 use crate::Stage;
 use crate::faults::roster::Status;
 use crate::support::dice::Dice;
+use crate::workloads::generator::Bias;
 
 /// The pause between a client's attempts to get its first answer.
 const STARTUP_PAUSE: Duration = Duration::from_millis(100);
@@ -154,8 +154,12 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
         let (world, journal) = (shared.stage.world(), &shared.workload.journal);
         let host = world.id(&self.name).expect("a client has a node");
         let (call, called_at) = (journal.call(&self.name, op, purpose), world.now());
-        let attempt =
-            |since, ending| Attempt { access: journal.access(op), during: since..world.now(), ending };
+        let attempt = |since, ending| Attempt {
+            name: journal.name(op),
+            access: journal.access(op),
+            during: since..world.now(),
+            ending,
+        };
         let members = self.members();
         if !members.contains(&self.server) {
             self.move_on();

@@ -7,17 +7,14 @@
 //! A story file runs the same phases, with the same operations and faults. The [crate's page](crate) has an example.
 
 mod administration;
-mod built_in;
 mod caller;
 mod client;
 mod embedded;
 pub(crate) mod engine;
 mod invariant;
 mod member;
-mod records;
 mod run;
-mod workload;
-mod workloads;
+pub(crate) mod workload;
 
 use std::cell::RefCell;
 use std::fmt::Debug;
@@ -29,26 +26,29 @@ use stormglass_sim::{IntoExit, NodeId};
 
 use self::administration::Administration;
 pub use self::administration::Change;
-pub use self::built_in::{KvOp, ListOp};
 use self::caller::{Call, OnServer, on_server};
 pub use self::client::OpError;
 pub use self::embedded::Embedded;
 pub use self::engine::availability::PartialOutages;
-pub use self::engine::logs::{LogOp, Message};
-pub use self::engine::store::{Feature, StoreOp};
 use self::engine::{DEADLINE, Pace};
 pub use self::invariant::Invariant;
-pub use self::records::Record;
 pub use self::workload::{Draw, Workload};
-pub use self::workloads::{Consistency, StoreReply, TxnOp};
 pub use crate::faults::roster::Membership;
+pub use crate::history::ScanRule;
+pub use crate::workloads::custom::Record;
+pub use crate::workloads::kv::{Consistency, KvOp};
+pub use crate::workloads::list::ListOp;
+pub use crate::workloads::logs::{LogOp, Message};
+pub use crate::workloads::store::{Feature, StoreOp, StoreReply};
+pub use crate::workloads::transactions::TxnOp;
 use crate::{Stage, Weather};
+pub use stormglass_checker::workloads::Kind as Anomaly;
 
 /// The default time between the storm and the final reads. It is shorter than in a story file, because Rust nodes start at once.
 const RECOVERY: Duration = Duration::from_secs(1);
 
 /// The claim that a mistake in a test violates.
-const VALID: &str = "the cluster test is valid";
+pub(crate) const VALID: &str = "the cluster test is valid";
 
 /// Marks a [`Cluster`] whose functions get the number of a server, and reach it over the network.
 #[derive(Debug)]

@@ -36,7 +36,9 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     call: Call<C, Op, Reply>,
 ) {
     let mut test = or_end(&cluster.stage, Test::new(&cluster)).await;
-    let workload = or_end(&cluster.stage, workload.start(&test.stage, test.tally.clone())).await;
+    let workload =
+        or_end(&cluster.stage, workload.start(&test.stage, test.tally.clone(), cluster.state.is_some()))
+            .await;
     cluster.stage.mark_administrators();
     for step in &cluster.setup {
         test.set_up(step).await;

@@ -4,15 +4,18 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use stormglass_checker::Model;
+use stormglass_checker::{Model, Phrase};
 
-use super::engine::availability::{Access, Task};
-use super::engine::generator::Bias;
-use super::engine::values::{Values, distinctive};
+use super::Anomaly;
+use super::engine::availability::{Access, Nature, OperationKind, Task};
 use super::engine::{Answers, Effect, Ending, Keep, Purpose};
-use super::records::{Check, Records};
+use crate::history::{BuiltIn, CheckRules, Checker, Level, Producer, RunHistory, decide};
 use crate::story::history::is_blind_write;
 use crate::support::dice::Dice;
+use crate::workloads::Generate;
+use crate::workloads::codec::{Codec, Untyped};
+use crate::workloads::generator::Bias;
+use crate::workloads::values::{Values, distinctive};
 use crate::{Call, History, Stage};
 
 /// How often the user's generator is asked for an operation that suits a probe.
@@ -23,23 +26,31 @@ const MAX_DRAWS: usize = 200;
 /// Most are built in. [`Workload::new`] takes your own model and generator, and [`Workload::custom`] needs no model.
 #[must_use = "pass it to `Cluster::run`"]
 pub struct Workload<Op, Reply> {
-    pub(super) generator: Box<dyn Generate<Op, Reply>>,
+    pub(crate) generator: Box<dyn Generate<Op, Reply>>,
     /// The final reads, if they are not those of the generator.
-    pub(super) final_reads: Option<Vec<Op>>,
-    pub(super) accesses: Accesses<Op>,
-    pub(super) checking: Checking<Op, Reply>,
+    pub(crate) final_reads: Option<Vec<Op>>,
+    pub(crate) classify: Classify<Op>,
+    pub(crate) rules: CheckRules,
+    /// Whether a correct system may leave an operation unanswered until another one is performed.
+    #[expect(dead_code, reason = "no phase asks yet")]
+    pub(crate) may_block: bool,
+    pub(crate) checking: Checking<Op, Reply>,
     /// The number of states that the check of a model may explore, if it is not the checker's default.
-    pub(super) budget: Option<u64>,
+    pub(crate) budget: Option<u64>,
 }
 
-/// Says what each operation does to the data.
-pub(super) type Accesses<Op> = Rc<dyn Fn(&Op) -> Access>;
+pub(crate) type Classify<Op> = Rc<dyn Fn(&Op) -> OperationClass>;
+
+/// The name of an operation, and what it does to the data.
+pub(crate) struct OperationClass {
+    pub(crate) name: String,
+    pub(crate) access: Access,
+}
 
 /// How a history is recorded and checked.
-pub(super) enum Checking<Op, Reply> {
+pub(crate) enum Checking<Op, Reply> {
     Model(OpenJournal<Op, Reply>),
-    Records(Box<dyn Check<Op, Reply>>),
-    Missing,
+    Untyped { codec: Rc<dyn Codec<Op, Reply>>, checker: Option<Checker> },
 }
 
 type OpenJournal<Op, Reply> = Box<dyn FnOnce(&Stage, Tally, Option<u64>) -> Box<dyn Journal<Op, Reply>>>;
@@ -95,13 +106,27 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
             drawn: 0,
             values: Values::Small,
             reads: BTreeMap::new(),
+            verbs: Vec::new(),
         };
-        Workload::translated(model, generator, Op::clone, |_, reply| reply)
+        Workload { may_block: true, ..Workload::translated(model, generator, Op::clone, |_, reply| reply) }
     }
 
     /// Sets how many states the check of your own model may explore before the run is undecided.
     pub fn budget(self, states: u64) -> Self {
         Workload { budget: Some(states), ..self }
+    }
+
+    /// Tolerates these anomalies, which a run then only notes. Logs have [several](crate::checker::workloads::Workload::forbids).
+    /// The levels that allow stale reads have `Lost` and `Diverged`.
+    pub fn allow(mut self, anomalies: impl IntoIterator<Item = Anomaly>) -> Self {
+        self.rules.allow.extend(anomalies);
+        self
+    }
+
+    /// Fails on these anomalies, which the workload would otherwise only note.
+    pub fn forbid(mut self, anomalies: impl IntoIterator<Item = Anomaly>) -> Self {
+        self.rules.forbid.extend(anomalies);
+        self
     }
 
     /// Sets the operations that each client performs after the recovery. They should read everything that was written.
@@ -117,14 +142,20 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
     }
 
     /// Creates a workload whose operations and replies are not those of its model.
-    pub(super) fn translated<M: Model + Clone + 'static>(
+    pub(crate) fn translated<M: Model + Clone + 'static>(
         model: M,
         generator: impl Generate<Op, Reply> + 'static,
         input: fn(&Op) -> M::Input,
         output: fn(&Op, Reply) -> M::Output,
     ) -> Self {
-        let of_accesses = model.clone();
-        let accesses = Rc::new(move |op: &Op| access_of(&of_accesses, &input(op)));
+        let classifier = model.clone();
+        let classify = Rc::new(move |op: &Op| {
+            let input = input(op);
+            OperationClass {
+                name: classifier.describe(&input, None).verb.to_owned(),
+                access: access_of(&classifier, &input),
+            }
+        });
         let open_journal = move |stage: &Stage, tally: Tally, budget| -> Box<dyn Journal<Op, Reply>> {
             let (answers, unchecked) = (tally.clone(), History::new(model.clone()));
             let final_from = move || answers.borrow().final_from.map(|time| time.as_nanos() as u64);
@@ -135,39 +166,73 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
         Workload {
             generator: Box::new(generator),
             final_reads: None,
-            accesses,
+            classify,
+            rules: CheckRules::new(Producer::RustTest, None, Level::Linearizable),
+            may_block: false,
             checking: Checking::Model(Box::new(open_journal)),
             budget: None,
         }
     }
 
-    /// Creates a workload whose history is a list of records.
-    pub(super) fn recorded(
+    /// Creates a workload that has the history and the check of a story file's.
+    pub(crate) fn untyped(
         generator: impl Generate<Op, Reply> + 'static,
-        access: fn(&Op) -> Access,
-        check: impl Check<Op, Reply> + 'static,
+        codec: impl Codec<Op, Reply> + 'static,
+        checker: BuiltIn,
+        level: Level,
     ) -> Self {
+        let codec = Rc::new(codec);
+        let classifier = codec.clone();
         Workload {
             generator: Box::new(generator),
             final_reads: None,
-            accesses: Rc::new(access),
-            checking: Checking::Records(Box::new(check)),
+            classify: Rc::new(move |op| OperationClass::of(&classifier.request(op))),
+            rules: CheckRules::new(Producer::RustTest, Some(checker), level),
+            may_block: false,
+            checking: Checking::Untyped { codec, checker: Some(Box::new(decide)) },
             budget: None,
         }
     }
 
-    /// Fails if the workload has no check, or a budget that its check cannot use.
-    pub(super) fn start(self, stage: &Stage, tally: Tally) -> Result<Started<Op, Reply>, String> {
+    /// Fails if nothing would be checked, or if the workload has an option that its check cannot use.
+    pub(super) fn start(
+        self,
+        stage: &Stage,
+        tally: Tally,
+        checks_convergence: bool,
+    ) -> Result<Started<Op, Reply>, String> {
+        validate(&self.rules)?;
         let journal = match self.checking {
             Checking::Model(open) => open(stage, tally, self.budget),
-            Checking::Records(_) if self.budget.is_some() => {
+            _ if self.budget.is_some() => {
                 return Err("`budget` is for the model of `Workload::new`".to_owned());
             }
-            Checking::Records(check) => Box::new(Records::open(stage, tally, self.accesses, check)),
-            Checking::Missing => return Err("`Workload::custom` needs `checked_by`".to_owned()),
+            Checking::Untyped { checker: None, .. } if !checks_convergence => {
+                return Err("`Workload::custom` needs `checked_by`, or a cluster with `converges`".to_owned());
+            }
+            Checking::Untyped { codec, checker } => {
+                tally.borrow_mut().rare = codec.rare();
+                let history = RunHistory::open(stage, self.rules, checker, tally);
+                Box::new(Untyped { stage: stage.clone(), history, codec, classify: self.classify })
+            }
         };
         Ok(Started { generator: RefCell::new(self.generator), final_reads: self.final_reads, journal })
     }
+}
+
+fn validate(rules: &CheckRules) -> Result<(), String> {
+    if let Some(kind) = rules.allow.iter().chain(&rules.forbid).find(|kind| !rules.can_allow(**kind)) {
+        return Err(format!("the check of this workload has no anomaly `{kind:?}` to allow or forbid"));
+    }
+    if let Some(kind) = rules.allow.iter().find(|kind| rules.forbid.contains(kind)) {
+        return Err(format!("the anomaly `{kind:?}` is both allowed and forbidden"));
+    }
+    if rules.checker.is_none() && !rules.scans.is_empty() {
+        return Err(
+            "`scans` is for the check of `Workload::store`, which this workload does not use".to_owned()
+        );
+    }
+    Ok(())
 }
 
 fn access_of<M: Model>(model: &M, input: &M::Input) -> Access {
@@ -178,37 +243,10 @@ fn access_of<M: Model>(model: &M, input: &M::Input) -> Access {
 }
 
 /// A workload during a run.
-pub(super) struct Started<Op, Reply> {
-    pub(super) generator: RefCell<Box<dyn Generate<Op, Reply>>>,
-    pub(super) final_reads: Option<Vec<Op>>,
-    pub(super) journal: Box<dyn Journal<Op, Reply>>,
-}
-
-pub(super) trait Generate<Op, Reply> {
-    fn next(&mut self, client: &str, random: u64, bias: Bias) -> Op;
-
-    /// Does nothing if the values are always distinctive.
-    fn set_values(&mut self, _: Values) {}
-
-    /// Returns the operation that a probe of the recovery asks for, if the workload has one.
-    fn probe(&mut self, task: &Task, random: u64) -> Option<Op>;
-
-    /// Notes that an operation has an unknown outcome, which makes the check of its key more expensive.
-    fn note_unknown(&mut self) {}
-
-    fn note_reply(&mut self, _client: &str, _: &Op, _: &Reply) {}
-
-    fn final_reads(&self) -> Vec<Op>;
-
-    /// Returns the read that continues a final one, if that has returned only a part of the data.
-    fn continuation(&self, _client: &str, _read: &Op) -> Option<Op> {
-        None
-    }
-
-    /// Returns whether a final read and its continuations lack an acknowledged write.
-    fn is_behind(&self, _client: &str, _read: &Op) -> bool {
-        false
-    }
+pub(crate) struct Started<Op, Reply> {
+    pub(crate) generator: RefCell<Box<dyn Generate<Op, Reply>>>,
+    pub(crate) final_reads: Option<Vec<Op>>,
+    pub(crate) journal: Box<dyn Journal<Op, Reply>>,
 }
 
 /// The user's generator.
@@ -219,6 +257,8 @@ struct Own<M: Model> {
     values: Values,
     /// The latest read-only operation of each key.
     reads: BTreeMap<Option<String>, M::Input>,
+    /// The verbs of the operations so far.
+    verbs: Vec<&'static str>,
 }
 
 type DrawOperation<Op> = dyn FnMut(&mut Draw) -> Op;
@@ -238,6 +278,10 @@ impl<M: Model<Input: Clone>> Generate<M::Input, M::Output> for Own<M> {
 
     fn next(&mut self, _: &str, random: u64, bias: Bias) -> M::Input {
         let op = self.draw(random, bias);
+        let verb = self.model.describe(&op, None).verb;
+        if verb != Phrase::NO_VERB && !self.verbs.contains(&verb) {
+            self.verbs.push(verb);
+        }
         if self.model.read_only(&op, None) {
             self.reads.insert(self.model.key(&op).map(str::to_owned), op.clone());
         }
@@ -248,12 +292,26 @@ impl<M: Model<Input: Clone>> Generate<M::Input, M::Output> for Own<M> {
         if *task == Task::Read {
             return self.reads.values().next().cloned();
         }
-        let (mut dice, bias) = (Dice(random), Bias { read_percent: Some(0), ..Bias::default() });
+        let mut dice = Dice(random);
+        if let Task::Operation(name) = task {
+            return (0..MAX_DRAWS).find_map(|_| {
+                Some(self.draw(dice.below(u64::MAX), Bias::default()))
+                    .filter(|op| self.model.describe(op, None).verb == name)
+            });
+        }
+        let bias = Bias { read_percent: Some(0), ..Bias::default() };
         (0..MAX_DRAWS).find_map(|_| {
             let op = self.draw(dice.below(u64::MAX), bias);
             let has_other_key = matches!(task, Task::WriteKey(key) if self.model.key(&op) != Some(key));
             (!self.model.read_only(&op, None) && !has_other_key).then_some(op)
         })
+    }
+
+    fn kinds(&self) -> Vec<OperationKind> {
+        self.verbs
+            .iter()
+            .map(|verb| OperationKind { name: (*verb).to_owned(), nature: Nature::Custom })
+            .collect()
     }
 
     fn final_reads(&self) -> Vec<M::Input> {
@@ -262,11 +320,21 @@ impl<M: Model<Input: Clone>> Generate<M::Input, M::Output> for Own<M> {
 }
 
 /// What the phases and the check need to know about a history.
-pub(super) type Tally = Rc<RefCell<Answers>>;
+pub(crate) type Tally = Rc<RefCell<Answers>>;
 
-/// A history of any model.
-pub(super) trait Journal<Op, Reply> {
+/// The history of a cluster test in Rust, in the types of its workload.
+///
+/// A client reports each operation with `call`, then with `set_session` for each server that it tries, and at last with
+/// `answer` or `fail`, unless the outcome is unknown. All get the same purpose. A reply of the wrong form ends the run.
+/// `is_valid` and `reopen` come between two rounds of final reads, and `record_end` comes last.
+pub(crate) trait Journal<Op, Reply> {
+    fn name(&self, op: &Op) -> String;
+
     fn access(&self, op: &Op) -> Access;
+
+    /// Describes the latest operation of a client, which had this purpose, with its answer if it has one.
+    #[expect(dead_code, reason = "no phase prints operations yet")]
+    fn describe_latest(&self, client: &str, purpose: Purpose) -> Option<String>;
     fn call(&self, client: &str, op: &Op, purpose: Purpose) -> Call;
     fn answer(&self, call: Call, op: &Op, reply: Reply, purpose: Purpose) -> Ending;
     /// Records that a call has certainly had no effect.
@@ -304,6 +372,14 @@ impl<M: Model, Op, Reply> Typed<M, Op, Reply> {
 }
 
 impl<M: Model, Op, Reply> Journal<Op, Reply> for Typed<M, Op, Reply> {
+    fn name(&self, op: &Op) -> String {
+        self.history.with_model(|model| model.describe(&(self.input)(op), None).verb.to_owned())
+    }
+
+    fn describe_latest(&self, client: &str, purpose: Purpose) -> Option<String> {
+        self.history_for(purpose).describe_latest(client)
+    }
+
     fn access(&self, op: &Op) -> Access {
         let input = (self.input)(op);
         self.history.with_model(|model| access_of(model, &input))

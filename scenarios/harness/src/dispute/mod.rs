@@ -1,7 +1,6 @@
 //! What a report needs to know about a violated history: the operations that contradict each other, and the value
 //! that they disagree about. Nothing here affects a verdict.
 
-pub(crate) mod entry;
 mod patterns;
 #[cfg(test)]
 mod tests;
@@ -10,11 +9,12 @@ mod value;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use stormglass_checker::{Counterexample, Model, Operation};
+use stormglass_checker::Counterexample;
+use stormglass_checker::workloads::Operation;
 
-use self::entry::Entry;
 pub(crate) use self::patterns::patterns;
 pub(crate) use self::value::{Disputed, Reading};
+use crate::history::entry::{Entry, Span};
 
 /// The operations that a check names, as indices into the history that it has checked.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -74,13 +74,10 @@ pub(crate) struct Stamp {
 }
 
 impl Dispute {
-    /// Examines the history of a model.
-    pub fn of_model<M: Model>(
-        model: &M,
-        history: &[Operation<M::Input, M::Output>],
-        named: Contradiction,
-    ) -> Dispute {
-        Dispute::new(&Vec::from_iter(history.iter().map(|it| Entry::of_model(model, it))), named)
+    /// Examines a history of untyped operations.
+    pub(crate) fn of_workload(history: &[Operation], named: Contradiction) -> Dispute {
+        let entries = Vec::from_iter(history.iter().map(Entry::of));
+        Dispute { has_transactions: history.iter().all(|it| it.f == "txn"), ..Dispute::new(&entries, named) }
     }
 
     /// Names transactions of which only the times of the calls are known.
@@ -97,9 +94,9 @@ impl Dispute {
         }
     }
 
-    pub(crate) fn new(history: &[Entry<'_>], mut named: Contradiction) -> Dispute {
+    pub(crate) fn new(history: &[Entry], mut named: Contradiction) -> Dispute {
         named.operations.retain(|index| *index < history.len());
-        let latest = named.operations.iter().copied().max_by_key(|index| history[*index].end);
+        let latest = named.operations.iter().copied().max_by_key(|index| history[*index].span.end);
         named.culprit = named.culprit.or(latest);
         let keys = value::Keys::of(history);
         let (disputed, missing) = (keys.disputed(&named), keys.missing_writes());
@@ -107,7 +104,9 @@ impl Dispute {
             disputed.iter().flat_map(|it| it.reads.iter().map(|read| &read.operation).chain(&it.write));
         let mut stamps = BTreeMap::new();
         for &operation in named.operations.iter().chain(&named.order).chain(&missing).chain(of_value) {
-            let Some(Entry { client, call, end, .. }) = history.get(operation) else { continue };
+            let Some(Span { client, call, end, .. }) = history.get(operation).map(|it| &it.span) else {
+                continue;
+            };
             let stamp =
                 Stamp { operation, client: Some(*client), at: end.unwrap_or(*call), is_end: end.is_some() };
             stamps.insert(operation, stamp);

@@ -17,7 +17,7 @@ fn dispute(history: &str, named: &[usize]) -> Dispute {
         }
     };
     let history = Vec::from_iter(history.split(", ").zip((0..).step_by(10)).map(operation));
-    Dispute::of_workload(&Vec::from_iter(&history), Contradiction::among(named.to_vec()))
+    Dispute::of_workload(&history, Contradiction::among(named.to_vec()))
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! One failure of a run, and the rule for when two failures are the same.
 
+use super::identity::comparable;
 use super::reworded::is_same_claim;
 use super::{Clue, Identified, Identity, Verdict, Violation};
 
@@ -82,7 +83,7 @@ impl Failure {
 
     /// Returns its id, and then its former ids.
     pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
-        self.identities().map(|it| it.id())
+        self.identities().map(|it| it.id()).chain(self.identity.unmasked_id())
     }
 
     /// Returns the ids by which a file of known failures can accept this failure.
@@ -100,7 +101,10 @@ impl Failure {
         match (&self.identity, tolerance) {
             (_, Tolerance::SameBuild) => key == later.identity.key(),
             // Findings up to format 3 have no identities, so they also take this branch.
-            (Identity::Check { violation, .. }, _) => is_same_claim(violation, &later.violation),
+            (Identity::Check { violation, .. }, _) => {
+                is_same_claim(violation, &later.violation)
+                    || is_same_claim(&comparable(violation), &comparable(&later.violation))
+            }
             _ if later.identities().any(|it| it.key() == key) => true,
             (_, Tolerance::OtherBuild) => false,
             (_, Tolerance::EditedProgram) => later.identities().any(|it| it.without_message().key() == key),
@@ -124,7 +128,8 @@ fn on_real_kernel(mut identity: Identity) -> Option<Identity> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outcome::{HistorySymptom, Origin};
+    use crate::history::symptoms::HistorySymptom;
+    use crate::outcome::Origin;
 
     #[test]
     fn a_finer_symptom_keeps_the_ids_of_all_versions() {

@@ -5,9 +5,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::mask::{without_operands, without_values};
+use super::mask::{without_numbered_names, without_operands, without_values};
 use super::symptoms::Origin;
-use super::{HistorySymptom, Verdict, Violation, ViolationKind};
+use super::{Verdict, Violation, ViolationKind};
+use crate::history::symptoms::HistorySymptom;
 use crate::support::inputs::hash_text;
 
 /// The number of hexadecimal digits of [`Identity::id`].
@@ -114,7 +115,7 @@ impl Identity {
                 (Verdict::Undecided, ViolationKind::Linearizable | ViolationKind::History) => {
                     format!("{} (undecided)", violation.signature())
                 }
-                _ => violation.signature(),
+                _ => comparable(violation).signature(),
             },
         }
     }
@@ -153,18 +154,36 @@ impl Identity {
     /// Returns the short name by which users refer to this failure. Unlike the key, it stays the
     /// same when a Rust panic moves to another line of its file.
     pub fn id(&self) -> String {
+        self.id_with(comparable)
+    }
+
+    /// Returns the id that a panic had while the numbers in its names counted, if that is another.
+    pub(super) fn unmasked_id(&self) -> Option<String> {
+        Some(self.id_with(Violation::clone)).filter(|id| *id != self.id())
+    }
+
+    fn id_with(&self, mask: fn(&Violation) -> Violation) -> String {
         let portable = match self {
             Identity::Check { violation: violation @ Violation { place: Some(place), .. }, .. } => {
                 let path = place.rsplitn(3, ':').last().unwrap_or_default();
                 // Strip an absolute path up to `/src/`, since dependencies are in different folders
                 // on different hosts.
                 let file = path.rsplit_once("/src/").filter(|_| path.starts_with('/'));
-                format!("{} at {}", violation.portable_signature(), file.map_or(path, |(_, file)| file))
+                format!("{} at {}", mask(violation).portable_signature(), file.map_or(path, |(_, file)| file))
             }
             _ => self.key(),
         };
         format!("{:.ID_LENGTH$}", hash_text(portable.as_bytes()))
     }
+}
+
+/// Returns a violation without the parts of a panic's message that differ from run to run.
+pub(super) fn comparable(violation: &Violation) -> Violation {
+    let mut violation = violation.clone();
+    if violation.kind() == ViolationKind::Panic && violation.place.is_some() {
+        violation.claim = without_numbered_names(&violation.claim);
+    }
+    violation
 }
 
 #[cfg(test)]
@@ -174,6 +193,19 @@ mod tests {
     fn panic_at(place: &str) -> Identity {
         let violation = Violation { place: Some(place.into()), ..Violation::new("panic", "lost 3", "") };
         Identity::Check { verdict: Verdict::Safety, violation }
+    }
+
+    #[test]
+    fn one_assertion_is_one_failure_whatever_it_names() {
+        let of = |message| Identity::Check {
+            verdict: Verdict::Safety,
+            violation: Violation { place: Some("a.rs:1:1".into()), ..Violation::new("panic", message, "") },
+        };
+        let [one, other] = ["T7-N2 of node1 is stale", "T1234-N3 of node2 is stale"].map(of);
+        assert!(one.key() == other.key() && one.id() == other.id() && one.unmasked_id().is_some());
+        for constant in ["I4 is violated", "SAFE2: no", "assertion failed: x1 > 0", "a u64, 7 Utf8Error"] {
+            assert_eq!(of(constant).unmasked_id(), None);
+        }
     }
 
     #[test]

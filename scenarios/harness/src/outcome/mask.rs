@@ -54,6 +54,28 @@ pub(super) fn without_operands(message: &str) -> String {
     without_values(&Vec::from_iter(parts).join(" "))
 }
 
+/// Masks the numbers at the ends of names in a panic's message, as in `T7-N2` or `node3`. The source code of an assertion,
+/// Rust's types, and the labels of invariants (`I4`, or `SAFE2:` at the start) are constants, and stay.
+pub(super) fn without_numbered_names(message: &str) -> String {
+    if message.starts_with("assertion failed: ") {
+        return message.to_owned();
+    }
+    let mut masked = String::new();
+    for part in message.split_inclusive(|c: char| !c.is_ascii_alphanumeric()) {
+        let name = part.trim_end_matches(|c: char| !c.is_ascii_alphanumeric());
+        let (stem, number) = name.split_at(name.trim_end_matches(|c: char| c.is_ascii_digit()).len());
+        let is_type = matches!(stem, "u" | "i" | "f") && matches!(number, "8" | "16" | "32" | "64" | "128");
+        let is_label = stem == "I"
+            || masked.is_empty() && part.ends_with(':') && stem.len() > 1 && stem == stem.to_uppercase();
+        let is_hexadecimal = name.len() >= 4 && name.chars().all(|c| c.is_ascii_hexdigit()) && stem.len() > 1;
+        match stem.is_empty() || number.is_empty() || is_type || is_label || is_hexadecimal {
+            true => masked.push_str(part),
+            false => masked.extend([stem, "0", &part[name.len()..]]),
+        }
+    }
+    masked
+}
+
 fn word(text: &str) -> &str {
     text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_' && c != '-').next().unwrap_or_default()
 }

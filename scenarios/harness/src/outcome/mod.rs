@@ -3,7 +3,7 @@
 mod clue;
 mod failure;
 mod gap;
-mod history_symptoms;
+
 mod identity;
 mod kind;
 mod lineage;
@@ -26,7 +26,7 @@ pub use failure::Failure;
 pub(crate) use failure::Tolerance;
 pub(crate) use gap::Weight;
 pub use gap::{Ability, Gap};
-pub(crate) use history_symptoms::HistorySymptom;
+
 pub(crate) use identity::ID_LENGTH;
 pub use identity::Identity;
 pub use kind::ViolationKind;

@@ -6,8 +6,8 @@ use stormglass_checker::export::Export;
 
 use super::Unit;
 use crate::dispute::Dispute;
+use crate::history::HistoryNote;
 use crate::outcome::{RunResult, Violation};
-use crate::support::history_file::HistoryNote;
 
 #[derive(Serialize)]
 struct OrderLine {
@@ -44,5 +44,5 @@ pub(super) fn finish(
 /// Returns the file for `--history` of a story in Rust.
 pub(super) fn history_file(Export { arguments, lines, .. }: Export) -> String {
     let arguments = arguments.unwrap_or_else(|| vec!["--model-program".into(), "PROGRAM".into()]);
-    HistoryNote { complete: true, ..HistoryNote::default() }.file(&arguments, &lines)
+    HistoryNote { complete: true, arguments, ..HistoryNote::default() }.file(&lines)
 }

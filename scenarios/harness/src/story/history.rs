@@ -7,18 +7,18 @@
     reason = "the threads of processes take turns, so the lock is never contended"
 )]
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use stormglass_checker::{
-    self as checker, Budget, Model, Operation, Role, Verdict as HistoryVerdict, describe_lost_writes,
-};
+use stormglass_checker::{self as checker, Budget, Model, Operation, Role, Verdict as HistoryVerdict};
 use stormglass_sim::activity::{Phase, count_operation};
 use stormglass_sim::{World, guard, trace};
 
-use crate::dispute::{Contradiction, Dispute};
+use crate::dispute::Dispute;
+use crate::history::checkers::linearizability;
+use crate::history::{Assessment, CheckRules, Conclusion, Level, Producer, Recorder};
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::units::span;
 use crate::verdict::Answers;
@@ -37,11 +37,7 @@ pub struct History<M: Model>(Arc<Mutex<Shared<M>>>);
 
 struct Shared<M: Model> {
     model: M,
-    records: Vec<Operation<M::Input, M::Output>>,
-    /// The clients, with their numbers in the checker's output.
-    names: Vec<(String, u64)>,
-    /// The latest time in the history.
-    latest: u64,
+    recorder: Recorder<Operation<M::Input, M::Output>>,
     /// Whether a read was answered after a fault, or after a storm.
     has_read_after_fault: bool,
     /// The budget of a cluster test, in states.
@@ -49,33 +45,8 @@ struct Shared<M: Model> {
 }
 
 impl<M: Model> Shared<M> {
-    /// Returns the checker's number for a client: 3 for `c3`, otherwise the lowest free one.
-    fn number(&mut self, client: &str) -> u64 {
-        let names = &mut self.names;
-        if let Some((_, number)) = names.iter().find(|(name, _)| name == client) {
-            return *number;
-        }
-        let is_free = |number: &u64| names.iter().all(|(_, taken)| taken != number);
-        let own = client.strip_prefix('c').and_then(|digits| digits.parse().ok());
-        let own = own.filter(|number| format!("c{number}") == client && is_free(number));
-        let number = own.or_else(|| (0..).find(is_free)).expect("there are more numbers than clients");
-        names.push((client.to_owned(), number));
-        number
-    }
-
-    /// Returns a legend for the clients in `sentence` whose number differs from their name: `c0 is gate`.
-    fn legend(&self, sentence: &str) -> String {
-        let mentioned: BTreeSet<&str> = sentence.split(|c: char| !c.is_alphanumeric()).collect();
-        let entries = self.names.iter().map(|(name, number)| (format!("c{number}"), name));
-        let entries = entries.filter(|(number, name)| number != *name && mentioned.contains(number.as_str()));
-        let entries: Vec<String> = entries.map(|(number, name)| format!("{number} is {name}")).collect();
-        if entries.is_empty() { String::new() } else { format!("\n{}", entries.join(", ")) }
-    }
-
-    /// Returns the time in nanoseconds, later than every time in the history.
     fn timestamp(&mut self) -> u64 {
-        self.latest = nanos(World::of_this_thread().now()).max(self.latest + 1);
-        self.latest
+        self.recorder.timestamp(World::of_this_thread().now())
     }
 }
 
@@ -94,19 +65,10 @@ impl<M: Model> History<M> {
     pub(crate) fn new(model: M) -> Self {
         History(Arc::new(Mutex::new(Shared {
             model,
-            records: Vec::new(),
-            names: Vec::new(),
-            latest: 0,
+            recorder: Recorder::default(),
             has_read_after_fault: false,
             budget: None,
         })))
-    }
-
-    /// Creates a history of operations that were recorded elsewhere.
-    pub(crate) fn of(model: M, records: Vec<Operation<M::Input, M::Output>>) -> Self {
-        let history = History::new(model);
-        history.with(|shared| shared.records = records);
-        history
     }
 
     pub(crate) fn set_budget(&self, states: Option<u64>) {
@@ -125,15 +87,15 @@ impl<M: Model> History<M> {
     /// Records that a client, by the name of its node, calls `input` now.
     pub fn call(&self, client: &str, input: M::Input) -> Call {
         self.with(|shared| {
-            let number = shared.number(client);
+            let number = shared.recorder.number(client);
             World::of_this_thread().client_event(
                 number,
                 "call",
                 &shared.model.describe(&input, None).to_string(),
             );
             let at = shared.timestamp();
-            shared.records.push(Operation::pending(number, input, at));
-            Call(shared.records.len() - 1)
+            shared.recorder.operations.push(Operation::pending(number, input, at));
+            Call(shared.recorder.operations.len() - 1)
         })
     }
 
@@ -141,7 +103,7 @@ impl<M: Model> History<M> {
     pub fn returned(&self, call: Call, output: M::Output) {
         self.with(|shared| {
             let at = shared.timestamp();
-            let operation = &mut shared.records[call.0];
+            let operation = &mut shared.recorder.operations[call.0];
             let description = shared.model.describe(&operation.input, Some(&output)).to_string();
             World::of_this_thread().client_event(operation.client, "return", &description);
             shared.has_read_after_fault = shared.has_read_after_fault
@@ -154,13 +116,13 @@ impl<M: Model> History<M> {
     /// Returns the checker's number for a client.
     #[doc(hidden)]
     pub fn number(&self, client: &str) -> u64 {
-        self.with(|shared| shared.number(client))
+        self.with(|shared| shared.recorder.number(client))
     }
 
     /// Replaces the input of a call, if only its answer shows which operation it was.
     #[doc(hidden)]
     pub fn revise(&self, call: &Call, input: M::Input) {
-        self.with(|shared| shared.records[call.0].input = input);
+        self.with(|shared| shared.recorder.operations[call.0].input = input);
     }
 
     /// Returns the present time of the history, for [`backdate`](History::backdate).
@@ -172,14 +134,14 @@ impl<M: Model> History<M> {
     /// Moves a call that was recorded late to an earlier time.
     #[doc(hidden)]
     pub fn backdate(&self, call: &Call, to: u64) {
-        self.with(|shared| shared.records[call.0].call = to);
+        self.with(|shared| shared.recorder.operations[call.0].call = to);
     }
 
     /// Records that a call has certainly had no effect.
     #[doc(hidden)]
     pub fn withdraw(&self, call: Call) {
         self.with(|shared| {
-            let Operation { client, input, .. } = &shared.records[call.0];
+            let Operation { client, input, .. } = &shared.recorder.operations[call.0];
             count_operation(*client, "fail");
             trace::operation(*client, 0, "fail", &shared.model.describe(input, None).to_string());
         });
@@ -203,15 +165,17 @@ impl<M: Model> History<M> {
 
     /// Returns the number of operations that were answered.
     pub fn answered(&self) -> usize {
-        self.with(|shared| shared.records.iter().filter(|operation| operation.returned.is_some()).count())
+        self.with(|shared| {
+            shared.recorder.operations.iter().filter(|operation| operation.returned.is_some()).count()
+        })
     }
 
     /// Summarizes the answered operations as evidence, without distinguishing the phases of the run.
     pub(crate) fn answers(&self) -> Answers {
-        self.with(|Shared { model, records, .. }| {
+        self.with(|Shared { model, recorder, .. }| {
             let mut answers = Answers::default();
             let mut unread = BTreeMap::<Option<&str>, u64>::new();
-            for operation in records.iter() {
+            for operation in recorder.operations.iter() {
                 let input = &operation.input;
                 answers.has_called_write |= !model.read_only(input, None);
                 let Some(output) = operation.output() else { continue };
@@ -234,9 +198,10 @@ impl<M: Model> History<M> {
     /// trying: the time from `start` to their last call of that kind.
     pub(crate) fn outage_since(&self, start: Duration) -> Option<Duration> {
         let start = nanos(start);
-        self.with(|Shared { model, records, .. }| {
+        self.with(|Shared { model, recorder, .. }| {
             let outage = |of_reads: bool| {
-                let operations = || records.iter().filter(|it| model.read_only(&it.input, None) == of_reads);
+                let operations =
+                    || recorder.operations.iter().filter(|it| model.read_only(&it.input, None) == of_reads);
                 let is_answered = operations().filter_map(|it| it.returned.as_ref()).any(|it| it.at >= start);
                 let last_call = operations().map(|it| it.call).filter(|at| *at != WITHDRAWN).max()?;
                 last_call.checked_sub(start).filter(|_| !is_answered).map(Duration::from_nanos)
@@ -250,45 +215,42 @@ impl<M: Model> History<M> {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.with(|shared| shared.records.is_empty())
+        self.with(|shared| shared.recorder.operations.is_empty())
     }
 
     /// Checks whether the history is linearizable. `keep` gets what is wrong with it. Reads from
     /// the time `final_from` on show the final state.
     pub(crate) fn check(&self, final_from: Option<u64>, keep: impl FnOnce(Dispute)) -> Vec<Failure> {
-        self.with(|shared| shared.records.retain(|operation| operation.call != WITHDRAWN));
-        let states = self.with(|shared| shared.budget);
-        let budget = states.map_or_else(Budget::default, |states| Budget { states, ..Budget::default() });
-        let verdict = self.with(|shared| checker::check(&shared.model, &shared.records, budget));
-        let lost = match &verdict {
-            HistoryVerdict::NotLinearizable(found) => {
-                keep(self.with(|it| Dispute::of_model(&it.model, &it.records, Contradiction::of(found))));
-                self.with(|shared| describe_lost_writes(&shared.model, &shared.records, found.culprit))
+        let decision = self.with(|Shared { model, recorder, budget: states, .. }| {
+            recorder.operations.retain(|operation| operation.call != WITHDRAWN);
+            let budget = states.map_or_else(Budget::default, |states| Budget { states, ..Budget::default() });
+            let mut decision = linearizability(model, &recorder.operations, &recorder.clients, budget);
+            if let (Conclusion::Undecided(why), Some(_)) = (&mut decision.conclusion, states) {
+                why.push_str(BUDGET_ADVICE);
             }
-            _ => None,
-        };
-        let Some((verdict, mut violation)) = violation(verdict) else { return Vec::new() };
-        if verdict == Verdict::Undecided && states.is_some() {
-            violation.witness.push_str(BUDGET_ADVICE);
+            decision
+        });
+        if let Conclusion::Violated(_) = decision.conclusion {
+            keep(Dispute::new(&decision.entries, decision.contradiction.clone()));
         }
-        if let Some(lost) = lost {
-            violation.witness.insert_str(0, &format!("{lost}\n"));
-        }
-        violation.witness.push_str(&self.with(|shared| shared.legend(&violation.witness)));
-        let failure = Failure::new(verdict, violation);
-        match verdict {
-            Verdict::Safety => {
-                self.with(|shared| failure.by_symptom(&shared.model, &shared.records, final_from))
-            }
-            _ => vec![failure],
-        }
+        Assessment::of(decision, &CheckRules::new(Producer::RustTest, None, Level::Linearizable), final_from)
+            .failures
+    }
+
+    /// Describes the latest operation of a client, with its answer if it has one.
+    pub(crate) fn describe_latest(&self, client: &str) -> Option<String> {
+        self.with(|Shared { model, recorder, .. }| {
+            let number = recorder.clients.find(client)?;
+            let latest = recorder.operations.iter().rfind(|operation| operation.client == number)?;
+            Some(model.describe(&latest.input, latest.output()).to_string())
+        })
     }
 
     /// Describes the operation that `client` is waiting for, if there is one.
     pub(crate) fn describe_wait(&self, client: &str) -> Option<String> {
         self.with(|shared| {
-            let number = shared.names.iter().find(|(name, _)| name == client)?.1;
-            let waiting = shared.records.iter().rfind(|operation| operation.client == number)?;
+            let number = shared.recorder.clients.find(client)?;
+            let waiting = shared.recorder.operations.iter().rfind(|operation| operation.client == number)?;
             if waiting.returned.is_some() || waiting.call == WITHDRAWN {
                 return None;
             }
@@ -332,7 +294,7 @@ pub fn violation(verdict: HistoryVerdict) -> Option<(Verdict, Violation)> {
             Some((Verdict::Safety, Violation::new("linearizable", claim, counterexample.sentence)))
         }
         HistoryVerdict::Undecided { explored, why } => {
-            let witness = format!("{why} ({explored} states explored)");
+            let witness = why.after(explored);
             let claim = "the checker reaches a verdict";
             Some((Verdict::Undecided, Violation::new("linearizable", claim, witness)))
         }
@@ -350,7 +312,6 @@ mod tests {
 
     use super::*;
 
-    /// The checker calls clients c0, c1, …. The witness explains each number that is not the client's name.
     #[test]
     fn a_witness_names_the_clients() {
         let witness = |names: [&'static str; 2]| {
@@ -365,8 +326,8 @@ mod tests {
         };
         let [own, others, mixed] = [["c7", "c3"], ["gate", "clerk"], ["gate", "c0"]].map(witness);
         assert!(own.starts_with("c3 read x") && own.contains("c7's write") && !own.contains(" is "), "{own}");
-        assert!(others.starts_with("c1 read x") && others.ends_with("\nc0 is gate, c1 is clerk"), "{others}");
-        assert!(mixed.starts_with("c1 read x") && mixed.ends_with("\nc0 is gate, c1 is c0"), "{mixed}");
+        assert!(others.starts_with("clerk read x") && others.contains("gate's write"), "{others}");
+        assert!(mixed.starts_with("c0 read x") && mixed.contains("gate's write"), "{mixed}");
     }
 
     #[test]

@@ -243,7 +243,11 @@ impl Stage {
         let stage = self.clone();
         self.add_final_check(move || {
             stage.record_history(&checked);
-            checked.check(final_from(), |dispute| stage.keep_dispute(dispute))
+            let failures = checked.check(final_from(), |dispute| stage.keep_dispute(dispute));
+            if checked.answered() > 0 && failures.iter().all(|it| it.verdict != Verdict::Undecided) {
+                stage.evidence(|evidence| evidence.check_ran("the history (linearizable)"));
+            }
+            failures
         });
         self.describe_wait(move |client| waited.describe_wait(client));
         history

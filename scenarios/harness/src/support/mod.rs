@@ -6,7 +6,7 @@ pub(crate) mod error;
 pub(crate) mod exit;
 pub(crate) mod fault_table;
 pub(crate) mod file_kind;
-pub(crate) mod history_file;
+
 pub(crate) mod inputs;
 pub(crate) mod interrupt;
 pub(crate) mod json;

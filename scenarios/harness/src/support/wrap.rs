@@ -10,7 +10,7 @@ const HANG: usize = 4;
 ///
 /// Lines break between clauses where possible, and never inside quotes, so that a phrase can be searched for
 /// and a command can be copied.
-pub(crate) fn wrapped(text: &str, indent: usize) -> String {
+pub fn wrapped(text: &str, indent: usize) -> String {
     let mut lines = Vec::new();
     for mut rest in text.lines() {
         let mut margin = indent;

@@ -96,7 +96,7 @@ impl Worker {
 
     fn highest_sent(&self) -> BTreeMap<String, i64> {
         let mut ends = BTreeMap::new();
-        for operation in &self.client.network.journal.borrow().history.operations {
+        for operation in &self.client.network.journal.borrow().history.recorder.operations {
             let step = operation.answer().and_then(|answer| answer.items()?.first()?.items());
             if let Some([_, Value::Text(key), Value::List(sent)]) = step
                 && let [Value::Int(offset), _] = sent[..]

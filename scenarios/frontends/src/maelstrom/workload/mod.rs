@@ -9,8 +9,8 @@ use stormglass_checker::workloads;
 
 use super::settings::Settings;
 use crate::workloads::Generated;
-use stormglass_check::BuiltIn;
-use stormglass_harness::internal::cluster::generator::{Generator, Mix, Op, Shape};
+use stormglass_harness::internal::history::BuiltIn;
+use stormglass_harness::internal::workloads::generator::{Generator, Mix, Op, Shape};
 pub(super) use worker::Worker;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]

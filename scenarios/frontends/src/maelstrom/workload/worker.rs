@@ -15,8 +15,8 @@ use crate::maelstrom::client::{Client, Failure, Field};
 use crate::maelstrom::history::{is_answered, micro_operations};
 use crate::maelstrom::message::Message;
 use crate::maelstrom::settings::Settings;
-use stormglass_check::{attempt_of, edn};
 use stormglass_harness::internal::cluster::availability::{Access, Attempt, Ending};
+use stormglass_harness::internal::history::attempt_of;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -48,27 +48,21 @@ impl Worker {
         let mut operation = call_of(&op, self.process.get());
         operation.is_final = is_final;
         world.client_event(self.client.number, "call", &operation.to_string());
-        let index = {
-            let history = &mut journal.borrow_mut().history;
-            operation.call = history.time(world.now());
-            history.names.insert(operation.client, format!("c{}", self.client.number));
-            history.call(operation.clone())
-        };
+        let index = journal.borrow_mut().history.call(self.client.number, operation.clone(), world.now());
         let result = self.attempt(&op).await;
         let history = &mut journal.borrow_mut().history;
-        let at = history.time(world.now());
         let error = result.as_ref().err().map(Failure::text);
         let only_reads =
             matches!(op, Op::Read | Op::Get { .. } | Op::Assign(_)) || is_final && matches!(op, Op::Txn(_));
-        let outcome = match result {
-            Ok(answer) => Outcome::Ok { at, answer: answer.unwrap_or(operation.value) },
-            Err(failure) if failure.is_definite() || only_reads => Outcome::Failed { at },
+        operation.outcome = match result {
+            Ok(answer) => Outcome::Ok { at: 0, answer: answer.unwrap_or_else(|| operation.value.clone()) },
+            Err(failure) if failure.is_definite() || only_reads => Outcome::Failed { at: 0 },
             Err(_) => Outcome::Unknown,
         };
-        let is_known = outcome != Outcome::Unknown;
-        history.end(index, at, outcome, error);
+        let is_known = operation.outcome != Outcome::Unknown;
+        history.end(index, operation, error, world.now());
         if is_known {
-            let ended = &history.operations[index];
+            let ended = &history.recorder.operations[index];
             world.client_event(
                 self.client.number,
                 if ended.has_failed() { "fail" } else { "return" },
@@ -144,7 +138,7 @@ impl Worker {
             Err(failure) if failure.is_definite() => Ending::Failed,
             Err(_) => Ending::Unknown,
         };
-        let attempt = Attempt { access, during: called_at..world.now(), ending };
+        let attempt = Attempt { name: call_of(op, 0).f, access, during: called_at..world.now(), ending };
         let availability = &mut self.client.network.journal.borrow_mut().availability;
         availability.add_operation(&self.node, &attempt);
         availability.add_request(&self.node, &attempt, !matches!(result, Err(Failure::Timeout)));
@@ -154,13 +148,14 @@ impl Worker {
     /// Returns the answer, or `None` if it only acknowledges the operation.
     async fn execute(&self, op: &Op) -> Result<Option<Value>, Failure> {
         let tell = async |body| self.call(body, None).await.map(|_| None);
-        let ask =
-            async |body, field: Field| Ok(Some(edn(&self.call(body, Some(field)).await?.body[field.name])));
+        let ask = async |body, field: Field| {
+            Ok(Some(Value::from(&self.call(body, Some(field)).await?.body[field.name])))
+        };
         match op {
             Op::Echo(text) => ask(json!({"type": "echo", "echo": text}), Field::any("echo")).await,
             Op::Generate => {
                 let reply = self.call(json!({"type": "generate"}), Some(Field::any("id"))).await?;
-                Ok(Some(edn(&reply.exact_body()["id"])))
+                Ok(Some(Value::from(&reply.exact_body()["id"])))
             }
             Op::Broadcast(message) => tell(json!({"type": "broadcast", "message": message})).await,
             Op::AddElement(element) => tell(json!({"type": "add", "element": element})).await,
@@ -225,11 +220,11 @@ impl Worker {
 
 /// Returns an operation as Jepsen records its call.
 fn call_of(op: &Op, process: u64) -> Operation {
-    let plain = |f: &str, value: Json| Operation::new(process, f, edn(&value), 0);
+    let plain = |f: &str, value: Json| Operation::new(process, f, Value::from(&value), 0);
     let steps = |f: &str, steps: &Json| Operation::new(process, f, micro_operations(steps), 0);
     let keyed = |f: &str, key: &u64, value: Json| {
         let mut operation = plain(f, value);
-        operation.key = Some(edn(&json!(key)));
+        operation.key = Some(Value::from(&json!(key)));
         operation
     };
     match op {

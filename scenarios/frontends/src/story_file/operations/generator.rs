@@ -3,25 +3,25 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-
-use super::weights::{Form, Weights};
-use super::{Fields, Line, Role, logs, store};
-use crate::workloads::{Generated, Verbs, WORKLOADS};
 use stormglass_check::CheckSpec;
+use stormglass_harness::cluster::{LogOp, StoreOp};
 use stormglass_harness::internal::cluster::availability::Task;
-use stormglass_harness::internal::cluster::generator::{self, Bias, Op, Shape};
-use stormglass_harness::internal::cluster::logs::Logs;
-use stormglass_harness::internal::cluster::store::Store;
-use stormglass_harness::internal::cluster::values::Values;
+use stormglass_harness::internal::history::line;
+use stormglass_harness::internal::workloads::generator::{Bias, Mix, Op};
+use stormglass_harness::internal::workloads::large_values::abbreviate;
+use stormglass_harness::internal::workloads::logs::{Logs, messages};
+use stormglass_harness::internal::workloads::store::Store;
+use stormglass_harness::internal::workloads::values::Values;
+use stormglass_harness::internal::workloads::{Encoded, Generate, Plain};
+
+use super::Fields;
+use super::weights::Weights;
+use crate::workloads::{Generated, Verbs, WORKLOADS};
 
 /// The maximum number of keys that one transaction reads during the final reads.
 const FINAL_TXN_LENGTH: usize = 20;
 
-pub(crate) enum Generator {
-    Plain { drawn: generator::Generator, verbs: Verbs },
-    Store(Store),
-    Logs(Logs),
-}
+pub(crate) type Generator = Box<dyn Generate<Value, Fields> + Send>;
 
 /// Returns the workload that adapters get for a check.
 pub(crate) fn workload_of(check: &CheckSpec) -> Result<&'static Generated, String> {
@@ -34,111 +34,122 @@ pub(crate) fn workload_of(check: &CheckSpec) -> Result<&'static Generated, Strin
     })
 }
 
-impl Generator {
-    pub(crate) fn new(check: &CheckSpec, weights: &Weights) -> Result<Generator, String> {
-        let Generated { mix, verbs, .. } = *workload_of(check)?;
-        let values = weights.values.unwrap_or(if weights.form == Form::Plain {
-            Values::Small
-        } else {
-            Values::Distinctive
-        });
-        Ok(match weights.form {
-            Form::Store => Generator::Store(Store::new(weights.supports.clone(), values)),
-            Form::Logs => Generator::Logs(Logs::new(values)),
-            Form::Plain => {
-                let mut drawn = generator::Generator::new(Shape::for_adapters(mix));
-                drawn.values = values;
-                Generator::Plain { drawn, verbs }
-            }
-        })
+/// Creates the generator for a check. Only a simulated run leaves out some features of a store.
+pub(crate) fn generator(
+    check: &CheckSpec,
+    weights: &Weights,
+    is_simulated: bool,
+) -> Result<Generator, String> {
+    let Generated { mix, verbs, .. } = *workload_of(check)?;
+    let values = weights.values.unwrap_or(Values::Distinctive);
+    Ok(if let Some(features) = &weights.supports {
+        let store = Store::new(features.clone(), values);
+        Box::new(Encoded::new(if is_simulated { store } else { store.with_all_features() }, encode_store))
+    } else if mix == Mix::Kafka {
+        Box::new(JsonLogs(Logs::new(values)))
+    } else {
+        let mut plain = Plain::new(mix);
+        plain.final_txn_length = FINAL_TXN_LENGTH;
+        plain.set_values(weights.values.unwrap_or(Values::Small));
+        Box::new(Encoded::new(plain, move |op| encode(op, verbs)))
+    })
+}
+
+impl Weights {
+    /// Returns the fields that the history has for a request.
+    pub(crate) fn recorded_call(&self, request: &Value) -> Fields {
+        self.shortened(fields_of(request))
     }
 
-    /// Draws an operation. Only those of logs depend on the `client`.
-    pub(crate) fn next(&mut self, client: &str, random: u64, bias: Bias) -> Value {
-        match self {
-            Generator::Plain { drawn, verbs } => {
-                drawn.bias = bias;
-                encode(drawn.next(0, random), *verbs)
-            }
-            Generator::Store(drawn) => store::encode(drawn.next(random, bias)),
-            Generator::Logs(drawn) => logs::encode(drawn.next(client, random, bias)),
+    /// Returns the fields that the history has for the reply to a request.
+    pub(crate) fn recorded_end(&self, request: &Value, mut reply: Fields) -> Fields {
+        if request["op"] == "send" || request["op"] == "poll" {
+            reply.retain(|name, _| name == "output");
         }
+        self.shortened(reply)
     }
 
-    /// Returns the operation that a probe of the recovery asks for.
-    pub(crate) fn probe(&mut self, task: &Task, random: u64) -> Option<Value> {
-        match self {
-            Generator::Plain { drawn, verbs } => drawn.probe(task, random).map(|op| encode(op, *verbs)),
-            Generator::Store(drawn) => drawn.probe(task, random).map(store::encode),
-            Generator::Logs(drawn) => drawn.probe(task, random).map(logs::encode),
-        }
-    }
-
-    /// Notes that an operation has an unknown outcome.
-    pub(crate) fn unknown(&mut self) {
-        match self {
-            Generator::Plain { drawn, .. } => drawn.unknown(0),
-            Generator::Store(drawn) => drawn.note_unknown(),
-            Generator::Logs(_) => {}
-        }
-    }
-
-    /// Returns the operations that each adapter gets after the recovery.
-    pub(crate) fn final_reads(&self) -> Vec<Value> {
-        match self {
-            Generator::Plain { drawn, verbs } => {
-                drawn.final_reads(FINAL_TXN_LENGTH).into_iter().map(|op| encode(op, *verbs)).collect()
-            }
-            Generator::Store(drawn) => drawn.final_reads().into_iter().map(store::encode).collect(),
-            Generator::Logs(drawn) => drawn.final_reads().into_iter().map(logs::encode).collect(),
-        }
-    }
-
-    /// Returns the fields that the history has for a call.
-    pub(crate) fn recorded_call(&self, operation: &Value) -> Fields {
-        let mut fields = operation.as_object().cloned().unwrap_or_default();
-        match self {
-            Generator::Plain { .. } => {}
-            Generator::Store(_) => fields.values_mut().for_each(store::shorten),
-            Generator::Logs(_) => {
-                let offset = fields.remove("offset");
-                fields.extend(offset.map(|offset| ("value".to_owned(), offset)));
-            }
-        }
+    fn shortened(&self, mut fields: Fields) -> Fields {
+        fields.values_mut().filter(|_| self.supports.is_some()).for_each(shorten);
         fields
     }
+}
 
-    /// Notes the line with which a client has ended an operation, and returns the fields that the history has for it.
-    pub(crate) fn recorded_end(
-        &mut self,
-        client: &str,
-        operation: &Value,
-        line: Line,
-    ) -> Result<Fields, String> {
-        let Line { role, mut fields, .. } = line;
-        match self {
-            Generator::Plain { .. } => {}
-            Generator::Store(_) => fields.values_mut().for_each(store::shorten),
-            Generator::Logs(drawn) => {
-                fields.retain(|name, _| name == "output");
-                if role == Role::Answer {
-                    let op = logs::decode(operation);
-                    drawn.note_reply(client, op, logs::offsets(op, &fields)?.into_iter());
-                }
-            }
+/// Returns the fields of a request, with the offset of a poll as its value.
+fn fields_of(request: &Value) -> Fields {
+    let mut fields = request.as_object().cloned().unwrap_or_default();
+    let offset = fields.remove("offset");
+    fields.extend(offset.map(|offset| ("value".to_owned(), offset)));
+    fields
+}
+
+struct JsonLogs(Logs);
+
+impl Generate<Value, Fields> for JsonLogs {
+    fn next(&mut self, client: &str, random: u64, bias: Bias) -> Value {
+        encode_log(self.0.next(client, random, bias))
+    }
+
+    fn probe(&mut self, task: &Task, random: u64) -> Option<Value> {
+        self.0.probe(task, random).map(encode_log)
+    }
+
+    fn note_reply(&mut self, client: &str, request: &Value, reply: &Fields) {
+        let mut fields = fields_of(request);
+        fields.extend(reply.clone());
+        // The history refuses a reply of another form.
+        if let Ok(messages) = messages(&line::answered(&fields)) {
+            self.0.note_reply(client, &decode_log(request), &messages);
         }
-        Ok(fields)
     }
 
-    /// Returns the read that continues a final one, if that has returned only a part of the data.
-    pub(crate) fn continuation(&self, client: &str, read: &Value) -> Option<Value> {
-        let Generator::Logs(drawn) = self else { return None };
-        drawn.continuation(client, logs::decode(read)).map(logs::encode)
+    fn final_reads(&self) -> Vec<Value> {
+        self.0.final_reads().into_iter().map(encode_log).collect()
     }
 
-    /// Returns whether a final read and its continuations lack an acknowledged write.
-    pub(crate) fn is_behind(&self, client: &str, read: &Value) -> bool {
-        matches!(self, Generator::Logs(drawn) if drawn.is_behind(client, logs::decode(read)))
+    fn continuation(&self, client: &str, read: &Value) -> Option<Value> {
+        self.0.continuation(client, &decode_log(read)).map(encode_log)
+    }
+
+    fn is_behind(&self, client: &str, read: &Value) -> bool {
+        self.0.is_behind(client, &decode_log(read))
+    }
+}
+
+fn encode_log(op: LogOp) -> Value {
+    match op {
+        LogOp::Send { key, value } => json!({"op": "send", "key": key, "value": value}),
+        LogOp::Poll { key, offset } => json!({"op": "poll", "key": key, "offset": offset}),
+    }
+}
+
+fn decode_log(operation: &Value) -> LogOp {
+    let number = |name: &str| operation[name].as_u64().expect("the operation was generated");
+    match operation.get("offset") {
+        Some(_) => LogOp::Poll { key: number("key"), offset: number("offset") },
+        None => LogOp::Send { key: number("key"), value: number("value") },
+    }
+}
+
+fn encode_store(op: StoreOp<u64>) -> Value {
+    match op {
+        StoreOp::Get { key } => json!({"op": "get", "key": key}),
+        StoreOp::Put { key, value } => json!({"op": "put", "key": key, "value": value}),
+        StoreOp::Delete { key } => json!({"op": "delete", "key": key}),
+        StoreOp::Cas { key, from, value } => json!({"op": "cas", "key": key, "from": from, "value": value}),
+        StoreOp::Append { key, value } => json!({"op": "append", "key": key, "value": value}),
+        StoreOp::Scan { from, to } => json!({"op": "scan", "from": from, "to": to}),
+        StoreOp::Clear => json!({"op": "clear"}),
+        other => unreachable!("{other:?} has no JSON"),
+    }
+}
+
+/// Replaces the large values in a field with their short forms.
+fn shorten(field: &mut Value) {
+    match field {
+        Value::String(text) => *text = abbreviate(text),
+        Value::Array(items) => items.iter_mut().for_each(shorten),
+        _ => {}
     }
 }
 

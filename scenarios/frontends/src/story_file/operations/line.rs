@@ -1,9 +1,9 @@
 //! One line of the history that a client prints.
 
-use serde_json::{Map, Value};
+use serde_json::Value;
+pub(crate) use stormglass_harness::internal::history::line::{Fields, is_empty};
+use stormglass_harness::internal::history::line::{is_read, name_of};
 use stormglass_harness::internal::printable;
-
-pub(crate) type Fields = Map<String, Value>;
 
 /// What a line says about an operation.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -100,18 +100,6 @@ fn role(fields: &Fields, usual: Role) -> Result<Role, String> {
     })
 }
 
-/// Returns whether a field is missing or has the zero value of its type, as Go prints a field that is not set.
-pub(crate) fn is_empty(field: Option<&Value>) -> bool {
-    field.is_none_or(|value| match value {
-        Value::Null => true,
-        Value::Bool(flag) => !flag,
-        Value::Number(number) => number.as_f64() == Some(0.0),
-        Value::String(text) => text.trim().is_empty(),
-        Value::Array(items) => items.is_empty(),
-        Value::Object(fields) => fields.is_empty(),
-    })
-}
-
 /// Returns whether the field `error` names one.
 fn has_error(fields: &Fields) -> bool {
     match fields.get("error") {
@@ -130,14 +118,6 @@ fn has_error(fields: &Fields) -> bool {
 pub(crate) fn object_of(line: &[u8]) -> Option<&[u8]> {
     Some(line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line).trim_ascii())
         .filter(|line| line.starts_with(b"{") && !crate::assertions::is_message(line))
-}
-
-pub(super) fn name_of(fields: &Fields) -> String {
-    fields.get("op").and_then(Value::as_str).unwrap_or_default().to_lowercase()
-}
-
-pub(super) fn is_read(fields: &Fields) -> bool {
-    ["get", "read", "dequeue", "pop", "drain", "generate"].contains(&&*name_of(fields))
 }
 
 /// Returns whether a call only repeats the open read with a value, which would be dropped.
@@ -163,12 +143,6 @@ pub(crate) fn as_checked(fields: &Fields) -> Fields {
         fields.insert("output".to_owned(), value);
     }
     fields
-}
-
-pub(super) fn without_answer(fields: &Fields) -> Fields {
-    let mut asked = fields.clone();
-    asked.retain(|name, _| !["output", "ok", "result"].contains(&name.as_str()));
-    asked
 }
 
 /// Adds the fields of an answer to those of its call. Fails if they contradict each other.

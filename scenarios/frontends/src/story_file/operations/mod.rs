@@ -11,56 +11,45 @@
 //! answer has an unknown outcome. A client may also print only the answers, each with its operation, which then counts as
 //! called at the client's previous line.
 
-mod ending;
 mod generator;
 pub(super) mod line;
-mod logs;
-pub(super) mod recorded;
-mod store;
+pub(super) mod printed;
 pub(super) mod weights;
 
-use std::cell::{Cell, OnceCell, RefCell};
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use stormglass_check::CheckSpec;
 use stormglass_harness::internal::cluster::availability::Attempt;
-use stormglass_harness::internal::cluster::store::RARE;
-use stormglass_harness::internal::cluster::{Answers, CatchUp, Effect, Keep, Meter, Purpose};
-use stormglass_harness::internal::{printable, verdict};
+use stormglass_harness::internal::cluster::{CatchUp, Meter, Purpose};
+use stormglass_harness::internal::history::{Checker, Conclusion, OpenCall, RunHistory};
+use stormglass_harness::internal::workloads::store::RARE;
+use stormglass_harness::internal::{Failure, printable};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::guard;
 use stormglass_sim::process::{Program, Stream};
 
-pub(super) use generator::{Generator, workload_of};
+pub(super) use generator::{Generator, generator, workload_of};
+use line::with_answer;
 pub(super) use line::{Fields, Line, Role, object_of};
-use line::{as_checked, with_answer};
-use recorded::Recorded;
-use weights::Form;
+use printed::{Decoder, Described};
+use weights::Weights;
 
 use crate::output::shown;
-use stormglass_check::{CheckSpec, Coverage, Ledger, Replicas, attempt_of, changes, is_refusal, observes};
 
 /// The most bytes of a line that a message shows.
 const SHOWN: usize = 300;
 
-/// The history of a run. It is checked when the run is over.
+/// Passes what clients print to the history of a run.
 pub(super) struct Log {
     stage: Stage,
-    history: Rc<RefCell<Recorded>>,
-    /// The probes that only the trace shows.
-    unchecked: RefCell<Recorded>,
+    pub(super) history: Rc<RunHistory>,
+    decoder: Decoder,
     pub(super) meter: Rc<Meter>,
     clients: RefCell<BTreeMap<String, Client>>,
-    pub(super) answers: Rc<RefCell<Answers>>,
-    /// A lookup table of the writes in the history, used to tell whether a final read misses any.
-    /// It is built when the first final read is answered.
-    ledger: RefCell<OnceCell<Option<Ledger>>>,
     catch_up: CatchUp,
-    /// The number of operations with which the history has already passed its check.
-    valid_length: Rc<Cell<Option<usize>>>,
-    /// Whether replicas may still lag. Becomes `MustAgree` when their time to catch up has run out.
-    replicas: Rc<Cell<Replicas>>,
 }
 
 #[derive(Default)]
@@ -76,89 +65,43 @@ struct Client {
 
 /// A call that has not ended.
 pub(super) struct Open {
-    call: usize,
-    purpose: Purpose,
+    call: OpenCall,
     fields: Fields,
 }
 
 impl Log {
-    pub(super) fn new(stage: &Stage, check: &'static CheckSpec, form: Form, meter: Rc<Meter>) -> Log {
-        let answers = Rc::<RefCell<Answers>>::default();
-        if form == Form::Store {
-            answers.borrow_mut().rare = RARE;
+    pub(super) fn new(stage: &Stage, check: &'static CheckSpec, weights: &Weights, meter: Rc<Meter>) -> Log {
+        let checker: Checker = Box::new(|rules, operations, clients| {
+            let broken =
+                |why: String| Conclusion::Failed(Failure::new(Verdict::Broken, invalid(&why)).into()).into();
+            guard::suspend(|| check.decide(rules, operations, clients)).unwrap_or_else(broken)
+        });
+        let decoder = Decoder::new(check);
+        let history = RunHistory::open(stage, decoder.rules.clone(), Some(checker), Rc::default());
+        if weights.supports.is_some() {
+            history.answers.borrow_mut().rare = RARE;
         }
-        let history = Rc::new(RefCell::new(Recorded::new(stage.world(), check, form)));
-        let replicas = Rc::new(Cell::new(Replicas::MayLag));
-        stage.evidence(|evidence| evidence.request_check(&check.title()));
-        let valid_length = Rc::new(Cell::new(None));
-        stage.add_final_check({
-            let (stage, history, replicas) = (stage.clone(), history.clone(), replicas.clone());
-            let (answers, valid_length) = (answers.clone(), valid_length.clone());
-            move || {
-                if valid_length.get() == Some(history.borrow().operations.len()) {
-                    return Vec::new();
-                }
-                let is_complete = answers.borrow().is_complete();
-                guard::suspend(|| ending::check(&stage, &history.borrow(), is_complete, replicas.get()))
-            }
-        });
-        stage.describe_wait({
-            let history = history.clone();
-            move |client| history.borrow().describe_wait(client)
-        });
         Log {
             stage: stage.clone(),
             history,
-            unchecked: Recorded::new(stage.world(), check, form).into(),
+            decoder,
             meter,
             clients: RefCell::default(),
-            answers,
-            ledger: RefCell::default(),
             catch_up: CatchUp::default(),
-            valid_length,
-            replicas,
         }
-    }
-
-    /// Returns a summary of the answered reads and writes, from which the verdict decides whether
-    /// the run has tested enough.
-    pub(super) fn evidence(&self) -> verdict::Answers {
-        let Coverage { acknowledged, unread } = Coverage::of(&self.history.borrow().operations);
-        self.answers.borrow().evidence(acknowledged, unread)
-    }
-
-    /// Checks the history after a round of final reads.
-    pub(super) fn is_valid(&self) -> bool {
-        let history = self.history.borrow();
-        let length = Some(history.operations.len());
-        let check = || ending::check(&self.stage, &history, true, self.replicas.get());
-        let is_valid = self.valid_length.get() == length || guard::suspend(check).is_empty();
-        self.valid_length.set(length.filter(|_| is_valid));
-        is_valid
     }
 
     /// Prepares for further writes and another round of final reads, in which replicas get new time to catch up.
     pub(super) fn reopen(&self) {
-        self.history.borrow_mut().unmark_final_reads();
-        self.ledger.take();
+        self.history.reopen();
         self.catch_up.reset();
-    }
-
-    /// Returns whether the latest final read of an adapter lacks acknowledged writes, although the check lets replicas lag.
-    pub(super) fn is_behind(&self, client: &str) -> bool {
-        let history = self.history.borrow();
-        let operations = &history.operations;
-        let ledger = self.ledger.borrow();
-        let ledger = ledger.get_or_init(|| history.check.ledger(operations)).as_ref();
-        let read = history.latest_of(client).map(|index| &operations[index]);
-        ledger.zip(read).is_some_and(|(ledger, read)| ledger.is_behind(operations, read))
     }
 
     /// Returns whether a replica that is behind has time left to catch up.
     pub(super) fn may_catch_up(&self, deadline: Duration) -> bool {
         let has_time = self.catch_up.has_time(self.stage.world().now(), deadline);
         if !has_time {
-            self.replicas.set(Replicas::MustAgree);
+            self.history.note_overdue();
         }
         has_time
     }
@@ -230,54 +173,33 @@ impl Log {
                 count(self.end(open, role, fields)?);
             }
         }
-        client.latest = self.history.borrow_mut().timestamp();
+        client.latest = self.history.timestamp();
         Ok(())
-    }
-
-    fn history_for(&self, purpose: Purpose) -> &RefCell<Recorded> {
-        if purpose == Purpose::Probe(Keep::InTrace) { &self.unchecked } else { &self.history }
     }
 
     /// Records a call that is made now, or was made `since` an earlier time.
     pub(super) fn call(&self, client: &str, fields: Fields, since: Option<u64>, purpose: Purpose) -> Open {
-        if purpose == Purpose::Probe(Keep::InTrace) {
-            self.unchecked.borrow_mut().clients.clone_from(&self.history.borrow().clients);
-        }
-        let mut history = self.history_for(purpose).borrow_mut();
-        let call = history.call(client, &as_checked(&fields), since);
-        let operation = &history.operations[call];
-        if purpose == Purpose::Workload {
-            self.answers.borrow_mut().call(&operation.f, changes(operation), self.stage.world().now());
-        }
-        Open { call, purpose, fields }
+        let Described { operation, text } = self.decoder.call(&fields);
+        Open { call: self.history.call(client, operation, text, since, purpose), fields }
     }
 
     /// Describes a call that will get no answer.
     pub(super) fn abandon(&self, open: &Open) -> Attempt {
-        attempt_of(&self.history_for(open.purpose).borrow().operations[open.call], self.stage.world().now())
+        self.history.attempt(open.call)
     }
 
     /// Records the end of a call.
     pub(super) fn end(&self, open: Open, role: Role, answer: Fields) -> Result<Attempt, String> {
-        let Open { call, purpose, fields } = open;
-        let fields = with_answer(fields, answer)?;
-        let mut history = self.history_for(purpose).borrow_mut();
+        let fields = with_answer(open.fields, answer)?;
         match role {
-            Role::Failure => history.fail(call),
-            Role::Answer => history.answer(call, as_checked(&fields))?,
+            Role::Failure => self.history.fail(open.call),
+            Role::Answer => {
+                let Described { operation, text } = self.decoder.answered(&fields)?;
+                self.history.answer(open.call, operation, text);
+            }
             Role::Call | Role::Unknown => {}
         }
-        let operation = &history.operations[call];
-        if role == Role::Answer && purpose == Purpose::Workload {
-            let phase = self.stage.world().activity(|activity| activity.phase);
-            let effect = Effect {
-                observes: observes(operation),
-                changes: changes(operation),
-                is_refusal: is_refusal(operation),
-            };
-            self.answers.borrow_mut().answer(&operation.f, effect, phase);
-        }
-        Ok(attempt_of(operation, self.stage.world().now()))
+        Ok(self.history.attempt(open.call))
     }
 }
 

@@ -1,14 +1,14 @@
 //! Parses the `[workload]` table, which sets how often reads, writes and custom operations occur.
 
 use stormglass_harness::cluster::Feature;
-use stormglass_harness::internal::cluster::generator::Mix;
-use stormglass_harness::internal::cluster::values::Values;
+use stormglass_harness::internal::history::{BuiltIn, ModelName};
+use stormglass_harness::internal::workloads::values::Values;
 use stormglass_harness::weather::Dice;
 use toml::Spanned;
 
 use super::workload_of;
 use crate::story_file::schema::{File, Mistake, forbid};
-use stormglass_check::{Against, BuiltIn, CheckSpec};
+use stormglass_check::CheckSpec;
 
 /// The default for both the read weight and the write weight.
 const DEFAULT_WEIGHT: u32 = 10;
@@ -23,20 +23,7 @@ pub(crate) struct Weights {
     /// Whether the rate and mix of operations are constant, instead of varying by seed and phase.
     pub(crate) is_steady: bool,
     pub(crate) values: Option<Values>,
-    pub(crate) supports: Vec<Feature>,
-    pub(crate) form: Form,
-}
-
-/// How the operations of adapters differ from those that the check reads.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Form {
-    /// They do not differ.
-    #[default]
-    Plain,
-    /// They may have large values and several keys.
-    Store,
-    /// They are sends and polls with a key.
-    Logs,
+    pub(crate) supports: Option<Vec<Feature>>,
 }
 
 /// A custom operation that the story defines. Adapters perform it, but the history omits it.
@@ -53,9 +40,8 @@ impl Weights {
             "[workload] needs a [[client]] with `adapter`",
         )?;
         let workload = check.filter(|_| has_adapter).and_then(|check| workload_of(check).ok());
-        let form = if workload.is_some_and(|it| it.mix == Mix::Kafka) { Form::Logs } else { Form::Plain };
         let Some(table) = file.workload.as_ref().map(|table| table.get_ref()) else {
-            return Ok(Weights { form, ..Weights::default() });
+            return Ok(Weights::default());
         };
         let supports =
             table.supports.as_ref().map_or(Ok(Vec::new()), |given| supported(given, file, check))?;
@@ -82,8 +68,7 @@ impl Weights {
             own: own.collect(),
             is_steady: table.steady,
             values: table.values,
-            supports,
-            form: if table.supports.is_some() { Form::Store } else { form },
+            supports: table.supports.is_some().then_some(supports),
         })
     }
 
@@ -108,7 +93,7 @@ fn supported(
     file: &File,
     check: Option<&CheckSpec>,
 ) -> Result<Vec<Feature>, Mistake> {
-    if check.and_then(CheckSpec::built_in) != Some(BuiltIn::Model(Against::Kv)) {
+    if check.and_then(CheckSpec::built_in) != Some(BuiltIn::Model(ModelName::Kv)) {
         return Err(Mistake::at(given, "`supports` needs model = \"kv\" in [check]"));
     }
     let level = file.check.as_ref().and_then(|table| table.get_ref().get("level"));

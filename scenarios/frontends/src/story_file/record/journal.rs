@@ -6,38 +6,24 @@
 
 use std::fs::File;
 use std::io::{self, Seek, SeekFrom, Write};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use stormglass_check::CheckSpec;
 use stormglass_check::recording::{Note, Phase, Recording, header};
+use stormglass_checker::workloads::Operation;
 use stormglass_harness::internal::Stopwatch;
+use stormglass_harness::internal::history::{Recorder, line};
 
-use crate::story_file::operations::line::{Fields, as_checked, with_answer};
-use crate::story_file::operations::recorded::{Recorded, Timeline};
-use crate::story_file::operations::weights::Form;
-
-/// A clock that never returns the same time twice, because equal times would count as concurrent.
-#[derive(Clone)]
-struct Clock {
-    start: Stopwatch,
-    readings: Arc<AtomicU64>,
-}
-
-impl Timeline for Clock {
-    fn now(&self) -> Duration {
-        self.start.elapsed() + Duration::from_nanos(self.readings.fetch_add(1, Ordering::Relaxed))
-    }
-
-    fn client_event(&self, _: u64, _: &'static str, _: &str) {}
-}
+use crate::story_file::operations::line::{Fields, with_answer};
+use crate::story_file::operations::printed::Decoder;
 
 pub(super) struct Journal {
     /// What the file says so far.
     pub(super) recording: Recording,
-    check: &'static CheckSpec,
-    clock: Clock,
+    decoder: Decoder,
+    /// It keeps an operation only until its line is written, so that answers do not stay in memory.
+    recorder: Recorder,
+    clock: Stopwatch,
     path: String,
     file: File,
     length: u64,
@@ -48,8 +34,7 @@ pub(super) struct Open {
     /// Its index among the operations of the recording.
     pub(super) index: usize,
     client: String,
-    /// A history of this operation alone, so that its answer does not stay in memory.
-    history: Recorded<Clock>,
+    call: Operation,
     fields: Fields,
     /// The position of its line in the file.
     offset: u64,
@@ -69,9 +54,16 @@ impl Journal {
         })?;
         #[expect(clippy::disallowed_methods, reason = "a recording runs outside every world")]
         let date = humantime::format_rfc3339_millis(SystemTime::now());
-        let clock = Clock { start: Stopwatch::start(), readings: Arc::default() };
-        let mut journal =
-            Journal { recording: Recording::default(), check, clock, path: path.to_owned(), file, length: 0 };
+
+        let mut journal = Journal {
+            recording: Recording::default(),
+            decoder: Decoder::new(check),
+            recorder: Recorder::default(),
+            clock: Stopwatch::start(),
+            path: path.to_owned(),
+            file,
+            length: 0,
+        };
         journal.append(&header(first_key, &date.to_string()))?;
         Ok(journal)
     }
@@ -81,30 +73,39 @@ impl Journal {
     }
 
     pub(super) fn begin(&mut self, phase: Phase) -> Result<(), String> {
-        self.note(&Note::Phase { phase, time: self.clock.now().as_nanos() as u64 })
+        let time = self.timestamp();
+        self.note(&Note::Phase { phase, time })
     }
 
     pub(super) fn call(&mut self, client: &str, fields: Fields) -> Result<Open, String> {
-        let mut history = Recorded::new(self.clock.clone(), self.check, Form::Plain);
-        history.call(client, &as_checked(&fields), None);
-        let index = self.recording.operations.len();
-        let offset = self.length;
-        self.append(&history.line_of(0).expect("an open operation has a line"))?;
-        Ok(Open { index, client: client.to_owned(), history, fields, offset })
+        let mut call = self.decoder.call(&fields).operation;
+        call.client = self.recorder.number(client);
+        call.call = self.timestamp();
+        let open = Open {
+            index: self.recording.operations.len(),
+            client: client.to_owned(),
+            call,
+            fields,
+            offset: self.length,
+        };
+        self.append_operation(&open.call).map(|()| open)
     }
 
-    pub(super) fn answer(&mut self, mut open: Open, answer: Fields) -> Result<(), String> {
-        open.history.answer(0, as_checked(&with_answer(open.fields, answer)?))?;
-        self.append(&open.history.line_of(0).expect("an answered operation has a line"))
+    pub(super) fn answer(&mut self, open: Open, answer: Fields) -> Result<(), String> {
+        let answered = self.decoder.answered(&with_answer(open.fields, answer)?)?.operation;
+        self.recorder.operations.push(open.call);
+        self.recorder.end(0, answered, self.clock.elapsed());
+        let operation = self.recorder.operations.remove(0);
+        self.append_operation(&operation)
     }
 
     /// Ends an operation that has certainly had no effect.
-    pub(super) fn fail(&mut self, mut open: Open, answer: Fields, error: String) -> Result<(), String> {
+    pub(super) fn fail(&mut self, open: Open, answer: Fields, error: String) -> Result<(), String> {
         with_answer(open.fields, answer)?;
-        open.history.fail(0);
-        match open.history.line_of(0) {
-            Some(line) => self.append(&line)?,
-            None => self.write("#", open.offset)?,
+        let failed = open.call.failed(self.timestamp());
+        match &*failed.f {
+            "txn" => self.append_operation(&failed)?,
+            _ => self.write("#", open.offset)?,
         }
         self.error(open.client, true, error)
     }
@@ -115,7 +116,16 @@ impl Journal {
     }
 
     fn error(&mut self, client: String, failed: bool, error: String) -> Result<(), String> {
-        self.note(&Note::Error { client, time: self.clock.now().as_nanos() as u64, failed, error })
+        let time = self.timestamp();
+        self.note(&Note::Error { client, time, failed, error })
+    }
+
+    fn timestamp(&mut self) -> u64 {
+        self.recorder.timestamp(self.clock.elapsed())
+    }
+
+    fn append_operation(&mut self, operation: &Operation) -> Result<(), String> {
+        self.append(&line::object(operation, &self.recorder.clients, &self.decoder.rules).to_json())
     }
 
     fn append(&mut self, line: &str) -> Result<(), String> {

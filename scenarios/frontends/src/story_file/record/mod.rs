@@ -92,9 +92,8 @@ impl Record {
             print_note(printable(&note));
         }
         print_note(printable(&format!(
-            "recording with keys from {first_key}; to check the history later: stormglass check {} {}",
-            shell_word(&path),
-            plan.check_options
+            "recording with keys from {first_key}; to check the history later: stormglass check {}",
+            shell_word(&path)
         )));
         Session::new(&plan, journal, first_key, self.times)
             .and_then(|session| phases::run(&session))

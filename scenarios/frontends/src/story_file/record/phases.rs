@@ -10,7 +10,7 @@ use stormglass_check::Deadline;
 use stormglass_check::recording::Phase;
 use stormglass_harness::internal::cluster::RESTART;
 use stormglass_harness::internal::cluster::availability::{Next, Probe, Probes, Task};
-use stormglass_harness::internal::cluster::generator::Mix;
+use stormglass_harness::internal::workloads::generator::Mix;
 use stormglass_harness::internal::{Progress, Stopwatch};
 
 use super::adapter::Adapter;
@@ -71,8 +71,8 @@ impl Phases<'_> {
         session.state().journal.begin(Phase::Recovered)?;
         self.probe();
         // Replicas that may lag get as much time for the writes of the probes as for the others.
-        let check = session.plan.check;
-        if check.needs_complete_history() || check.ledger(&[]).is_some() {
+        let rules = &session.plan.rules;
+        if rules.needs_complete_history() || rules.due_writes(&[]).is_some() {
             self.pause();
         }
         self.read_back()
@@ -88,10 +88,8 @@ impl Phases<'_> {
     fn read_back(&self) -> Result<(), String> {
         let session = self.session;
         session.state().journal.begin(Phase::FinalReads)?;
-        let ledger = session.plan.check.ledger(&session.state().journal.recording.operations).map(Arc::new);
-        self.execute(&Job::ReadBack(ledger), |index| {
-            session.state().journal.recording.needs_read_back(index)
-        });
+        let due = session.plan.rules.due_writes(&session.state().journal.recording.operations).map(Arc::new);
+        self.execute(&Job::ReadBack(due), |index| session.state().journal.recording.needs_read_back(index));
         Ok(())
     }
 

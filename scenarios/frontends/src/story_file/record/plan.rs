@@ -4,21 +4,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
+use stormglass_check::CheckSpec;
 use stormglass_check::recording::{Setup, Target};
-use stormglass_check::{BuiltIn, CheckSpec};
 use stormglass_checker::workloads::Workload;
+use stormglass_harness::cluster::Feature;
 use stormglass_harness::internal::cluster::Pace;
-use stormglass_harness::internal::shell_word;
+use stormglass_harness::internal::history::{BuiltIn, CheckRules, Producer};
 
 use super::adapter::Launch;
 use super::addresses::{Address, Rewriter};
 use crate::story_file::member::{find_program, pace};
-use crate::story_file::operations::weights::{Form, Weights};
+use crate::story_file::operations::weights::Weights;
 use crate::story_file::placeholders::{Host, fill};
 use crate::story_file::schema::{self, File, Group, Mistake, Words, forbid};
-use crate::story_file::setup::{self, hosts, text_of};
+use crate::story_file::setup::{self, hosts};
 use crate::workloads::Generated;
-use stormglass_harness::internal::cluster::generator::Mix;
+use stormglass_harness::internal::workloads::generator::Mix;
 
 /// The default pause between two operations of an adapter. It is shorter than in a simulated run,
 /// because real operations are cheap, and cannot be timed to coincide with the faults.
@@ -28,8 +29,7 @@ pub(super) struct Plan {
     pub(super) adapters: Vec<Launch>,
     pub(super) setup: Setup,
     pub(super) check: &'static CheckSpec,
-    /// The options with which `stormglass check` repeats the check.
-    pub(super) check_options: String,
+    pub(super) rules: CheckRules,
     pub(super) mix: Mix,
     pub(super) weights: Weights,
     /// Notes on the parts of the workload that are left out.
@@ -69,20 +69,24 @@ impl Plan {
             ));
         }
         let weights = Weights::new(&file, Some(&check)).map_err(located)?;
-        if weights.form != Form::Plain {
-            return Err(format!("{name}: `record` runs neither kafka nor the operations of `supports`"));
+        if weights.supports.iter().flatten().any(|feature| *feature == Feature::Clear) {
+            return Err(format!(
+                "{name}: `record` does not run `clear`, which would delete existing data; remove it from `supports`"
+            ));
         }
+        let rules = check.rules(Producer::File);
         let is_unused = |address: &String| adapters.iter().all(|it| !it.targets.contains(address));
         Ok(Plan {
             setup: Setup {
                 adapters: adapters.iter().map(|launch| target(&file, addresses, launch)).collect(),
                 unused: addresses.iter().map(|it| it.address.clone()).filter(is_unused).collect(),
                 has_state: workload.mix.has_state(),
-                allow: check.allowed(),
+                allow: rules.allowed(),
+                arguments: rules.arguments(),
                 partial_outages: setup::partial_outages(&file).map_err(located)?,
             },
             adapters,
-            check_options: check_options(&file),
+            rules,
             mix: workload.mix,
             weights,
             omissions: omissions(&file),
@@ -189,15 +193,4 @@ fn omissions(file: &File) -> Vec<String> {
     let progress = file.check.iter().filter(|table| table.get_ref().contains_key(setup::PROGRESS));
     let progress = progress.map(|_| "`progress` is not checked, since the faults are unknown".to_owned());
     clients.chain(operations).chain(progress).collect()
-}
-
-fn check_options(file: &File) -> String {
-    let option = |(key, value): (&String, &toml::Spanned<toml::Value>)| match value.get_ref() {
-        _ if setup::STORY_KEYS.contains(&key.as_str()) => None,
-        // The recording stores these.
-        _ if key == "allow" => None,
-        toml::Value::Boolean(is_set) => is_set.then(|| format!("--{key}")),
-        value => Some(format!("--{key} {}", shell_word(&text_of(value)))),
-    };
-    Vec::from_iter(file.check.iter().flat_map(|table| table.get_ref()).filter_map(option)).join(" ")
 }

@@ -5,17 +5,18 @@
     reason = "a recording runs outside every world"
 )]
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::sleep;
 use std::time::Duration;
 
 use serde_json::Value;
+use stormglass_check::Deadline;
 use stormglass_check::recording::{End, Note};
-use stormglass_check::{Deadline, Ledger};
 use stormglass_checker::workloads::Operation;
 use stormglass_harness::internal::cluster::availability::Task;
 use stormglass_harness::internal::cluster::{FINAL_TIMEOUT, RESTART, RETRY};
+use stormglass_harness::internal::history::DueWrites;
 
 use super::adapter::{Adapter, Launch, Reply};
 use super::journal::{Journal, Open};
@@ -38,7 +39,7 @@ pub(super) enum Job {
     Probe(Task),
     Work(Deadline),
     /// The final reads, with the writes for which a lagging replica is given time.
-    ReadBack(Option<Arc<Ledger>>),
+    ReadBack(Option<Arc<DueWrites>>),
 }
 
 pub(super) struct Session<'a> {
@@ -108,7 +109,7 @@ impl<'a> Session<'a> {
                     .map_or(Ok(()), |it| self.perform(adapter, it, adapter.launch.pace.timeout).map(drop))
             }
             Job::Work(end) => self.work(adapter, end),
-            Job::ReadBack(ledger) => self.read_back(adapter, ledger.as_deref()),
+            Job::ReadBack(due) => self.read_back(adapter, due.as_deref()),
         };
         if let Err(why) = result {
             _ = self.end.set(End::Aborted { error: format!("{}: {why}", adapter.launch.name) });
@@ -131,7 +132,7 @@ impl<'a> Session<'a> {
         let pace = adapter.launch.pace;
         let mut pause = Duration::ZERO;
         while self.wait(if adapter.is_running() { pause } else { pause.max(RESTART) }, end) {
-            let operation = self.state().workload.draw();
+            let operation = self.state().workload.draw(&adapter.launch.name);
             if let Some(operation) = operation
                 && self.perform(adapter, operation, pace.timeout)?.returned_at().is_none()
             {
@@ -142,22 +143,31 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    fn read_back(&self, adapter: &mut Adapter<'_>, ledger: Option<&Ledger>) -> Result<(), String> {
+    fn read_back(&self, adapter: &mut Adapter<'_>, due: Option<&DueWrites>) -> Result<(), String> {
         let limit = self.times.final_timeout;
         let timeout = adapter.launch.pace.timeout.max(FINAL_TIMEOUT.min(limit));
         let catch_up = Deadline::after(limit);
-        let reads = self.state().workload.final_reads();
-        let is_behind = |read: &Operation| {
-            ledger.is_some_and(|it| it.is_behind(&self.state().journal.recording.operations, read))
+        let name = &adapter.launch.name;
+        let mut reads = VecDeque::from(self.state().workload.final_reads());
+        let is_behind = |request: &Value, read: &Operation| {
+            let state = self.state();
+            state.workload.is_behind(name, request)
+                || due.is_some_and(|it| it.is_behind(&state.journal.recording.operations, read))
         };
-        for mut read in reads {
+        while let Some(mut read) = reads.pop_front() {
             read["final"] = true.into();
             let give_up = Deadline::after(limit);
             for tries in 1.. {
                 let performed = self.perform(adapter, read.clone(), timeout)?;
+                if let Some(next) =
+                    performed.answer().and_then(|_| self.state().workload.continuation(name, &read))
+                {
+                    reads.push_front(next);
+                    break;
+                }
                 match performed.answer() {
                     _ if self.has_ended() => return Ok(()),
-                    Some(_) if catch_up.has_passed() || !is_behind(&performed) => break,
+                    Some(_) if catch_up.has_passed() || !is_behind(&read, &performed) => break,
                     None if tries >= MIN_TRIES && give_up.has_passed() => return Ok(()),
                     _ => sleep(RETRY.min(limit)),
                 }
@@ -174,8 +184,7 @@ impl<'a> Session<'a> {
         timeout: Duration,
     ) -> Result<Operation, String> {
         let launch = adapter.launch;
-        let open =
-            self.state().journal.call(&launch.name, operation.as_object().cloned().unwrap_or_default())?;
+        let open = self.state().journal.call(&launch.name, self.plan.weights.recorded_call(&operation))?;
         let index = open.index;
         if let Some(key) = self.only_key {
             operation["key"] = key.into();
@@ -202,6 +211,7 @@ impl<'a> Session<'a> {
     fn accept(&self, launch: &Launch, open: Open, operation: &Value, line: &[u8]) -> Result<(), String> {
         let Line { role, mut fields, .. } = Line::answer(&launch.name, line, operation)?;
         fields.retain(|field, _| self.only_key.is_none() || field != "key");
+        let fields = self.plan.weights.recorded_end(operation, fields);
         let mut state = self.state();
         state.started.insert(launch.group.clone());
         match role {
@@ -213,6 +223,7 @@ impl<'a> Session<'a> {
             }
             Role::Answer => {
                 state.answered += 1;
+                state.workload.note_reply(&launch.name, operation, &fields);
                 state.journal.answer(open, fields)
             }
             Role::Failure => state.journal.fail(open, fields, quote(line)),

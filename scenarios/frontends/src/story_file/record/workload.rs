@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde_json::Value;
 use stormglass_harness::internal::cluster::availability::Task;
-use stormglass_harness::internal::cluster::generator::{Bias, Mix};
+use stormglass_harness::internal::workloads::generator::{Bias, Mix};
 use stormglass_harness::weather::Dice;
 
 use super::plan::Plan;
-use crate::story_file::operations::Generator;
+use crate::story_file::operations::{Fields, Generator, generator};
 
 /// The size from which a whole set or list is read less often. The chance of a read is then inversely
 /// proportional to the size, so that the history grows only linearly.
@@ -26,7 +26,7 @@ pub(super) struct Workload {
 impl Workload {
     pub(super) fn new(plan: &Plan, first_key: u64) -> Result<Workload, String> {
         Ok(Workload {
-            generator: Generator::new(plan.check, &plan.weights)?,
+            generator: generator(plan.check, &plan.weights, false)?,
             dice: Dice(first_key),
             bias: Bias { read_percent: plan.weights.read_percent, ..Bias::default() },
             first_key,
@@ -39,8 +39,8 @@ impl Workload {
     }
 
     /// Returns the next operation, or `None` for a read that is skipped.
-    pub(super) fn draw(&mut self) -> Option<Value> {
-        let operation = self.generator.next("", self.dice.below(u64::MAX), self.bias);
+    pub(super) fn draw(&mut self, client: &str) -> Option<Value> {
+        let operation = self.generator.next(client, self.dice.below(u64::MAX), self.bias);
         match &mut self.elements {
             Some(elements) if operation.get("value").is_some() => *elements += 1,
             Some(elements) if self.dice.below(*elements + 1) > SMALL_SET => return None,
@@ -50,7 +50,7 @@ impl Workload {
     }
 
     pub(super) fn note_unknown(&mut self) {
-        self.generator.unknown();
+        self.generator.note_unknown();
     }
 
     pub(super) fn probe(&mut self, task: Task) -> Option<Value> {
@@ -67,14 +67,36 @@ impl Workload {
         self.generator.final_reads().into_iter().map(|read| self.shifted(read)).collect()
     }
 
-    /// Adds the first key to the keys of a generated operation, which are counted from 0.
-    fn shifted(&self, mut operation: Value) -> Value {
-        let shift = |key: &mut Value| {
-            *key = (self.first_key + key.as_u64().expect("generated keys are numbers")).into()
-        };
-        operation.get_mut("key").into_iter().for_each(shift);
-        let steps = operation.get_mut("txn").and_then(Value::as_array_mut);
-        steps.into_iter().flatten().for_each(|step| shift(&mut step[1]));
-        operation
+    pub(super) fn note_reply(&mut self, client: &str, request: &Value, reply: &Fields) {
+        self.generator.note_reply(client, &self.unshifted(request), reply);
     }
+
+    /// Returns the read that continues a final one, if that has returned only a part of the data.
+    pub(super) fn continuation(&self, client: &str, read: &Value) -> Option<Value> {
+        self.generator.continuation(client, &self.unshifted(read)).map(|next| self.shifted(next))
+    }
+
+    /// Returns whether a final read and its continuations lack an acknowledged write.
+    pub(super) fn is_behind(&self, client: &str, read: &Value) -> bool {
+        self.generator.is_behind(client, &self.unshifted(read))
+    }
+
+    /// Adds the first key to the keys of a generated operation, which are counted from 0.
+    fn shifted(&self, operation: Value) -> Value {
+        map_keys(operation, &|key| key + self.first_key)
+    }
+
+    fn unshifted(&self, operation: &Value) -> Value {
+        map_keys(operation.clone(), &|key| key - self.first_key)
+    }
+}
+
+fn map_keys(mut operation: Value, map: &dyn Fn(u64) -> u64) -> Value {
+    let change = |key: &mut Value| *key = map(key.as_u64().expect("generated keys are numbers")).into();
+    for name in if operation["op"] == "scan" { &["from", "to"][..] } else { &["key"] } {
+        operation.get_mut(name).into_iter().for_each(change);
+    }
+    let steps = operation.get_mut("txn").and_then(Value::as_array_mut);
+    steps.into_iter().flatten().for_each(|step| change(&mut step[1]));
+    operation
 }

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use stormglass_harness::internal::cluster::availability::{Probe, Task};
-use stormglass_harness::internal::cluster::generator::Bias;
 use stormglass_harness::internal::cluster::{self, Driver, Ending, Keep, Pace, Purpose};
 use stormglass_harness::internal::verdict::{End, Expectation, Process, Subject};
+use stormglass_harness::internal::workloads::generator::Bias;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{Exit, Job, Program, Stream};
 use stormglass_sim::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -22,7 +22,7 @@ use super::adapter_errors::Errors;
 use super::adapter_startup::Startup;
 use crate::output;
 use crate::story_file::member::Member;
-use crate::story_file::operations::{Generator, Line, Log, Role, object_of};
+use crate::story_file::operations::{Generator, Line, Log, Role, generator, object_of};
 
 /// What the adapters of a run share.
 pub(super) struct Workload {
@@ -38,7 +38,7 @@ impl Workload {
     /// Returns `None` for a story without adapters.
     pub(super) fn new(run: &Run) -> Option<Rc<Workload>> {
         run.setup.clients.iter().find_map(|client| client.adapter)?;
-        let generator = Generator::new(run.setup.check.as_ref()?, &run.setup.weights).ok()?.into();
+        let generator = generator(run.setup.check.as_ref()?, &run.setup.weights, true).ok()?.into();
         Some(Rc::new(Workload {
             driver: Driver::new(&run.phases),
             generator,
@@ -83,7 +83,7 @@ impl cluster::Adapter for Adapter {
 
     fn note_unknown(&mut self, operation: &Operation) {
         if let Operation::Generated(_) = operation {
-            self.workload.generator.borrow_mut().unknown();
+            self.workload.generator.borrow_mut().note_unknown();
         }
     }
 
@@ -125,7 +125,7 @@ impl cluster::Adapter for Adapter {
     fn should_read_again(&self, read: &Operation) -> bool {
         let (Operation::Generated(read), Some(log)) = (read, &self.run.log) else { return false };
         let name = &self.member.host.name;
-        (self.workload.generator.borrow().is_behind(name, read) || log.is_behind(name))
+        (self.workload.generator.borrow().is_behind(name, read) || log.history.is_behind(name))
             && log.may_catch_up(self.run.setup.deadline)
     }
 }
@@ -200,8 +200,7 @@ impl Adapter {
             return Ending::Failed;
         }
         // On the client's node, so that the trace shows the operation there.
-        let (fields, line) =
-            (self.workload.generator.borrow().recorded_call(operation), format!("{operation}\n"));
+        let (fields, line) = (self.run.setup.weights.recorded_call(operation), format!("{operation}\n"));
         let open = world.as_node(self.host, || log.call(name, fields, None, purpose));
         self.send(&line);
         let attempt = match self.receive(limit).await {
@@ -210,7 +209,10 @@ impl Adapter {
                 let ended = Line::answer(name, &line, operation).and_then(|line| {
                     let role = line.role;
                     self.workload.errors.borrow_mut().iter_mut().for_each(|it| it.add(operation, &line));
-                    let fields = self.workload.generator.borrow_mut().recorded_end(name, operation, line)?;
+                    let fields = self.run.setup.weights.recorded_end(operation, line.fields);
+                    if role == Role::Answer {
+                        self.workload.generator.borrow_mut().note_reply(name, operation, &fields);
+                    }
                     world.as_node(self.host, || log.end(open, role, fields))
                 });
                 let Ok(attempt) = ended.inspect_err(|why| log.reject(name, &line, why)) else {

@@ -46,7 +46,7 @@ impl Run {
         self.stage.evidence(|evidence| {
             gaps.into_iter().for_each(|gap| evidence.add_gap(gap));
             evidence.last_output = self.output.last_lines(&names);
-            evidence.answers = self.log.as_ref().map(|log| log.evidence());
+            evidence.answers = self.log.as_ref().map(|log| log.history.evidence());
         });
     }
 }

@@ -69,7 +69,7 @@ impl FrontEnd for Started {
     }
 
     fn is_history_valid(&self) -> bool {
-        self.run.log.as_ref().is_some_and(|log| log.is_valid())
+        self.run.log.as_ref().is_some_and(|log| log.history.is_valid())
     }
 
     fn final_checks(&self) -> LocalBoxFuture<'_, ()> {

@@ -81,13 +81,11 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
             setup.variants().find(|it| it.settings.fit(&stage)).expect("the file was read with all sizes");
         stage.world().set_file_system(setup.file_system);
         let meter = Rc::new(Meter::new(&stage, setup.partial_outages));
-        let log = setup
-            .check
-            .as_ref()
-            .map(|check| Rc::new(Log::new(&stage, check, setup.weights.form, meter.clone())));
+        let log =
+            setup.check.as_ref().map(|check| Rc::new(Log::new(&stage, check, &setup.weights, meter.clone())));
         let output = Rc::new(Output::new(&setup.nodes));
         let quoted = output.clone();
-        let answers = log.as_ref().map(|log| log.answers.clone());
+        let answers = log.as_ref().map(|log| log.history.answers.clone());
         let phases =
             Phases::new(&stage, plan(setup), answers, meter, Box::new(move |names| quoted.last_lines(names)));
         Rc::new(Run {

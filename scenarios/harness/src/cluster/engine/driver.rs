@@ -10,11 +10,11 @@ use futures::channel::{mpsc, oneshot};
 use stormglass_sim::time::{sleep, timeout};
 
 use super::availability::Probe;
-use super::generator::Bias;
 use super::load::{BURST, Load, Schedule};
 use super::{Answers, Ending, Phases, Plan};
 use crate::Stage;
 use crate::support::dice::Dice;
+use crate::workloads::generator::Bias;
 
 /// The least time for a final read, which may return much.
 pub const FINAL_TIMEOUT: Duration = Duration::from_secs(10);

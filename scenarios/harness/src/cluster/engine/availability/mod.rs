@@ -16,7 +16,7 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 
 use self::census::{Census, Record};
-pub use self::probes::{Next, Probe, Probes, Task};
+pub use self::probes::{Nature, Next, OperationKind, Probe, Probes, Task};
 use crate::outcome::{Ability, Gap, Operations};
 use crate::verdict::Evidence;
 
@@ -72,6 +72,8 @@ pub enum Access {
 /// An operation that has ended, or one request of it.
 #[derive(Clone, Debug)]
 pub struct Attempt {
+    /// The name of the operation, such as `put`.
+    pub name: String,
     /// Whether it reads or writes.
     pub access: Access,
     /// The times of its call and its end.
@@ -168,7 +170,7 @@ impl Availability {
             _ => outcomes.unknown += 1,
         }
         let ending = if has_replied { Ending::Answered } else { Ending::Unknown };
-        let contact = Attempt { access: Access::Read, during: request.during.clone(), ending };
+        let contact = Attempt { access: Access::Read, ending, ..request.clone() };
         self.count(Ability::ServerAnswers, server, &contact);
     }
 

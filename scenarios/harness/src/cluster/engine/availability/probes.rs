@@ -39,11 +39,33 @@ pub enum Task {
     Write,
     /// A write of this key.
     WriteKey(String),
+    /// An operation of the [kind](OperationKind) with this name, on the key of the latest `Write`.
+    Operation(String),
     /// Any write, with which a client that chooses its servers itself may reach one that has not answered yet.
     Reach {
         /// Whether to restart the client first, so that it forgets which servers have failed.
         is_fresh: bool,
     },
+}
+
+/// A kind of operation that a workload has besides plain reads and writes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OperationKind {
+    /// The name that its [attempts](super::Attempt) have.
+    pub name: String,
+    /// What is known about its effect.
+    pub nature: Nature,
+}
+
+/// What is known about the effect of an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Nature {
+    /// It changes at most its own key.
+    BuiltIn,
+    /// It deletes all data.
+    ErasesAll,
+    /// It belongs to a user's model.
+    Custom,
 }
 
 /// What a front end is to do next.
@@ -211,6 +233,7 @@ impl Availability {
                 lacks(Ability::ServerAnswers, server) || lacks(Ability::ServerReads, server)
             }
             (Task::Write, Some(server)) => lacks(Ability::ServerWrites, server),
+            (Task::Operation(_), _) => false,
             (Task::Reach { .. }, _) => self.missing_servers().is_some(),
             (_, None) => self.lacks_write() || lacks(Ability::ClientWrites, &probe.client),
         }

@@ -23,8 +23,10 @@ impl Run {
         let ending = if store(client, key) { Ending::Answered } else { Ending::Unknown };
         let during = self.now..self.now + SECOND / 100;
         self.now = during.end;
-        self.availability
-            .add_operation(client, &Attempt { access: Access::Write(vec![key.into()]), during, ending });
+        self.availability.add_operation(
+            client,
+            &Attempt { name: "put".into(), access: Access::Write(vec![key.into()]), during, ending },
+        );
     }
 
     fn work(&mut self, store: Store<'_>) {
@@ -131,8 +133,12 @@ fn declined_writes_do_not_turn_one_failure_into_an_outage() {
         run.availability.begin_recovered(run.now);
         CLIENTS.iter().for_each(|client| run.write(client, "b", WORKS));
         for ending in [ending, ending, Ending::Unknown] {
-            let attempt =
-                Attempt { access: Access::Write(vec!["a".into()]), during: run.now..run.now, ending };
+            let attempt = Attempt {
+                name: "put".into(),
+                access: Access::Write(vec!["a".into()]),
+                during: run.now..run.now,
+                ending,
+            };
             run.availability.add_operation("c1", &attempt);
         }
         assert_eq!(run.availability.outages().len(), outages);

@@ -1,0 +1,101 @@
+//! Offers the checkers of this crate to the harness, for the histories that Stormglass has recorded.
+
+use stormglass_checker::format::Format;
+use stormglass_checker::format::fields::Expected;
+use stormglass_checker::format::jsonl::Reader;
+use stormglass_checker::workloads::{self, Operation};
+use stormglass_checker::{ClientNames, Model};
+use stormglass_harness::internal::Contradiction;
+use stormglass_harness::internal::history::{CheckRules, Conclusion, Decision, line};
+
+use super::workloads::line_of;
+use super::{AnyModel, CheckError, CheckSpec, FileResult, Level, Outcome, Source, Test, Verdict, page};
+
+impl CheckSpec {
+    /// Runs the checker on the history of a simulated run. An error quotes the operation that is not valid.
+    pub fn decide(
+        &self,
+        rules: &CheckRules,
+        history: &[Operation],
+        clients: &ClientNames,
+    ) -> Result<Decision, String> {
+        self.check_operations(rules, history, clients).map(|mut result| result.decision()).map_err(|error| {
+            let CheckError::Invalid { line, .. } = error else { return error.to_string() };
+            let operation = history.get((line as usize).wrapping_sub(1));
+            let quoted =
+                operation.map(|it| format!("\nin: {:.300}", line::object(it, clients, rules).to_json()));
+            format!("{error}{}", quoted.unwrap_or_default())
+        })
+    }
+
+    pub(super) fn check_operations(
+        &self,
+        rules: &CheckRules,
+        history: &[Operation],
+        clients: &ClientNames,
+    ) -> Result<FileResult, CheckError> {
+        let object = |operation| line::object(operation, clients, rules);
+        let Some(workload) = self.own_workload() else {
+            // Each model has its own reader of lines.
+            let lines = String::from_iter(history.iter().map(|it| object(it).to_json() + "\n"));
+            return self.check_source(Source::Run(&lines), &Test::default());
+        };
+        let options = self.options();
+        let mut strict = Vec::new();
+        for (index, operation) in history.iter().enumerate() {
+            // This refuses unknown fields, and applies the options for values.
+            let invalid = |Expected(what)| CheckError::Invalid {
+                line: line_of(history, index),
+                why: format!("expected {what}"),
+            };
+            let mut read = options.read_operation(&object(operation)).map_err(invalid)?;
+            read.client = operation.client;
+            read.line = operation.line;
+            strict.push(if let workloads::Outcome::Failed { at } = operation.outcome {
+                read.failed(at)
+            } else {
+                read
+            });
+        }
+        Ok(FileResult {
+            format: Some(Format::Jsonl.to_string()),
+            page: self
+                .wants_page
+                .then(|| self.page(Level::Linearizable, true, page::of_workload(&strict, clients), &[])),
+            ..self.check_workload(workload, &strict, clients, true, &Test::default())?
+        })
+    }
+
+    /// Describes the operation in a JSON line, as the built-in model formats it. Returns `None` if
+    /// the check has no built-in object model.
+    pub fn describe_line(&self, line: impl FnOnce() -> String) -> Result<Option<String>, CheckError> {
+        let Some(model) = self.object_model() else { return Ok(None) };
+        let line = line();
+        let mut reader = Reader::<AnyModel, _>::new("", line.as_bytes()).ignoring(&self.ignore_fields);
+        let operation = reader.next_with(&model.decoder()).transpose()?;
+        Ok(operation.map(|operation| model.describe(&operation.input, operation.output()).to_string()))
+    }
+}
+
+impl FileResult {
+    pub(super) fn decision(&mut self) -> Decision {
+        let sentence = Vec::from_iter(self.lost_writes.iter().chain(&self.sentence).cloned()).join("\n");
+        let advice = self.limit.map(|key| format!(". Raise `{key}` in [check].")).unwrap_or_default();
+        Decision {
+            conclusion: match self.outcome {
+                Outcome::Checked(Verdict::Holds) => Conclusion::Holds,
+                Outcome::Checked(Verdict::Safety) => Conclusion::Violated(sentence),
+                _ => Conclusion::Undecided(sentence + &advice),
+            },
+            classes: self.classes.clone(),
+            allowed: self.allowed.clone(),
+            remarks: self.remarks.clone(),
+            contradiction: Contradiction {
+                operations: self.named_operations(),
+                order: self.order.clone(),
+                culprit: self.counterexample.as_ref().map(|found| found.culprit),
+            },
+            entries: std::mem::take(&mut self.entries),
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Turns the fields that a client has printed into an operation and its text in the trace.
+
+use stormglass_check::CheckSpec;
+use stormglass_checker::ClientNames;
+use stormglass_checker::workloads::Operation;
+use stormglass_harness::internal::history::line::{self, Fields, name_of, without_answer};
+use stormglass_harness::internal::history::{CheckRules, Producer};
+
+use super::line::as_checked;
+
+pub(crate) struct Decoder {
+    check: &'static CheckSpec,
+    pub(crate) rules: CheckRules,
+}
+
+pub(crate) struct Described {
+    pub(crate) operation: Operation,
+    pub(super) text: String,
+}
+
+impl Decoder {
+    pub(crate) fn new(check: &'static CheckSpec) -> Decoder {
+        Decoder { check, rules: check.rules(Producer::StoryFile) }
+    }
+
+    pub(crate) fn call(&self, fields: &Fields) -> Described {
+        let fields = without_answer(&as_checked(fields));
+        let operation = line::call(&fields);
+        // The model may be unable to read a call, because the answer can supply more arguments.
+        let text = self.in_words(&operation).ok().flatten().unwrap_or_else(|| describe(&fields));
+        Described { operation, text }
+    }
+
+    /// Decodes the fields of a call and its answer, if they are valid.
+    pub(crate) fn answered(&self, fields: &Fields) -> Result<Described, String> {
+        let fields = as_checked(fields);
+        let operation = line::answered(&fields);
+        let text = if self.rules.validate(&operation)? { None } else { self.in_words(&operation)? };
+        if operation.f == "read" && !fields.contains_key("output") {
+            return Err("expected \"output\", what the read has returned".to_owned());
+        }
+        Ok(Described { operation, text: text.unwrap_or_else(|| describe(&fields)) })
+    }
+
+    fn in_words(&self, operation: &Operation) -> Result<Option<String>, String> {
+        let line = || line::object(operation, &ClientNames::default(), &self.rules).to_json();
+        self.check.describe_line(line).map_err(|error| error.to_string())
+    }
+}
+
+/// Describes an operation from its raw fields, without the model's help, as in `read x = 1`.
+fn describe(fields: &Fields) -> String {
+    let arguments =
+        ["key", "from", "to", "value", "amount", "txn"].iter().filter_map(|name| fields.get(*name));
+    let answers = ["output", "ok", "result"].iter().filter_map(|name| fields.get(*name));
+    let parts = arguments.map(|value| format!(" {value}")).chain(answers.map(|value| format!(" = {value}")));
+    (name_of(fields) + &parts.collect::<String>()).chars().filter(|c| *c != '"').take(300).collect()
+}

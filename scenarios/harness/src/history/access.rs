@@ -1,0 +1,166 @@
+//! Classifies operations by what they read and write, since each workload names them differently.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use stormglass_checker::Sort;
+use stormglass_checker::format::edn::Value;
+use stormglass_checker::workloads::{Operation, Outcome};
+
+use crate::cluster::engine::availability::{self, Attempt, Ending};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verb {
+    /// Returns the whole value of its key.
+    Read,
+    /// Returns or consumes part of the state without storing data, like `contains` or `dequeue`.
+    Lookup,
+    Write,
+    CompareAndSet,
+    /// Adds an element or an amount.
+    Add,
+    /// Deletes a key, or removes an element.
+    Remove,
+    Transfer,
+    /// Any other operation, which may both observe and change the state.
+    Other,
+}
+
+impl Verb {
+    fn of(name: &str) -> Verb {
+        match name {
+            "r" | "read" | "get" => Verb::Read,
+            "contains" | "scan" | "poll" | "assign" | "dequeue" | "pop" | "drain" => Verb::Lookup,
+            "w" | "write" | "put" | "set" => Verb::Write,
+            "cas" => Verb::CompareAndSet,
+            "add" | "append" | "inc" | "broadcast" | "enqueue" | "push" | "deposit" | "send" => Verb::Add,
+            "delete" | "remove" => Verb::Remove,
+            "transfer" => Verb::Transfer,
+            _ => Verb::Other,
+        }
+    }
+}
+
+/// An operation on one key, or one step of a transaction.
+pub(crate) struct Access<'a> {
+    pub(crate) key: Option<String>,
+    pub(crate) verb: Verb,
+    /// The argument, or the result of a read.
+    pub(crate) value: &'a Value,
+}
+
+pub(crate) fn accesses(operation: &Operation) -> Vec<Access<'_>> {
+    fn step(step: &Value) -> Option<Access<'_>> {
+        let [verb, key, rest @ ..] = step.items()? else { return None };
+        Some(Access {
+            key: Some(key.to_json()),
+            verb: Verb::of(verb.name()?),
+            value: rest.first().unwrap_or(&Value::Nil),
+        })
+    }
+    if operation.f == "txn" {
+        let steps = operation.answer().and_then(Value::items).or(operation.value.items());
+        return steps.unwrap_or_default().iter().filter_map(step).collect();
+    }
+    let verb = Verb::of(&operation.f);
+    let value = operation.answer().filter(|_| verb == Verb::Read).unwrap_or(&operation.value);
+    vec![Access { key: operation.key.as_ref().map(canonical), verb, value }]
+}
+
+/// Converts a value to a string for loose comparison: 4 and "4" give the same string.
+pub(crate) fn canonical(value: &Value) -> String {
+    match value {
+        Value::List(_) | Value::Set(_) | Value::Map(_) => value.to_json(),
+        _ => value.text().unwrap_or_default(),
+    }
+}
+
+/// Returns whether the reply says that the operation was rejected and changed nothing, for example
+/// a transfer from an empty account.
+pub(crate) fn is_refusal(operation: &Operation) -> bool {
+    operation.answer().is_some_and(|answer| {
+        let result = answer.get("result").and_then(Value::name);
+        let is_conditional = matches!(Verb::of(&operation.f), Verb::CompareAndSet | Verb::Transfer);
+        answer.get("ok") == Some(&Value::Bool(false))
+            || is_conditional && *answer == Value::Bool(false)
+            || matches!(result, Some("version" | "no-key"))
+    })
+}
+
+/// Returns whether the operation's reply reveals something about the stored data, as a read does. A
+/// plain acknowledgement of a write does not.
+pub fn observes(operation: &Operation) -> bool {
+    accesses(operation).iter().any(|access| access.observes(operation))
+}
+
+/// Returns whether the operation may store or delete data.
+pub fn changes(operation: &Operation) -> bool {
+    accesses(operation).iter().any(|access| !matches!(access.verb, Verb::Read | Verb::Lookup))
+}
+
+/// Describes for the recovery rule an operation that has ended at the time `end`.
+pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
+    let writes = accesses(operation).into_iter().filter(|it| !matches!(it.verb, Verb::Read | Verb::Lookup));
+    let mut keys = BTreeSet::from_iter(writes.filter_map(|write| write.key));
+    if Verb::of(&operation.f) == Verb::Transfer {
+        keys.extend(["from", "to"].iter().filter_map(|side| operation.value.get(side)).map(canonical));
+    }
+    let access = match changes(operation) {
+        true => availability::Access::Write(Vec::from_iter(keys)),
+        false => availability::Access::Read,
+    };
+    let ending = match operation.outcome {
+        Outcome::Ok { .. } if is_refusal(operation) => Ending::Declined,
+        Outcome::Ok { .. } => Ending::Answered,
+        Outcome::Failed { .. } => Ending::Failed,
+        Outcome::Unknown => Ending::Unknown,
+    };
+    Attempt { name: operation.f.clone(), access, during: Duration::from_nanos(operation.call)..end, ending }
+}
+
+impl Access<'_> {
+    fn observes(&self, operation: &Operation) -> bool {
+        let is_informative =
+            |answer: &Value| !matches!(answer, Value::Nil | Value::Bool(true)) && *answer != operation.value;
+        // The offset of a new message says nothing about the earlier ones.
+        let is_send = operation.f == "send" && self.key.is_some();
+        matches!(self.verb, Verb::Read | Verb::Lookup | Verb::CompareAndSet | Verb::Other)
+            || operation.f != "txn" && !is_send && operation.answer().is_some_and(is_informative)
+    }
+}
+
+/// Counts how many writes were later read back. Losing a write that is never read goes unnoticed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Coverage {
+    pub acknowledged: u64,
+    /// The number of acknowledged writes whose key was never read afterwards.
+    pub unread: u64,
+}
+
+impl Coverage {
+    pub fn of(history: &[Operation]) -> Coverage {
+        let mut answered = Vec::from_iter(history.iter().filter(|operation| operation.answer().is_some()));
+        answered.order_by_key(|operation| operation.returned_at());
+        let mut acknowledged = 0;
+        let mut unread: BTreeMap<Option<String>, u64> = BTreeMap::new();
+        for operation in answered {
+            let accesses = accesses(operation);
+            // An operation without a key may touch any key. So every read covers the keyless
+            // writes, and a keyless read covers all writes.
+            for read in accesses.iter().filter(|access| access.observes(operation)) {
+                unread.remove(&None);
+                match &read.key {
+                    Some(_) => _ = unread.remove(&read.key),
+                    None => unread.clear(),
+                }
+            }
+            let is_write =
+                |access: &Access<'_>| !matches!(access.verb, Verb::Read | Verb::Lookup | Verb::Other);
+            for write in accesses.into_iter().filter(is_write).filter(|_| !is_refusal(operation)) {
+                acknowledged += 1;
+                *unread.entry(write.key).or_default() += 1;
+            }
+        }
+        Coverage { acknowledged, unread: unread.values().sum() }
+    }
+}

@@ -1,0 +1,259 @@
+//! Turns the operations of a history and the rules of its check into failures and notes.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use stormglass_checker::workloads::{Kind, Operation, Workload};
+use stormglass_checker::{ClientNames, CollectByInsert};
+
+use super::{
+    Anomaly, AnomalyClass, CheckRules, Entry, ModelName, Producer, Recorder, changes, read_back, symptoms,
+};
+use crate::Stage;
+use crate::dispute::{Contradiction, Dispute};
+use crate::outcome::{Failure, Gap, Identity, Verdict};
+use crate::workloads::logs;
+use crate::workloads::scans::{self, WrongScans};
+
+/// How far the clients had come when their history ended.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum Completeness {
+    /// The final reads are not complete.
+    #[default]
+    Unfinished,
+    /// They are complete, but replicas may still catch up.
+    MayLag,
+    /// They are complete, and the replicas must agree.
+    Settled,
+}
+
+/// What a check must know besides the operations.
+#[derive(Default)]
+pub struct Circumstances {
+    pub(super) completeness: Completeness,
+    pub(super) storm_ended_at: Option<u64>,
+    /// What was wrong with scans that the history has only as gets.
+    pub(super) wrong_scans: WrongScans,
+}
+
+impl From<Completeness> for Circumstances {
+    fn from(completeness: Completeness) -> Circumstances {
+        Circumstances { completeness, ..Circumstances::default() }
+    }
+}
+
+/// What a checker has found.
+#[derive(Default)]
+pub struct Decision {
+    pub conclusion: Conclusion,
+    /// The classes of the violations, the most serious first, if the checker has classes.
+    pub classes: Vec<AnomalyClass>,
+    /// The anomalies that are no violation.
+    pub allowed: Vec<Anomaly>,
+    /// What might explain a violation.
+    pub remarks: Vec<String>,
+    pub contradiction: Contradiction,
+    /// A history that is not linearizable, as its model sees it.
+    pub entries: Vec<Entry>,
+}
+
+#[derive(Default)]
+pub enum Conclusion {
+    #[default]
+    Holds,
+    Undecided(String),
+    Violated(String),
+    /// The checker has a failure in its own words, such as that of an invalid operation.
+    Failed(Box<Failure>),
+}
+
+impl From<Conclusion> for Decision {
+    fn from(conclusion: Conclusion) -> Decision {
+        Decision { conclusion, ..Decision::default() }
+    }
+}
+
+/// The result of [`check`].
+#[derive(Default)]
+pub struct Assessment {
+    /// The checker's failures.
+    pub failures: Vec<Failure>,
+    /// The failures of final reads and scans, which the checker does not see.
+    pub further: Vec<Failure>,
+    pub allowed: Vec<Anomaly>,
+    pub remarks: Vec<String>,
+    is_decided: bool,
+    pub(crate) dispute: Option<Dispute>,
+}
+
+/// Checks a history. `checker` gets its operations in the form that it reads.
+pub fn check(
+    history: &Recorder,
+    rules: &CheckRules,
+    circumstances: &Circumstances,
+    checker: &mut dyn FnMut(&[Operation]) -> Decision,
+) -> Assessment {
+    let is_complete = circumstances.completeness != Completeness::Unfinished;
+    if rules.needs_complete_history() && !is_complete {
+        return Assessment::default();
+    }
+    let converted = rules.convert(&history.operations);
+    let mut checked = Cow::Borrowed(&*converted);
+    if !checked.iter().all(|it| rules.checks(it)) {
+        checked.to_mut().retain(|it| rules.checks(it));
+    }
+    let mut decision = checker(&checked);
+    let has_scans = rules.model() == Some(ModelName::Kv) && rules.claims_linearizability();
+    let mut dispute = None;
+    if matches!(decision.conclusion, Conclusion::Violated(_)) && rules.producer != Producer::File {
+        let named = std::mem::take(&mut decision.contradiction);
+        decision.remarks.extend(scans::remark_on_parts(&named.operations, &checked).filter(|_| has_scans));
+        dispute = Some(Dispute::of_workload(&rules.as_reads_and_writes(&checked), named));
+    }
+    let is_unusable = matches!(decision.conclusion, Conclusion::Failed(_));
+    let final_from = final_reads_from(&history.operations, circumstances);
+    let mut assessment = Assessment { dispute, ..Assessment::of(decision, rules, final_from) };
+    if is_unusable {
+        return assessment;
+    }
+    assessment.read_back(&converted, &history.clients, rules, circumstances.completeness);
+    if rules.model() == Some(ModelName::Kv) {
+        assessment.further.extend(WrongScans::of(history).or(&circumstances.wrong_scans).failures(rules));
+    }
+    if has_scans && assessment.failures.is_empty() {
+        scans::check_atomicity(&checked, &history.clients, rules, &mut assessment);
+    }
+    if !is_complete || assessment.further.iter().any(|it| it.verdict == Verdict::Safety) {
+        assessment.failures.retain(|it| it.verdict != Verdict::Undecided);
+    }
+    assessment
+}
+
+impl CheckRules {
+    /// Converts operations to the form that their checker reads. Those that have this form stay as they are.
+    pub fn convert<'a>(&self, history: &'a [Operation]) -> Cow<'a, [Operation]> {
+        match (self.own_workload(), self.model()) {
+            (Some(Workload::Kafka), _) => logs::for_checker(history),
+            (_, Some(ModelName::Kv)) => scans::split_by_key(history),
+            _ => history.into(),
+        }
+    }
+
+    /// Fails if the answer to an operation that [`convert`](Self::convert) changes has the wrong form. Returns whether it
+    /// is such an operation. The checker validates all others.
+    pub fn validate(&self, operation: &Operation) -> Result<bool, String> {
+        match (self.own_workload(), self.model()) {
+            (Some(Workload::Kafka), _) if logs::names_its_log(operation) => _ = logs::messages(operation)?,
+            (_, Some(ModelName::Kv)) if scans::spans_keys(operation) => scans::validate(operation)?,
+            _ => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    fn as_reads_and_writes<'a>(&self, converted: &'a [Operation]) -> Cow<'a, [Operation]> {
+        if self.own_workload() == Some(Workload::Kafka) {
+            logs::as_sets(converted).into()
+        } else {
+            converted.into()
+        }
+    }
+}
+
+impl Assessment {
+    /// Gives each symptom or independent anomaly of a decision its failure. Reads from the time `final_from` on show the
+    /// final state.
+    pub(crate) fn of(decision: Decision, rules: &CheckRules, final_from: Option<u64>) -> Assessment {
+        let Decision { conclusion, classes, allowed, remarks, entries, .. } = decision;
+        let with_remarks = |text: String| remarks.iter().fold(text, |text, remark| text + "\n" + remark);
+        let failures = match conclusion {
+            Conclusion::Holds => Vec::new(),
+            Conclusion::Failed(failure) => vec![*failure],
+            Conclusion::Undecided(why) => vec![rules.undecided(&with_remarks(why))],
+            Conclusion::Violated(why) if rules.claims_linearizability() => {
+                symptoms::split(rules.violated(&with_remarks(why)), &entries, final_from)
+            }
+            Conclusion::Violated(why) => {
+                rules.violated(&with_remarks(why)).split(AnomalyClass::identities(&classes))
+            }
+        };
+        let is_decided = failures.iter().all(|it| it.verdict == Verdict::Safety);
+        Assessment { failures, further: Vec::new(), allowed, remarks, is_decided, dispute: None }
+    }
+
+    /// Compares the final reads of a converted history with its acknowledged writes.
+    pub fn read_back(
+        &mut self,
+        history: &[Operation],
+        clients: &ClientNames,
+        rules: &CheckRules,
+        completeness: Completeness,
+    ) {
+        if completeness == Completeness::Unfinished {
+            return;
+        }
+        let history = &*rules.as_reads_and_writes(history);
+        let Some(anomaly) = rules.due_writes(history).and_then(|due| read_back::find(&due, history, clients))
+        else {
+            return;
+        };
+        let [lost, found] =
+            [Kind::Lost, anomaly.kind].map(|kind| Identity::Anomaly { class: kind.to_string() });
+        // The checks of sets call an element lost if the last read lacks it, even if another replica has it.
+        if let Some(coarse) = self.failures.iter_mut().find(|it| it.identity == lost && found != lost) {
+            *coarse = coarse.clone().refined(found.clone());
+        }
+        // Fork-linearizability allows a server to show its clients different views forever.
+        let may_differ = completeness == Completeness::MayLag && !rules.forbid.contains(&Kind::Diverged)
+            || rules.level == super::Level::ForkLinearizable;
+        let is_allowed = rules.allow.iter().any(|kind| [Kind::Lost, anomaly.kind].contains(kind))
+            || anomaly.kind == Kind::Diverged && may_differ;
+        if is_allowed {
+            let is_new = self.allowed.iter().all(|other| other.kind != anomaly.kind);
+            self.allowed.extend(is_new.then_some(anomaly));
+            return;
+        }
+        self.allowed.retain(|other| other.kind != anomaly.kind);
+        if self.failures.iter().chain(&self.further).all(|it| it.identity != found) {
+            self.further.push(rules.not_read_back(anomaly.kind, &anomaly.sentence).identified_as(found));
+            self.dispute.get_or_insert_with(|| {
+                Dispute::of_workload(history, Contradiction::among(anomaly.operations))
+            });
+            self.is_decided = true;
+        }
+    }
+
+    /// Adds the check, the anomalies that it has tolerated and its dispute to a run, and returns all failures.
+    pub fn record(self, stage: &Stage, rules: &CheckRules) -> Vec<Failure> {
+        stage.evidence(|evidence| {
+            if self.is_decided {
+                evidence.check_ran(&rules.title());
+            }
+            for anomaly in &self.allowed {
+                match anomaly.kind {
+                    Kind::NoRead => evidence.add_gap(Gap::NoRead),
+                    kind => evidence.note(format!("the history has the allowed anomaly `{kind}`")),
+                }
+            }
+        });
+        self.dispute.into_iter().for_each(|dispute| stage.keep_dispute(dispute));
+        self.failures.into_iter().chain(self.further).collect()
+    }
+}
+
+/// Returns the time from which reads show the final state. There is none while a client still waits
+/// for a final read, since its replica may have what the others lack.
+fn final_reads_from(history: &[Operation], circumstances: &Circumstances) -> Option<u64> {
+    let is_complete = circumstances.completeness != Completeness::Unfinished;
+    let mut reads = history.iter().filter(|operation| operation.is_final);
+    let is_answered: BTreeMap<u64, bool> =
+        reads.clone().map(|read| (read.client, read.answer().is_some())).collect_by_insert();
+    match reads.next() {
+        Some(first) => (is_complete || is_answered.into_values().all(|it| it)).then_some(first.call),
+        None if is_complete => {
+            let is_followed = |end: &u64| history.iter().any(|it| it.call >= *end);
+            let last_write = history.iter().filter(|it| changes(it)).filter_map(|it| it.returned_at()).max();
+            circumstances.storm_ended_at.filter(is_followed).or(last_write.map(|end| end.saturating_add(1)))
+        }
+        None => None,
+    }
+}

@@ -1,0 +1,135 @@
+//! Consistency levels, and the models that they go with.
+
+use clap::ValueEnum;
+use stormglass_checker::consistency::Guarantee;
+use stormglass_checker::transactions::{self, Isolation};
+
+use super::ModelName;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Level {
+    /// One order explains all operations and respects their real-time order
+    Linearizable,
+    /// One order explains all operations and keeps the order of each client
+    Sequential,
+    /// After the last write, all reads return the same, and everything that was acknowledged (models
+    /// append-list and set)
+    Convergence,
+    /// A server may show its clients different histories, but each is linearizable and they never join again
+    ForkLinearizable,
+    /// A read returns what its client wrote before, or something later (registers and maps)
+    ReadYourWrites,
+    /// A read returns what its client read before, or something later
+    MonotonicReads,
+    /// All clients see the writes of a client in their order
+    MonotonicWrites,
+    /// All clients see what a client read before what it wrote afterwards
+    WritesFollowReads,
+    /// The four levels above together, with one order of all writes
+    Causal,
+    /// Transactions: the committed writes have one order; a read may see any write
+    ReadUncommitted,
+    /// Transactions: a read sees only committed writes
+    ReadCommitted,
+    /// Transactions: as defined by Adya, which without predicates is serializable
+    RepeatableRead,
+    /// Transactions: each reads one snapshot, and concurrent ones write different keys
+    SnapshotIsolation,
+    /// Transactions: snapshot isolation, and a snapshot has its client's earlier commits
+    StrongSessionSnapshotIsolation,
+    /// Transactions: snapshot isolation, and a snapshot has all commits that returned before
+    StrongSnapshotIsolation,
+    /// Transactions: one serial order explains all reads
+    Serializable,
+    /// Transactions: serializable, in an order that respects each client's own
+    StrongSessionSerializable,
+    /// Transactions: serializable, in an order that respects real time
+    StrictSerializable,
+}
+
+impl Level {
+    /// Returns the name on the command line.
+    pub fn name(self) -> String {
+        self.to_possible_value().map_or_else(String::new, |name| name.get_name().into())
+    }
+
+    /// Returns the isolation level, for levels of transactions.
+    pub fn isolation(self) -> Option<Isolation> {
+        Some(match self {
+            Level::Linearizable
+            | Level::Sequential
+            | Level::Convergence
+            | Level::ForkLinearizable
+            | Level::ReadYourWrites
+            | Level::MonotonicReads
+            | Level::MonotonicWrites
+            | Level::WritesFollowReads
+            | Level::Causal => return None,
+            Level::ReadUncommitted => Isolation::ReadUncommitted,
+            Level::RepeatableRead => Isolation::RepeatableRead,
+            Level::ReadCommitted => transactions::Level::ReadCommitted.into(),
+            Level::SnapshotIsolation => transactions::Level::SnapshotIsolation.into(),
+            Level::StrongSessionSnapshotIsolation => {
+                transactions::Level::StrongSessionSnapshotIsolation.into()
+            }
+            Level::StrongSnapshotIsolation => transactions::Level::StrongSnapshotIsolation.into(),
+            Level::Serializable => transactions::Level::Serializable.into(),
+            Level::StrongSessionSerializable => transactions::Level::StrongSessionSerializable.into(),
+            Level::StrictSerializable => transactions::Level::StrictSerializable.into(),
+        })
+    }
+
+    /// Whether the level depends on real time. For levels of objects.
+    pub fn asks_for_time(self) -> bool {
+        matches!(self, Level::Linearizable | Level::Convergence | Level::ForkLinearizable)
+    }
+
+    /// Returns the guarantees of the level, for levels of sessions.
+    pub fn guarantees(self) -> &'static [Guarantee] {
+        match self {
+            Level::ReadYourWrites => &[Guarantee::ReadYourWrites],
+            Level::MonotonicReads => &[Guarantee::MonotonicReads],
+            Level::MonotonicWrites => &[Guarantee::MonotonicWrites],
+            Level::WritesFollowReads => &[Guarantee::WritesFollowReads],
+            Level::Causal => &Guarantee::ALL,
+            _ => &[],
+        }
+    }
+
+    /// Returns the adjective for a history at this level.
+    pub fn adjective(self) -> &'static str {
+        match self {
+            Level::Linearizable => "linearizable",
+            Level::Sequential => "sequentially consistent",
+            Level::Convergence => "convergent",
+            Level::ForkLinearizable => "fork-linearizable",
+            Level::ReadYourWrites => "reading its writes",
+            Level::MonotonicReads => "monotonic in reads",
+            Level::MonotonicWrites => "monotonic in writes",
+            Level::WritesFollowReads => "writing after reads",
+            Level::Causal => "causal",
+            Level::ReadUncommitted => "read uncommitted",
+            Level::ReadCommitted => "read committed",
+            Level::RepeatableRead => "repeatable read",
+            Level::SnapshotIsolation => "snapshot isolated",
+            Level::StrongSessionSnapshotIsolation => "strong session snapshot isolated",
+            Level::StrongSnapshotIsolation => "strong snapshot isolated",
+            Level::Serializable => "serializable",
+            Level::StrongSessionSerializable => "strong session serializable",
+            Level::StrictSerializable => "strict serializable",
+        }
+    }
+
+    /// Returns whether a model can be checked at this level.
+    pub fn suits(self, model: ModelName) -> bool {
+        match self {
+            Level::Convergence => matches!(model, ModelName::AppendList | ModelName::Set),
+            _ => self.isolation().is_some() == model.keys().is_some(),
+        }
+    }
+
+    /// Returns the levels at which a model can be checked.
+    pub fn all_of(model: ModelName) -> Vec<Level> {
+        Level::value_variants().iter().copied().filter(|level| level.suits(model)).collect()
+    }
+}

@@ -1,0 +1,178 @@
+//! Converts between operations and the JSON objects of clients, recordings and exports.
+//!
+//! An operation keeps the fields that its client has printed as its details, because only its model knows them all.
+
+use serde_json::{Map, Value, json};
+use stormglass_checker::ClientNames;
+use stormglass_checker::format::edn::Value as Edn;
+use stormglass_checker::workloads::{Details, Operation, Outcome};
+
+use super::CheckRules;
+use super::recorder::name_in_file;
+
+pub type Fields = Map<String, Value>;
+
+/// Returns the call that these fields describe, without its client and its time.
+pub fn call(fields: &Fields) -> Operation {
+    operation(&without_answer(fields), None)
+}
+
+/// Returns the answered operation that these fields describe, without its client and its times.
+pub fn answered(fields: &Fields) -> Operation {
+    operation(fields, Some(Edn::from(&answer_of(fields))))
+}
+
+fn operation(fields: &Fields, answer: Option<Edn>) -> Operation {
+    let name = name_of(fields);
+    let field = |name| fields.get(name).map_or(Edn::Nil, Edn::from);
+    let value = match &*name {
+        "cas" if fields.contains_key("from") => Edn::List(vec![field("from"), field("value")]),
+        "scan" => Edn::List(vec![field("from"), field("to")]),
+        _ if fields.contains_key("txn") => field("txn"),
+        _ if fields.contains_key("amount") && field("value") == Edn::Nil => {
+            Edn::from(&Value::Object(without_answer(fields)))
+        }
+        _ => field("value"),
+    };
+    let mut operation = Operation::new(0, name, value, 0);
+    operation.key = Some(field("key")).filter(|key| *key != Edn::Nil);
+    operation.is_final = field("final") == Edn::Bool(true);
+    operation.outcome = answer.map_or(Outcome::Unknown, |answer| Outcome::Ok { at: 0, answer });
+    let mut details = Box::<Details>::default();
+    let is_kept = |name: &str| name != "final" && (name != "output" || list_output(&operation).is_none());
+    details.fields.extend(
+        fields.iter().filter(|(name, _)| is_kept(name)).map(|(name, value)| pair(name, value.into())),
+    );
+    operation.details = Some(details);
+    operation
+}
+
+/// Returns an output that may be too long to be stored twice.
+fn list_output(operation: &Operation) -> Option<&Edn> {
+    operation.answer().filter(|answer| operation.f != "txn" && answer.items().is_some())
+}
+
+/// Returns whether a client has printed the field `output`, which tells an empty answer from a missing one.
+pub(crate) fn has_output(operation: &Operation) -> bool {
+    operation.details.iter().flat_map(|it| &it.fields).any(|(name, _)| name.name() == Some("output"))
+}
+
+fn pair(name: &str, value: Edn) -> (Edn, Edn) {
+    (Edn::Text(name.to_owned()), value)
+}
+
+/// Extracts the answer from an operation's fields. Empty fields are ignored, because Go clients
+/// also print unset fields.
+fn answer_of(fields: &Fields) -> Value {
+    let given = |name| fields.get(name).filter(|value| !is_empty(Some(value)));
+    match fields.get("ok") {
+        _ if is_read(fields) || matches!(&*name_of(fields), "send" | "poll" | "scan") => {
+            json!(fields.get("output"))
+        }
+        Some(Value::Bool(false)) => json!({"ok": false}),
+        _ if given("result").is_some() => json!({"result": fields["result"]}),
+        ok => {
+            let flag = fields.get("output").filter(|output| output.is_boolean());
+            json!(given("txn").or(given("output")).or(ok).or(flag))
+        }
+    }
+}
+
+/// An operation from a file that Stormglass has written.
+pub struct Parsed {
+    pub client: String,
+    pub operation: Operation,
+}
+
+/// Reads a line that has the JSON of an [`object`].
+pub fn parse(line: &str) -> Result<Parsed, String> {
+    let mut fields: Fields = serde_json::from_str(line).map_err(|error| error.to_string())?;
+    let [client, called, returned, kind] =
+        ["client", "call", "return", "type"].map(|name| fields.remove(name).unwrap_or_default());
+    if fields.contains_key("txn") {
+        fields.insert("op".to_owned(), "txn".into());
+    }
+    let time = |time: &Value| time.as_u64().ok_or("\"call\" and \"return\" must be nanoseconds");
+    let mut operation = match kind.as_str() {
+        Some("fail") => call(&fields).failed(time(&returned).or(time(&called))?),
+        None | Some("ok") if !returned.is_null() => answered(&fields),
+        _ => operation(&fields, None),
+    };
+    operation.call = time(&called)?;
+    if let Outcome::Ok { at, .. } = &mut operation.outcome {
+        *at = time(&returned)?;
+    }
+    Ok(Parsed { client: Edn::from(&client).text().ok_or("\"client\" is missing")?, operation })
+}
+
+/// Returns an operation with the fields that `stormglass check` reads. Only those of a transaction show a failure.
+pub fn object(operation: &Operation, clients: &ClientNames, rules: &CheckRules) -> Edn {
+    let mut fields = operation.details.as_ref().map_or_else(|| fields_of(operation), |it| it.fields.clone());
+    fields.extend(list_output(operation).map(|output| pair("output", output.clone())));
+    if fields.iter().any(|(name, _)| name.name() == Some("txn")) {
+        fields.retain(|(name, _)| name.name() != Some("op"));
+        let kind = match operation.outcome {
+            Outcome::Ok { .. } => "ok",
+            Outcome::Failed { .. } => "fail",
+            Outcome::Unknown => "info",
+        };
+        fields.push(pair("type", Edn::Text(kind.to_owned())));
+    }
+    if operation.is_final && rules.own_workload().is_some() {
+        fields.push(pair("final", Edn::Bool(true)));
+    }
+    fields.push(pair("client", Edn::Text(name_in_file(clients, operation.client))));
+    fields.push(pair("call", Edn::from(&json!(operation.call))));
+    fields.extend(operation.returned_at().map(|at| pair("return", Edn::from(&json!(at)))));
+    Edn::Map(fields)
+}
+
+/// Returns the fields of an operation that no client has printed.
+fn fields_of(operation: &Operation) -> Vec<(Edn, Edn)> {
+    let Operation { f: name, key, value, .. } = operation;
+    let mut fields = vec![pair("op", Edn::Text(name.clone()))];
+    let mut add = |name, value: Option<&Edn>| fields.extend(value.map(|value| pair(name, value.clone())));
+    add("key", key.as_ref());
+    match (&**name, value.items()) {
+        ("txn", _) => add("txn", operation.answer().or(Some(value))),
+        ("cas", Some([from, to])) => {
+            add("from", Some(from));
+            add("value", Some(to));
+            add("ok", operation.answer());
+        }
+        _ => {
+            add("value", Some(value).filter(|value| **value != Edn::Nil));
+            add(
+                "output",
+                operation.answer().filter(|it| it.items().is_none() && (name == "get" || **it != Edn::Nil)),
+            );
+        }
+    }
+    fields
+}
+
+/// Returns whether a field is missing or has the zero value of its type, as Go prints a field that is not set.
+pub fn is_empty(field: Option<&Value>) -> bool {
+    field.is_none_or(|value| match value {
+        Value::Null => true,
+        Value::Bool(flag) => !flag,
+        Value::Number(number) => number.as_f64() == Some(0.0),
+        Value::String(text) => text.trim().is_empty(),
+        Value::Array(items) => items.is_empty(),
+        Value::Object(fields) => fields.is_empty(),
+    })
+}
+
+pub fn name_of(fields: &Fields) -> String {
+    fields.get("op").and_then(Value::as_str).unwrap_or_default().to_lowercase()
+}
+
+pub fn is_read(fields: &Fields) -> bool {
+    ["get", "read", "dequeue", "pop", "drain", "generate"].contains(&&*name_of(fields))
+}
+
+pub fn without_answer(fields: &Fields) -> Fields {
+    let mut asked = fields.clone();
+    asked.retain(|name, _| !["output", "ok", "result"].contains(&name.as_str()));
+    asked
+}

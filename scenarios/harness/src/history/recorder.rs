@@ -1,0 +1,112 @@
+//! Records the operations of clients, by any clock.
+
+use std::time::Duration;
+
+use stormglass_checker::ClientNames;
+use stormglass_checker::workloads::{Operation, Outcome};
+
+/// The numbers of sessions begin here, above those of clients.
+const FIRST_SESSION: u64 = 1 << 40;
+
+/// What stands between the name of a client and the number of one of its sessions in a file.
+const SESSION_MARK: char = '#';
+
+/// A history. Its operations are untyped, except in a [`History`](crate::History) of a model.
+pub struct Recorder<O = Operation> {
+    pub operations: Vec<O>,
+    pub clients: ClientNames,
+    latest: u64,
+}
+
+impl<O> Default for Recorder<O> {
+    fn default() -> Self {
+        Recorder { operations: Vec::new(), clients: ClientNames::default(), latest: 0 }
+    }
+}
+
+impl<O> Recorder<O> {
+    /// Returns `now` in nanoseconds, but later than every earlier timestamp, because equal times count as concurrent.
+    pub fn timestamp(&mut self, now: Duration) -> u64 {
+        self.latest = u64::try_from(now.as_nanos()).unwrap_or(u64::MAX).max(self.latest.saturating_add(1));
+        self.latest
+    }
+
+    /// Returns the number of a client. A new one that is named `c3` gets 3 if that is free, and any other the lowest free one.
+    pub fn number(&mut self, client: &str) -> u64 {
+        number_in(&mut self.clients, client)
+    }
+}
+
+fn number_in(clients: &mut ClientNames, client: &str) -> u64 {
+    clients.find(client).unwrap_or_else(|| {
+        let number = number_in_name(client).into_iter().chain(0..).find(|it| clients.get(*it).is_none());
+        let number = number.expect("there are more numbers than clients");
+        clients.insert(number, client);
+        number
+    })
+}
+
+fn number_in_name(client: &str) -> Option<u64> {
+    client.strip_prefix('c')?.parse().ok().filter(|number| *number < FIRST_SESSION)
+}
+
+impl Recorder {
+    /// Records a call, and returns its index.
+    pub fn call(&mut self, mut operation: Operation, at: u64) -> usize {
+        operation.call = at;
+        self.operations.push(operation);
+        self.operations.len() - 1
+    }
+
+    /// Replaces a call with the whole operation, whose answer may have supplied further arguments. Returns the time of its end.
+    pub fn end(&mut self, index: usize, mut ended: Operation, now: Duration) -> u64 {
+        let time = self.timestamp(now);
+        if let Outcome::Ok { at, .. } | Outcome::Failed { at } = &mut ended.outcome {
+            *at = time;
+        }
+        let call = &mut self.operations[index];
+        debug_assert_eq!(call.outcome, Outcome::Unknown, "an operation ends once");
+        ended.client = call.client;
+        ended.call = call.call;
+        ended.line = call.line;
+        ended.is_final |= call.is_final;
+        *call = ended;
+        time
+    }
+
+    /// Records that a call has certainly had no effect.
+    pub fn fail(&mut self, index: usize, now: Duration) {
+        self.operations[index].outcome = Outcome::Failed { at: self.timestamp(now) };
+    }
+
+    /// Turns the final reads so far into ordinary ones.
+    pub fn reopen(&mut self) {
+        self.operations.iter_mut().for_each(|operation| operation.is_final = false);
+    }
+
+    /// Returns the number under which the checker knows a session. It has the name of its client.
+    pub(super) fn session(&mut self, client: &str, session: u32) -> u64 {
+        let own = self.number(client);
+        let number = (own + 1) * FIRST_SESSION + u64::from(session);
+        self.clients.insert(number, client);
+        // The name must keep leading to the client itself.
+        self.clients.insert(own, client);
+        number
+    }
+
+    /// Returns the number of the client or the session that [`name_in_file`] has named.
+    pub fn number_from_file(&mut self, name: &str) -> u64 {
+        match name.split_once(SESSION_MARK).map(|(client, session)| (client, session.parse())) {
+            Some((client, Ok(session))) if number_in_name(client).is_some_and(|it| it < 1 << 20) => {
+                self.session(client, session)
+            }
+            _ => self.number(name),
+        }
+    }
+}
+
+/// Returns the name of a client, or of a session as in `c1#7`.
+pub(super) fn name_in_file(clients: &ClientNames, number: u64) -> String {
+    let name = clients.get(number).map_or_else(|| format!("c{number}"), str::to_owned);
+    if number < FIRST_SESSION { name } else { format!("{name}{SESSION_MARK}{}", number % FIRST_SESSION) }
+}

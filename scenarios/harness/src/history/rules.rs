@@ -1,0 +1,148 @@
+//! What a history must satisfy.
+
+use stormglass_checker::workloads::{Kind, Operation, Settings, Workload};
+
+use super::{BuiltIn, Level, ModelName, changes};
+
+/// The rules of a check. Rust tests, story files, Maelstrom tests, recordings and exports all state theirs in this form.
+#[derive(Clone)]
+pub struct CheckRules {
+    pub producer: Producer,
+    /// `None` stands for a model or a check of the user's own.
+    pub checker: Option<BuiltIn>,
+    pub level: Level,
+    pub allow: Vec<Kind>,
+    pub forbid: Vec<Kind>,
+    pub scans: Vec<ScanRule>,
+    /// The further arguments of `stormglass check`, which only its checkers understand.
+    pub options: Vec<String>,
+    /// What the user's own function checks, if it replaces the checker.
+    pub own_claim: Option<String>,
+}
+
+/// Where a history comes from, which decides the wording of its failures.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Producer {
+    RustTest,
+    StoryFile,
+    /// Its verdicts are those of Maelstrom's checkers, which see all failed operations.
+    Maelstrom,
+    /// A recording or an export.
+    File,
+}
+
+/// A requirement on the scans of a key/value store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+#[non_exhaustive]
+pub enum ScanRule {
+    /// A scan reads all its keys at one instant
+    Atomic,
+    /// A scan returns its keys in ascending order
+    Sorted,
+}
+
+impl CheckRules {
+    pub fn new(producer: Producer, checker: Option<BuiltIn>, level: Level) -> CheckRules {
+        CheckRules {
+            producer,
+            checker,
+            level,
+            allow: Vec::new(),
+            forbid: Vec::new(),
+            scans: Vec::new(),
+            options: Vec::new(),
+            own_claim: None,
+        }
+    }
+
+    pub fn model(&self) -> Option<ModelName> {
+        self.checker?.model()
+    }
+
+    /// Returns the workload, if it has a check of its own and not that of a model.
+    pub fn own_workload(&self) -> Option<Workload> {
+        match self.checker? {
+            BuiltIn::Workload(workload) if self.model().is_none() => Some(workload),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the workload's checker can report an anomaly.
+    pub fn has_anomaly(&self, kind: Kind) -> bool {
+        self.own_workload().is_some_and(|it| it.forbids().contains(&kind) || it.allows().contains(&kind))
+    }
+
+    /// Returns whether `allow` may name an anomaly. The comparison with the final reads adds two to those of the checker.
+    pub fn can_allow(&self, kind: Kind) -> bool {
+        let has_final_reads = self.own_workload().is_some() || self.due_writes(&[]).is_some();
+        self.has_anomaly(kind) || matches!(kind, Kind::Lost | Kind::Diverged) && has_final_reads
+    }
+
+    /// Returns whether the check treats the end of a history as the final state. Such a check could reject a
+    /// prefix of a valid history.
+    pub fn needs_complete_history(&self) -> bool {
+        match self.own_workload() {
+            None => self.level == Level::Convergence || self.own_claim.is_some(),
+            Some(Workload::Bank | Workload::Counter | Workload::LongFork | Workload::UniqueIds) => false,
+            Some(Workload::Echo) => self.forbid.contains(&Kind::Unanswered),
+            Some(_) => true,
+        }
+    }
+
+    /// Returns whether the checker gets an operation. It gets a failed one only if it can recognise a read of it.
+    pub(super) fn checks(&self, operation: &Operation) -> bool {
+        !operation.has_failed()
+            || operation.f == "txn"
+            || self.producer == Producer::Maelstrom
+            || self.own_claim.is_some()
+            || self.has_anomaly(Kind::AbortedRead) && changes(operation)
+    }
+
+    /// Returns the settings for the checker of a workload.
+    pub fn settings(&self) -> Settings {
+        let mut settings = Settings::default();
+        settings.allowed.clone_from(&self.allow);
+        settings.forbidden.clone_from(&self.forbid);
+        settings.level = self.level.isolation().unwrap_or(settings.level);
+        // Unless the rules name it, reading a refused write is as wrong as reading what nobody wrote.
+        let is_named = self.allow.iter().chain(&self.forbid).any(|kind| *kind == Kind::AbortedRead);
+        if let Some(workload) =
+            self.own_workload().filter(|_| !is_named && self.producer != Producer::Maelstrom)
+        {
+            let is_allowed = self.allow.iter().chain(workload.allows()).any(|kind| *kind == Kind::Unexpected);
+            match is_allowed && !self.forbid.contains(&Kind::Unexpected) {
+                true => settings.allowed.push(Kind::AbortedRead),
+                false => settings.forbidden.push(Kind::AbortedRead),
+            }
+        }
+        settings
+    }
+
+    /// Returns the arguments of `stormglass check` for all rules but `allow`, which files store under a key of its own.
+    pub fn arguments(&self) -> Vec<String> {
+        let mut arguments = match self.checker {
+            Some(checker) => vec![format!("--{}", checker.option()), checker.name()],
+            None => vec!["--model-program".to_owned(), "PROGRAM".to_owned()],
+        };
+        let mut add = |flag: &str, values: Vec<&str>| {
+            if !values.is_empty() {
+                arguments.extend([flag.to_owned(), values.join(",")]);
+            }
+        };
+        if self.level != Level::Linearizable {
+            add("--level", vec![&self.level.name()]);
+        }
+        add("--forbid", self.forbid.iter().map(|kind| kind.name()).collect());
+        add(
+            "--scans",
+            self.scans.iter().map(|it| if *it == ScanRule::Atomic { "atomic" } else { "sorted" }).collect(),
+        );
+        arguments.extend_from_slice(&self.options);
+        arguments
+    }
+
+    /// Returns the names of the anomalies that are tolerated.
+    pub fn allowed(&self) -> Vec<String> {
+        self.allow.iter().map(ToString::to_string).collect()
+    }
+}

@@ -1,0 +1,145 @@
+//! Names what is wrong with a history that is not linearizable.
+//!
+//! The checker stops at its first counterexample, which may be a mild one. This module looks at
+//! every read, so that a stale read does not hide lost data. It never decides a verdict.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use stormglass_checker::Sort;
+
+use super::entry::{Entry, Seen};
+use super::index::{Index, Key, NEVER, Read, Write};
+use crate::outcome::{Failure, Identity};
+
+/// A way in which a history is not linearizable, the most serious first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum HistorySymptom {
+    /// A read returned something that no client had written.
+    NeverWritten,
+    /// The final reads of a key all miss an acknowledged write.
+    Lost,
+    /// They all miss a write that was not acknowledged, but that an earlier read had returned.
+    Undone,
+    /// Any other read misses a write that was acknowledged or read.
+    Stale,
+    /// Nothing is missing or foreign, but writes took effect twice or in no consistent order.
+    Misordered,
+}
+
+impl HistorySymptom {
+    pub(crate) fn sentence(self) -> &'static str {
+        match self {
+            HistorySymptom::NeverWritten => "a read returned what was never written",
+            HistorySymptom::Lost => "an acknowledged write is lost at the final read",
+            HistorySymptom::Undone => "a write that had been read is lost at the final read",
+            HistorySymptom::Stale => "a read is stale",
+            HistorySymptom::Misordered => "no order explains all answers",
+        }
+    }
+
+    /// Returns the name that is part of the failure's id, and so must not change.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            HistorySymptom::NeverWritten => "never written",
+            HistorySymptom::Lost => "lost",
+            HistorySymptom::Undone => "undone",
+            HistorySymptom::Stale => "stale",
+            HistorySymptom::Misordered => "misordered",
+        }
+    }
+}
+
+/// For each symptom, the index of a read that shows it.
+type Examples = BTreeMap<HistorySymptom, usize>;
+
+/// Splits the failure of a history that is not linearizable into one for each symptom. The final reads are the last
+/// ones of each client that begin at `final_from` or later. If the model does not say what its operations read, the
+/// failure stays as it is.
+pub(crate) fn split(mut failure: Failure, history: &[Entry], final_from: Option<u64>) -> Vec<Failure> {
+    let mut keys = Index::new(history).keys;
+    keys.retain(|_, key| key.opaque.is_empty() && !key.reads.is_empty());
+    if keys.is_empty() {
+        return vec![failure];
+    }
+    let mut examples = Examples::new();
+    keys.values().for_each(|key| examine(key, final_from.unwrap_or(NEVER), &mut examples));
+    // The counterexample shows only one of several symptoms.
+    for (symptom, read) in examples.iter().filter(|_| examples.len() > 1) {
+        let read = &history[*read].description;
+        failure.violation.witness += &format!("\n{}, for example in: {read:.120}", symptom.sentence());
+    }
+    let rest = examples.is_empty().then_some(HistorySymptom::Misordered);
+    examples
+        .into_keys()
+        .chain(rest)
+        .map(|symptom| failure.clone().refined(Identity::History { symptom }))
+        .collect()
+}
+
+/// Adds the wrong reads of one key to `examples`.
+fn examine(key: &Key, final_from: u64, examples: &mut Examples) {
+    let acknowledged = Totals::new(key, |write| write.visible_at, |amount| amount.max(0));
+    let increments = Totals::new(key, |write| write.span.call, |amount| amount.max(0));
+    let decrements = Totals::new(key, |write| write.span.call, |amount| amount.min(0));
+    let is_written = |read: &Read| match read.seen {
+        Seen::Count(count) => i128::from(count) <= increments.before(read.end()),
+        _ => read.is_written,
+    };
+    let misses = |read: &Read, time, counts: fn(&Write) -> bool| match read.seen {
+        Seen::Count(count) => i128::from(count) < acknowledged.before(time) + decrements.before(read.end()),
+        _ => key.missed(read, time).any(counts),
+    };
+    let mut finals = Vec::<&Read>::new();
+    for read in key.reads.iter().filter(|read| read.span.call >= final_from) {
+        finals.retain(|earlier| earlier.span.client != read.span.client);
+        finals.push(read);
+    }
+    let is_lost =
+        !finals.is_empty() && finals.iter().all(|it| is_written(it) && misses(it, final_from, |_| true));
+    let loss = match finals.iter().all(|read| misses(read, final_from, |write| write.span.is_acknowledged)) {
+        true => HistorySymptom::Lost,
+        false => HistorySymptom::Undone,
+    };
+    for read in &key.reads {
+        let symptom = match is_written(read) {
+            false => HistorySymptom::NeverWritten,
+            true if !misses(read, read.span.call, |_| true) => match key.has_duplicate(read) {
+                true => HistorySymptom::Misordered,
+                false => continue,
+            },
+            true if !is_lost => HistorySymptom::Stale,
+            true if read.span.call >= final_from => loss,
+            // The loss explains the earlier reads of its key.
+            true => continue,
+        };
+        examples.entry(symptom).or_insert(read.operation);
+    }
+}
+
+/// The running total of the amounts that were added to a counter.
+struct Totals {
+    times: Vec<u64>,
+    /// The total before each of the `times`, and after the last.
+    sums: Vec<i128>,
+}
+
+impl Totals {
+    fn new(key: &Key, time: fn(&Write) -> u64, term: fn(i64) -> i64) -> Totals {
+        let mut writes = Vec::from_iter(key.writes.iter().filter(|write| !write.is_put));
+        writes.order_by_key(|write| time(write));
+        let mut sums = vec![0];
+        for (index, write) in writes.iter().enumerate() {
+            sums.push(sums[index] + i128::from(write.value.parse().map_or(0, term)));
+        }
+        Totals { times: writes.into_iter().map(time).collect(), sums }
+    }
+
+    fn before(&self, time: u64) -> i128 {
+        self.sums[self.times.partition_point(|at| *at < time)]
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,114 @@
+//! Words the failures of a check. Ids and stored findings depend on the claims and the names of the oracles, so each
+//! producer keeps its own.
+
+use stormglass_checker::workloads::Kind;
+
+use super::{BuiltIn, CheckRules, Level, Producer};
+use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
+
+const READ_BACK_CLAIM: &str = "the final reads have every acknowledged write";
+
+impl CheckRules {
+    /// Returns the check's display name, such as "the history (register, linearizable)".
+    pub fn title(&self) -> String {
+        let subject = self.checker.map_or_else(|| "model program".to_owned(), BuiltIn::name);
+        match (&self.own_claim, self.own_workload()) {
+            (Some(claim), _) => format!("the history ({claim})"),
+            (_, Some(_)) => format!("the history ({subject})"),
+            _ => format!("the history ({subject}, {})", self.level.name()),
+        }
+    }
+
+    /// Returns the name of the workload, if claims name it instead of a level.
+    fn claimed_workload(&self) -> Option<String> {
+        let is_named = self.own_workload().is_some()
+            || self.producer == Producer::Maelstrom && self.level.isolation().is_none();
+        self.checker.filter(|_| is_named).map(BuiltIn::name)
+    }
+
+    fn claim(&self) -> String {
+        let level = self.level.name();
+        match (self.claimed_workload(), self.producer) {
+            (Some(workload), _) => format!("the history satisfies {workload}"),
+            (_, Producer::Maelstrom) => format!("the transactions are {level}"),
+            (_, Producer::RustTest) if self.level.isolation().is_some() => {
+                format!("the transactions have the isolation level {level}")
+            }
+            (_, Producer::RustTest) if !self.claims_linearizability() => {
+                format!("the history has the consistency level {level}")
+            }
+            _ => format!("the history is {}", self.level.adjective()),
+        }
+    }
+
+    pub(super) fn claims_linearizability(&self) -> bool {
+        self.level == Level::Linearizable && self.claimed_workload().is_none()
+    }
+
+    fn oracle(&self) -> &'static str {
+        if self.producer == Producer::Maelstrom {
+            ViolationKind::Claim.name()
+        } else {
+            ViolationKind::History.name()
+        }
+    }
+
+    pub(super) fn violated(&self, explanation: &str) -> Failure {
+        let headline = match (self.producer, self.claimed_workload()) {
+            _ if self.claims_linearizability() => String::new(),
+            (Producer::RustTest | Producer::File, _) => String::new(),
+            (_, Some(workload)) => format!("the history violates {workload}\n"),
+            (Producer::Maelstrom, None) => format!("the history violates {}\n", self.level.name()),
+            (Producer::StoryFile, None) => format!("the history is not {}\n", self.level.adjective()),
+        };
+        let oracle =
+            if self.claims_linearizability() { ViolationKind::Linearizable.name() } else { self.oracle() };
+        Failure::new(Verdict::Safety, Violation::new(oracle, self.claim(), headline + explanation))
+    }
+
+    pub(crate) fn undecided(&self, why: &str) -> Failure {
+        let violation = match self.producer {
+            Producer::Maelstrom => Violation::new("workload", self.claim(), why),
+            Producer::RustTest if self.claims_linearizability() => {
+                Violation::new(ViolationKind::Linearizable.name(), "the checker reaches a verdict", why)
+            }
+            Producer::RustTest | Producer::File => Violation::new(self.oracle(), self.claim(), why),
+            Producer::StoryFile => Violation::new(
+                self.oracle(),
+                self.claim(),
+                format!("the check of the history has no verdict\n{why}"),
+            ),
+        };
+        Failure::new(Verdict::Undecided, violation)
+    }
+
+    /// Returns the failure for an operation that the checker cannot read.
+    pub(super) fn malformed(&self, why: String) -> Failure {
+        match self.producer {
+            Producer::Maelstrom => Failure::new(
+                Verdict::Safety,
+                Violation::new(self.oracle(), "a reply has the form that its request asks for", why),
+            ),
+            _ => Failure::new(Verdict::Broken, Violation::new(self.oracle(), self.claim(), why)),
+        }
+    }
+
+    /// Returns the failure of final reads that lack acknowledged writes.
+    pub(super) fn not_read_back(&self, kind: Kind, sentence: &str) -> Failure {
+        let (headline, condition) = match kind {
+            Kind::Lost => ("acknowledged writes are lost", "the system may lose writes"),
+            _ => ("a replica still lacks acknowledged writes after the recovery", "replicas may stay behind"),
+        };
+        let witness = match self.producer {
+            Producer::File => format!("{kind}: {sentence}"),
+            Producer::Maelstrom => format!("final reads lack acknowledged writes\n{kind}: {sentence}"),
+            Producer::RustTest => format!(
+                "{kind}: {sentence}\nif {condition}, add `.allow([Anomaly::{kind:?}])` to the workload"
+            ),
+            Producer::StoryFile => format!(
+                "{headline}\n{kind}: {sentence}\nif {condition}, add allow = [\"{kind}\"] to [check]; if it needs more time, raise `recovery`"
+            ),
+        };
+        Failure::new(Verdict::Safety, Violation::new(self.oracle(), READ_BACK_CLAIM, witness))
+    }
+}

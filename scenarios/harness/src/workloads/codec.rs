@@ -1,0 +1,131 @@
+//! Records the typed operations of a Rust test as the untyped ones that all front ends share.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_checker::workloads::Operation;
+use stormglass_sim::guard::unguarded;
+
+use crate::cluster::VALID;
+use crate::cluster::engine::availability::{Access, Attempt};
+use crate::cluster::engine::{Ending, Keep, Purpose};
+use crate::cluster::workload::{Classify, Journal, OperationClass};
+use crate::history::{OpenCall, RunHistory, attempt_of};
+use crate::outcome::{Verdict, Violation};
+use crate::{Call, Stage};
+
+/// The untyped form of a workload's operations and replies. The recorder adds clients and times.
+pub(crate) trait Codec<Op, Reply> {
+    fn request(&self, op: &Op) -> Operation;
+
+    /// Returns the operation with its answer, or else what the reply should have been.
+    fn answered(&self, op: &Op, reply: &Reply) -> Result<Operation, &'static str>;
+
+    /// Returns the text for the trace. It is part of a run's digest, on which stored findings depend.
+    fn describe(&self, op: &Op, reply: Option<&Reply>) -> String;
+
+    /// Returns the names of the operations that need an answer only in some run of a campaign.
+    fn rare(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// Gets each operation of the history when it is called, and again with its reply.
+    fn keep(&self, _index: usize, _: &Op, _: Option<Reply>) {}
+}
+
+impl OperationClass {
+    pub(crate) fn of(request: &Operation) -> OperationClass {
+        let Attempt { name, mut access, .. } = attempt_of(request, Duration::ZERO);
+        if let Access::Write(keys) = &mut access {
+            // The keys of a transaction are JSON.
+            keys.iter_mut().for_each(|key| key.retain(|c| c != '"'));
+        }
+        OperationClass { name, access }
+    }
+}
+
+pub(crate) struct Untyped<Op, Reply> {
+    pub(crate) stage: Stage,
+    pub(crate) history: Rc<RunHistory>,
+    pub(crate) codec: Rc<dyn Codec<Op, Reply>>,
+    pub(crate) classify: Classify<Op>,
+}
+
+// The history is used as code of the simulator, so that no thread is preempted while it has borrowed it.
+impl<Op, Reply> Journal<Op, Reply> for Untyped<Op, Reply> {
+    fn name(&self, op: &Op) -> String {
+        unguarded(|| (self.classify)(op).name)
+    }
+
+    fn access(&self, op: &Op) -> Access {
+        unguarded(|| (self.classify)(op).access)
+    }
+
+    fn describe_latest(&self, client: &str, _: Purpose) -> Option<String> {
+        unguarded(|| self.history.describe_latest(client))
+    }
+
+    fn call(&self, client: &str, op: &Op, purpose: Purpose) -> Call {
+        unguarded(|| {
+            let mut request = self.codec.request(op);
+            request.is_final =
+                purpose == Purpose::Workload && self.history.answers.borrow().final_from.is_some();
+            let index =
+                self.history.call(client, request, self.codec.describe(op, None), None, purpose).index;
+            if purpose != Purpose::Probe(Keep::InTrace) {
+                self.codec.keep(index, op, None);
+            }
+            Call(index)
+        })
+    }
+
+    fn set_session(&self, call: &Call, session: u64, purpose: Purpose) {
+        unguarded(|| self.history.set_session(OpenCall { index: call.0, purpose }, session as u32));
+    }
+
+    fn answer(&self, Call(index): Call, op: &Op, reply: Reply, purpose: Purpose) -> Ending {
+        unguarded(|| match self.codec.answered(op, &reply) {
+            Ok(answered) => {
+                let call = OpenCall { index, purpose };
+                self.history.answer(call, answered, self.codec.describe(op, Some(&reply)));
+                if purpose != Purpose::Probe(Keep::InTrace) {
+                    self.codec.keep(index, op, Some(reply));
+                }
+                self.history.attempt(call).ending
+            }
+            Err(expected) => {
+                let witness = format!("the reply to `{}` must be {expected}", self.codec.describe(op, None));
+                self.stage.end(Verdict::Broken, Violation::new("harness", VALID, witness));
+                Ending::Unknown
+            }
+        })
+    }
+
+    fn fail(&self, Call(index): Call, purpose: Purpose) {
+        unguarded(|| self.history.fail(OpenCall { index, purpose }));
+    }
+
+    fn is_behind(&self, client: &str) -> bool {
+        unguarded(|| self.history.is_behind(client))
+    }
+
+    fn note_overdue(&self) {
+        self.history.note_overdue();
+    }
+
+    fn reopen(&self) {
+        self.history.reopen();
+    }
+
+    fn is_valid(&self) -> bool {
+        self.history.is_valid()
+    }
+
+    fn record_end(&self) {
+        // A check of the user's runs inside the world, where a panic is an ordinary failure.
+        if self.history.answers.borrow().is_complete() {
+            self.is_valid();
+        }
+        self.stage.evidence(|evidence| evidence.answers = Some(self.history.evidence()));
+    }
+}
