@@ -45,7 +45,7 @@ pub(crate) fn story(toml: &str, script: &str) -> Option<TempDir> {
 }
 
 pub(crate) fn run(toml: &str, script: &str) -> Option<Finished> {
-    story(toml, script).map(|folder| call(folder.path(), "run s.toml --seed 1 --logs"))
+    story(toml, script).map(|folder| call(folder.path(), "run s.toml --seed 1 --logs -v"))
 }
 
 fn a_file_is_a_story() {
