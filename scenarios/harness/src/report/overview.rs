@@ -58,7 +58,7 @@ pub(crate) struct FailureOverview<'a> {
 }
 
 impl<'a> Overview<'a> {
-    /// `findings` is the folder with the findings of `result`, if they are on this machine.
+    /// `findings` is the folder with the findings of `result`, if they are on the host.
     pub(crate) fn new(
         result: &'a CampaignResult,
         stories: &'a [Story],
