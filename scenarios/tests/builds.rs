@@ -149,11 +149,9 @@ fn a_client_has_the_name_of_its_node() {
         .unwrap();
     let witness = printed.lines().skip_while(|line| !line.contains("NOT LINEARIZABLE")).nth(1).unwrap();
     assert!(witness.trim_start().starts_with(reader), "{printed}");
-    // A client writes values that begin with the name of its node.
-    for client in 0..3 {
-        let write = printed.lines().find(|line| line.contains(&format!(r#""value":"c{client}."#))).unwrap();
-        assert!(write.contains(&format!(r#""client":{client},"#)), "{write}");
-    }
+    let exported =
+        printed.lines().find(|line| line.contains(r#""return":87"#) && line.contains(r#""output":null"#));
+    assert!(exported.unwrap().contains(&format!(r#""client":{},"#, &reader[1..])), "{printed}");
 }
 
 #[cfg(all(feature = "mapreduce", feature = "shardkv"))]

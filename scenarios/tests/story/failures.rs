@@ -111,5 +111,5 @@ fn many_single_delays_are_left_to_the_command() {
     let ran = test(folder.path(), &[], "no_message_is_slow")
         .has(FAILED, &["100 delayed messages; the command `shrink`"]);
     let (file, _) = ran.after("kept:").split_once(',').unwrap();
-    run(folder.path(), &["stormglass", "shrink", file]).has(1, &["one delayed message"]);
+    run(folder.path(), &["stormglass", "shrink", file]).has(1, &["delayed messages 100 → 1"]);
 }

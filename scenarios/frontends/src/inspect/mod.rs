@@ -43,7 +43,7 @@ struct Look {
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "60s", conflicts_with = "copy")]
     deadline: Duration,
     /// The program to run on the node, with its arguments [default: sh]
-    #[arg(last = true, value_name = "COMMAND")]
+    #[arg(index = 3, last = true, value_name = "COMMAND")]
     command: Vec<String>,
 }
 

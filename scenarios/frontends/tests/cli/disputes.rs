@@ -80,7 +80,8 @@ fn every_check_names_its_operations() {
         let page = page(&folder, "p.html");
         let value =
             page["cluster"]["trails"][0]["value"].as_str().unwrap_or_else(|| panic!("{check}: {}", ran.out));
-        let write = ran.out.lines().find(|line| line.contains("by db, the latest leader; 1 durable copy"));
+        let rows = ran.out.replace("\n        ", " ");
+        let write = rows.lines().find(|line| line.contains("by db, the latest leader; 1 durable copy"));
         assert!(write.is_some_and(|line| line.contains(value)), "{check}: {}", ran.out);
         ran.stdout(&format!("without {value} (answered ")).stdout("db] crashes for 900 ms");
         assert!(!bars(&page, "contradicts").is_empty() && bars(&page, "missing").len() > 1, "{check}");

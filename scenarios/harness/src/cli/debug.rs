@@ -48,7 +48,7 @@ pub(crate) struct Debug {
     #[arg(long, value_name = "DIR")]
     cores: Option<PathBuf>,
     /// Arguments for gdb, such as: -ex 'break src/wal.rs:40'
-    #[arg(last = true, value_name = "GDB ARGUMENTS")]
+    #[arg(index = 3, last = true, value_name = "GDB ARGUMENTS")]
     gdb: Vec<OsString>,
     /// Make the run in this process; with `threads`, on threads of its own
     #[arg(long, hide = true)]

@@ -16,10 +16,10 @@ use crate::support::terminal::printable;
 pub struct RunName {
     /// STORY:SEED[:BUG], a story with --seed, or a finding. A story is a TOML file, a name from `list`, or a
     /// built-in system
-    #[arg(value_name = "RUN", value_parser = super::output::input_name)]
+    #[arg(index = 1, value_name = "RUN", value_parser = super::output::input_name)]
     pub what: String,
     /// Further words, so that `STORY SEED` works and several findings get a helpful message.
-    #[arg(hide = true)]
+    #[arg(index = 2, hide = true)]
     pub(super) rest: Vec<String>,
     /// Seed of the run
     #[arg(long, value_name = "N", value_parser = args::seed)]

@@ -51,7 +51,10 @@ pub(super) fn body(
             outcome.schedule
         );
     } else {
-        text += &report::brief_lines(&outcome.tested, 1);
+        let mut tested = outcome.tested.clone();
+        // Below a failure, a list of checks would read as if they had passed.
+        tested.checks.retain(|_, _| !outcome.verdict.is_failure());
+        text += &report::brief_lines(&tested, 1);
     }
     for why in outcome.tested.nothing.keys().filter(|_| outcome.violation().is_none()) {
         text += &(wrapped(&format!("warning: this seed tested nothing: {}", printable(why)), 2) + "\n");

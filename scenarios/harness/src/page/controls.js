@@ -20,7 +20,7 @@ function rowItem(view, row) {
   }
   const isCause = isOnChain(view.run, step);
   const marks = [step === view.picked && 'picked', view.hits.has(step) && 'hit'].filter(Boolean).join(' ');
-  const alike = step.alike ? element('small', {}, ` (and ${plural(step.alike, 'time')} alike)`) : null;
+  const alike = step.alike ? element('small', {}, ` (and ${count(step.alike)} similar)`) : null;
   const said = step.said ? element('small', { class: 'payload' }, ' ', ...marked(view, step.said)) : null;
   const button = element('button', { class: marks, click: () => pick(view, step) }, element('time', {}, clock(view.run.events.at[step.first])), element('span', {}, ...(step.look === 'violation' ? [step.text] : marked(view, step.text)), said, alike));
   return element('li', { class: `${step.look} ${isCause ? 'chain' : ''} ${step.wrong ? 'contradicts' : ''}` }, button);

@@ -159,15 +159,18 @@ fn payload(run: &Run<'_, '_>, message: &Message, most: usize) -> String {
     match run.trace.detail(message.sent).payload {
         text if message.role != Role::Call => cut(&without_runs(&text), most),
         text if text == "null" => String::new(),
-        text => values::payload(only_name(&text).unwrap_or(&text), most),
+        text => {
+            let text = values::payload(&text, most);
+            only_name(&text).unwrap_or(&text).to_owned()
+        }
     }
 }
 
-/// Returns `Done` for a payload without data, such as `Done null` or `Done (Done null)`.
+/// Returns `Done` for a payload without data, such as `Done (Done null)`.
 fn only_name(payload: &str) -> Option<&str> {
     let mut words = payload.trim_end_matches(')').strip_suffix(" null")?.split(" (");
     let name = words.next().filter(|it| it.starts_with(char::is_uppercase) && !it.contains(' '))?;
-    words.all(|word| word == name).then_some(name)
+    words.eq([name]).then_some(name)
 }
 
 /// Returns what the calls of an exchange said: a request, and the different answers.

@@ -73,7 +73,7 @@ function makeRows(view) {
   return rows;
 }
 
-const NOUNS = { disk: ['use of a disk', 'uses of disks'], loss: ['loss', 'losses'] };
+const NOUNS = { disk: ['disk access', 'disk accesses'], loss: ['loss', 'losses'] };
 
 // Says what a fold contains: the three most frequent sorts of steps.
 function foldText(view, { fold, gap }) {

@@ -76,6 +76,14 @@ pub fn details(outcome: &RunResult) -> String {
 fn indented(lines: impl Iterator<Item = String>) -> String {
     let line = |line: String| match line.starts_with("| ") {
         true => format!("\n  {line}"),
+        // A long list, such as the states of all servers, gets a line for each item.
+        false
+            if line.chars().count() > WIDTH
+                && line.matches("; ").count() > 1
+                && !line.contains(['"', '`']) =>
+        {
+            format!("\n{}", wrapped(&line.replace("; ", ";\n    "), 2))
+        }
         false => format!("\n{}", wrapped(&line, 2)),
     };
     lines.map(|text| line(printable(&text))).collect()
