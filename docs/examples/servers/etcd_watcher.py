@@ -13,9 +13,10 @@ def replies(path: str, body: dict) -> Iterator[dict]:
         server.request("POST", "/v3/" + path, json.dumps(body))
         for line in server.getresponse():
             reply = json.loads(line)
-            if "error" in reply:
-                raise OSError(reply["error"])
-            yield reply.get("result", reply)
+            result = reply.get("result", reply)
+            if "header" not in result:  # Only a success has one.
+                raise OSError(reply)
+            yield result
 
 
 def poll(log: int, revision: int) -> list[dict]:

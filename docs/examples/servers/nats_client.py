@@ -33,6 +33,6 @@ def perform(op: dict) -> dict:
 for line in sys.stdin:
     try:
         answer = perform(json.loads(line))
-    except OSError as error:
+    except (OSError, StopIteration, ValueError) as error:
         answer = {"error": repr(error)}
     print(json.dumps(answer), flush=True)

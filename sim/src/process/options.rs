@@ -129,3 +129,9 @@ pub(crate) fn write_file(disk: &mut Disk, path: &Path, content: &[u8]) -> io::Re
     written?;
     path.ancestors().skip(1).try_for_each(|folder| disk.sync_dir(folder, &mut Calm))
 }
+
+/// Creates a folder and those above it, synced.
+pub(crate) fn create_folder(disk: &mut Disk, path: &Path) -> io::Result<()> {
+    disk.create_dir_all(path, &mut Calm)?;
+    path.ancestors().try_for_each(|folder| disk.sync_dir(folder, &mut Calm))
+}

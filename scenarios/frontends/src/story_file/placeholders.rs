@@ -5,6 +5,9 @@
 
 use std::net::Ipv4Addr;
 
+/// What follows the opening brace of a placeholder.
+const OPENINGS: [&str; 5] = ["name}", "index}", "address of ", "each ", "other "];
+
 /// One copy of a table.
 #[derive(Clone)]
 pub(super) struct Host {
@@ -33,8 +36,7 @@ fn fill_nested(mut text: &str, me: &Host, nodes: &[Host], depth: u32) -> Result<
     let mut filled = String::new();
     while let Some((before, rest)) = text.split_once('{') {
         filled.push_str(before);
-        let begins =
-            ["name}", "index}", "address of ", "each ", "other "].iter().any(|word| rest.starts_with(word));
+        let begins = OPENINGS.iter().any(|word| rest.starts_with(word));
         let end = (begins && !before.ends_with('$')).then(|| closing_brace(rest)).flatten();
         match end {
             Some(end) => filled.push_str(&value(&rest[..end], me, nodes, depth)?),
@@ -43,6 +45,22 @@ fn fill_nested(mut text: &str, me: &Host, nodes: &[Host], depth: u32) -> Result<
         text = &rest[end.map_or(0, |end| end + 1)..];
     }
     Ok(filled + text)
+}
+
+/// Splits a command at the spaces outside of its placeholders, so that the value of each stays in one argument.
+pub(super) fn split_words(line: &str) -> impl Iterator<Item = &str> {
+    let (mut offset, mut placeholder_end) = (0, 0);
+    let is_separator = move |character: char| {
+        offset += character.len_utf8();
+        let rest = &line[offset..];
+        let opens =
+            character == '{' && OPENINGS.iter().chain(&["setting "]).any(|word| rest.starts_with(word));
+        if opens && offset > placeholder_end {
+            placeholder_end = offset + closing_brace(rest).unwrap_or(0);
+        }
+        character.is_whitespace() && offset > placeholder_end
+    };
+    line.split(is_separator).filter(|word| !word.is_empty())
 }
 
 fn closing_brace(text: &str) -> Option<usize> {
@@ -86,6 +104,13 @@ fn value(inside: &str, me: &Host, nodes: &[Host], depth: u32) -> Result<String, 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_command_is_split_outside_of_its_placeholders() {
+        let words =
+            ["é", "{address of {name}}:1", "-p={each db: {name} }", "{setting a}", "{b", "c}", "{each", "x"];
+        assert_eq!(Vec::from_iter(split_words(&words.join("  "))), words);
+    }
 
     #[test]
     fn placeholders_are_replaced_and_other_braces_stay() {

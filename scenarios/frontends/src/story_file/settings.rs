@@ -9,12 +9,16 @@ use stormglass_harness::Stage;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
+use super::placeholders::{Host, fill};
 use super::schema::{Mistake, unknown_name};
 
 const OPENING: &str = "{setting ";
 
 /// The most combinations of the settings that are used as a `count`.
 const MAX_VARIANTS: usize = 16;
+
+/// The most combinations of settings in one argument that are searched for the names of files.
+const MAX_FILLINGS: usize = 256;
 
 /// The keys whose values are commands, or tables of them.
 const COMMANDS: [&str; 13] = [
@@ -24,6 +28,9 @@ const COMMANDS: [&str; 13] = [
 
 /// For each setting that is used as a `count`, the position of its value. A missing one has its first value.
 pub(super) type Sizes = BTreeMap<String, usize>;
+
+/// The values of each setting.
+pub(super) type Values = BTreeMap<String, Vec<String>>;
 
 /// What a file is read for.
 #[derive(Clone, Copy)]
@@ -36,7 +43,7 @@ pub(super) enum Reading<'a> {
 
 #[derive(Clone, Default)]
 pub(super) struct Settings {
-    values: BTreeMap<String, Vec<String>>,
+    values: Values,
     /// The sizes with which the file was read.
     sizes: Sizes,
 }
@@ -98,16 +105,42 @@ impl Settings {
         })
     }
 
-    /// Replaces the placeholders in an argument or an environment variable.
-    pub(super) fn fill(&self, text: &str, stage: &Stage) -> String {
-        self.fill_with(text, |name, values| stage.setting_index(name, values))
+    /// Returns the values as one node gets them, since they may have placeholders such as `{name}` themselves.
+    pub(super) fn with_placeholders_of(&self, host: &Host, nodes: &[Host]) -> Result<Values, String> {
+        let mut own = self.values.clone();
+        for value in own.values_mut().flatten() {
+            *value = fill(value, host, nodes)?;
+        }
+        Ok(own)
     }
 
-    fn fill_with(&self, text: &str, index: impl Fn(&str, &[String]) -> usize) -> String {
-        self.values.iter().fold(text.to_owned(), |text, (name, values)| {
-            text.replace(&format!("{OPENING}{name}}}"), &values[index(name, values)])
-        })
+    /// Replaces the placeholders in an argument or an environment variable with the `own` values of a node.
+    pub(super) fn fill(&self, text: &str, own: &Values, stage: &Stage) -> String {
+        fill_with(text, own, &|name| stage.setting_index(name, &self.values[name]))
     }
+}
+
+fn fill_with(text: &str, values: &Values, index: &dyn Fn(&str) -> usize) -> String {
+    values.iter().fold(text.to_owned(), |text, (name, values)| {
+        text.replace(&format!("{OPENING}{name}}}"), &values[index(name)])
+    })
+}
+
+/// Returns the texts that an argument can become. Of very many combinations, it returns enough to have each value.
+pub(super) fn all_fillings(text: &str, values: &Values) -> Vec<String> {
+    let mut all = vec![text.to_owned()];
+    for (name, values) in values {
+        let placeholder = format!("{OPENING}{name}}}");
+        if text.contains(&placeholder) {
+            let has_room = all.len() * values.len() <= MAX_FILLINGS;
+            let earlier = std::mem::take(&mut all);
+            for (index, value) in values.iter().enumerate() {
+                let texts = if has_room || index == 0 { &earlier[..] } else { &earlier[..1] };
+                all.extend(texts.iter().map(|text| text.replace(&placeholder, value)));
+            }
+        }
+    }
+    all
 }
 
 fn is_name(name: &str) -> bool {
@@ -169,13 +202,6 @@ impl<'a> Walk<'_, 'a> {
     }
 
     fn replace(&mut self, value: &mut Spanned<DeValue<'a>>, text: &str, place: Place) -> Result<(), Mistake> {
-        // A command in one string has been split at the space of the placeholder.
-        if text.ends_with(OPENING.trim_end()) && self.text[value.span()].contains(OPENING) {
-            return Err(Mistake::at(
-                value,
-                "write a command with a setting as a list: [\"program\", \"argument\"]",
-            ));
-        }
         let names = text.split(OPENING).skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
         for name in names.filter(|name| is_name(name)) {
             let Some(list) = self.table.get(name).and_then(|list| list.get_ref().as_array()) else {
@@ -190,7 +216,7 @@ impl<'a> Walk<'_, 'a> {
             match (place, self.reading) {
                 (Place::Argument, Reading::Runs(_)) => {}
                 (Place::Argument, Reading::FirstValues) => {
-                    *value.get_mut() = DeValue::String(self.settings.fill_with(text, |_, _| 0).into());
+                    *value.get_mut() = DeValue::String(fill_with(text, &self.settings.values, &|_| 0).into());
                 }
                 (Place::Count, reading) if text == format!("{OPENING}{name}}}") => {
                     let index = match reading {
@@ -205,6 +231,7 @@ impl<'a> Walk<'_, 'a> {
                         ));
                     }
                     *value = list[index].clone();
+                    super::spelling::unquote(value, self.text);
                 }
                 _ => {
                     return Err(Mistake::at(

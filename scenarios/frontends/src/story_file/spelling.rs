@@ -34,7 +34,10 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
     hyphenate_keys(table)?;
     for (key, value) in table.iter_mut() {
         match (key.get_ref().as_ref(), value.get_mut()) {
-            ("check" | "workload", DeValue::Table(options)) => hyphenate_keys(options)?,
+            ("check" | "workload", DeValue::Table(options)) => {
+                hyphenate_keys(options)?;
+                options.get_mut("supports").into_iter().for_each(string_to_list);
+            }
             ("failover" | "faults" | "first" | "membership" | "timing", DeValue::Table(inner)) => {
                 normalize(inner, text)?
             }
@@ -161,7 +164,7 @@ fn list_to_table(value: &mut Value<'_>, split: fn(&str) -> Option<(&str, &str)>)
 }
 
 /// Removes the quotes around a number or a boolean.
-fn unquote<'a>(value: &mut Value<'a>, text: &'a str) {
+pub(super) fn unquote<'a>(value: &mut Value<'a>, text: &'a str) {
     if value.get_ref().is_str()
         && let Ok(bare) = DeValue::parse(text[value.span()].trim_matches(['"', '\'']))
         && matches!(bare.get_ref(), DeValue::Integer(_) | DeValue::Float(_) | DeValue::Boolean(_))
@@ -186,7 +189,7 @@ fn normalize_command<'a>(command: &mut Value<'a>, text: &'a str) -> Result<(), M
                 ));
             }
             let mut words = DeArray::new();
-            for word in line.split_whitespace() {
+            for word in super::placeholders::split_words(line) {
                 words.push(Spanned::new(span.clone(), DeValue::String(word.to_owned().into())));
             }
             *command.get_mut() = DeValue::Array(words);

@@ -74,6 +74,7 @@ pub struct Launch {
     pub has_input: bool,
     /// The node's initial files, as a map from absolute path to contents.
     pub files: std::collections::BTreeMap<PathBuf, Rc<[u8]>>,
+    pub modes: Vec<super::program::Mode>,
     pub readable: Vec<PathBuf>,
     /// All programs that the node may start.
     pub programs: Vec<PathBuf>,
@@ -104,6 +105,7 @@ impl External {
                 .iter()
                 .map(|it| (program.on_node(&it.path), it.content.clone()))
                 .collect_by_insert(),
+            modes: program.modes.clone(),
             readable: program.readable.clone(),
             programs: [std::slice::from_ref(&self.handle.path), &program.other_programs].concat(),
         }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
 use std::task::{Context, Poll, Waker};
 
+use super::program::Mode;
 use super::{Exit, Inspect, Program};
 use crate::guard;
 use crate::model::collect::CollectByInsert;
@@ -141,6 +142,17 @@ impl Handle {
                 }
             }
         }
+        for Mode { path, bits, is_folder } in &self.program.modes {
+            if *is_folder {
+                options::create_folder(disk, path)
+                    .map_err(|error| format!("cannot create {} on its disk: {error}", path.display()))?;
+            }
+            let number = path.to_str().and_then(|path| disk.number(path).ok());
+            if let Some(attributes) = number.and_then(|number| disk.attributes_mut(number)) {
+                (attributes.uid, attributes.gid) = (self.program.user, self.program.user);
+                attributes.mode = Some(*bits);
+            }
+        }
         Ok(())
     }
 
@@ -153,7 +165,8 @@ impl Handle {
     pub(crate) fn environment(&self) -> Vec<OsString> {
         // A script finds the tools that are installed next to any program of its node.
         let mut known: BTreeSet<&Path> = SYSTEM_PATH.split(':').map(Path::new).collect_by_insert();
-        let programs = [&self.path].into_iter().chain(&self.program.other_programs);
+        let own = (!self.program.has_shared_path).then_some(&self.path);
+        let programs = own.into_iter().chain(&self.program.other_programs).chain([&self.path]);
         let mut path = OsString::new();
         for folder in programs.filter_map(|program| program.parent()).filter(|folder| known.insert(folder)) {
             path.extend([folder.as_os_str(), ":".as_ref()]);

@@ -122,6 +122,9 @@ impl Program {
         let is_new = |file: &&super::program::File| self.files.iter().all(|own| own.path != file.path);
         let files: Vec<_> = other.files.iter().filter(is_new).cloned().collect();
         self.files.extend(files);
+        if self.modes != other.modes {
+            self.modes.extend_from_slice(&other.modes);
+        }
         if let Some((own, other)) = self.container.as_mut().zip(other.container.as_ref()) {
             let mut mounts = other.mounts.clone();
             mounts.retain(|mount| own.mounts.iter().all(|own| own.target != mount.target));

@@ -51,11 +51,14 @@ pub struct Program {
     /// The arguments and the environment.
     pub(crate) options: Options,
     pub(crate) files: Vec<File>,
+    /// The permissions of some of these files, and of folders. A folder that has no file is created.
+    pub(crate) modes: Vec<Mode>,
     folder: Option<PathBuf>,
     pub(crate) readable: Vec<PathBuf>,
     pub(crate) hidden: Option<PathBuf>,
     /// Further programs that its node may start.
     pub(crate) other_programs: Vec<PathBuf>,
+    pub(crate) has_shared_path: bool,
     pub(crate) user: u32,
     pub(crate) processors: u32,
     pub(crate) max_stall: Option<Duration>,
@@ -84,6 +87,16 @@ pub(crate) struct File {
     pub(crate) modified: Option<std::time::Duration>,
 }
 
+/// The permissions of a file or folder on a node.
+#[doc(hidden)]
+#[derive(Clone, PartialEq)]
+pub struct Mode {
+    /// The absolute path.
+    pub path: PathBuf,
+    pub bits: u32,
+    pub is_folder: bool,
+}
+
 impl Program {
     /// Describes an executable, or a script that begins with `#!`. [`find`](Program::find) says where it is searched.
     pub fn new(path: impl AsRef<Path>) -> Program {
@@ -91,10 +104,12 @@ impl Program {
             name: path.as_ref().to_owned(),
             options: Options::new(),
             files: Vec::new(),
+            modes: Vec::new(),
             folder: None,
             readable: Vec::new(),
             hidden: None,
             other_programs: Vec::new(),
+            has_shared_path: false,
             user: USER,
             processors: 1,
             max_stall: None,
@@ -167,6 +182,26 @@ impl Program {
     ) -> Program {
         self.files.push(File { path: path.to_owned(), content: content.into(), modified });
         self
+    }
+
+    /// Sets the permissions of one of its [files](Program::file), or adds a folder with these permissions.
+    #[doc(hidden)]
+    pub fn mode(mut self, path: &Path, bits: u32, is_folder: bool) -> Program {
+        self.modes.push(Mode { path: self.on_node(path), bits, is_folder });
+        self
+    }
+
+    /// Adds the folder of another program to `PATH`, and makes its installation readable.
+    #[doc(hidden)]
+    pub fn next_to(mut self, program: &Path) -> Program {
+        self.other_programs.push(self.on_node(program));
+        self
+    }
+
+    /// Makes `PATH` the same for each of the programs that are [`next_to`](Program::next_to) each other.
+    #[doc(hidden)]
+    pub fn with_shared_path(self) -> Program {
+        Program { has_shared_path: true, ..self }
     }
 
     /// Sets the working directory, which is `/` by default. If the folder exists on the host, it

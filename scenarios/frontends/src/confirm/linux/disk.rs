@@ -68,6 +68,14 @@ impl Disk {
             let parent = resolve(path.parent().unwrap_or(path), &mut visible);
             layout.write(parent.join(path.file_name().unwrap_or_default()), content)?;
         }
+        for mode in &launch.modes {
+            let parent = resolve(mode.path.parent().unwrap_or(&mode.path), &mut visible);
+            let path = layout.path(parent.join(mode.path.file_name().unwrap_or_default()));
+            if mode.is_folder {
+                fs::create_dir_all(&path)?;
+            }
+            fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(mode.bits))?;
+        }
         let mut wanted = [&SYSTEM.map(PathBuf::from)[..], &launch.readable, libraries].concat();
         for program in launch.programs.iter().filter(|it| !launch.files.contains_key(*it)) {
             wanted.extend([installation(program), installation(&resolve(program, &mut visible))]);

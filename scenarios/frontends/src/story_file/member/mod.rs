@@ -5,6 +5,7 @@
 
 mod announces;
 mod bytecode;
+mod files;
 mod image;
 mod readable;
 
@@ -21,18 +22,16 @@ use stormglass_sim::process::Program;
 use toml::Spanned;
 
 pub(super) use self::announces::Announces;
+use self::files::{Copied, Mode, copy};
 use self::readable::Readable;
 use super::failover::FailoverTable;
 use super::placeholders::{Host, fill};
 use super::schema::{Condition, File, Group, Mistake, Phase, Words};
-use super::settings::Settings;
+use super::settings::{Settings, Values, all_fillings};
 use crate::base::Base;
 
 /// The working directory of the programs, on their own disks.
 const WORKING_DIRECTORY: &str = "/story";
-
-/// The most levels of a folder in `files`. More are a cycle of links.
-const MAX_DEPTH: usize = 32;
 
 pub(super) struct Member {
     pub(super) host: Host,
@@ -54,7 +53,9 @@ pub(super) struct Member {
     pub(super) files: BTreeMap<PathBuf, Copied>,
     /// The modification times to set on copied files, so that Python accepts their cached bytecode.
     file_times: BTreeMap<PathBuf, Duration>,
+    modes: Vec<Mode>,
     readable: Readable,
+    settings: Values,
     processors: u32,
     pub(super) memory: Option<u64>,
     user: Option<u32>,
@@ -93,6 +94,12 @@ pub(super) struct Command {
     pub(super) arguments: Vec<String>,
 }
 
+impl Command {
+    pub(super) fn path(&self) -> &Path {
+        self.executable.as_deref().unwrap_or(Path::new(&self.name))
+    }
+}
+
 /// A host name that moves between the copies of a node, and the commands that change their roles.
 pub(super) struct Failover {
     pub(super) name: String,
@@ -108,20 +115,13 @@ pub(super) struct Membership {
     pub(super) run: Option<Command>,
 }
 
-/// A host file that is copied to a node's disk.
-pub(super) struct Copied {
-    /// The path on the host, as written in the story file.
-    pub(super) source: PathBuf,
-    pub(super) content: Vec<u8>,
-    modified_seconds: i64,
-}
-
 /// Fills in the texts of one member, and collects the files that they name.
 struct Reader<'a> {
     host: &'a Host,
     nodes: &'a [Host],
     folder: &'a Path,
     base: Option<&'a Base>,
+    settings: &'a Values,
     files: BTreeMap<PathBuf, Copied>,
 }
 
@@ -144,7 +144,10 @@ impl Reader<'_> {
         })??;
         let arguments: Vec<String> = filled.collect::<Result<_, _>>()?;
         let own_script = self.base.and(Some(name.as_str())).filter(|name| name.contains('/'));
-        let words = words_in(&arguments).chain(own_script);
+        // The node gets the files of every value of a setting, whichever the run draws.
+        let possible =
+            Vec::from_iter(arguments.iter().flat_map(|argument| all_fillings(argument, self.settings)));
+        let words = words_in(&possible).chain(own_script);
         let folder = self.folder;
         let is_file = |path: &Path| inputs::metadata(folder.join(path)).is_ok_and(|it| it.is_file());
         for path in words.map(Path::new).filter(|path| path.is_relative() && is_file(path)) {
@@ -213,14 +216,18 @@ impl Member {
         nodes: &[Host],
         folder: &Path,
     ) -> Result<Member, Mistake> {
-        let mut reader = Reader { host: &host, nodes, folder, base: None, files: BTreeMap::new() };
+        let settings =
+            file.drawn.with_placeholders_of(&host, nodes).map_err(|why| Mistake::at(&group.name, why))?;
+        let mut reader =
+            Reader { host: &host, nodes, folder, base: None, settings: &settings, files: BTreeMap::new() };
         let on = group.on.as_ref().map(|name| reader.node(name)).transpose()?;
         reader.base = image::base_of(file, on.map_or(&host, |at| &nodes[at]));
+        let mut modes = Vec::new();
         for (target, given) in &group.files {
             let [source, target] =
                 [reader.fill(given.get_ref(), given)?, reader.fill(target, given)?].map(PathBuf::from);
-            copy(folder, &source, &on_node(reader.base, &target), &mut reader.files, 0)
-                .map_err(|why| Mistake::at(given, why))?;
+            let copied = copy(folder, &source, &on_node(reader.base, &target), &mut reader.files, 0);
+            modes.extend(copied.map_err(|why| Mistake::at(given, why))?);
         }
         let none = Default::default();
         let first = if host.index == 1 { &group.first } else { &none };
@@ -271,6 +278,8 @@ impl Member {
             adapter: group.adapter.as_ref().map(|_| pace(group, Pace::DEFAULT)),
             file_times: bytecode::times_to_keep(&reader.files),
             files: reader.files,
+            modes,
+            settings,
             environment,
             host,
         };
@@ -304,9 +313,8 @@ impl Member {
 
     /// Builds the program for `command`, with this member's environment variables and files.
     pub(super) fn program(&self, command: &Command, stage: &Stage, settings: &Settings) -> Program {
-        let fill = |text: &String| settings.fill(text, stage);
-        let path = command.executable.as_deref().unwrap_or(Path::new(&command.name));
-        let mut program = Program::new(path)
+        let fill = |text: &String| settings.fill(text, &self.settings, stage);
+        let mut program = Program::new(command.path())
             .args(command.arguments.iter().map(fill))
             .current_dir(WORKING_DIRECTORY)
             .locate_with(crate::stack::locate)
@@ -328,9 +336,15 @@ impl Member {
                 self.file_times.get(path).copied().filter(|_| keeps_times),
             );
         }
-        let others = self.readable.programs.iter().flat_map(|it| &it.executable).map(Program::new);
-        program = others
-            .fold(program, |program, other| program.with_files_of(&other.current_dir(WORKING_DIRECTORY)));
+        program =
+            self.modes.iter().fold(program, |program, it| program.mode(&it.path, it.bits, it.is_folder));
+        // All its commands have one `PATH`, so that each script finds the same tools.
+        let commands = [&self.run].into_iter().chain(&self.readable.programs).chain(self.all_commands());
+        program = commands.map(Command::path).fold(program, Program::next_to);
+        // After an upgrade, the tools of the new version come first.
+        if self.upgrade.as_ref().is_none_or(|upgrade| !std::ptr::eq(upgrade, command)) {
+            program = program.with_shared_path();
+        }
         self.readable.paths.iter().fold(program, Program::readable)
     }
 }
@@ -365,32 +379,4 @@ pub(super) fn find_program(command: &str, folder: &Path) -> Result<PathBuf, Stri
         true => format!("{why}. Each argument is an element of `run`"),
         false => why,
     })
-}
-
-/// Reads a file, or all files below a folder. `source` begins at `folder`.
-fn copy(
-    folder: &Path,
-    source: &Path,
-    target: &Path,
-    files: &mut BTreeMap<PathBuf, Copied>,
-    depth: usize,
-) -> Result<(), String> {
-    let path = folder.join(source);
-    let failed = |why: &dyn std::fmt::Display| format!("cannot copy {}: {why}", path.display());
-    let found = inputs::metadata(&path).map_err(|error| failed(&error))?;
-    if found.is_file() {
-        let content = inputs::read(&path).map_err(|error| failed(&error))?;
-        files.insert(
-            target.to_owned(),
-            Copied { source: source.to_owned(), content, modified_seconds: found.seconds },
-        );
-        return Ok(());
-    }
-    if !found.is_dir() || depth == MAX_DEPTH {
-        return Err(failed(&"it is neither a regular file nor a folder"));
-    }
-    for name in inputs::names(&path).map_err(|error| failed(&error))? {
-        copy(folder, &source.join(&name), &target.join(&name), files, depth + 1)?;
-    }
-    Ok(())
 }

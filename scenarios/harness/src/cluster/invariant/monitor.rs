@@ -166,10 +166,12 @@ impl Monitor {
             Rule::One(_) => it.value != line.value,
             _ => compare(&line.value, &it.value) == Some(Ordering::Less),
         };
-        let conflict = earlier.iter().filter(|it| is_public(it) || is_own(it)).rfind(contradicts);
+        // A node that contradicts itself has forgotten something. That of another may still be lost in a crash.
+        let counts_now = |it: &Line| is_own(it) || is_public(it) && (it.node == line.node || is_public(line));
+        let conflict = earlier.iter().filter(|it| counts_now(it)).rfind(contradicts);
         let text = conflict.map(|it| self.change(name, it, line));
         let mut unsent = self.unsent.borrow_mut();
-        for other in earlier.iter().filter(|it| !is_public(it) && it.node != line.node).filter(contradicts) {
+        for other in earlier.iter().filter(|it| !counts_now(it) && it.node != line.node).filter(contradicts) {
             // The first contradiction between two nodes is also the first to count.
             if !unsent.iter().any(|it| it.earlier.node == other.node && it.later.node == line.node) {
                 unsent.push(Contradiction { earlier: other.clone(), later: line.clone() });

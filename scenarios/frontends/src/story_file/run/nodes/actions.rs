@@ -8,7 +8,7 @@ use std::time::Duration;
 use stormglass_harness::internal::cluster::{Action, Changes, Move, Outcome, Perform};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::NodeId;
-use stormglass_sim::process::{Exit, Stream};
+use stormglass_sim::process::{Exit, Program, Stream};
 use stormglass_sim::time::timeout;
 
 use super::{Node, Run};
@@ -47,14 +47,26 @@ impl Finished {
 }
 
 impl Node {
+    /// Lets the invariants read what a command prints. Its lines do not show that the node is ready or leads.
+    pub(super) fn watched_by_invariants(&self, program: Program) -> Program {
+        let (monitors, node) = (self.monitors.clone(), self.id);
+        program.on_line(move |_, line| {
+            monitors
+                .iter()
+                .for_each(|monitor| monitor.observe(node, String::from_utf8_lossy(line).trim_end()))
+        })
+    }
+
     /// Runs a command on this node, and collects what it prints.
     pub(super) async fn execute(&self, command: &Command, limit: Option<Duration>) -> Finished {
+        let is_action = self.member.state.as_ref().is_none_or(|state| !std::ptr::eq(state, command));
         let [output, errors]: [Rc<RefCell<Vec<u8>>>; 2] = Default::default();
         let (stdout, stderr) = (output.clone(), errors.clone());
         let program = self.run.program(self.member, command).on_output(move |stream, bytes| {
             let buffer = if stream == Stream::Stdout { &stdout } else { &stderr };
             buffer.borrow_mut().extend_from_slice(bytes);
         });
+        let program = if is_action { self.watched_by_invariants(program) } else { program };
         let job = self.run.world.run_on(self.id, program);
         let exit = match limit {
             Some(limit) => timeout(limit, job.wait()).await.inspect_err(|_| job.kill()).ok(),

@@ -302,7 +302,8 @@ impl Node {
                 *node.commands.borrow_mut().entry(name).or_default() |= exit.is_success();
             }
         };
-        self.run.world.run_on(self.id, self.run.program(self.member, command).on_exit(observer));
+        let program = self.watched_by_invariants(self.run.program(self.member, command));
+        self.run.world.run_on(self.id, program.on_exit(observer));
     }
 
     fn printed(&self, stream: Stream, line: &[u8]) {
