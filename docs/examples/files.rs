@@ -40,5 +40,5 @@ async fn client(server: u64, op: KvOp) -> Result<Option<String>, OpError> {
 #[stormglass::story(edition = 2)]
 #[should_panic(expected = "NOT LINEARIZABLE")]
 async fn no_write_is_lost(stage: Stage) {
-    stage.cluster().processes("n", 1, server).run(Workload::kv().distinctive_values(), client).await;
+    stage.cluster().strict().processes("n", 1, server).run(Workload::kv().distinctive_values(), client).await;
 }

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use std::future::pending;
 use std::io;
 use std::rc::Rc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-use stormglass::cluster::{Cluster, KvOp, OpError, PartialOutages, Workload};
+use stormglass::cluster::{Cluster, Feature, KvOp, OpError, PartialOutages, StoreOp, Workload};
 use stormglass::sim::net::{TcpListener, TcpStream};
 use stormglass::sim::time::sleep;
 use stormglass::sim::{fs, task};
@@ -23,7 +24,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// The time at which the behaviour of the store changes, late in the storm.
 const CHANGE: Duration = Duration::from_secs(5);
 
-const OUTAGES: [&str; 11] = [
+const OUTAGES: [&str; 10] = [
     "key-refuses",
     "key-hangs",
     "key-closes",
@@ -34,10 +35,9 @@ const OUTAGES: [&str; 11] = [
     "server-hangs",
     "server-closes",
     "replica-refuses",
-    "spare",
 ];
-const LOOK_ALIKES: [&str; 5] =
-    ["read-only-followers", "former-leader", "standby", "removed-member", "write-once-key"];
+const LOOK_ALIKES: [&str; 6] =
+    ["read-only-followers", "former-leader", "standby", "removed-member", "write-once-key", "spare"];
 
 /// One of three servers, which keep their data together and outside of their nodes.
 #[derive(Clone)]
@@ -133,7 +133,34 @@ async fn look_alikes(stage: Stage) {
 
 #[story(edition = 2, seeds = 10, native = true, catches = ["former-leader", "removed-member", "write-once-key", "spare"])]
 async fn strict(stage: Stage) {
-    cluster(&stage).partial_outages(PartialOutages::Fail).idle("n3").run(Workload::kv(), client).await;
+    cluster(&stage).strict().idle("n3").run(Workload::kv(), client).await;
+}
+
+/// A library that works until its first restart, and then has the planted fault.
+#[story(edition = 2, seeds = 3, from = 1, catches = ["deletes-fail", "one-call-hangs"])]
+async fn embedded(stage: Stage) {
+    let (fails, hangs) = (stage.bug() == Some("deletes-fail"), stage.bug() == Some("one-call-hangs"));
+    let open = async |_| Ok(AtomicBool::new(fs::create_dir("started").await.is_err()));
+    let call = async move |has_restarted: &AtomicBool, op| match op {
+        _ if hangs && has_restarted.swap(false, Relaxed) => pending().await,
+        StoreOp::Delete { .. } if fails && has_restarted.load(Relaxed) => Err("no tombstones".into()),
+        StoreOp::Delete { key } => Ok(fs::remove_file(key).await.unwrap_or_default().into()),
+        StoreOp::Get { key } => Ok(fs::read_to_string(key).await.ok().into()),
+        StoreOp::Put { key, value } => {
+            let temporary = format!("{key}.{value}");
+            fs::write(&temporary, value).await?;
+            Ok(fs::rename(temporary, key).await?.into())
+        }
+        other => unreachable!("{other:?}"),
+    };
+    let cluster = stage.cluster().strict().weather(storm().crashes());
+    cluster.embedded("n", 1, open).run(Workload::store([Feature::Delete]), call).await;
+}
+
+#[test]
+fn an_embedded_library_must_answer_each_call() {
+    fuzz("embedded", "deletes-fail").has(3, &["`delete` works without faults", "no tombstones"]);
+    fuzz("embedded", "one-call-hangs").has(3, &["has never returned"]);
 }
 
 /// Runs six seeds of a story of this file.
@@ -149,7 +176,6 @@ fn no_partial_outage_passes() {
             "server-refuses" => "fewer servers perform reads than before the faults: n3",
             "server-hangs" | "server-closes" => "fewer servers answer than before the faults: n3",
             "replica-refuses" => "fewer servers accept writes than before the faults: n3",
-            "spare" => "n3 exchanged no message",
             _ => "keep failing after the recovery, while others succeed",
         };
         fuzz("outages", outage).has(3, &[text]);
@@ -160,10 +186,10 @@ fn no_partial_outage_passes() {
 fn look_alikes_pass_and_a_setting_rejects_the_doubtful_ones() {
     for variant in LOOK_ALIKES {
         let (ran, is_doubtful) =
-            (fuzz("look_alikes", variant), ["removed-member", "write-once-key"].contains(&variant));
+            (fuzz("look_alikes", variant), ["removed-member", "write-once-key", "spare"].contains(&variant));
         assert_eq!(ran.text.contains("to fail on this"), is_doubtful, "{}", ran.text);
         ran.has(0, &[]);
-        if is_doubtful {
+        if is_doubtful && variant != "spare" {
             fuzz("strict", variant).has(3, &[]);
         }
     }

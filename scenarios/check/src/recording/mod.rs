@@ -98,6 +98,7 @@ impl Recording {
                 }
                 self.adapters = vec![Adapter::default(); setup.adapters.len()];
                 self.availability = Availability::new(setup.partial_outages);
+                self.availability.scope = setup.scope();
                 self.setup = setup;
             }
             Note::Phase { phase, time } => self.begin(phase, time),

@@ -60,6 +60,9 @@ pub struct Setup {
     #[serde(default)]
     pub arguments: Vec<String>,
     pub partial_outages: PartialOutages,
+    /// The names of the operations besides plain reads and writes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub operations: Vec<String>,
 }
 
 /// The servers to which an adapter connects.

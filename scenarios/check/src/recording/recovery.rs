@@ -4,10 +4,31 @@
 use std::time::Duration;
 
 use stormglass_harness::cluster::PartialOutages;
+use stormglass_harness::internal::cluster::availability::{Nature, OperationKind, Participant, Scope};
 use stormglass_harness::internal::history::{attempt_of, changes};
 use stormglass_harness::internal::verdict::Gap;
 
-use super::{Phase, Recording, Round};
+use super::{Phase, Recording, Round, Setup, Target};
+
+/// Ends the warning about something that a correct system could show too.
+pub(super) const STRICT: &str = "to fail on this, set `strict = true` in [check]";
+const EXCEPTION: &str = "if it is meant to behave so, set `partial-outages = \"warn\"` in [check]";
+
+impl Setup {
+    pub(super) fn scope(&self) -> Scope {
+        let kinds =
+            self.operations.iter().map(|name| OperationKind { name: name.clone(), nature: Nature::BuiltIn });
+        let mut scope = Scope { kinds: kinds.collect(), ..Scope::default() };
+        for target @ Target { client, idle, .. } in &self.adapters {
+            let server = Participant { is_optional: *idle, ..Participant::new(&target.address(), client) };
+            scope.clients.push(Participant { name: client.clone(), ..server.clone() });
+            if scope.servers.iter().all(|known| known.name != server.name) {
+                scope.servers.push(server);
+            }
+        }
+        scope
+    }
+}
 
 impl Recording {
     pub(super) fn begin(&mut self, phase: Phase, time: u64) {
@@ -21,7 +42,7 @@ impl Recording {
             }
         }
         match phase {
-            Phase::Workload => self.availability.begin_faults(),
+            Phase::Workload => self.availability.take_baseline(),
             Phase::Recovered => self.availability.begin_recovered(Duration::from_nanos(time)),
             Phase::Opening | Phase::FinalReads => {}
         }
@@ -42,6 +63,10 @@ impl Recording {
             // An adapter's error does not show whether the server has replied.
             self.availability.add_request(&target.address(), &attempt, false);
         }
+        if self.phase == Phase::Recovered {
+            // Whoever injects the faults may also have removed a member.
+            self.availability.may_have_shrunk = self.availability.has_lost_server();
+        }
     }
 
     /// Returns whether an adapter, given by its index, must make final reads. That of an unused standby need not.
@@ -52,7 +77,6 @@ impl Recording {
     /// Describes an outage that prevents a pass.
     pub(super) fn outage(&self) -> Option<String> {
         const ADVICE: &str = "--recovery and --final-timeout give the system more time";
-        const EXCEPTION: &str = "if it is meant to behave so, set `partial-outages = \"warn\"` in [check]";
         if self.availability.lacks_write() {
             return Some(format!("no write was acknowledged after the recovery\n{ADVICE}"));
         }
@@ -72,19 +96,20 @@ impl Recording {
     /// Describes the outages that a correct system could show too, or that the story tolerates.
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
         let tolerated = self.availability.outages().into_iter().filter(|outage| !outage.prevents_pass);
-        tolerated.map(|outage| {
-            format!(
-                "warning: {}; to fail on this, set `partial-outages = \"fail\"` in [check]",
-                describe(&outage.gap)
-            )
-        })
+        let advice = match self.setup.partial_outages {
+            PartialOutages::Warn => String::new(),
+            _ => format!("; {EXCEPTION}; {STRICT}"),
+        };
+        tolerated.map(move |outage| format!("warning: {}{advice}", describe(&outage.gap)))
     }
 }
 
 fn describe(gap: &Gap) -> String {
     match gap {
         Gap::KeyNotWritable { key } => format!("{}: {key}", gap.warning()),
-        Gap::FewerWork { names, .. } => format!("{}: {} did not recover", gap.warning(), names.join(", ")),
+        Gap::FewerWork { names, .. } | Gap::OperationStaysBroken { names, .. } => {
+            format!("{}: {} did not recover", gap.warning(), names.join(", "))
+        }
         _ => gap.warning(),
     }
 }

@@ -1,7 +1,9 @@
 //! Finds the evidence that a recording lacks for a pass.
 
+use stormglass_harness::cluster::PartialOutages;
 use stormglass_harness::internal::history::{Completeness, Coverage};
 
+use super::recovery::STRICT;
 use super::{End, Recording};
 
 pub(super) const UNFINISHED: &str =
@@ -25,11 +27,24 @@ impl Recording {
         matches!(self.end, Some(End::Completed)) && self.replicas().is_some()
     }
 
+    /// Returns the addresses that have never answered, although the story does not expect that.
+    fn silent(&self) -> Vec<String> {
+        self.outcomes().into_iter().filter(|it| it.answered == 0 && !it.idle).map(|it| it.address).collect()
+    }
+
+    fn describe_silent(&self) -> String {
+        format!(
+            "{} never answered; if that is expected, give the node `idle = true` in the story",
+            self.silent().join(" and ")
+        )
+    }
+
     /// Describes the evidence that is missing for a pass.
     pub(super) fn gap(&self) -> Option<String> {
         let outcomes = self.outcomes();
-        let silent = outcomes.iter().filter(|it| it.answered == 0 && !it.idle);
-        let silent = Vec::from_iter(silent.map(|it| it.address.as_str())).join(" and ");
+        // A few silent servers may be standbys.
+        let may_be_standbys =
+            self.setup.partial_outages != PartialOutages::Fail && 2 * self.silent().len() <= outcomes.len();
         Some(match &self.end {
             None => UNFINISHED.to_owned(),
             Some(End::NeverStarted { client }) => {
@@ -38,9 +53,7 @@ impl Recording {
             _ if outcomes.iter().all(|it| it.answered == 0) => {
                 "no operation was answered: is the cluster reachable?".to_owned()
             }
-            _ if !silent.is_empty() => format!(
-                "{silent} never answered; if that is expected, give the node `idle = true` in the story"
-            ),
+            _ if !may_be_standbys && !self.silent().is_empty() => self.describe_silent(),
             _ if self.setup.has_state && Coverage::of(&self.operations).acknowledged == 0 => {
                 "no write was acknowledged".to_owned()
             }
@@ -54,7 +67,9 @@ impl Recording {
     pub(super) fn remarks(&self) -> Vec<String> {
         let unfinished = self.unfinished().filter(|_| self.is_complete());
         let unfinished = unfinished.map(|name| format!("{name} did not complete its final reads"));
+        let has_standby = !self.silent().is_empty() && self.gap().is_none();
         self.warnings()
+            .chain(has_standby.then(|| format!("warning: {}; {STRICT}", self.describe_silent())))
             .chain(unfinished)
             .chain(self.setup.unused.iter().map(|address| format!("no adapter was given {address}")))
             .collect()

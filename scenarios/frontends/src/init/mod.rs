@@ -179,6 +179,9 @@ max-down = {}  # Nodes that may be down at once. Allow all, unless replicas keep
 storm = "20s"  # Virtual time with faults. Some seeds have one longer outage instead.
 recovery = "5s"  # The time before the audit. Raise it if work may be late after a fault.
 exempt = {}  # List the mocks of external services, which must not lose their state.
+
+[check]
+strict = true  # Fail on what is otherwise a warning, such as a service that takes no part.
 "#,
             toml_list(&self.own),
             self.nodes,

@@ -1,11 +1,14 @@
 //! What a run records: messages, operations, faults and the nodes' standard error.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::time::Duration;
 
 use serde::Serialize;
 use stormglass_harness::internal::Failure;
 use stormglass_harness::internal::cluster::availability::Availability;
+use stormglass_harness::internal::cluster::{Errors, Operations};
 
 use super::history::History;
 use super::message::Message;
@@ -25,7 +28,10 @@ pub(super) struct Counts {
 #[derive(Default)]
 pub(super) struct Journal {
     pub(super) history: History,
-    pub(super) availability: Availability,
+    pub(super) availability: Rc<RefCell<Availability>>,
+    /// The outcomes of the requests to each node.
+    pub(super) requests: BTreeMap<String, Operations>,
+    pub(super) errors: Errors,
     /// Messages from or to a client.
     pub(super) clients: Counts,
     /// Messages among nodes and services.

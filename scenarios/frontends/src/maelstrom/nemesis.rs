@@ -89,7 +89,6 @@ async fn alternate(test: &Test, kinds: Vec<Nemesis>, end: Duration) {
 fn record(test: &Test, verb: &str, kind: Nemesis, what: String) {
     let (world, f) = (test.stage.world(), format!("{verb}-{}", kind.name()));
     world.note(format!("{f} {what}").trim_end());
-    test.network.journal.borrow_mut().availability.begin_faults();
     let history = &mut test.network.journal.borrow_mut().history;
     history.nemesis(world.now(), f, what);
 }

@@ -1,21 +1,29 @@
-//! Applies the recovery rule of cluster tests to Maelstrom's nodes.
+//! Applies the examination of cluster tests to Maelstrom's nodes.
 
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_harness::internal::cluster::availability::{Availability, Next, PROBE_TIMEOUT, Probes};
+use stormglass_harness::internal::cluster::availability::{
+    Availability, PROBE_TIMEOUT, PartialOutages, Participant, Probe, Scope,
+};
+use stormglass_harness::internal::cluster::{Examiner, Strictness, Syntax};
 use stormglass_harness::internal::workloads::generator::Generator;
 use stormglass_harness::weather::Dice;
-use stormglass_sim::time::sleep;
 
 use super::history::is_answered;
-use super::results::STRICT;
+use super::settings::Settings;
 use super::story::Test;
+
+pub(super) fn strictness(settings: &Settings) -> Strictness {
+    // Maelstrom itself tolerates nodes that stay unavailable.
+    let partial_outages = if settings.strict { PartialOutages::Fail } else { PartialOutages::Warn };
+    Strictness { is_strict: settings.strict, partial_outages, syntax: Syntax::Flags }
+}
 
 impl Test {
     fn availability<R>(&self, act: impl FnOnce(&mut Availability) -> R) -> R {
-        act(&mut self.network.journal.borrow_mut().availability)
+        act(&mut self.network.journal.borrow().availability.borrow_mut())
     }
 
     /// Continues the workload until a write succeeds, if the faults have made the latest one fail. The recovery time
@@ -36,30 +44,35 @@ impl Test {
     pub(super) async fn probe(&self, generator: &RefCell<Generator>) {
         let world = self.stage.world();
         if self.settings.nemesis.is_empty()
+            && !self.stage.is_rehearsal()
             && self.network.journal.borrow().history.recorder.operations.iter().all(is_answered)
         {
             return;
         }
-        world.note("the clients probe whether everything works again");
-        self.availability(|it| it.begin_recovered(world.now()));
         // The first clients have one node each, and go by its name.
-        let nodes = Vec::from_iter(self.settings.nodes.iter().take(self.workers.len()).cloned());
-        let (mut probes, mut dice) = (Probes::new(nodes.clone(), world.now(), PROBE_TIMEOUT), Dice(0));
-        while let Some(next) = self.availability(|it| probes.next(it, world.now())) {
-            match next {
-                Next::Pause(pause) => sleep(pause).await,
-                Next::Probe(probe) => {
-                    let index =
-                        nodes.iter().position(|it| it == probe.server.as_ref().unwrap_or(&probe.client));
-                    let op = generator.borrow_mut().probe(&probe.task, dice.below(u64::MAX));
-                    let Some((index, op)) = index.zip(op) else { continue };
-                    let worker = self.workers[index].clone();
-                    _ = world.spawn_on(worker.client.node, async move { worker.probe(&op).await }).await;
-                }
-            }
-        }
-        for outage in self.availability(|it| it.outages()) {
-            self.stage.evidence(|evidence| outage.record(evidence, STRICT));
+        let nodes = Vec::from_iter(
+            self.settings.nodes.iter().take(self.workers.len()).map(|it| Participant::new(it, it)),
+        );
+        let availability = self.network.journal.borrow().availability.clone();
+        availability.borrow_mut().scope = Scope {
+            clients: nodes.clone(),
+            servers: nodes,
+            kinds: generator.borrow().kinds(),
+            is_read_only: false,
+        };
+        availability.borrow_mut().begin_recovered(world.now());
+        let dice = &RefCell::new(Dice(0));
+        let perform = move |probe: Probe| async move {
+            let worker = self.workers[self.settings.nodes.iter().position(|it| *it == probe.client)?].clone();
+            let op = generator.borrow_mut().probe(&probe.task, dice.borrow_mut().below(u64::MAX))?;
+            world.spawn_on(worker.client.node, async move { worker.probe(&op).await }).await.ok()
+        };
+        let perform = Box::new(move |probe| Box::pin(perform(probe)) as _);
+        let examiner = Examiner { stage: &self.stage, availability: &availability, perform };
+        if self.stage.is_rehearsal() {
+            examiner.rehearse().await;
+        } else {
+            examiner.check_recovery(strictness(&self.settings), PROBE_TIMEOUT).await;
         }
     }
 }

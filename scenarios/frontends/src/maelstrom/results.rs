@@ -28,7 +28,7 @@ use super::settings::Settings;
 use super::store::Store;
 use super::workload::Workload;
 
-pub(super) const STRICT: &str = " (--strict fails on this)";
+const STRICT: &str = " (--strict fails on this)";
 
 type Found = Option<Failure>;
 
@@ -56,7 +56,10 @@ impl Ending {
     /// Returns the failures of the run.
     pub(super) fn check(&self) -> Vec<Failure> {
         let (journal, settings) = (&*self.journal.borrow(), &self.store.test.settings);
-        self.stage.evidence(|evidence| evidence.servers.clone_from(journal.availability.outcomes()));
+        self.stage.evidence(|evidence| {
+            evidence.servers.clone_from(&journal.requests);
+            evidence.errors.clone_from(&journal.errors);
+        });
         let tolerated = &mut *self.tolerated.borrow_mut();
         if settings.rate == 0.0 && !settings.has_final_reads() {
             // No operations were requested, so the test only checks that the nodes run and print valid

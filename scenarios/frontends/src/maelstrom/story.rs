@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::{join, join_all, select};
 use serde_json::{Value, json};
-use stormglass_harness::internal::cluster::availability::{Availability, PartialOutages};
+use stormglass_harness::internal::cluster::availability::Availability;
 use stormglass_harness::internal::{Failure as RunFailure, Identity, Profile};
 use stormglass_harness::{Stage, Story, Verdict, Violation};
 use stormglass_sim::sync::Notify;
@@ -22,7 +22,7 @@ use super::node::Node;
 use super::settings::Settings;
 use super::store::Store;
 use super::workload::{Worker, Workload, generator};
-use super::{nemesis, results, services};
+use super::{nemesis, recovery, results, services};
 use stormglass_harness::internal::workloads::generator::Generator;
 
 /// The time in which a node must answer `init` and `topology`.
@@ -57,10 +57,9 @@ pub(super) struct Test {
 
 async fn run(stage: Stage, store: Store) {
     let (world, settings) = (stage.world(), Rc::new(store.test.settings.clone()));
-    let messages = (stage.seed().0 == store.test.seed).then(String::new);
-    // Maelstrom itself tolerates nodes that stay unavailable.
-    let availability =
-        Availability::new(if settings.strict { PartialOutages::Fail } else { PartialOutages::Warn });
+    let messages = (stage.seed().0 == store.test.seed && !stage.is_rehearsal()).then(String::new);
+    stage.begin_rehearsal(settings.strict);
+    let availability = Rc::new(Availability::new(recovery::strictness(&settings).policy()).into());
     let journal = Rc::new(RefCell::new(Journal { messages, availability, ..Journal::default() }));
     let network = Network::new(world, journal.clone());
     let nodes: Vec<Node> =
@@ -78,7 +77,8 @@ async fn run(stage: Stage, store: Store) {
     let clients = workers.iter().map(|worker| worker.client.clone()).collect();
     let ending = results::Ending::new(stage.clone(), store, journal, clients);
     stage.add_final_check(move || ending.check());
-    stage.evidence(|evidence| evidence.expects_faults = !settings.nemesis.is_empty());
+    let is_rehearsal = stage.is_rehearsal();
+    stage.evidence(|evidence| evidence.expects_faults = !settings.nemesis.is_empty() && !is_rehearsal);
     let test = Test { stage, settings, network, nodes, operator, workers };
     select(pin!(test.phases()), pin!(test.network.breached.notified())).await;
 }
@@ -90,7 +90,11 @@ impl Test {
         join_all(self.nodes.iter().map(|node| self.offer_topology(node))).await;
         let end = world.now() + self.settings.time_limit;
         let generator = Rc::new(RefCell::new(generator(&self.settings)));
-        join(self.operations(&generator, end), nemesis::run(self, end)).await;
+        if self.stage.is_rehearsal() {
+            self.operations(&generator, end).await;
+        } else {
+            join(self.operations(&generator, end), nemesis::run(self, end)).await;
+        }
         self.wait_for_write(&generator).await;
         if self.settings.has_final_reads() || !self.settings.nemesis.is_empty() {
             world.note("the nodes recover");

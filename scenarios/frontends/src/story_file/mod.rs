@@ -11,6 +11,7 @@ mod hashes;
 mod invariants;
 mod member;
 mod membership;
+mod mentions;
 mod operations;
 mod placeholders;
 mod record;

@@ -23,8 +23,10 @@ pub(super) struct Host {
 }
 
 /// Returns the address of the node at this position of the file. The world itself has 10.0.0.1.
-fn address(position: usize) -> Ipv4Addr {
-    Ipv4Addr::from_bits(Ipv4Addr::new(10, 0, 0, 2).to_bits() + position as u32)
+pub(super) fn address_of(nodes: &[Host], position: usize) -> Ipv4Addr {
+    nodes[position]
+        .address
+        .unwrap_or(Ipv4Addr::from_bits(Ipv4Addr::new(10, 0, 0, 2).to_bits() + position as u32))
 }
 
 /// Replaces the placeholders in a text of `me`. After `$`, braces are a variable of a shell.
@@ -82,7 +84,7 @@ fn value(inside: &str, me: &Host, nodes: &[Host], depth: u32) -> Result<String, 
         let name = fill_nested(name, me, nodes, depth + 1)?;
         let position = nodes.iter().position(|node| node.name == name);
         return position
-            .map(|at| nodes[at].address.unwrap_or(address(at)).to_string())
+            .map(|at| address_of(nodes, at).to_string())
             .ok_or(format!("{{{inside}}}: no node is called `{name}`"));
     }
     let (group, template) = rest.split_once(": ").unwrap_or((rest, "{name}"));

@@ -15,12 +15,15 @@ pub(super) struct Replicas {
     pub(super) groups: Vec<String>,
     /// What was guessed, which matters to the check `progress`.
     pub(super) guesses: Vec<String>,
+    /// The groups for which the story has only the names of their nodes.
+    pub(super) guessed: Vec<String>,
 }
 
 impl Replicas {
     pub(super) fn new(file: &File, nodes: &[Member], storm: Option<&Storm>) -> Result<Replicas, Mistake> {
         let groups = nodes.iter().map(|node| node.host.group.clone()).collect();
-        let (mut replicas, mut listed) = (Replicas { groups, guesses: Vec::new() }, Vec::new());
+        let (mut replicas, mut listed) =
+            (Replicas { groups, guesses: Vec::new(), guessed: Vec::new() }, Vec::new());
         for list in file.replicas.iter().flatten() {
             let members = positions_of(list, nodes)?;
             if let Some(twice) = members.iter().find(|at| listed.contains(*at)) {
@@ -70,6 +73,7 @@ impl Replicas {
             if members.len() >= QUORUM_GROUP {
                 self.join(nodes, &members);
                 let names = names(nodes, &members);
+                self.guessed.extend((!tolerates_minority).then(|| names.clone()));
                 self.guesses.push(format!(
                     "`progress` takes {names} for replicas; if they are not, set `replicas = []`"
                 ));

@@ -88,7 +88,7 @@ pub(super) struct File {
     pub(super) invariant: Vec<InvariantTable>,
     /// The mix of operations that are generated for adapters.
     pub(super) workload: Option<Spanned<WorkloadTable>>,
-    /// The options of `stormglass check`, `progress` and `partial-outages`.
+    /// The options of `stormglass check`, `progress`, `strict` and `partial-outages`.
     pub(super) check: Option<Spanned<BTreeMap<String, Spanned<toml::Value>>>>,
 }
 
@@ -142,11 +142,19 @@ pub(super) struct Group {
     pub(super) leader: Option<Spanned<Condition>>,
     /// A command that prints the data of this node. All copies must come to print the same after the storm.
     pub(super) state: Option<Words>,
+    /// Whether writes need not change what `state` prints, as with a list of members.
+    pub(super) static_state: Option<Spanned<bool>>,
     /// The command that replaces `run` after an `upgrades` fault.
     pub(super) upgrade: Option<Words>,
     /// The named commands that a `commands` fault can run on this node.
     #[serde(default)]
     pub(super) commands: BTreeMap<String, Words>,
+    /// The `commands` that never end, so that nothing waits for them.
+    #[serde(default)]
+    pub(super) endless: Vec<Spanned<String>>,
+    /// The `commands` that are tried on the other copies if they fail, because only one accepts them.
+    #[serde(default)]
+    pub(super) try_others: Vec<Spanned<String>>,
     /// How the copies of this node leave and join their cluster, for `membership` faults.
     pub(super) membership: Option<MembershipTable>,
     /// A host name that a `failovers` fault moves from one copy of this node to the next.

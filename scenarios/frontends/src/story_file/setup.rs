@@ -1,10 +1,10 @@
 //! A story file whose keys go together.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
-use stormglass_harness::internal::cluster::{CompiledInvariant, DEADLINE};
+use stormglass_harness::internal::cluster::{CompiledInvariant, DEADLINE, Strictness, Syntax};
 use stormglass_harness::internal::{date, duration, recording};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::fs::FileSystem;
@@ -63,7 +63,7 @@ pub(super) struct Setup {
     other_sizes: Vec<Setup>,
     /// The time in which a connected majority must acknowledge a write.
     pub(super) progress: Option<Duration>,
-    pub(super) partial_outages: PartialOutages,
+    pub(super) strictness: Strictness,
 }
 
 impl Setup {
@@ -144,7 +144,7 @@ impl Setup {
             settings: file.drawn.clone(),
             other_sizes: Vec::new(),
             progress: progress.map(|given| parsed(given, duration)).transpose()?,
-            partial_outages: partial_outages(file)?,
+            strictness: strictness(file)?,
             date: file.date.as_ref().map(|given| parsed(given, date)).transpose()?,
             deadline: file.deadline.map_or(DEADLINE, |time| time.0),
             timeout: file.timeout.map_or(TIMEOUT, |time| time.0),
@@ -175,12 +175,21 @@ fn parsed(
 }
 
 pub(super) const PROGRESS: &str = "progress";
+const STRICT: &str = "strict";
 const PARTIAL_OUTAGES: &str = "partial-outages";
 
 /// The keys of `[check]` that are no options of `stormglass check`.
-pub(super) const STORY_KEYS: [&str; 2] = [PROGRESS, PARTIAL_OUTAGES];
+pub(super) const STORY_KEYS: [&str; 3] = [PROGRESS, PARTIAL_OUTAGES, STRICT];
 
-pub(super) fn partial_outages(file: &File) -> Result<PartialOutages, Mistake> {
+pub(super) fn strictness(file: &File) -> Result<Strictness, Mistake> {
+    let given = file.check.as_ref().and_then(|table| table.get_ref().get(STRICT));
+    let is_strict = given.map_or(Ok(false), |given| {
+        text_of(given.get_ref()).parse().map_err(|_| Mistake::at(given, "`strict` is true or false"))
+    })?;
+    Ok(Strictness { is_strict, partial_outages: partial_outages(file)?, syntax: Syntax::Toml })
+}
+
+fn partial_outages(file: &File) -> Result<PartialOutages, Mistake> {
     let Some(given) = file.check.as_ref().and_then(|table| table.get_ref().get(PARTIAL_OUTAGES)) else {
         return Ok(PartialOutages::Auto);
     };
@@ -207,7 +216,11 @@ pub(super) fn text_of(value: &toml::Value) -> String {
 /// Reads `[check]`, whose keys are the options of `stormglass check`.
 pub(super) fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, Mistake> {
     let adapter = file.client.iter().find_map(|client| client.adapter.as_ref());
-    let Some(table) = &file.check else {
+    // These two keys also apply to a story without a history.
+    let needs_history = |keys: &BTreeMap<String, _>| {
+        keys.is_empty() || keys.keys().any(|it| it != STRICT && it != PARTIAL_OUTAGES)
+    };
+    let Some(table) = file.check.as_ref().filter(|table| needs_history(table.get_ref())) else {
         return forbid(
             adapter,
             "an `adapter` gets the operations of the `model` or `workload` in [check], which is missing",
@@ -280,6 +293,7 @@ pub(super) fn validate(group: &Group) -> Result<(), Mistake> {
     if group.count.is_none() && ["world", "localhost"].contains(&name.to_lowercase().as_str()) {
         return Err(Mistake::at(&group.name, format!("the name `{name}` is taken; choose another")));
     }
+    forbid(group.static_state.as_ref().filter(|_| group.state.is_none()), "`static-state` needs `state`")?;
     forbid(
         group.processors.as_ref().filter(|count| !(1..=64).contains(count.get_ref())),
         "`processors` must be from 1 to 64",

@@ -67,10 +67,10 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
                 return Err(Mistake::at(value, why));
             }
             ("count" | "processors" | "rate" | "max-down" | "seeds-per-start", _) => unquote(value, text),
-            ("strict" | "job" | "idle" | "workload", _) => unquote(value, text),
+            ("strict" | "job" | "idle" | "static-state" | "workload", _) => unquote(value, text),
             ("spares" | "max-actions" | "keep-data" | "start-after-join", _) => unquote(value, text),
             ("memory", _) => normalize_size(value)?,
-            ("application" | "per" | "workarounds", _) => string_to_list(value),
+            ("application" | "per" | "workarounds" | "endless" | "try-others", _) => string_to_list(value),
             ("kind", _) => hyphenate_kind(value),
             ("kinds", DeValue::Array(kinds)) => kinds.iter_mut().for_each(hyphenate_kind),
             ("kinds", _) => {

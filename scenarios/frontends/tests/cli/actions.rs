@@ -30,10 +30,10 @@ fn commands_are_awaited() {
                 [[client]]\nname = 'audit'\nphase = 'final'\non = 'db1'\nrun = 'test ! -e open'";
     let Some(ran) = run(&once("commands", keys), SERVER) else { return };
     ran.code(0).stdout("action move: 1 ok, 0 failed, 0 unknown");
-    run(&once("commands", "commands.move = 'sleep 999'"), SERVER)
-        .unwrap()
-        .code(2)
-        .stdout("`move` of db1 has not finished");
+    let endless = |keys| once("commands", &format!("commands.move = 'sleep 999'\n{keys}"));
+    run(&endless(""), SERVER).unwrap().code(0).stdout("`endless = [\"move\"]`");
+    run(&endless("endless = 'move'\n[check]\nstrict = true"), SERVER).unwrap().code(0);
+    run(&endless("[check]\nstrict = true"), SERVER).unwrap().code(2).stdout("`move` of db1 has not finished");
     let folder = story(&once("commands", "commands.move = 'false'"), SERVER).unwrap();
     call(folder.path(), "fuzz s.toml --from 1 --seeds 2").code(3).stdout("the action `move` never succeeded");
     let admin =

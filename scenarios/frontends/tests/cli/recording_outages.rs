@@ -66,7 +66,8 @@ fn outages(symptom: &'static str) {
         ("recovered and write and op['key'] % 1000 == 2", "a key cannot be written"),
         ("recovered and write and op['key'] % 4 == 2", "a key cannot be written"),
     ] {
-        Cluster { symptom, ..refusing(condition) }.record().code(3).stdout(words);
+        let policy = if condition == LOST_SERVER { "fail" } else { "auto" };
+        Cluster { symptom, policy, ..refusing(condition) }.record().code(3).stdout(words);
     }
 }
 
@@ -78,7 +79,10 @@ fn missing_evidence() {
         .stdout("at b (c2): 0 answered");
     refusing("recovered and write").record().code(3).stdout("no write was acknowledged after the recovery");
     refusing("recovered and write and address == 'b'").record().code(3).stdout("b did not recover");
-    refusing("address == 'b' and (recovered or count < 4)").record().code(3).stdout("b did not recover");
+    Cluster { policy: "fail", ..refusing("address == 'b' and (recovered or count < 4)") }
+        .record()
+        .code(3)
+        .stdout("b did not recover");
     refusing("'final' in op and address == 'b'").record().code(3).stdout("but not all final reads");
 }
 
@@ -91,8 +95,10 @@ fn look_alikes_pass() {
         let result = Cluster { policy: "fail", ..cluster }.record().code(0);
         assert!(!result.out.contains("warning"), "{}", result.out);
     }
-    let removed_member = Cluster { policy: "warn", ..refusing(LOST_SERVER) };
-    removed_member.record().code(0).stdout("warning: fewer servers");
+    let undeclared_standby = refusing("address == 'c'");
+    undeclared_standby.record().code(0).stdout("warning: c never answered");
+    Cluster { policy: "fail", ..undeclared_standby }.record().code(3);
+    refusing(LOST_SERVER).record().code(0).stdout("warning: fewer servers");
     let write_once = refusing("write and (values or address != 'a')");
     write_once.record().code(0).stdout("warning: a key cannot be written");
     Cluster { policy: "fail", ..write_once }.record().code(3);

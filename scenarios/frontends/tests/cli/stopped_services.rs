@@ -91,17 +91,17 @@ fn most_seeds_spare_the_application() {
 }
 
 fn a_broken_test_is_named() {
-    const WARNING: &str = "s.toml also fails without faults";
+    const WARNING: &str = "the test also fails without faults";
     let toml = "[[node]]\nname = 'db'\nrun = ['sh', '-c', 'echo >>starts; sleep 999']\n\
         [[client]]\nname = 'audit'\nphase = 'final'\non = 'db'\nrun = 'sh c.sh'\n\
         [faults]\nsequence = [{ at = '1s', kind = 'crashes', nodes = 'db', for = '1s' }]";
     let Some(folder) = story(toml, "exit 1") else { return };
-    call(folder.path(), "fuzz s.toml --from 1 --seeds 4 -j1").code(1).stderr(WARNING).stdout(WARNING);
+    call(folder.path(), "fuzz s.toml --from 1 --seeds 4 -j1").code(1).stdout(WARNING);
     call(folder.path(), "fuzz s.toml --from 1 --fail-fast -j1").code(1).stdout(WARNING);
     fs::write(folder.path().join("c.sh"), "[ $(wc -l <starts) = 1 ]").unwrap();
     assert!(!call(folder.path(), "fuzz s.toml --from 1 --seeds 3 -j1").code(1).out.contains(WARNING));
     let folder = story(&toml.replace("sleep 999']", "exec no-such-server']\nready = 80"), "").unwrap();
-    call(folder.path(), "fuzz s.toml --from 1 --seeds 3 -j1").code(1).stdout("the test itself may be broken");
+    call(folder.path(), "fuzz s.toml --from 1 --seeds 3 -j1").code(1).stdout("the test cannot work");
 }
 
 fn a_pass_lists_a_dead_thread() {

@@ -44,6 +44,7 @@ mod process;
 mod program;
 mod protocol;
 mod rate;
+pub(crate) mod rehearsal;
 mod relay;
 mod result;
 mod schedules;
@@ -255,6 +256,22 @@ impl Campaign {
         Ok(Some(summary))
     }
 
+    /// Rehearses the stories that have no runs yet. The time budget does not count this.
+    pub(crate) fn rehearse(&mut self, pool: &mut Pool, known: &Known) -> Result<(), CommandError> {
+        if self.done() > 0 {
+            return Ok(());
+        }
+        let stories = self.stories()?;
+        let units = stories.iter().filter(|story| rehearsal::is_possible(story));
+        let units =
+            units.map(|story| Unit { rules: known.rules(story.name()), ..rehearsal::unit(story) }).collect();
+        for outcome in self.state.untimed(|| pool.run_all(units))? {
+            let tally = self.state.tallies.iter_mut().filter(|tally| tally.story == outcome.story);
+            tally.for_each(|tally| tally.rehearsal = rehearsal::Rehearsed::of(&outcome));
+        }
+        Ok(())
+    }
+
     /// Runs the plan's remaining seeds. Stops early if the time budget is used up or `stop` is set.
     pub(crate) fn run(
         &mut self,
@@ -285,7 +302,7 @@ impl Campaign {
         let (campaign, failed) = (RefCell::new(self), RefCell::new(None));
         let mut next = |worker| {
             let is_over = plan.is_over(campaign.borrow().state.elapsed(), clock.read());
-            if is_over || stop.get() {
+            if is_over || stop.get() || campaign.borrow().state.tallies.iter().all(StoryTally::cannot_work) {
                 return None;
             }
             blocks.next(worker)

@@ -134,6 +134,14 @@ impl State {
         self.spent + self.since.map_or(Duration::ZERO, Stopwatch::elapsed)
     }
 
+    /// Does something whose real time is not counted.
+    pub(super) fn untimed<R>(&mut self, act: impl FnOnce() -> R) -> R {
+        self.spent = self.elapsed();
+        let result = act();
+        self.since = Some(Stopwatch::start());
+        result
+    }
+
     /// Writes the state, unless that was done a moment ago.
     pub(super) fn save_regularly(&mut self, path: &Path) -> io::Result<()> {
         if self.saved.is_some_and(|saved| saved.elapsed() < SAVE_INTERVAL) {

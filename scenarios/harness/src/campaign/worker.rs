@@ -21,6 +21,7 @@ use crate::run::branch::Trunks;
 use crate::run::catalog::Catalog;
 use crate::run::fork::{self, Forks};
 use crate::run::mode::{self, Attempt, ExecutionMode};
+use crate::run::passes::Rehearsals;
 use crate::run::{Fork, Unit};
 use crate::story::{Story, Threads};
 use crate::support::error::CommandError;
@@ -108,6 +109,7 @@ fn work(
 ) {
     let set = |progress| *in_progress.lock().unwrap_or_else(PoisonError::into_inner) = progress;
     let mut state = State { limits, has_run_worlds: false, relay: None, relayed_seconds: 0.0 };
+    let mut rehearsals = Rehearsals::default();
     for (nth, unit) in (0..).zip(queue) {
         let mut trunks = trunks.lock().unwrap_or_else(PoisonError::into_inner);
         let (before, of_children) = (cpu_time(), guard::processor_time_of_children() + trunks.held_time());
@@ -118,24 +120,26 @@ fn work(
             _ = send(&format!("{TIMEOUT}{}", timeout.as_millis()));
         }
         let unit = Unit { timeout: Some(timeout), memory: Some(limits.memory), ..unit };
-        // A run that is only slow ends by itself at the timeout, and needs time to write its trace.
-        set(Some((nth, before.saturating_add(timeout).saturating_add(timeout / 2))));
+
         if unit.fork.is_none() {
             // The code under test may have closed stderr.
             _ = io::stderr().write_all(format!("{RUN_BEGINS}\n").as_bytes());
         }
-        let answer = catch_unwind(AssertUnwindSafe(|| {
-            let story = unit.may_branch.then(|| stories.story_of(&unit).ok()).flatten();
-            if let Some(attempt) = story.and_then(|story| trunks.run(&story, &unit)) {
+        let mut perform = |unit: &Unit| {
+            // A run that is only slow ends by itself at the timeout, and needs time to write its trace.
+            set(Some((nth, cpu_time().saturating_add(timeout).saturating_add(timeout / 2))));
+            let story = unit.may_branch.then(|| stories.story_of(unit).ok()).flatten();
+            if let Some(attempt) = story.and_then(|story| trunks.run(&story, unit)) {
                 state.has_run_worlds = true;
-                return send_costs(&unit, attempt).outcome;
+                return send_costs(unit, attempt).outcome;
             }
-            run(stories, &unit, Some(&mut state).filter(|_| !limits.any_addresses))
-        }))
-        .unwrap_or_else(|panic| {
-            let message = crate::run::panic_message(&*panic);
-            unit.lost(Verdict::Broken, Violation::new("harness", "Stormglass panicked", message))
-        });
+            run(stories, unit, Some(&mut state).filter(|_| !limits.any_addresses))
+        };
+        let answer =
+            catch_unwind(AssertUnwindSafe(|| rehearsals.run(&unit, &mut perform))).unwrap_or_else(|panic| {
+                let message = crate::run::panic_message(&*panic);
+                unit.lost(Verdict::Broken, Violation::new("harness", "Stormglass panicked", message))
+            });
         set(None);
         let after = cpu_time() + guard::processor_time_of_children() + trunks.held_time();
         drop(trunks);
@@ -182,7 +186,7 @@ impl State {
             let violation = Violation::new("harness", "a second worker makes the fork", error.to_string());
             (0.0, unit.lost(Verdict::Broken, violation))
         });
-        self.relayed_seconds = seconds;
+        self.relayed_seconds += seconds;
         outcome
     }
 }

@@ -8,7 +8,6 @@ use clap::Args;
 use stormglass_sim::Seed;
 
 use super::args;
-use super::control_run::{ControlRuns, FIRST_RUNS};
 use super::progress::Progress;
 use super::publish::{CI, OUTPUT, Publish, Reports};
 use super::second_run::story_files_repeat;
@@ -139,9 +138,9 @@ impl Fuzz {
         let plan = self.resume.is_none().then(|| self.plan(stories)).transpose()?;
         let _signals = interrupt::catch();
         let mut campaign = self.open(plan, stories)?;
-        let mut controls = ControlRuns::new(self.workers);
+
         let repeats = self
-            .run(&mut campaign, &known, &mut controls)
+            .run(&mut campaign, &known)
             .and_then(|()| story_files_repeat(stories, self.workers, campaign.plan()));
         let result = self.result(&campaign, &known, &repeats).with_unreached(stories);
         let is_empty = result.stories.iter().all(|tally| tally.is_untried()) && interrupt::signal().is_none();
@@ -152,13 +151,12 @@ impl Fuzz {
             }
             repeats => repeats.map(drop),
         };
-        result.stories.iter().filter(|_| ending.is_ok()).for_each(|tally| _ = controls.check(tally));
 
         let chosen = campaign.stories()?;
         let mut overview = Overview::new(&result, &chosen, Some(campaign.folder()));
         overview.took = Some(campaign.elapsed());
         overview.resume = ending.is_err().then(|| self.resume_command(&campaign));
-        overview.warnings.extend(no_corpus.into_iter().chain(controls.warnings().cloned()));
+        overview.warnings.extend(no_corpus);
         earlier.add_to(&mut overview);
         let published = self.publish.publish(&overview, stories, self.workers);
         if let (Err(_), Err(also)) = (&ending, &published) {
@@ -287,12 +285,7 @@ impl Fuzz {
     }
 
     /// Runs the corpus and the seeds, and prints new failures and the progress.
-    fn run(
-        &self,
-        campaign: &mut Campaign,
-        known: &Known,
-        controls: &mut ControlRuns,
-    ) -> Result<(), CommandError> {
+    fn run(&self, campaign: &mut Campaign, known: &Known) -> Result<(), CommandError> {
         let pool = &mut self.workers.pool();
         let stop = Cell::new(false);
         let print = |outcome: &RunResult, replay: &str| {
@@ -306,6 +299,7 @@ impl Fuzz {
             Event::Counted(..) => Ok(()),
         })?;
         corpus.map_or(Ok(()), |summary| print_line(&wrapped(&summary, 0)))?;
+        campaign.rehearse(pool, known)?;
         let plan = campaign.plan();
         let is_verbose = self.publish.reports.verbose;
         let mut awaits_estimate = plan.time_ms.or(plan.cpu_budget_ms).is_none();
@@ -315,11 +309,7 @@ impl Fuzz {
             Event::Failure(outcome, replay) => progress.aside(|| print(outcome, replay)),
             Event::Counted(tallies) => {
                 progress.step_and(|| format!("{} failed", Counts::of(tallies).failed));
-                for tally in tallies.iter().filter(|tally| tally.runs == FIRST_RUNS) {
-                    if let Some(warning) = controls.check(tally) {
-                        progress.aside(|| print_note(warning));
-                    }
-                }
+
                 if awaits_estimate && let Some(left) = progress.time_left() {
                     awaits_estimate = false;
                     if left > LONG {

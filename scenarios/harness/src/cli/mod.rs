@@ -3,7 +3,6 @@
 pub(crate) mod args;
 mod bugs;
 mod campaign_pages;
-mod control_run;
 mod debug;
 mod debug_files;
 mod determinism;
@@ -24,6 +23,7 @@ mod pcap;
 pub(crate) mod programs;
 pub(crate) mod progress;
 pub(crate) mod publish;
+mod rehearse;
 mod replay;
 pub(crate) mod run;
 mod run_name;
@@ -65,6 +65,8 @@ pub struct Harness {
 enum Command {
     /// List the stories and their planted bugs
     List(list::List),
+    /// Try each part of a test without faults, and show what the system answers
+    Rehearse(rehearse::Rehearse),
     /// Run a story once
     Run(run::Run),
     /// Run many seeds on all cores, and save each failure as a finding
@@ -108,6 +110,7 @@ impl Harness {
             Command::Explain(explain) => explain.execute(stories),
             Command::Debug(debug) => debug.execute(stories),
             Command::Explore(explore) => explore.execute(stories),
+            Command::Rehearse(rehearse) => rehearse.execute(stories),
             Command::Bugs(bugs) => bugs.execute(stories),
             Command::Mutants(mutants) => mutants.execute(stories),
             Command::Determinism(determinism) => determinism.execute(stories),

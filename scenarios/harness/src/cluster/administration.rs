@@ -73,7 +73,8 @@ impl Cluster {
     /// servers are asked.
     ///
     /// It may fail, as long as it succeeds in some run. After three seconds, or the [`timeout`](Cluster::timeout) if that
-    /// is longer, it is cancelled. It is then repeated after the storm, and must end.
+    /// is longer, it is cancelled. It is then repeated after the storm, and must end. If it can be repeated without
+    /// faults, it must also succeed after them.
     pub fn action(self, name: &str, action: impl AsyncFn(u64) -> Result<(), OpError> + 'static) -> Self {
         self.with_action(name, action)
     }
@@ -105,8 +106,7 @@ impl Cluster {
                 return Err(format!("two actions are called {name:?}"));
             }
             let perform = perform(function.clone(), servers.into());
-            self.stage
-                .add_action(name, Action { servers: servers.into(), may_remove_members: false, perform });
+            self.stage.add_action(name, Action::new(servers.into(), perform));
             weather = weather.with(Kind::Commands);
         }
         let Some(Members { rules, change }) = members else { return Ok(weather) };

@@ -10,7 +10,7 @@ use stormglass_sim::time::sleep;
 
 use super::caller::{Caller, Functions};
 use super::engine::availability::{Attempt, Probe, Task};
-use super::engine::{Adapter, CatchUp, Ending, Keep, Meter, Purpose};
+use super::engine::{Adapter, CatchUp, Ending, Exchange, Keep, Meter, Purpose};
 use super::workload::Started;
 use crate::Stage;
 use crate::faults::roster::Status;
@@ -154,7 +154,8 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
         let (world, journal) = (shared.stage.world(), &shared.workload.journal);
         let host = world.id(&self.name).expect("a client has a node");
         let (call, called_at) = (journal.call(&self.name, op, purpose), world.now());
-        let attempt = |since, ending| Attempt {
+        let attempt = |since, ending, error| Attempt {
+            error,
             name: journal.name(op),
             access: journal.access(op),
             during: since..world.now(),
@@ -167,8 +168,13 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
         let mut left = if only.is_some() { 1 } else { members.len() };
         let ending = loop {
             let (server, sent_at) = (only.unwrap_or(self.server), world.now());
-            let count =
-                |ending| shared.meter.add_request(host, shared.servers[server], &attempt(sent_at, ending));
+            let count = |ending, error| {
+                shared.meter.add_request_and_readiness(
+                    host,
+                    shared.servers[server],
+                    &attempt(sent_at, ending, error),
+                )
+            };
             let result = self.caller.call(server as u64 + 1, op.clone(), limit).await;
             journal.set_session(&call, self.caller.latest_session, purpose);
             let error = match result {
@@ -178,13 +184,13 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
                         shared.workload.generator.borrow_mut().note_reply(&self.name, op, &reply);
                     }
                     let ending = journal.answer(call, op, reply, purpose);
-                    count(ending);
+                    count(ending, None);
                     break ending;
                 }
                 Err(error) => error,
             };
-            count(error.ending);
             self.last_error.replace(Some(format!("server {} {}", server + 1, error.what)));
+            count(error.ending, self.last_error.borrow().clone());
             if only.is_none() {
                 self.move_on();
             }
@@ -198,7 +204,9 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
         };
         // The failure of one chosen server says nothing about the client or the key.
         if only.is_none() || ending.is_answer() {
-            shared.meter.add_operation(&self.name, &attempt(called_at, ending));
+            shared
+                .meter
+                .add_operation(&self.name, &attempt(called_at, ending, self.last_error.borrow().clone()));
         }
         ending
     }
@@ -246,10 +254,19 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for Client<C, Op, 
         self.send(op, None, Purpose::Workload, limit).await
     }
 
-    async fn probe(&mut self, probe: &Probe, random: u64, keep: Keep, limit: Duration) {
-        let Some(op) = self.shared.workload.generator.borrow_mut().probe(&probe.task, random) else { return };
+    async fn probe(&mut self, probe: &Probe, random: u64, keep: Keep, limit: Duration) -> Option<Exchange> {
+        let op = self.shared.workload.generator.borrow_mut().probe(&probe.task, random)?;
         let node = probe.server.as_ref().and_then(|name| self.shared.stage.world().id(name));
         let only = self.shared.servers.iter().position(|server| Some(*server) == node);
-        self.send(&op, only, Purpose::Probe(keep), limit).await;
+        let ok = self.send(&op, only, Purpose::Probe(keep), limit).await.is_answer();
+        let journal = &self.shared.workload.journal;
+        self.shared.stage.is_rehearsal().then(|| Exchange {
+            request: journal
+                .describe_latest(&self.name, Purpose::Probe(keep))
+                .filter(|_| ok)
+                .unwrap_or_else(|| journal.name(&op)),
+            answer: self.last_error.borrow().clone().unwrap_or_default(),
+            ok,
+        })
     }
 }

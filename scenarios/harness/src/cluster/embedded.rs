@@ -7,6 +7,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::mem::ManuallyDrop;
+use std::rc::Rc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -27,6 +29,8 @@ type Job<H> = Box<dyn FnOnce(&H) + Send>;
 struct Inbox<H> {
     /// The number of the node's start.
     start: u64,
+    /// The number of operations that have begun in this process and have not returned.
+    operations: Arc<AtomicU64>,
     /// It is never dropped, because that would wake the runtime of a process that may have crashed.
     jobs: ManuallyDrop<mpsc::UnboundedSender<Job<H>>>,
 }
@@ -92,7 +96,10 @@ async fn serve<H: Send + Sync + 'static>(handle: Arc<H>, host: &str, number: u64
     inboxes.with(|inboxes| {
         let world = World::of_this_thread();
         let start = world.starts(world.id(host).expect("the node of this process exists"));
-        inboxes.insert(number, Arc::new(Inbox { start, jobs: ManuallyDrop::new(jobs) }));
+        inboxes.insert(
+            number,
+            Arc::new(Inbox { start, operations: Arc::default(), jobs: ManuallyDrop::new(jobs) }),
+        );
     });
     while let Some(job) = queue.recv().await {
         let handle = handle.clone();
@@ -143,13 +150,42 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
         workload: Workload<Op, Reply>,
         call: impl AsyncFn(&H, Op) -> Result<Reply, OpError> + Send + Sync + 'static,
     ) {
-        let (access, call) = (self.access.clone(), Arc::new(call));
+        let call = Arc::new(async move |handle: &H, Counted { op, operations }| {
+            let _running = Running::begin(operations);
+            call(handle, op).await
+        });
+        let (access, observer) = (self.access.clone(), self.access.clone());
         let opener = access.clone();
         // A session ends with its process.
         let connect = async move |server| opener.connect(server);
-        let call = async move |link: &mut Link<H>, op| access.call(link, call.clone(), op).await;
-        let cluster = Cluster { keeps_sessions: false, ..self.with_access(Remote) };
+        let call = async move |link: &mut Link<H>, op| {
+            access.call(link, call.clone(), Counted { op, operations: link.inbox.operations.clone() }).await
+        };
+        let pending_call = Rc::new(move || observer.pending_call());
+        let cluster = Cluster { keeps_sessions: false, pending_call, ..self.with_access(Remote) };
         cluster.run_with(workload, connect, call).await;
+    }
+}
+
+/// An operation, with the count of those that run in its process.
+struct Counted<Op> {
+    op: Op,
+    operations: Arc<AtomicU64>,
+}
+
+/// Counts an operation until it returns or panics.
+struct Running(Arc<AtomicU64>);
+
+impl Running {
+    fn begin(operations: Arc<AtomicU64>) -> Running {
+        operations.fetch_add(1, Relaxed);
+        Running(operations)
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Relaxed);
     }
 }
 
@@ -173,6 +209,11 @@ impl<H: Send + Sync + 'static> Embedded<H> {
     ) -> impl AsyncFn(u64, A) -> Result<T, OpError> + 'static {
         let function = Arc::new(function);
         async move |server, argument| self.call(&self.connect(server)?, function.clone(), argument).await
+    }
+
+    fn pending_call(&self) -> Option<NodeId> {
+        let mut links = (1..=self.nodes.len() as u64).filter_map(|server| self.connect(server).ok());
+        links.find(|link| link.inbox.operations.load(Relaxed) > 0).map(|link| link.node)
     }
 
     fn connect(&self, server: u64) -> Result<Link<H>, OpError> {

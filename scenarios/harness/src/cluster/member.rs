@@ -17,6 +17,7 @@ struct Member {
     /// Its number in its group, from 1.
     number: u64,
     state: Option<OnServer<String>>,
+    has_static_state: bool,
     timeout: Duration,
 }
 
@@ -35,6 +36,10 @@ impl Server for Member {
 
     fn describes_state(&self) -> bool {
         self.state.is_some()
+    }
+
+    fn has_static_state(&self) -> bool {
+        self.has_static_state
     }
 
     fn state(&self) -> LocalBoxFuture<'_, Result<String, String>> {
@@ -59,6 +64,7 @@ pub(super) fn members(cluster: &Cluster) -> Result<Vec<Rc<dyn Server>>, String> 
                 may_be_idle,
                 number,
                 state,
+                has_static_state: cluster.has_static_state,
                 timeout,
             }));
         }

@@ -30,7 +30,7 @@ use self::caller::{Call, OnServer, on_server};
 pub use self::client::OpError;
 pub use self::embedded::Embedded;
 pub use self::engine::availability::PartialOutages;
-use self::engine::{DEADLINE, Pace};
+use self::engine::{DEADLINE, Pace, Strictness, Syntax};
 pub use self::invariant::Invariant;
 pub use self::workload::{Draw, Workload};
 pub use crate::faults::roster::Membership;
@@ -72,7 +72,10 @@ pub struct Cluster<A = Remote> {
     progress: Option<Duration>,
     leader_line: Option<&'static str>,
     invariants: Vec<Invariant>,
-    partial_outages: PartialOutages,
+    strictness: Strictness,
+    has_static_state: bool,
+    /// Returns a node on which a call of an embedded library still runs.
+    pending_call: Rc<dyn Fn() -> Option<NodeId>>,
     idle: Vec<String>,
     keeps_sessions: bool,
     setup: Vec<OnServer<()>>,
@@ -99,7 +102,13 @@ impl Stage {
             progress: None,
             leader_line: None,
             invariants: Vec::new(),
-            partial_outages: PartialOutages::Auto,
+            strictness: Strictness {
+                is_strict: false,
+                partial_outages: PartialOutages::Auto,
+                syntax: Syntax::Rust,
+            },
+            has_static_state: false,
+            pending_call: Rc::new(|| None),
             idle: Vec::new(),
             access: Remote,
             keeps_sessions: false,
@@ -183,9 +192,20 @@ impl<A> Cluster<A> {
         Cluster { progress: Some(limit), ..self }
     }
 
-    /// Sets what happens if a key, a server or a client works before the faults and not after them.
+    /// Sets what happens if a key, a server, a client, an operation or an action works without faults and not after them.
     pub fn partial_outages(self, partial_outages: PartialOutages) -> Self {
-        Cluster { partial_outages, ..self }
+        Cluster { strictness: Strictness { partial_outages, ..self.strictness }, ..self }
+    }
+
+    /// Fails on behaviour that is otherwise a warning because a correct system could show it too, such as a server that
+    /// takes no part. Each warning names the method that declares such behaviour as intended.
+    pub fn strict(self) -> Self {
+        Cluster { strictness: Strictness { is_strict: true, ..self.strictness }, ..self }
+    }
+
+    /// Declares that writes need not change what `converges` returns, as with a list of members.
+    pub fn static_state(self) -> Self {
+        Cluster { has_static_state: true, ..self }
     }
 
     /// Declares that the server or the group with this name may exchange no message in a whole run, as a spare does.
@@ -233,7 +253,9 @@ impl<A> Cluster<A> {
             progress,
             leader_line,
             invariants,
-            partial_outages,
+            strictness,
+            has_static_state,
+            pending_call,
             idle,
             keeps_sessions,
             setup,
@@ -253,7 +275,9 @@ impl<A> Cluster<A> {
             progress,
             leader_line,
             invariants,
-            partial_outages,
+            strictness,
+            has_static_state,
+            pending_call,
             idle,
             keeps_sessions,
             setup,

@@ -14,14 +14,16 @@ use stormglass_sim::{NodeId, World, activity, task};
 use super::Cluster;
 use super::caller::{Call, Functions, OnServer, Worker};
 use super::client::{Client, Shared};
+use super::engine::availability::{OperationKind, Participant, Scope};
 use super::engine::{
-    self, Cast, CatchUp, Driver, FINAL_TIMEOUT, FrontEnd, Meter, Monitor, Pace, Phases, Plan, RESTART,
-    Server, Work,
+    self, Cast, CatchUp, Driver, FINAL_TIMEOUT, FrontEnd, Keep, Meter, Monitor, Pace, PendingCall, Phases,
+    Plan, RESTART, Server, Work,
 };
 use super::member::members;
 use super::workload::{Tally, Workload};
 use crate::outcome::{Verdict, Violation};
 use crate::support::terminal::printable;
+use crate::weather::Kind;
 use crate::{Stage, Weather};
 
 const MIN_CLIENTS: u64 = 3;
@@ -36,6 +38,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     call: Call<C, Op, Reply>,
 ) {
     let mut test = or_end(&cluster.stage, Test::new(&cluster)).await;
+    test.may_block = workload.may_block;
     let workload =
         or_end(&cluster.stage, workload.start(&test.stage, test.tally.clone(), cluster.state.is_some()))
             .await;
@@ -79,6 +82,8 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
         };
         test.add_client(name, Box::pin(work), first_answer);
     }
+    let asked = shared.clone();
+    test.kinds = Box::new(move || asked.workload.generator.borrow().kinds());
     let checked = shared.clone();
     test.is_history_valid = Box::new(move || checked.workload.journal.is_valid());
     let reopened = shared.clone();
@@ -126,6 +131,10 @@ struct Test {
     monitors: Rc<[Monitor]>,
     is_history_valid: Box<dyn Fn() -> bool>,
     reopen_history: Box<dyn Fn()>,
+    kinds: Box<dyn Fn() -> Vec<OperationKind>>,
+    pending_call: Rc<dyn Fn() -> Option<NodeId>>,
+    /// Whether an operation of the workload may wait for another.
+    may_block: bool,
 }
 
 impl Test {
@@ -161,11 +170,12 @@ impl Test {
             deadline: *deadline,
             progress: *progress,
             weights: engine::Weights::default(),
+            strictness: cluster.strictness,
         };
         let (tally, last_errors) = (Tally::default(), Rc::<RefCell<Vec<LastError>>>::default());
         let errors = last_errors.clone();
         let last_lines = Box::new(move |_: &[String]| describe_errors(&errors.borrow()));
-        let meter = Rc::new(Meter::new(stage, cluster.partial_outages));
+        let meter = Rc::new(Meter::new(stage, cluster.strictness.policy()));
         let phases = Phases::new(stage, plan, Some(tally.clone()), meter.clone(), last_lines);
         Ok(Test {
             stage: stage.clone(),
@@ -184,6 +194,9 @@ impl Test {
             monitors,
             is_history_valid: Box::new(|| false),
             reopen_history: Box::new(|| ()),
+            kinds: Box::new(Vec::new),
+            pending_call: cluster.pending_call.clone(),
+            may_block: true,
         })
     }
 
@@ -259,6 +272,30 @@ impl Test {
 impl FrontEnd for Test {
     fn inject_faults(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async { self.stage.storm(self.weather, &self.server_nodes(), &self.client_nodes()).await })
+    }
+
+    fn targets_of(&self, kind: Kind) -> Vec<NodeId> {
+        if self.weather.has(kind) { self.server_nodes() } else { Vec::new() }
+    }
+
+    fn scope(&self, _: Keep) -> Scope {
+        let (world, clients) = (self.stage.world(), self.driver.names());
+        let servers = self.reachable_servers.iter().zip(clients.iter().cycle());
+        Scope {
+            servers: servers.map(|(node, client)| Participant::new(&world.name(*node), client)).collect(),
+            clients: clients.iter().map(|name| Participant::new(name, name)).collect(),
+            kinds: (self.kinds)(),
+            is_read_only: false,
+        }
+    }
+
+    fn has_surveyed(&self) -> bool {
+        true
+    }
+
+    fn pending_call(&self) -> Option<PendingCall> {
+        let may_wait = self.may_block || self.servers.len() > 1;
+        (self.pending_call)().map(|node| PendingCall { node, may_wait })
     }
 
     fn may_change_members(&self) -> bool {

@@ -32,7 +32,6 @@ pub struct Workload<Op, Reply> {
     pub(crate) classify: Classify<Op>,
     pub(crate) rules: CheckRules,
     /// Whether a correct system may leave an operation unanswered until another one is performed.
-    #[expect(dead_code, reason = "no phase asks yet")]
     pub(crate) may_block: bool,
     pub(crate) checking: Checking<Op, Reply>,
     /// The number of states that the check of a model may explore, if it is not the checker's default.
@@ -333,7 +332,6 @@ pub(crate) trait Journal<Op, Reply> {
     fn access(&self, op: &Op) -> Access;
 
     /// Describes the latest operation of a client, which had this purpose, with its answer if it has one.
-    #[expect(dead_code, reason = "no phase prints operations yet")]
     fn describe_latest(&self, client: &str, purpose: Purpose) -> Option<String>;
     fn call(&self, client: &str, op: &Op, purpose: Purpose) -> Call;
     fn answer(&self, call: Call, op: &Op, reply: Reply, purpose: Purpose) -> Ending;

@@ -9,8 +9,8 @@ use stormglass_sim::Schedule;
 
 use crate::faults::{Applied, Injected, Script};
 use crate::outcome::{
-    Clue, EventCounts, Failure, Gap, Identified, Identity, Lineage, Profile, Rules, RunResult, Tested,
-    Verdict, Violation, hex, is_default,
+    Clue, EventCounts, Examination, Failure, Gap, Identified, Identity, Lineage, Profile, Rules, RunResult,
+    Tested, Verdict, Violation, hex, is_default,
 };
 
 #[derive(Serialize, Deserialize)]
@@ -72,6 +72,9 @@ struct Json {
     settings: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     file: Option<String>,
+    /// It only travels between processes, and is never stored.
+    #[serde(default, skip_serializing_if = "is_default")]
+    examination: Examination,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -161,6 +164,7 @@ impl Serialize for RunResult {
             converged_ns: run.converged_ns,
             settings: run.settings,
             file: run.file,
+            examination: run.examination,
         }
         .serialize(to)
     }
@@ -205,6 +209,7 @@ impl<'de> Deserialize<'de> for RunResult {
             converged_ns: json.converged_ns,
             settings: json.settings,
             file: json.file,
+            examination: json.examination,
         })
     }
 }

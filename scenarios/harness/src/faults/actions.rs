@@ -1,11 +1,13 @@
 //! The administrative actions of a test, such as a compaction or a change of members, and their state.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
 use stormglass_sim::NodeId;
+
+use crate::outcome::{Errors, Quote};
 
 /// How often an action has run, by its outcomes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -64,11 +66,29 @@ pub struct Action {
     pub servers: Vec<NodeId>,
     /// Whether it may remove a member without saying which.
     pub may_remove_members: bool,
+    /// Whether it runs for as long as its server, so that nothing waits for it.
+    pub is_endless: bool,
+    /// Whether the other servers are asked after an error, as after a refusal.
+    pub moves_on: bool,
+    /// Whether it runs to its end, whatever its timeout.
+    pub ignores_timeout: bool,
     /// Performs it.
     pub perform: Perform,
 }
 
 impl Action {
+    /// Describes an action that ends within its timeout, and removes no member.
+    pub fn new(servers: Vec<NodeId>, perform: Perform) -> Action {
+        Action {
+            servers,
+            may_remove_members: false,
+            is_endless: false,
+            moves_on: false,
+            ignores_timeout: false,
+            perform,
+        }
+    }
+
     pub(super) fn applies_to(&self, server: NodeId) -> bool {
         self.servers.is_empty() || self.servers.contains(&server)
     }
@@ -118,6 +138,12 @@ pub(crate) struct Running {
     pub(super) was_struck: bool,
 }
 
+#[derive(PartialEq)]
+struct Setback {
+    name: String,
+    server: NodeId,
+}
+
 pub(crate) struct Actions {
     pub(crate) all: BTreeMap<String, Action>,
     pub(super) changes: Option<Changes>,
@@ -128,10 +154,20 @@ pub(crate) struct Actions {
     pub(super) begun: u64,
     pub(crate) running: BTreeMap<u64, Running>,
     /// How long each took when it last ended.
-    pub(super) durations: BTreeMap<String, Duration>,
+    pub(crate) durations: BTreeMap<String, Duration>,
     /// The server on which each has last timed out.
     pub(crate) timed_out: BTreeMap<String, NodeId>,
     pub(crate) counts: BTreeMap<String, ActionCounts>,
+    pub(crate) errors: Errors,
+    /// What the latest attempt has printed last.
+    pub(crate) output: String,
+    /// Those that have succeeded since the latest fault began.
+    confirmed: BTreeSet<String>,
+    /// The latest attempt of each on each server, if it has not succeeded.
+    setbacks: Vec<Setback>,
+    /// For each server, the latest of its starts after which it was seen to be ready.
+    pub(super) ready_starts: BTreeMap<NodeId, u64>,
+    pub(crate) has_had_fault: bool,
     /// Whether one has begun that may remove a member.
     pub(crate) may_have_removed_member: bool,
 }
@@ -148,6 +184,12 @@ impl Default for Actions {
             durations: BTreeMap::new(),
             timed_out: BTreeMap::new(),
             counts: BTreeMap::new(),
+            errors: Errors::default(),
+            output: String::new(),
+            confirmed: BTreeSet::new(),
+            setbacks: Vec::new(),
+            ready_starts: BTreeMap::new(),
+            has_had_fault: false,
             may_have_removed_member: false,
         }
     }
@@ -164,6 +206,8 @@ impl Actions {
 
     /// Notes that a fault begins now.
     pub(super) fn note_fault(&mut self) {
+        self.has_had_fault = true;
+        self.confirmed.clear();
         for running in self.running.values_mut().filter(|it| !it.was_struck) {
             running.was_struck = true;
             self.counts.entry(running.name.clone()).or_default().struck += 1;
@@ -180,9 +224,35 @@ impl Actions {
         self.begun
     }
 
+    /// Notes how one attempt has ended.
+    pub(super) fn note_attempt(&mut self, name: &str, server: NodeId, outcome: &Outcome) {
+        let setback = Setback { name: name.into(), server };
+        self.setbacks.retain(|other| *other != setback);
+        self.setbacks.extend((*outcome != Outcome::Done).then_some(setback));
+        if let Outcome::Failed(_) | Outcome::TimedOut = outcome {
+            self.errors.add(Quote { subject: &format!("action {name}"), text: outcome.describe(), count: 1 });
+        }
+    }
+
+    /// Stops waiting for an action, whose outcome stays unknown.
+    pub(crate) fn abandon(&mut self, key: u64) {
+        if let Some(Running { name, target, .. }) = self.running.remove(&key) {
+            self.note_attempt(&name, target, &Outcome::Unknown);
+        }
+    }
+
+    /// If a fault may have broken an action of this run, returns the servers on which it has last failed.
+    pub(crate) fn in_doubt(&self, name: &str) -> Option<Vec<NodeId>> {
+        let failing = Vec::from_iter(self.setbacks.iter().filter(|it| it.name == name).map(|it| it.server));
+        // One that takes no time has not asked the system, and may have changed the simulation instead.
+        let works = self.confirmed.contains(name) || self.durations.get(name)?.is_zero();
+        (!works || !failing.is_empty()).then_some(failing)
+    }
+
     /// Returns how long the action took.
     pub(super) fn end(&mut self, key: u64, outcome: &Outcome, now: Duration) -> Duration {
-        let Running { name, since, .. } = self.running.remove(&key).expect("an action ends once");
+        let Running { name, since, was_struck, .. } = self.running.remove(&key).expect("an action ends once");
+        self.confirmed.extend((*outcome == Outcome::Done && !was_struck).then(|| name.clone()));
         let counts = self.counts.entry(name.clone()).or_default();
         counts.unknown -= 1;
         match outcome {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::future::OptionFuture;
 use stormglass_checker::Sort;
-use stormglass_sim::time::sleep;
+use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{NodeId, World, task};
 
 use super::actions::{Actions, Changes, Move, Outcome, Perform};
@@ -23,6 +23,9 @@ const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 /// An error that takes this long is probably the timeout of a request, which may still arrive.
 const SLOW_ERROR: Duration = Duration::from_millis(500);
+
+/// The longest time for which an action waits until its server is ready.
+const READINESS: Duration = Duration::from_secs(5);
 
 #[derive(Clone)]
 pub(crate) struct Administrator {
@@ -48,18 +51,32 @@ impl Administrator {
     }
 
     /// Starts an action. If its target refuses, the other servers are asked.
-    pub(super) fn act(&self, name: &str, target: NodeId, entry: Option<usize>) {
+    pub(super) fn act(&self, name: &str, target: NodeId, awaits_ready: bool, entry: Option<usize>) {
         let (this, job) = (self.clone(), self.begin(name, target, entry));
         let action = self.actions().all[name].clone();
         self.actions().may_have_removed_member |= action.may_remove_members;
-        let limit = self.actions().first_timeout;
-        let (first, name) = ((action.perform)(target, limit), name.to_owned());
+        if action.is_endless {
+            self.actions().abandon(job.key);
+        }
+        let (limit, name) = (self.actions().first_timeout, name.to_owned());
+        let has_restarted =
+            self.world.starts(target) > self.actions().ready_starts.get(&target).copied().unwrap_or(1);
+        let begun = (!awaits_ready || !has_restarted).then(|| (action.perform)(target, limit));
         drop(task::spawn(async move {
-            let (mut outcome, mut asked) = (first.await, target);
+            let mut outcome = match begun {
+                Some(attempt) => attempt.await,
+                None if this.becomes_ready(target).await => (action.perform)(target, limit).await,
+                None => Outcome::Unknown,
+            };
+            let mut asked = target;
+            this.actions().note_attempt(&name, asked, &outcome);
             for other in this.reachable(action.servers).into_iter().filter(|it| *it != target) {
-                if outcome == Outcome::Refused {
+                let moves_on =
+                    action.moves_on && matches!(outcome, Outcome::Failed(_)) && this.world.is_up(other);
+                if outcome == Outcome::Refused || moves_on {
                     outcome = (action.perform)(other, limit).await;
                     asked = other;
+                    this.actions().note_attempt(&name, asked, &outcome);
                 }
             }
             if outcome == Outcome::TimedOut {
@@ -69,13 +86,22 @@ impl Administrator {
         }));
     }
 
+    /// Gives a restarted server time to become ready. Returns whether it is still up.
+    async fn becomes_ready(&self, server: NodeId) -> bool {
+        let is_ready = self.shared.borrow().hooks.ready.clone();
+        if timeout(READINESS, OptionFuture::from(is_ready.map(|is_ready| is_ready(server)))).await.is_ok() {
+            self.actions().ready_starts.insert(server, self.world.starts(server));
+        }
+        self.world.is_up(server)
+    }
+
     /// Starts an action that has timed out again, with more time at each attempt.
     pub(crate) fn repeat(&self, name: &str, target: NodeId) {
         let (this, job) = (self.clone(), self.begin(name, target, None));
         let action = self.actions().all[name].clone();
         drop(task::spawn(async move {
             let outcome = this
-                .insist(job, &action.perform, &|| this.reachable(vec![target]), &|it, _| {
+                .retry(job, &action.perform, &|| this.reachable(vec![target]), &|it, _| {
                     *it != Outcome::TimedOut
                 })
                 .await;
@@ -84,7 +110,7 @@ impl Administrator {
     }
 
     /// Starts to remove a member. It keeps running for the time `lingers` afterwards, and may disturb the others.
-    pub(super) fn remove(&self, member: NodeId, lingers: Duration, entry: Option<usize>) {
+    pub(crate) fn remove(&self, member: NodeId, lingers: Duration, entry: Option<usize>) {
         let (this, job) = (self.clone(), self.begin(Move::Leave.name(), member, entry));
         self.set(member, Status::Leaving);
         drop(task::spawn(async move {
@@ -138,11 +164,11 @@ impl Administrator {
             }
             *outcome == Outcome::Done
         };
-        self.insist(job, &perform, &servers, &is_done).await;
+        self.retry(job, &perform, &servers, &is_done).await;
     }
 
     /// Asks one server after the other, until `is_final` accepts an outcome and its duration.
-    async fn insist(
+    async fn retry(
         &self,
         job: Job,
         perform: &Perform,
@@ -155,6 +181,7 @@ impl Administrator {
             for server in servers() {
                 let since = self.world.now();
                 let outcome = perform(server, limit).await;
+                self.name_of(job).inspect(|name| self.actions().note_attempt(name, server, &outcome));
                 has_timed_out |= outcome == Outcome::TimedOut;
                 self.actions()
                     .running
@@ -208,8 +235,13 @@ impl Administrator {
         Job { key: self.actions().begin(name, target, self.world.now()), target, entry }
     }
 
+    /// Returns `None` if the action was abandoned.
+    fn name_of(&self, job: Job) -> Option<String> {
+        self.actions().running.get(&job.key).map(|it| it.name.clone())
+    }
+
     fn end(&self, job: Job, outcome: Outcome) {
-        let name = self.actions().running[&job.key].name.clone();
+        let Some(name) = self.name_of(job) else { return };
         let took = self.actions().end(job.key, &outcome, self.world.now());
         let text =
             printable(&format!("after {} it {:.160}", span(took), outcome.describe())).replace('\n', " ");

@@ -50,6 +50,7 @@ pub(crate) enum Status {
 
 struct Seat {
     status: Status,
+    was_spare: bool,
     /// Whether an attempt to change it may still take effect, and would undo the opposite change.
     is_doubtful: bool,
     /// The times in which it was leaving.
@@ -67,7 +68,10 @@ impl Roster {
     pub(super) fn new(rules: Membership, servers: &[NodeId]) -> Roster {
         let seats = servers.iter().rev().enumerate().map(|(from_end, server)| {
             let status = if from_end < rules.spares { Status::Spare } else { Status::Member };
-            (*server, Seat { status, is_doubtful: false, leaves: Vec::new() })
+            (
+                *server,
+                Seat { status, was_spare: status == Status::Spare, is_doubtful: false, leaves: Vec::new() },
+            )
         });
         Roster { rules, seats: RefCell::new(seats.collect_by_insert()) }
     }
@@ -79,6 +83,10 @@ impl Roster {
 
     pub(crate) fn has(&self, server: NodeId) -> bool {
         self.seats.borrow().contains_key(&server)
+    }
+
+    pub(crate) fn was_spare(&self, server: NodeId) -> bool {
+        self.seats.borrow().get(&server).is_some_and(|seat| seat.was_spare)
     }
 
     pub(crate) fn status(&self, server: NodeId) -> Status {

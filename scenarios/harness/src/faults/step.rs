@@ -134,6 +134,9 @@ pub(crate) struct Fault {
     pub(super) divides_clients: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) command: Option<String>,
+    /// Whether a command waits until its server is ready, if that has restarted.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) awaits_ready: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) setting: Option<Setting>,
 }
@@ -206,6 +209,18 @@ impl Fault {
 
     pub(super) fn new(kind: Kind, aim: Aim, lasts: Duration, random: u64) -> Fault {
         let (label, origin, shape, divides_clients, command, setting) = Default::default();
-        Fault { kind, aim, lasts, label, random, origin, shape, divides_clients, command, setting }
+        Fault {
+            kind,
+            aim,
+            lasts,
+            label,
+            random,
+            origin,
+            shape,
+            divides_clients,
+            command,
+            setting,
+            awaits_ready: false,
+        }
     }
 }

@@ -115,7 +115,13 @@ pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
         Outcome::Failed { .. } => Ending::Failed,
         Outcome::Unknown => Ending::Unknown,
     };
-    Attempt { name: operation.f.clone(), access, during: Duration::from_nanos(operation.call)..end, ending }
+    Attempt {
+        name: operation.f.clone(),
+        access,
+        during: Duration::from_nanos(operation.call)..end,
+        ending,
+        error: None,
+    }
 }
 
 impl Access<'_> {

@@ -94,6 +94,14 @@ pub enum Gap {
     SilentSinceRestart { name: String },
     /// A server has neither sent nor received a message in the whole run.
     IdleServer { name: String },
+    /// A kind of operation works without faults, and fails after them for these servers or clients.
+    OperationStaysBroken { name: String, names: Vec<String> },
+    /// An action can be repeated without faults, and fails after them.
+    ActionStaysBroken { name: String },
+    /// A call of an embedded library still runs on this node, long after the faults.
+    CallNeverReturns { name: String },
+    /// Writes do not change what the replicas describe as their state.
+    StateNeverChanges { group: String, state: String },
 }
 
 /// A kind of work for which servers or clients are counted. Losing one explains the loss of those after it.
@@ -106,6 +114,8 @@ pub enum Ability {
     ServerReads,
     /// A server acknowledges writes.
     ServerWrites,
+    /// The reads of a client are answered.
+    ClientReads,
     /// The writes of a client are acknowledged.
     ClientWrites,
 }
@@ -116,6 +126,7 @@ impl Ability {
             Ability::ServerAnswers => "as many servers answer as before the faults",
             Ability::ServerReads => "as many servers perform reads as before the faults",
             Ability::ServerWrites => "as many servers accept writes as before the faults",
+            Ability::ClientReads => "as many clients can read as before the faults",
             Ability::ClientWrites => "as many clients can write as before the faults",
         }
     }
@@ -125,6 +136,7 @@ impl Ability {
             Ability::ServerAnswers => "fewer servers answer than before the faults",
             Ability::ServerReads => "fewer servers perform reads than before the faults",
             Ability::ServerWrites => "fewer servers accept writes than before the faults",
+            Ability::ClientReads => "fewer clients can read than before the faults",
             Ability::ClientWrites => "fewer clients can write than before the faults",
         }
     }
@@ -199,6 +211,10 @@ impl Gap {
             | Gap::KeyNotWritable { .. }
             | Gap::FewerWork { .. }
             | Gap::SilentSinceRestart { .. }
+            | Gap::OperationStaysBroken { .. }
+            | Gap::ActionStaysBroken { .. }
+            | Gap::CallNeverReturns { .. }
+            | Gap::StateNeverChanges { .. }
             | Gap::NoWriteAfterRecovery => Weight::Suspicious,
         }
     }
@@ -211,12 +227,22 @@ impl Gap {
             | Gap::KeyNotWritable { .. }
             | Gap::FewerWork { .. }
             | Gap::NoAnswerInCalm { is_lasting: true } => Some("the clients"),
-            Gap::SilentSinceRestart { name }
+            Gap::OperationStaysBroken { name, .. } | Gap::ActionStaysBroken { name } => Some(name),
+            Gap::CallNeverReturns { name }
+            | Gap::SilentSinceRestart { name }
             | Gap::NotServing { name }
             | Gap::StoppedListening { name }
             | Gap::SeemsToHaveQuit { name } => Some(name.trim_end_matches(|c: char| c.is_ascii_digit())),
             _ => None,
         }
+    }
+
+    /// Returns whether the errors of the operations explain it.
+    pub(crate) fn is_about_errors(&self) -> bool {
+        matches!(
+            self,
+            Gap::NoAnswer | Gap::NoRead | Gap::NoWrite | Gap::NoWriteReadBack | Gap::LastWritesFailed
+        )
     }
 
     /// Returns the first of the gaps that weigh most.
@@ -235,6 +261,7 @@ impl Gap {
         match self {
             Gap::KeyNotWritable { .. } => "a key cannot be written after the recovery".to_owned(),
             Gap::FewerWork { ability, .. } => ability.loss().to_owned(),
+            Gap::OperationStaysBroken { name, .. } => format!("`{name}` keeps failing after the recovery"),
             _ => self.text().what,
         }
     }
@@ -276,7 +303,7 @@ impl Gap {
             Gap::OperationFailed { name } => text(
                 "each kind of operation succeeds once",
                 &format!("no `{name}` was ever answered"),
-                "read the adapters' errors with --logs",
+                "`rehearse` shows what the system answers",
             ),
             Gap::LateOperations => text(
                 "an operation succeeds in the storm",
@@ -334,7 +361,7 @@ impl Gap {
             Gap::NoWrite => text(
                 "a write is acknowledged",
                 "no write was acknowledged",
-                "read the clients' errors with --logs",
+                "`rehearse` and --logs show what the system answers",
             ),
             Gap::NoWriteReadBack => text(
                 "a write is read back",
@@ -443,10 +470,34 @@ impl Gap {
                 &format!("{name} exchanged no message in the whole run"),
                 "check its address and port; if it is a spare, give its [[node]] `idle = true`, or call `Cluster::idle`",
             ),
+            Gap::OperationStaysBroken { name, names } => text(
+                "each kind of operation works after the storm",
+                &format!(
+                    "`{name}` works without faults, but keeps failing after them for {}",
+                    names.join(", ")
+                ),
+                PARTIAL_OUTAGE,
+            ),
+            Gap::ActionStaysBroken { name } => text(
+                "each repeatable action works after the storm",
+                &format!("the action `{name}` works without faults, but keeps failing after them"),
+                PARTIAL_OUTAGE,
+            ),
+            Gap::CallNeverReturns { name } => text(
+                "each call returns",
+                &format!("a call on {name} has never returned, although its process still runs"),
+                PARTIAL_OUTAGE,
+            ),
+            Gap::StateNeverChanges { group, state } => text(
+                "writes change the state of a replica",
+                &format!("the state of `{group}` is {state:?} both before and after writes"),
+                "its convergence would test nothing. Let it describe the data, or declare `static-state = true` \
+                 in its [[node]], or call `Cluster::static_state`",
+            ),
             Gap::LastWritesFailed | Gap::NoWriteAfterRecovery => text(
                 "a write is acknowledged after the storm",
                 "writes keep failing although all faults have ended",
-                "the logs have the clients' errors; in a story file or a cluster test, `recovery` gives the system more time",
+                "in a story file or a cluster test, `recovery` gives the system more time",
             ),
         }
     }

@@ -1,6 +1,8 @@
 //! The result of a run, and the exit code of each verdict.
 
 mod clue;
+mod errors;
+mod examination;
 mod failure;
 mod gap;
 
@@ -27,6 +29,10 @@ pub(crate) use failure::Tolerance;
 pub(crate) use gap::Weight;
 pub use gap::{Ability, Gap};
 
+pub(crate) use errors::excerpt;
+pub use errors::{Errors, Quote};
+pub use examination::Exchange;
+pub(crate) use examination::{Baseline, Capability, Examination, Measurement, Pass, Request, Share};
 pub(crate) use identity::ID_LENGTH;
 pub use identity::Identity;
 pub use kind::ViolationKind;

@@ -70,6 +70,8 @@ pub struct RunResult {
     pub settings: BTreeMap<String, String>,
     /// The finding to replay, if story, seed, bug and schedule do not determine the run.
     pub file: Option<String>,
+    /// What the run has found out about the rehearsal, or as one.
+    pub examination: super::Examination,
 }
 
 impl RunResult {
@@ -109,6 +111,7 @@ impl RunResult {
             converged_ns: None,
             settings: BTreeMap::new(),
             file: None,
+            examination: Default::default(),
         }
     }
 

@@ -7,6 +7,7 @@ use stormglass_checker::CollectByInsert;
 use stormglass_sim::activity::{Activity, Phase};
 use stormglass_sim::fs::FileSystem;
 
+use super::{Errors, Quote};
 use crate::faults::actions::ActionCounts;
 
 /// What a run or a campaign has tested: the key `tested` of its JSON.
@@ -31,6 +32,9 @@ pub struct Tested {
     /// The administrative actions, by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub actions: BTreeMap<String, ActionCounts>,
+    /// The errors of each operation and action, and of `state`, with their numbers.
+    #[serde(skip_serializing_if = "Errors::is_empty")]
+    pub(crate) errors: Errors,
     /// The number of runs that met each feature of Linux that is not simulated.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub absent: BTreeMap<String, u64>,
@@ -170,6 +174,7 @@ impl Tested {
             visit("action unknown", action, counts.unknown);
             visit("action struck", action, counts.struck);
         }
+        self.errors.all().for_each(|it| visit("errors", &format!("{}\n{}", it.subject, it.text), it.count));
         visit("restarts", "", self.restarts);
         visit("stall", "", self.longest_stall_ns);
         visit("unread", "", self.unread_writes);
@@ -207,6 +212,10 @@ impl Tested {
             "stall" => {
                 self.longest_stall_ns = self.longest_stall_ns.max(count);
                 return;
+            }
+            "errors" => {
+                let (subject, text) = name.rsplit_once('\n').unwrap_or_default();
+                return self.errors.add(Quote { subject, text, count });
             }
             "starts" => return self.add_start(name),
             "before" => self.before_storm.field(name),

@@ -28,6 +28,8 @@ pub(crate) struct Overview<'a> {
     pub(crate) warnings: Vec<String>,
     /// The command that continues the campaign, if it has ended early.
     pub(crate) resume: Option<String>,
+    /// The command that shows why a test cannot work.
+    pub(crate) rehearse: Option<String>,
 }
 
 pub(crate) struct StoryOverview<'a> {
@@ -69,7 +71,9 @@ impl<'a> Overview<'a> {
             ..StoryOverview::new(tally, findings)
         };
         let stories = result.stories.iter().map(story).collect();
-        Overview { result, stories, took: None, warnings: result.notices().collect(), resume: None }
+        let unready = result.stories.iter().find(|tally| tally.needs_rehearsal());
+        let rehearse = unready.map(|tally| command(&format!("rehearse {}", shell_word(&tally.story))));
+        Overview { result, stories, rehearse, took: None, warnings: result.notices().collect(), resume: None }
     }
 
     pub(crate) fn standing(&self) -> Standing {
@@ -131,6 +135,7 @@ impl<'a> StoryOverview<'a> {
                 counted(tally.ended_early, "run")
             ));
         }
+        warnings.extend(tally.rehearsal_warnings());
         warnings.extend(tested::warnings(&tally.tested, tally.runs));
         StoryOverview {
             name: &tally.story,

@@ -65,7 +65,9 @@ impl Overview<'_> {
         let next = unexpected
             .min_by_key(|it| !it.report.failure.verdict.is_failure())
             .and_then(|it| it.next.as_ref());
-        let mut text = String::from_iter(next.map(|next| format!("next: {}\n", printable(next).cyan())));
+        let mut text = String::from_iter(
+            self.rehearse.as_ref().or(next).map(|next| format!("next: {}\n", printable(next).cyan())),
+        );
         text.extend(self.resume.as_ref().map(|resume| format!("resume: {}\n", resume.cyan())));
         let took = self.took.map(|took| format!("; took {}", real_time(took))).unwrap_or_default();
         text + &verdict_line("result", self.standing(), &(self.totals() + &took))
@@ -109,6 +111,7 @@ impl StoryOverview<'_> {
             text.extend(self.details().iter().map(|it| line(it, 2)));
         } else if names_checks {
             text.extend(self.checked().map(|it| format!("  {}\n", printable(&it))));
+            text.extend(super::tested::brief_error_lines(&self.tally.tested).iter().map(|it| line(it, 2)));
         }
         for failure in &self.failures {
             let label =

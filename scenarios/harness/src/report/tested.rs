@@ -7,13 +7,16 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 
 use crate::campaign::StoryTally;
-use crate::outcome::{ActionCounts, Operations, Tested};
+use crate::outcome::{ActionCounts, Operations, Quote, Tested};
 use crate::support::terminal::printable;
 use crate::support::units::{counted, span};
 use crate::support::wrap::wrapped;
 
 /// The maximum number of checks, of exits and of notes that are printed.
 const MAX_LINES: usize = 30;
+
+/// The maximum number of errors that are quoted without `--verbose`.
+const MAX_BRIEF_ERRORS: usize = 5;
 
 /// The maximum number of servers whose requests are printed.
 const MAX_SERVERS: usize = 7;
@@ -39,6 +42,7 @@ pub(crate) fn brief_lines(tested: &Tested, runs: u64) -> String {
         checked
             .into_iter()
             .chain([format!("{faults}; operations: {operations}")])
+            .chain(brief_error_lines(tested))
             .chain(warning_lines(tested, runs)),
     )
 }
@@ -78,11 +82,42 @@ pub(super) fn detail_lines(tested: &Tested) -> Vec<String> {
     lines.extend(servers_line(tested));
     lines.extend(tested.actions.iter().take(MAX_LINES).map(|(name, counts)| action_line(name, *counts)));
     lines.extend(listed(&tested.checks, &times).map(|check| format!("checked: {check}")));
+    lines.extend(error_lines(tested).into_iter().take(MAX_LINES));
     let mut exits = tested.exits.clone();
     exits.retain(|exit, _| !tested.unexplained_exits.contains_key(exit));
     lines.extend(listed(&exits, &times).map(|exit| format!("exit: {exit}")));
     if tested.unread_writes > 0 {
         lines.push(format!("acknowledged writes that were not read back: {}", tested.unread_writes));
+    }
+    lines
+}
+
+/// Quotes the commonest error of each subject. Subjects with the same error share a line.
+fn error_lines(tested: &Tested) -> Vec<String> {
+    let mut groups: Vec<Vec<Quote<'_>>> = Vec::new();
+    for quote in tested.errors.commonest() {
+        match groups.iter_mut().find(|group| group[0].is_like(quote)) {
+            Some(group) => group.push(quote),
+            None => groups.push(vec![quote]),
+        }
+    }
+    let line = |group: &Vec<Quote<'_>>| {
+        let subjects = Vec::from_iter(group.iter().map(|it| it.subject)).join(", ");
+        format!(
+            "errors of {subjects}: {} × \"{}\"",
+            group.iter().map(|it| it.count).sum::<u64>(),
+            group[0].text
+        )
+    };
+    groups.iter().map(line).collect()
+}
+
+/// Returns the first few of these lines.
+pub(super) fn brief_error_lines(tested: &Tested) -> Vec<String> {
+    let mut lines = error_lines(tested);
+    if lines.len() > MAX_BRIEF_ERRORS + 1 {
+        let omitted = lines.split_off(MAX_BRIEF_ERRORS).len();
+        lines.push(format!("--verbose shows {omitted} more errors"));
     }
     lines
 }

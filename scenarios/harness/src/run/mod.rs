@@ -9,6 +9,7 @@ pub(crate) mod fork;
 mod held_output;
 mod limits;
 pub(crate) mod mode;
+pub(crate) mod passes;
 mod portfolio;
 pub(crate) mod start;
 mod trace_end;
@@ -164,6 +165,7 @@ fn perform(
     let start = Course::shared(story, unit);
     let record = Rc::new(RefCell::new(Record::new(own, unit.rules.clone(), start.is_some())));
     record.borrow_mut().wants_history = unit.traces_history;
+    record.borrow_mut().pass = unit.pass.clone();
     let mut sim = prepare(story, unit, mode, start.unwrap_or(own).schedule, new_sim);
     let mut stage = None;
     let mut ran = mode.run(&mut sim, |world| {
@@ -174,6 +176,7 @@ fn perform(
     }
     let is_stalled = record.borrow().reported.ended_by == Some(Verdict::Liveness);
     let executables = sim.executables();
+    record.borrow_mut().note_executed(&executables.usage);
     let activity = sim.activity();
     let file_system = sim.file_system_relied_on();
     let profile = story.profile().of_run(!executables.usage.is_empty());
@@ -300,6 +303,7 @@ fn result_of<T>(
             .map(|(name, drawn)| (name.clone(), drawn.value().to_owned()))
             .collect_by_insert(),
         file: None,
+        examination: record.examination,
     }
 }
 

@@ -8,7 +8,7 @@ use stormglass_sim::chance::Overrides;
 use stormglass_sim::{Schedule, process};
 
 use crate::faults::{Applied, Script};
-use crate::outcome::{Lineage, Rules, RunResult, Verdict, Violation, is_default};
+use crate::outcome::{Lineage, Pass, Rules, RunResult, Verdict, Violation, is_default};
 use crate::support::fault_table::FaultName;
 use crate::support::streams::of_steps;
 
@@ -81,9 +81,9 @@ pub struct Unit {
     /// Whether a story of executables prints their output.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_logs: bool,
-    /// Whether a story file spends the time of its storm without faults.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub omits_faults: bool,
+    /// How the run relates to the rehearsal of its test.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub pass: Pass,
     /// The run's maximum CPU time, set by the worker.
     #[serde(skip)]
     pub timeout: Option<Duration>,

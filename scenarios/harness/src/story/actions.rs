@@ -18,7 +18,7 @@ impl Stage {
             command(server);
             Box::pin(ready(Outcome::Unknown))
         });
-        self.add_action(name, Action { servers: Vec::new(), may_remove_members: true, perform });
+        self.add_action(name, Action { may_remove_members: true, ..Action::new(Vec::new(), perform) });
     }
 
     /// Adds an action of a front end.

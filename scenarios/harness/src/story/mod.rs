@@ -11,6 +11,7 @@ pub(crate) mod kv_history;
 pub mod lies;
 pub(crate) mod processes;
 mod programs;
+mod rehearsal;
 pub(crate) mod servers;
 mod settings;
 pub(crate) mod stage;

@@ -280,6 +280,8 @@ impl Stage {
             }
         };
         let outage = self.roles(|roles| roles.calm_since).and_then(|calm| history.outage_since(calm));
+        // A cluster test asks its system, also with operations that the history lacks.
+        let outage = outage.filter(|_| !self.shared(|storm| storm.has_workload));
         self.evidence(|evidence| {
             evidence.rust.histories.push(answers);
             evidence.rust.has_read_after_fault |= history.has_read_after_fault();

@@ -14,7 +14,7 @@ use stormglass_sim::{NodeId, Schedule, Seed, World};
 
 use crate::dispute::Dispute;
 use crate::faults::shared::Shared;
-use crate::outcome::{EventCounts, Failure, Rules, Verdict, Violation};
+use crate::outcome::{EventCounts, Examination, Failure, Pass, Rules, Verdict, Violation};
 use crate::story::failures::Reported;
 use crate::story::history::History;
 use crate::story::programs::Roles;
@@ -59,6 +59,8 @@ pub(crate) struct Record {
     pub(crate) weather: Vec<String>,
     pub(crate) storm: Rc<RefCell<Shared>>,
     pub(crate) evidence: Evidence,
+    pub(crate) pass: Pass,
+    pub(crate) examination: Examination,
     pub(super) roles: Roles,
     pub(super) stalls: Stalls,
     /// The first lies, and the number of all.

@@ -50,7 +50,8 @@ pub(super) fn conclude(tally: StoryTally, known: &Known) -> CampaignResult {
         .filter(|it| it.is_known())
         .map(|it| format!("known failure: {}; {}", it.title, it.facts[0]));
     let thread = std::thread::current();
-    for warning in notes(&tally.tested, tally.runs).into_iter().chain(known) {
+    for warning in notes(&tally.tested, tally.runs).into_iter().chain(tally.rehearsal_warnings()).chain(known)
+    {
         show_line(&format!("{PREFIX}{}: {}", thread.name().unwrap_or("a test"), printable(&warning)));
     }
     overview.warnings.iter().for_each(|warning| show_line(&format!("{PREFIX}{}", printable(warning))));
@@ -67,6 +68,7 @@ pub(super) fn why_undecided(result: &CampaignResult) -> Option<String> {
 pub(super) fn print_summary(result: &CampaignResult, story: &Story, took: Duration) {
     let mut overview = Overview::new(result, std::slice::from_ref(story), None);
     overview.took = Some(took);
+    overview.rehearse = None;
     // A test shrinks its failure itself.
     overview.stories[0].failures.iter_mut().for_each(|failure| failure.next = None);
     print!("{}", strip_str(&(overview.summary(Detail::default()) + &overview.ending())));

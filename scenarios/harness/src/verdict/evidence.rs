@@ -7,7 +7,7 @@ use stormglass_sim::activity::{Activity, Phase};
 
 use super::rust_story::RustStory;
 use super::{Gap, Process, exits};
-use crate::outcome::{ActionCounts, Operations, Tested};
+use crate::outcome::{ActionCounts, Errors, Operations, Quote, Tested};
 
 /// Whether a story ran to completion or was stopped early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +39,12 @@ pub struct Evidence {
     /// The outcomes of the requests to each server, if the front end knows them.
     pub servers: BTreeMap<String, Operations>,
     pub(crate) actions: BTreeMap<String, ActionCounts>,
+    /// The errors of the operations and actions.
+    pub errors: Errors,
+    /// What the system has last answered to a request that no longer works.
+    pub(crate) outage_error: Option<String>,
+    /// The programs that have run. Only final checks see them.
+    pub executed: Vec<stormglass_sim::process::Usage>,
     /// The longest time for which a thread was stalled, if the front end measures it.
     pub longest_stall: Duration,
     /// Whether the story asks for faults.
@@ -90,6 +96,11 @@ impl Evidence {
         self.notes.insert(text.into());
     }
 
+    /// Counts an error of an operation, an action or another `subject`.
+    pub fn quote_error(&mut self, subject: &str, text: &str) {
+        self.errors.add(Quote { subject, text, count: 1 });
+    }
+
     /// Adds the checks that ran, the tolerated exits and the notes to the statistics in `tested`.
     pub(super) fn summarize(&self, tested: &mut Tested) {
         for exit in
@@ -105,6 +116,7 @@ impl Evidence {
             .extend(self.checks.iter().filter(|(_, ran)| **ran).map(|(check, _)| (check.clone(), 1)));
         tested.notes.extend(self.notes.iter().map(|note| (note.clone(), 1)));
         tested.missed.extend(self.missed.iter().map(|event| (event.clone(), 1)));
+        tested.errors.clone_from(&self.errors);
         tested.servers.clone_from(&self.servers);
         tested.actions.clone_from(&self.actions);
         tested.longest_stall_ns = self.longest_stall.as_nanos() as u64;

@@ -82,10 +82,16 @@ pub(super) fn violation(process: &Process, end: &End) -> Violation {
         Subject::Node => "ended by itself",
         _ => "ended",
     };
+    let advice = match end.exit {
+        Exit::Code(code) if end.stop_signal.is_some() && process.expectation == Expectation::Server => {
+            format!("\nif it always stops with this code, give its [[node]] `stop-code = {code}`")
+        }
+        _ => String::new(),
+    };
     Violation::new(
         "claim",
         claim,
-        format!("{} {how} with {}{}", process.title(&process.name), end.exit, end.output),
+        format!("{} {how} with {}{}{advice}", process.title(&process.name), end.exit, end.output),
     )
 }
 

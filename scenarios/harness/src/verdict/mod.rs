@@ -31,7 +31,8 @@ use std::collections::BTreeSet;
 
 use stormglass_sim::activity::Activity;
 
-use crate::outcome::{Failure, Gap, Rules, Tested, UNTESTED, Verdict, Violation, Weight};
+use crate::outcome::{Failure, Gap, Rules, Tested, UNTESTED, Verdict, Violation, Weight, excerpt};
+use crate::support::terminal::printable;
 
 /// Everything that is known about a run when it is over.
 pub(crate) struct RunRecord {
@@ -105,9 +106,16 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
     Conclusion { verdict, failures, gaps, inconclusive: None, tested }
 }
 
-fn failure_of_gap(gap: &Gap, evidence: &Evidence) -> Failure {
+pub(crate) fn failure_of_gap(gap: &Gap, evidence: &Evidence) -> Failure {
     let text = gap.text();
-    let witness = format!("{}\n{}{}", text.what, text.advice, evidence.last_output);
+    let answers = match &evidence.outage_error {
+        Some(error) => format!("\n| {}", excerpt(error)),
+        None if gap.is_about_errors() => {
+            evidence.errors.commonest().map(|it| format!("\n| {}: {}", it.subject, it.text)).collect()
+        }
+        None => String::new(),
+    };
+    let witness = format!("{}{}\n{}{}", text.what, printable(&answers), text.advice, evidence.last_output);
     let failure = Failure::new(Verdict::Undecided, Violation::new(UNTESTED, text.claim, witness));
     match gap.stuck_role() {
         Some(role) => failure.stuck(role, None),

@@ -234,7 +234,7 @@ impl Generator {
     pub fn probe(&mut self, task: &Task, random: u64) -> Option<Op> {
         match task {
             Task::Read => self.final_reads(1).into_iter().next(),
-            Task::Write | Task::Reach { .. } => {
+            Task::Write => {
                 let write = self.write(None, random);
                 if let Op::Write { key, value } = write {
                     self.probed = Slot { expected: Some(value), ..Slot::new(key) };

@@ -16,6 +16,7 @@ use crate::maelstrom::history::{is_answered, micro_operations};
 use crate::maelstrom::message::Message;
 use crate::maelstrom::settings::Settings;
 use stormglass_harness::internal::cluster::availability::{Access, Attempt, Ending};
+use stormglass_harness::internal::cluster::{Exchange, Quote};
 use stormglass_harness::internal::history::attempt_of;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -117,8 +118,14 @@ impl Worker {
     }
 
     /// Performs an operation that only the recovery rule sees.
-    pub(in crate::maelstrom) async fn probe(&self, op: &Op) {
-        _ = self.attempt(op).await;
+    pub(in crate::maelstrom) async fn probe(&self, op: &Op) -> Exchange {
+        let result = self.attempt(op).await;
+        let ok = result.as_ref().err().is_none_or(Failure::is_about_data);
+        let answer = result.map_or_else(
+            |failure| failure.text(),
+            |value| value.map(|it| it.to_string()).unwrap_or_default(),
+        );
+        Exchange { request: call_of(op, 0).f, answer, ok }
     }
 
     /// Executes an operation, and adds its outcome to the recovery rule.
@@ -138,8 +145,16 @@ impl Worker {
             Err(failure) if failure.is_definite() => Ending::Failed,
             Err(_) => Ending::Unknown,
         };
-        let attempt = Attempt { name: call_of(op, 0).f, access, during: called_at..world.now(), ending };
-        let availability = &mut self.client.network.journal.borrow_mut().availability;
+        let error = result.as_ref().err().filter(|_| !ending.is_answer()).map(Failure::text);
+        let attempt =
+            Attempt { name: call_of(op, 0).f, access, during: called_at..world.now(), ending, error };
+        let journal = &mut *self.client.network.journal.borrow_mut();
+        ending.count_in(journal.requests.entry(self.node.clone()).or_default());
+        attempt
+            .error
+            .iter()
+            .for_each(|text| journal.errors.add(Quote { subject: &attempt.name, text, count: 1 }));
+        let mut availability = journal.availability.borrow_mut();
         availability.add_operation(&self.node, &attempt);
         availability.add_request(&self.node, &attempt, !matches!(result, Err(Failure::Timeout)));
         result

@@ -55,7 +55,7 @@ pub(super) struct Member {
     file_times: BTreeMap<PathBuf, Duration>,
     modes: Vec<Mode>,
     readable: Readable,
-    settings: Values,
+    pub(super) settings: Values,
     processors: u32,
     pub(super) memory: Option<u64>,
     user: Option<u32>,
@@ -66,6 +66,11 @@ pub(super) struct Member {
     pub(super) ready: Option<Condition<Command>>,
     pub(super) leader: Option<Condition<Command>>,
     pub(super) state: Option<Command>,
+    pub(super) has_static_state: bool,
+    /// The names of the commands that never end.
+    pub(super) endless: Vec<String>,
+    /// The names of the commands that move on to another copy if they fail.
+    pub(super) try_others: Vec<String>,
     pub(super) upgrade: Option<Command>,
     pub(super) commands: BTreeMap<String, Command>,
     pub(super) failover: Option<Failover>,
@@ -233,19 +238,16 @@ impl Member {
         let first = if host.index == 1 { &group.first } else { &none };
         let mut environment = BTreeMap::new();
         for (variable, value) in group.env.iter().chain(&first.env) {
-            if variable.is_empty() || variable.contains(['=', '\0']) {
-                return Err(Mistake::at(
-                    value,
-                    format!("`{variable}` cannot be the name of an environment variable"),
-                ));
-            }
+            validate_variable(variable, value)?;
             environment.insert(variable.clone(), reader.fill(value.get_ref(), value)?);
         }
         let run = first.run.as_ref().or(group.run.as_ref()).or(group.adapter.as_ref());
         let size = |given: &Spanned<String>| bytes(given.get_ref()).map_err(|why| Mistake::at(given, why));
         let base = reader.base.cloned();
         let run = reader.optional("run", run)?.or_else(|| Command::in_image(&group.bases.first()?.command));
+        let commands = group.commands.iter().map(|(name, it)| Ok((name.clone(), reader.command(name, it)?)));
         let mut member = Member {
+            commands: commands.collect::<Result<_, Mistake>>()?,
             run: run.ok_or_else(|| Mistake::at(&group.name, "missing key `run`"))?,
             setup: reader.optional("setup", first.setup.as_ref().or(group.setup.as_ref()))?,
             started: reader.optional("started", first.started.as_ref().or(group.started.as_ref()))?,
@@ -253,11 +255,7 @@ impl Member {
             state: reader.optional("state", group.state.as_ref())?,
             ready: reader.condition("ready", group.ready.as_ref())?,
             leader: reader.condition("leader", group.leader.as_ref())?,
-            commands: group
-                .commands
-                .iter()
-                .map(|(name, words)| Ok((name.clone(), reader.command(name, words)?)))
-                .collect::<Result<_, _>>()?,
+
             failover: group.failover.as_ref().map(|table| reader.failover(table)).transpose()?,
             membership: reader.membership(group)?,
             readable: reader.readable(&group.readable)?,
@@ -266,6 +264,9 @@ impl Member {
             is_service: group.is_service,
             stop_code: value(&group.stop_code),
             may_be_idle: value(&group.idle).unwrap_or(false),
+            has_static_state: value(&group.static_state).unwrap_or(false),
+            endless: names_of_commands(&group.endless, group)?,
+            try_others: names_of_commands(&group.try_others, group)?,
             is_job: value(&group.job).unwrap_or(false),
             is_workload: value(&group.workload).unwrap_or(false),
             stdin_from: group.stdin_from.clone().map(Spanned::into_inner),
@@ -313,7 +314,16 @@ impl Member {
 
     /// Builds the program for `command`, with this member's environment variables and files.
     pub(super) fn program(&self, command: &Command, stage: &Stage, settings: &Settings) -> Program {
-        let fill = |text: &String| settings.fill(text, &self.settings, stage);
+        self.rewritten_program(command, stage, &|text| settings.fill(text, &self.settings, stage))
+    }
+
+    /// Does the same, but `fill` returns each argument and environment variable as the program gets it.
+    pub(super) fn rewritten_program(
+        &self,
+        command: &Command,
+        stage: &Stage,
+        fill: &dyn Fn(&String) -> String,
+    ) -> Program {
         let mut program = Program::new(command.path())
             .args(command.arguments.iter().map(fill))
             .current_dir(WORKING_DIRECTORY)
@@ -351,6 +361,20 @@ impl Member {
 
 pub(super) fn value<T: Copy>(key: &Option<Spanned<T>>) -> Option<T> {
     key.as_ref().map(|given| *given.get_ref())
+}
+
+fn validate_variable(name: &str, value: &Spanned<String>) -> Result<(), Mistake> {
+    match name.is_empty() || name.contains(['=', '\0']) {
+        true => Err(Mistake::at(value, format!("`{name}` cannot be the name of an environment variable"))),
+        false => Ok(()),
+    }
+}
+
+fn names_of_commands(names: &[Spanned<String>], group: &Group) -> Result<Vec<String>, Mistake> {
+    match names.iter().find(|name| !group.commands.contains_key(name.get_ref())) {
+        Some(name) => Err(Mistake::at(name, format!("`{}` is none of its `commands`", name.get_ref()))),
+        None => Ok(names.iter().map(|name| name.get_ref().clone()).collect()),
+    }
 }
 
 fn user(given: &Spanned<toml::Value>) -> Result<u32, Mistake> {

@@ -120,6 +120,11 @@ pub(crate) fn object_of(line: &[u8]) -> Option<&[u8]> {
         .filter(|line| line.starts_with(b"{") && !crate::assertions::is_message(line))
 }
 
+/// Returns the field `error` of a line as text.
+pub(crate) fn error_text(error: &Value) -> String {
+    error.as_str().map_or_else(|| error.to_string(), str::to_owned)
+}
+
 /// Returns whether a call only repeats the open read with a value, which would be dropped.
 pub(super) fn looks_like_answer(call: &Fields, open: &Fields) -> bool {
     let is_same = ["op", "key"].iter().all(|name| call.get(*name) == open.get(*name));

@@ -128,7 +128,7 @@ impl Log {
 
     /// Records a line, which the program on `node` has completed with its `write`th write.
     fn record(&self, node: &str, line: &[u8], write: u64, is_final: bool) -> Result<(), String> {
-        let Line { client: name, role, mut fields, .. } = Line::parse(node, line, Role::Call)?;
+        let Line { client: name, role, mut fields, error } = Line::parse(node, line, Role::Call)?;
         fields.extend(is_final.then(|| ("final".to_owned(), true.into())));
         let mut clients = self.clients.borrow_mut();
         let client = clients.entry(name.clone()).or_default();
@@ -138,7 +138,10 @@ impl Log {
                         after each line"
                 .to_owned());
         }
-        let count = |operation| self.meter.add_own_operation(node, &operation);
+        let count = |attempt| {
+            self.meter
+                .add_own_operation(node, &Attempt { error: error.as_ref().map(line::error_text), ..attempt })
+        };
         match (role, prints_calls) {
             (Role::Call, true)
                 if client

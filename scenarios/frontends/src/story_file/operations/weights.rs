@@ -85,6 +85,11 @@ impl Weights {
         }
         None
     }
+
+    /// Returns the names of the custom operations.
+    pub(crate) fn own_names(&self) -> impl Iterator<Item = &str> {
+        self.own.iter().filter(|own| own.weight > 0).map(|own| own.name.as_str())
+    }
 }
 
 /// Returns the features of `supports`, if the check can decide about their operations.

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::story_file::placeholders::{Host, fill};
+use crate::story_file::mentions::{Mention, is_in_name, mentions};
+use crate::story_file::placeholders::Host;
 
 /// The value of one `--node`.
 #[derive(Clone)]
@@ -31,10 +32,6 @@ impl Address {
     }
 }
 
-fn is_in_name(c: char) -> bool {
-    c.is_alphanumeric() || "-_.".contains(c)
-}
-
 /// Rewrites the arguments and environment variables of one adapter.
 pub(super) struct Rewriter<'a> {
     pub(super) nodes: &'a [Host],
@@ -45,17 +42,12 @@ pub(super) struct Rewriter<'a> {
 
 impl Rewriter<'_> {
     /// Replaces each node's name or simulated address, where it stands for a host.
-    pub(super) fn rewrite(&mut self, mut rest: &str) -> Result<String, String> {
-        let mut done = String::new();
-        while let Some(start) = rest.find(is_in_name) {
-            let end = rest[start..].find(|c| !is_in_name(c)).map_or(rest.len(), |length| start + length);
-            let word = &rest[start..end];
-            done += &rest[..start];
-            rest = &rest[end..];
-            let Some(name) = self.node_called(word).filter(|_| is_place_of_host(&done, rest)) else {
-                done += word;
-                continue;
-            };
+    pub(super) fn rewrite(&mut self, text: &str) -> Result<String, String> {
+        let (mut done, mut rest) = (String::new(), text);
+        for Mention { bytes, node } in mentions(text, self.nodes) {
+            done += text.get(text.len() - rest.len()..bytes.start).unwrap_or_default();
+            rest = &text[bytes.end..];
+            let name = self.nodes[node].name.as_str();
             let address = self.addresses.iter().find(|address| address.node == name);
             let address = address.ok_or_else(|| {
                 format!("the adapter needs the address of {name}: add --node {name}=ADDRESS")
@@ -70,19 +62,4 @@ impl Rewriter<'_> {
         }
         Ok(done + rest)
     }
-
-    fn node_called(&self, word: &str) -> Option<&str> {
-        let has_address =
-            |node: &Host| fill("{address of {name}}", node, self.nodes).is_ok_and(|ip| ip == word);
-        self.nodes.iter().find(|node| node.name == word || has_address(node)).map(|node| node.name.as_str())
-    }
-}
-
-/// Returns whether a word between these texts can be a host, unlike the scheme, the credentials or the path of a
-/// URL, or the name of a variable.
-fn is_place_of_host(before: &str, after: &str) -> bool {
-    let is_path = before.ends_with('/') && !before.ends_with("://");
-    let is_credential = after.trim_start_matches(|c| is_in_name(c) || c == ':').starts_with('@');
-    let is_variable = before.ends_with('$') || before.ends_with("${") || after.starts_with('=');
-    !(is_path || is_credential || is_variable || after.starts_with("://"))
 }

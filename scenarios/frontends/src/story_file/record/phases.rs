@@ -9,7 +9,7 @@ use std::time::Duration;
 use stormglass_check::Deadline;
 use stormglass_check::recording::Phase;
 use stormglass_harness::internal::cluster::RESTART;
-use stormglass_harness::internal::cluster::availability::{Next, Probe, Probes, Task};
+use stormglass_harness::internal::cluster::availability::{Next, Probe, Probes, Scope, Task};
 use stormglass_harness::internal::workloads::generator::Mix;
 use stormglass_harness::internal::{Progress, Stopwatch};
 
@@ -59,6 +59,7 @@ impl Phases<'_> {
     fn run(&self) -> Result<(), String> {
         let session = self.session;
         if !self.open() {
+            session.end_if_never_started();
             return Ok(());
         }
         session.state().journal.begin(Phase::Workload)?;
@@ -128,10 +129,17 @@ impl Phases<'_> {
         let is_responsive =
             |index: usize| !session.state().timed_out.contains(&session.plan.adapters[index].name);
         let before = unanswered();
+        let Scope { kinds, is_read_only, .. } = session.state().journal.recording.availability.scope.clone();
         // Only a second success of each shows that several servers work at the same time.
         for task in [Task::Write, Task::Write, Task::Read] {
-            if task == Task::Read || session.plan.weights.read_percent != Some(100) {
+            if task == Task::Read || !is_read_only {
                 self.execute(&Job::Probe(task), is_responsive);
+            }
+        }
+        // These work on the key of the latest write, so the adapters take turns.
+        for index in (0..self.workers.len()).filter(|index| !is_read_only && is_responsive(*index)) {
+            for task in kinds.iter().flat_map(|kind| [Task::Write, Task::Operation(kind.name.clone())]) {
+                self.execute(&Job::Probe(task), |other| other == index);
             }
         }
         unanswered() == before
@@ -144,17 +152,14 @@ impl Phases<'_> {
         let clock = Stopwatch::start();
         let timeout = session.times.final_timeout;
         let mut probes =
-            Probes::new(targets.iter().map(|it| it.client.clone()).collect(), Duration::ZERO, timeout);
+            Probes::new(&session.state().journal.recording.availability, Duration::ZERO, timeout);
         let has_outage =
             || session.state().journal.recording.availability.outages().iter().any(|it| it.prevents_pass);
         while !session.has_ended() {
             let next = probes.next(&session.state().journal.recording.availability, clock.elapsed());
             match next {
-                Some(Next::Probe(Probe { client, server, task })) => {
-                    let chosen = match server {
-                        Some(server) => targets.iter().position(|it| it.address() == server),
-                        None => targets.iter().position(|it| it.client == client),
-                    };
+                Some(Next::Probe(Probe { client, task, .. })) => {
+                    let chosen = targets.iter().position(|it| it.client == client);
                     self.execute(&Job::Probe(task), |index| Some(index) == chosen);
                 }
                 Some(Next::Pause(pause)) if clock.elapsed() < timeout || !has_outage() => sleep(pause),

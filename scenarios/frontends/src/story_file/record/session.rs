@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use stormglass_check::Deadline;
-use stormglass_check::recording::{End, Note};
+use stormglass_check::recording::{End, Note, Setup};
 use stormglass_checker::workloads::Operation;
 use stormglass_harness::internal::cluster::availability::Task;
 use stormglass_harness::internal::cluster::{FINAL_TIMEOUT, RESTART, RETRY};
@@ -73,13 +73,15 @@ impl<'a> Session<'a> {
         first_key: u64,
         times: Times,
     ) -> Result<Self, String> {
-        journal.note(&Note::Setup(plan.setup.clone()))?;
+        let workload = Workload::new(plan, first_key)?;
+        journal.note(&Note::Setup(Setup { operations: workload.operations(), ..plan.setup.clone() }))?;
+        journal.recording.availability.scope.is_read_only = plan.weights.read_percent == Some(100);
         let state = State {
             journal,
             answered: 0,
             may_have_data: false,
             timed_out: BTreeSet::new(),
-            workload: Workload::new(plan, first_key)?,
+            workload,
             exits: BTreeMap::new(),
             started: BTreeSet::new(),
         };
@@ -198,7 +200,7 @@ impl<'a> Session<'a> {
                 self.state().journal.abandon(open, "no answer in time".to_owned())?;
             }
             Reply::Exited { stderr } => {
-                self.count_exit(launch);
+                *self.state().exits.entry(launch.name.clone()).or_default() += 1;
                 self.state()
                     .journal
                     .abandon(open, format!("the adapter exited\n{stderr}").trim_end().to_owned())?;
@@ -231,16 +233,15 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Ends the recording if no adapter of a group can start. A single one may exit because its server is down.
-    fn count_exit(&self, launch: &Launch) {
-        let mut state = self.state();
-        *state.exits.entry(launch.name.clone()).or_default() += 1;
-        let adapters = self.plan.adapters.iter().zip(&self.plan.setup.adapters);
-        let mut group = adapters.filter(|(other, _)| other.group == launch.group);
-        if !state.started.contains(&launch.group)
-            && group.clone().any(|(_, target)| !target.idle)
-            && group.all(|(other, _)| state.exits.get(&other.name) >= Some(&MAX_STARTS))
-        {
+    /// Ends the recording if no adapter of a group has started. Call it only when the time is over, because an adapter
+    /// may exit for as long as its server is down.
+    pub(super) fn end_if_never_started(&self) {
+        let state = self.state();
+        let mut adapters = self.plan.adapters.iter().zip(&self.plan.setup.adapters);
+        let never_starts = |it: &Launch| {
+            !state.started.contains(&it.group) && state.exits.get(&it.name) >= Some(&MAX_STARTS)
+        };
+        if let Some((launch, _)) = adapters.find(|(launch, target)| !target.idle && never_starts(launch)) {
             _ = self.end.set(End::NeverStarted { client: launch.name.clone() });
         }
     }

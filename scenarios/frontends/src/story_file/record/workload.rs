@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use stormglass_harness::internal::cluster::availability::Task;
+use stormglass_harness::internal::cluster::availability::{Nature, Task};
 use stormglass_harness::internal::workloads::generator::{Bias, Mix};
 use stormglass_harness::weather::Dice;
 
@@ -32,6 +32,16 @@ impl Workload {
             first_key,
             elements: matches!(plan.mix, Mix::Set | Mix::Broadcast).then_some(0),
         })
+    }
+
+    /// Returns the names of the operations that it draws besides plain reads and writes.
+    pub(super) fn operations(&self) -> Vec<String> {
+        self.generator
+            .kinds()
+            .into_iter()
+            .filter(|kind| kind.nature == Nature::BuiltIn)
+            .map(|kind| kind.name)
+            .collect()
     }
 
     pub(super) fn pause(&mut self, mean: Duration) -> Duration {

@@ -8,8 +8,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use stormglass_harness::internal::cluster::availability::{Probe, Task};
-use stormglass_harness::internal::cluster::{self, Driver, Ending, Keep, Pace, Purpose};
+use stormglass_harness::internal::cluster::availability::{
+    Access, Attempt, Nature, OperationKind, Probe, Task,
+};
+use stormglass_harness::internal::cluster::{self, Driver, Ending, Exchange, Keep, Pace, Purpose};
 use stormglass_harness::internal::verdict::{End, Expectation, Process, Subject};
 use stormglass_harness::internal::workloads::generator::Bias;
 use stormglass_sim::NodeId;
@@ -18,10 +20,11 @@ use stormglass_sim::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use stormglass_sim::time::timeout;
 
 use super::Run;
-use super::adapter_errors::Errors;
 use super::adapter_startup::Startup;
+use super::directed::{Directed, servers_of};
 use crate::output;
 use crate::story_file::member::Member;
+use crate::story_file::operations::line::error_text;
 use crate::story_file::operations::{Generator, Line, Log, Role, generator, object_of};
 
 /// What the adapters of a run share.
@@ -30,8 +33,6 @@ pub(super) struct Workload {
     generator: RefCell<Generator>,
     /// Maps each custom `[workload]` operation that was attempted to whether it was ever answered.
     own: RefCell<BTreeMap<&'static str, bool>>,
-    /// The adapters' errors so far. The first client that finishes its operations turns them into notes, and leaves `None`.
-    errors: RefCell<Option<Errors>>,
 }
 
 impl Workload {
@@ -39,12 +40,17 @@ impl Workload {
     pub(super) fn new(run: &Run) -> Option<Rc<Workload>> {
         run.setup.clients.iter().find_map(|client| client.adapter)?;
         let generator = generator(run.setup.check.as_ref()?, &run.setup.weights, true).ok()?.into();
-        Some(Rc::new(Workload {
-            driver: Driver::new(&run.phases),
-            generator,
-            own: RefCell::default(),
-            errors: Some(Errors::default()).into(),
-        }))
+        Some(Rc::new(Workload { driver: Driver::new(&run.phases), generator, own: RefCell::default() }))
+    }
+
+    /// Returns the kinds of operations besides plain reads and writes.
+    pub(super) fn kinds(&self, run: &Run) -> Vec<OperationKind> {
+        let own = run
+            .setup
+            .weights
+            .own_names()
+            .map(|name| OperationKind { name: name.into(), nature: Nature::BuiltIn });
+        self.generator.borrow().kinds().into_iter().chain(own).collect()
     }
 }
 
@@ -65,6 +71,15 @@ pub(super) struct Adapter {
     /// The lines that it prints, and `None` at each of its ends.
     lines: UnboundedReceiver<Option<Vec<u8>>>,
     has_ended: bool,
+    /// Why the current operation has no answer, as far as the adapter's other output shows.
+    silence: Rc<RefCell<Option<String>>>,
+}
+
+/// An operation that has ended.
+struct Performed {
+    attempt: Attempt,
+    /// What the adapter has printed for it.
+    line: Option<Vec<u8>>,
 }
 
 impl cluster::Adapter for Adapter {
@@ -92,25 +107,41 @@ impl cluster::Adapter for Adapter {
     }
 
     async fn perform(&mut self, operation: &Operation, limit: Duration) -> Ending {
-        match operation {
+        let performed = match operation {
             Operation::Generated(operation) => {
-                self.perform_generated(operation, Purpose::Workload, limit).await
+                self.perform_generated(operation, None, Purpose::Workload, limit).await
             }
-            Operation::Own(name) => {
-                let is_answered = self.perform_own(name, limit).await;
-                *self.workload.own.borrow_mut().entry(name).or_default() |= is_answered;
-                if is_answered { Ending::Answered } else { Ending::Unknown }
-            }
-        }
+            Operation::Own(name) => self.perform_own(name, limit).await,
+        };
+        let Some(Performed { attempt, .. }) = performed else { return Ending::Failed };
+        self.count(&attempt);
+        attempt.ending
     }
 
-    async fn probe(&mut self, probe: &Probe, random: u64, keep: Keep, limit: Duration) {
-        let Some(operation) = self.workload.generator.borrow_mut().probe(&probe.task, random) else { return };
-        let is_running = self.run.log.clone().is_some_and(|log| self.prepare(&log)) && !self.has_ended;
-        if is_running && probe.task == (Task::Reach { is_fresh: true }) {
-            self.kill().await;
+    async fn probe(&mut self, probe: &Probe, random: u64, keep: Keep, limit: Duration) -> Option<Exchange> {
+        let run = self.run.clone();
+        let is_asked = |name: &&str| matches!(&probe.task, Task::Operation(asked) if asked == name);
+        let own = run.setup.weights.own_names().find(is_asked);
+        let operation = match own {
+            Some(name) => json!({"op": name}),
+            None => self.workload.generator.borrow_mut().probe(&probe.task, random)?,
+        };
+        let server = run.setup.nodes.iter().position(|node| Some(&node.host.name) == probe.server.as_ref());
+        let directed = server.filter(|_| servers_of(&run, self.member).len() > 1);
+        let purpose = Purpose::Probe(if directed.is_some() { Keep::InTrace } else { keep });
+        let Performed { attempt, line } = match own {
+            Some(name) => self.perform_own(name, limit).await?,
+            None => self.perform_generated(&operation, directed, purpose, limit).await?,
+        };
+        match probe.server.as_ref().and_then(|name| run.world.id(name)) {
+            Some(server) => self.log().meter.add_request(self.host, server, &attempt),
+            None => self.count(&attempt),
         }
-        self.perform_generated(&operation, Purpose::Probe(keep), limit).await;
+        run.stage.is_rehearsal().then(|| Exchange {
+            request: operation.to_string(),
+            answer: line.as_deref().map(text_of).or(attempt.error).unwrap_or_default(),
+            ok: attempt.ending.is_answer(),
+        })
     }
 
     fn needs_restart(&self) -> bool {
@@ -130,6 +161,15 @@ impl cluster::Adapter for Adapter {
     }
 }
 
+fn text_of(line: &[u8]) -> String {
+    String::from_utf8_lossy(line).into_owned()
+}
+
+/// Returns why an operation has not succeeded, if its line says so.
+fn error_of(parsed: &Line, line: &[u8]) -> Option<String> {
+    (parsed.role != Role::Answer).then(|| parsed.error.as_ref().map_or_else(|| text_of(line), error_text))
+}
+
 fn final_read(mut read: Value) -> Operation {
     read["final"] = true.into();
     Operation::Generated(read)
@@ -146,15 +186,25 @@ impl Adapter {
         let ends = sender.clone();
         let startup = Rc::new(Startup::new(run, member, server));
         let of_lines = startup.clone();
-        let program =
-            run.program(member, &member.run).piped_stdin().on_exit(move |_| _ = ends.send(None)).on_line(
-                move |stream, line| {
-                    if let Some(line) = object_of(line).filter(|_| stream == Stream::Stdout) {
-                        of_lines.succeed();
-                        _ = sender.send(Some(line.to_vec()));
-                    }
-                },
-            );
+        let silence = Rc::new(RefCell::new(None));
+        let (ignored, last_words, stage) = (silence.clone(), silence.clone(), run.stage.clone());
+        let program = run
+            .program(member, &member.run)
+            .piped_stdin()
+            .on_exit(move |_| _ = ends.send(None))
+            .on_line(move |stream, line| {
+                if let Some(line) = object_of(line).filter(|_| stream == Stream::Stdout) {
+                    of_lines.succeed();
+                    _ = sender.send(Some(line.to_vec()));
+                } else if stream == Stream::Stdout && line.trim_ascii().first().is_some_and(|it| *it != b'{')
+                {
+                    let line = text_of(line);
+                    stage.evidence(|evidence| {
+                        evidence.quote_error("adapters", &format!("ignored, no JSON object: {line}"))
+                    });
+                    ignored.replace(Some(format!("the adapter printed no JSON object, only: {line}")));
+                }
+            });
         let process =
             Process::new(&member.host.name, &member.host.group, Subject::Client, Expectation::Workload);
         let log = run.stage.add_process(process);
@@ -162,6 +212,16 @@ impl Adapter {
         let program = output::on_end(program, &log.clone(), move |end| {
             // An adapter is killed at each timeout.
             if end.exit != Exit::Stopped {
+                let last_line = end
+                    .output
+                    .lines()
+                    .last()
+                    .map(|line| format!(": {}", line.trim_start_matches([' ', '|'])));
+                last_words.replace(Some(format!(
+                    "the adapter ended with {}{}",
+                    end.exit,
+                    last_line.unwrap_or_default()
+                )));
                 startup.count(&end);
                 log.ended(End { is_supervised: true, ..end });
             }
@@ -177,6 +237,7 @@ impl Adapter {
             job,
             lines,
             has_ended: false,
+            silence,
         }
     }
 
@@ -186,61 +247,98 @@ impl Adapter {
         for (name, is_answered) in workload.own.take() {
             self.run.phases.record_rare_operation(name, is_answered);
         }
-        for note in workload.errors.take().into_iter().flat_map(Errors::into_notes) {
-            self.run.stage.evidence(|evidence| evidence.note(note));
-        }
+
         workload.driver.finish(&self.member.host.name, &mut self, pace, orders).await;
     }
 
-    /// Performs and records one operation. Returns how it has ended.
-    async fn perform_generated(&mut self, operation: &Value, purpose: Purpose, limit: Duration) -> Ending {
-        let (world, name) = (self.run.world, self.member.host.name.as_str());
-        let log = self.run.log.clone().expect("a story with adapters has a check");
-        if !self.prepare(&log) {
-            return Ending::Failed;
-        }
-        // On the client's node, so that the trace shows the operation there.
-        let (fields, line) = (self.run.setup.weights.recorded_call(operation), format!("{operation}\n"));
-        let open = world.as_node(self.host, || log.call(name, fields, None, purpose));
-        self.send(&line);
-        let attempt = match self.receive(limit).await {
-            None => log.abandon(&open),
-            Some(line) => {
-                let ended = Line::answer(name, &line, operation).and_then(|line| {
-                    let role = line.role;
-                    self.workload.errors.borrow_mut().iter_mut().for_each(|it| it.add(operation, &line));
-                    let fields = self.run.setup.weights.recorded_end(operation, line.fields);
-                    if role == Role::Answer {
-                        self.workload.generator.borrow_mut().note_reply(name, operation, &fields);
-                    }
-                    world.as_node(self.host, || log.end(open, role, fields))
-                });
-                let Ok(attempt) = ended.inspect_err(|why| log.reject(name, &line, why)) else {
-                    return Ending::Unknown;
-                };
-                attempt
-            }
-        };
-        log.meter.add_operation(name, &attempt);
-        log.meter.add_contacts(self.host, &attempt);
-        attempt.ending
+    fn log(&self) -> Rc<Log> {
+        self.run.log.clone().expect("a story with adapters has a check")
     }
 
-    /// Performs a custom operation from the `[workload]` table. Returns whether it was answered.
-    async fn perform_own(&mut self, operation: &str, limit: Duration) -> bool {
-        if !self.run.log.clone().is_some_and(|log| self.prepare(&log)) {
-            return false;
+    /// Counts an operation for which the adapter has chosen the server.
+    fn count(&self, attempt: &Attempt) {
+        self.log().meter.add_operation(&self.member.host.name, attempt);
+        self.log().meter.add_contacts(self.host, attempt);
+    }
+
+    /// Performs and records one operation, which may be `directed` to the server at this position.
+    async fn perform_generated(
+        &mut self,
+        operation: &Value,
+        directed: Option<usize>,
+        purpose: Purpose,
+        limit: Duration,
+    ) -> Option<Performed> {
+        let (world, name, log) = (self.run.world, self.member.host.name.as_str(), self.log());
+        self.prepare(&log).then_some(())?;
+        // On the client's node, so that the trace shows the operation there.
+        let fields = self.run.setup.weights.recorded_call(operation);
+        let open = world.as_node(self.host, || log.call(name, fields, None, purpose));
+        let line = match directed {
+            Some(server) => {
+                Directed::start(&self.run, self.member, self.host, server).ask(operation, limit).await
+            }
+            None => self.ask(operation, limit).await,
+        };
+        let Some(line) = line else {
+            return Some(Performed {
+                attempt: Attempt { error: Some(self.why_silent()), ..log.abandon(&open) },
+                line: None,
+            });
+        };
+        let ended = Line::answer(name, &line, operation).and_then(|parsed| {
+            let (role, error) = (parsed.role, error_of(&parsed, &line));
+            let fields = self.run.setup.weights.recorded_end(operation, parsed.fields);
+            if role == Role::Answer && directed.is_none() {
+                self.workload.generator.borrow_mut().note_reply(name, operation, &fields);
+            }
+            Ok(Attempt { error, ..world.as_node(self.host, || log.end(open, role, fields))? })
+        });
+        // An adapter need not work with other arguments than its story gives it.
+        if let (Err(why), None) = (&ended, directed) {
+            log.reject(name, &line, why);
         }
-        self.run.world.note_on(self.host, &format!("operation {operation}"));
-        self.send(&format!("{}\n", json!({"op": operation})));
-        let answer = self.receive(limit).await.unwrap_or_default();
-        Line::parse(&self.member.host.name, &answer, Role::Answer).is_ok_and(|line| line.role == Role::Answer)
+        Some(Performed { attempt: ended.ok()?, line: Some(line) })
+    }
+
+    /// Performs a custom operation from the `[workload]` table.
+    async fn perform_own(&mut self, name: &'static str, limit: Duration) -> Option<Performed> {
+        self.workload.own.borrow_mut().entry(name).or_default();
+        self.prepare(&self.log()).then_some(())?;
+        let (world, called_at) = (self.run.world, self.run.world.now());
+        world.note_on(self.host, &format!("operation {name}"));
+        let line = self.ask(&json!({"op": name}), limit).await;
+        let error = match &line {
+            Some(line) => Line::parse(&self.member.host.name, line, Role::Answer)
+                .map_or_else(Some, |it| error_of(&it, line)),
+            None => Some(self.why_silent()),
+        };
+        self.workload.own.borrow_mut().extend(error.is_none().then_some((name, true)));
+        let ending = if error.is_none() { Ending::Answered } else { Ending::Unknown };
+        let attempt = Attempt {
+            name: name.into(),
+            access: Access::Read,
+            during: called_at..world.now(),
+            ending,
+            error,
+        };
+        Some(Performed { attempt, line })
+    }
+
+    async fn ask(&mut self, operation: &Value, limit: Duration) -> Option<Vec<u8>> {
+        self.send(&format!("{operation}\n"));
+        self.receive(limit).await
+    }
+
+    fn why_silent(&self) -> String {
+        self.silence.take().unwrap_or_else(|| "no answer in time".to_owned())
     }
 
     /// Handles any output or exit of the adapter since its last operation. Returns whether the adapter can
     /// run now.
     fn prepare(&mut self, log: &Log) -> bool {
         let name = &self.member.host.name;
+        self.silence.take();
         while let Ok(event) = self.lines.try_recv() {
             match event {
                 Some(line) => {

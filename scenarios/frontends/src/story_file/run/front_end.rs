@@ -5,15 +5,17 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, join_all};
-use stormglass_harness::internal::cluster::FrontEnd;
-use stormglass_harness::weather::DEFAULT_STORM;
+use stormglass_harness::internal::cluster::availability::Scope;
+use stormglass_harness::internal::cluster::{FrontEnd, Keep};
+use stormglass_harness::weather::{DEFAULT_STORM, Kind};
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::Run;
+use super::adapter::Workload;
 use super::clients::{self, Client};
 use super::composer::Composer;
 use super::nodes::Node;
+use super::{Run, directed};
 use crate::story_file::faults::Storm;
 use crate::story_file::schema::{Condition, Phase};
 
@@ -22,6 +24,7 @@ pub(super) struct Started {
     pub(super) run: Rc<Run>,
     pub(super) nodes: Rc<[Rc<Node>]>,
     pub(super) clients: Vec<Client>,
+    pub(super) workload: Option<Rc<Workload>>,
     pub(super) composer: Option<Rc<Composer>>,
     /// Whether any client or test command works until it is stopped.
     pub(super) has_endless_work: bool,
@@ -36,6 +39,18 @@ impl FrontEnd for Started {
             Some(storm) => Box::pin(self.storm(storm)),
             None => Box::pin(sleep(if self.has_endless_work { DEFAULT_STORM } else { Duration::ZERO })),
         }
+    }
+
+    fn targets_of(&self, kind: Kind) -> Vec<NodeId> {
+        let storm = self.run.setup.storm.iter().filter(|storm| storm.kinds.contains(&kind));
+        storm.flat_map(|storm| &storm.nodes).map(|at| self.nodes[*at].id).collect()
+    }
+
+    fn scope(&self, keep: Keep) -> Scope {
+        let adapters =
+            self.clients.iter().map(|client| client.member).filter(|member| member.adapter.is_some());
+        let kinds = self.workload.iter().flat_map(|workload| workload.kinds(&self.run)).collect();
+        Scope { kinds, ..directed::scope(&self.run, adapters, keep) }
     }
 
     fn has_final_phase(&self) -> bool {
@@ -92,9 +107,7 @@ impl Started {
         let run = &self.run;
         run.wait_for_announcement(self.clients.iter().map(|client| client.member)).await;
         sleep(storm.after).await;
-        if run.omits_faults {
-            sleep(storm.lasts).await;
-        } else if run.can_stop_faults() {
+        if run.can_stop_faults() {
             run.storm_with_quiet_periods(storm.lasts, async |from| self.storm_from(storm, from).await).await;
         } else {
             self.storm_from(storm, Duration::ZERO).await;

@@ -5,18 +5,19 @@
 //! ```
 
 mod adapter;
-mod adapter_errors;
 mod adapter_startup;
 mod announcement;
 mod clients;
 mod composer;
 mod diagnosis;
+mod directed;
 mod evidence;
 mod failover;
 mod front_end;
 mod hung_client;
 mod last_lines;
 mod nodes;
+mod other_builds;
 mod process_logs;
 mod quiet;
 mod service;
@@ -57,7 +58,6 @@ struct Run {
     world: World,
     setup: &'static Setup,
     shows_logs: bool,
-    omits_faults: bool,
     diagnosis: Rc<Diagnosis>,
     /// The memory of a node whose table gives none.
     memory: Option<u64>,
@@ -75,12 +75,12 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
         Some(_) => "no node fails, every client exits with 0, and their history passes its check",
         None => "no node fails, and every client exits with 0",
     };
-    let Unit { shows_logs, memory, omits_faults, .. } = *unit;
+    let Unit { shows_logs, memory, .. } = *unit;
     let run = move |stage: Stage| {
         let setup =
             setup.variants().find(|it| it.settings.fit(&stage)).expect("the file was read with all sizes");
         stage.world().set_file_system(setup.file_system);
-        let meter = Rc::new(Meter::new(&stage, setup.partial_outages));
+        let meter = Rc::new(Meter::new(&stage, setup.strictness.policy()));
         let log =
             setup.check.as_ref().map(|check| Rc::new(Log::new(&stage, check, &setup.weights, meter.clone())));
         let output = Rc::new(Output::new(&setup.nodes));
@@ -91,7 +91,6 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
         Rc::new(Run {
             world: stage.world(),
             diagnosis: Diagnosis::start(&stage, setup),
-            omits_faults,
             stage,
             setup,
             shows_logs,
@@ -127,6 +126,7 @@ fn plan(setup: &Setup) -> Plan {
         recovery: storm.map_or(RECOVERY, |storm| storm.recovery),
         deadline: setup.deadline,
         progress: setup.progress,
+        strictness: setup.strictness,
         weights: Weights { read_percent: setup.weights.read_percent, is_steady: setup.weights.is_steady },
     }
 }
@@ -139,6 +139,7 @@ impl Run {
             self.stage
                 .evidence(|evidence| self.setup.replicas.guesses.iter().for_each(|it| evidence.note(it)));
         }
+        other_builds::warn_at_end(&self.stage, self.setup);
         let nodes = Node::start_all(&self);
         failover::prepare(&self, &nodes);
         let servers = Vec::from_iter(nodes.iter().map(|node| node.clone() as Rc<dyn Server>));
@@ -161,12 +162,13 @@ impl Run {
         let composer = Composer::start(&self, &nodes).await;
         let has_endless_work =
             workload.is_some() || composer.is_some() || clients.iter().any(|it| it.member.is_workload);
-        let driver = workload.map(|workload| workload.driver.clone());
+        let driver = workload.as_ref().map(|workload| workload.driver.clone());
         let cast = Cast { servers, clients: clients::started(&clients), driver };
         let started = Started {
             run: self.clone(),
             nodes,
             clients,
+            workload,
             composer,
             has_endless_work,
             overtime: Cell::default(),

@@ -99,9 +99,11 @@ pub(super) fn an_idle_server_must_be_declared() {
     let story = STORY.replace("db{index}", "db1");
     run(&bench, &story, "none").code(0).stdout("warning: db2 exchanged no message");
     run(&bench, &format!("{story}partial-outages = 'fail'"), "none").code(3);
-    run(&bench, &STORY.replacen("count = 2", "count = 3", 1), "none")
+    let strict = |story: &str| format!("{story}strict = true");
+    run(&bench, &strict(&STORY.replacen("count = 2", "count = 3", 1)), "none")
         .code(3)
         .stdout("db3 exchanged no message");
-    run(&bench, &story, "spare").code(3).stdout("db2 exchanged no message");
-    run(&bench, &story.replace("ready =", "idle = true\nready ="), "spare").code(0);
+    run(&bench, &story, "spare").code(0).stdout("`idle = true`");
+    run(&bench, &strict(&story), "spare").code(3).stdout("db2 exchanged no message");
+    run(&bench, &strict(&story.replace("ready =", "idle = true\nready =")), "spare").code(0);
 }

@@ -11,6 +11,7 @@ use stormglass_sim::Schedule;
 use self::failures::{Counted, Group, MAX_FAILURES};
 pub(crate) use self::failures::{FailureReport, Rejection};
 use super::Rate;
+use super::rehearsal::Rehearsed;
 use super::schedules::read_counts;
 use crate::outcome::{
     EventCounts, Gap, Profile, RunResult, Tested, Verdict, ViolationKind, Weight, is_default,
@@ -52,6 +53,8 @@ pub(crate) struct StoryTally {
     pub(crate) seen: EventCounts,
     #[serde(default, skip_serializing_if = "Tested::is_empty")]
     pub(crate) tested: Tested,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) rehearsal: Rehearsed,
     /// The distinct failures, indexed by identity key.
     pub(crate) failures: BTreeMap<String, Group>,
     /// The number of failed runs beyond [`MAX_FAILURES`] distinct failures.
@@ -121,6 +124,7 @@ impl StoryTally {
             slowest_convergence_ns: 0,
             seen: story.expected().iter().map(|event| ((*event).to_owned(), 0)).collect_by_insert(),
             tested: Tested::default(),
+            rehearsal: Rehearsed::default(),
             failures: BTreeMap::new(),
             uncounted_failures: 0,
             corpus_failures: BTreeMap::new(),
@@ -181,6 +185,9 @@ impl StoryTally {
                 .or_insert_with(|| failure.clone());
         }
         self.skipped_checks.extend(other.skipped_checks.clone());
+        if is_default(&self.rehearsal) {
+            self.rehearsal.clone_from(&other.rehearsal);
+        }
         self.corpus_orphaned |= other.corpus_orphaned;
         self.regressions.extend(other.regressions.clone());
         add(&mut self.nothing_else, &other.nothing_else);
@@ -286,12 +293,13 @@ impl StoryTally {
 
     /// Returns whether there are no runs.
     pub(crate) fn is_untried(&self) -> bool {
-        self.runs == 0 && self.corpus_failures.is_empty()
+        self.runs == 0 && self.corpus_failures.is_empty() && !self.cannot_work()
     }
 
     /// Determines the warnings. With a planted bug, a story is not expected to reach everything.
     pub(crate) fn add_warnings(&mut self, has_bug: bool) {
         self.warnings.clear();
+        self.warnings.extend(self.rehearsal_obstacle());
         self.warn_of_shared_ids();
         if self.corpus_orphaned {
             self.warnings

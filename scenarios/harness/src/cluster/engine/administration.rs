@@ -43,7 +43,7 @@ impl Phases {
         }
     }
 
-    async fn await_actions(&self, cast: &Cast) {
+    pub(super) async fn await_actions(&self, cast: &Cast) {
         let end = async || {
             while self.stage.shared(|storm| !storm.actions.running.is_empty()) {
                 sleep(POLL).await;
@@ -54,6 +54,7 @@ impl Phases {
         {
             return;
         }
+        self.abandon_commands();
         let Some(running) = self.stage.shared(|storm| storm.actions.running.values().next().cloned()) else {
             return;
         };
@@ -65,6 +66,26 @@ impl Phases {
             return pending().await;
         }
         self.stage.stall(&claim, witness, &[self.world.name(running.target)]).await;
+    }
+
+    /// Stops waiting for the commands that could hang in a correct system: those that may be endless, and those whose
+    /// peer a fault may have removed.
+    fn abandon_commands(&self) {
+        for (key, Running { name, .. }) in self.stage.shared(|storm| storm.actions.running.clone()) {
+            let may_be_correct = self.stage.shared(|storm| {
+                let actions = &storm.actions;
+                actions.all.get(&name).is_some_and(|it| it.ignores_timeout)
+                    && (actions.has_had_fault || !actions.durations.contains_key(&name))
+            });
+            if may_be_correct && !self.plan.strictness.is_strict {
+                self.stage.shared(|storm| storm.actions.abandon(key));
+                let what = format!("the action `{name}` has not finished");
+                let declaration =
+                    format!("give its [[node]] `endless = [{name:?}]`, or its requests a timeout");
+                self.stage
+                    .evidence(|evidence| evidence.note(self.plan.strictness.advise(&what, &declaration)));
+            }
+        }
     }
 
     fn describe_action(
@@ -94,7 +115,8 @@ impl Phases {
             if counts.ok + counts.failed > 0 {
                 let note = (counts.ok == 0).then(|| format!("the action `{name}` never succeeded"));
                 self.require_once(format!("the action `{name}` succeeds"), note);
-            } else {
+            } else if !self.stage.shared(|storm| storm.actions.all.get(&name).is_some_and(|it| it.is_endless))
+            {
                 // It may stop its own node on purpose.
                 self.stage
                     .evidence(|evidence| evidence.note(format!("the action `{name}` was never seen to end")));

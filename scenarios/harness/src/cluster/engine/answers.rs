@@ -71,6 +71,11 @@ impl Answers {
         }
     }
 
+    /// Returns whether nothing has been answered yet, or no write although one was tried.
+    pub(super) fn awaits_first_success(&self) -> bool {
+        self.answered == 0 || self.has_called_write && self.writes == 0
+    }
+
     /// Returns whether all clients have finished, including their final reads.
     pub fn is_complete(&self) -> bool {
         self.is_complete

@@ -7,7 +7,7 @@ use futures::future::join_all;
 use stormglass_sim::time::sleep;
 
 use super::{Cast, Phases, RETRY, Server};
-use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
+use crate::outcome::{Failure, Verdict, Violation, ViolationKind, excerpt};
 use crate::support::terminal::printable;
 use crate::support::units::span;
 
@@ -39,7 +39,7 @@ impl Phases {
     }
 
     /// Returns whether a server must have the state of its group.
-    fn must_agree(&self, server: &dyn Server) -> bool {
+    pub(super) fn must_agree(&self, server: &dyn Server) -> bool {
         let (roster, id) = (self.stage.roster(), server.id());
         // Without a roster, an action may have removed the server.
         let has_left = !roster.is_member(id) || server.has_finished() && !roster.has(id);
@@ -55,6 +55,9 @@ impl Phases {
                 state: server.state().await,
             };
             let all = join_all(group.iter().filter(|it| self.must_agree(it.as_ref())).map(describe)).await;
+            for error in all.iter().filter_map(|it| it.state.as_ref().err()) {
+                self.stage.evidence(|evidence| evidence.quote_error("state", error));
+            }
             let states = Vec::from_iter(all.iter().filter_map(|it| it.state.as_deref().ok()));
             let differ = states.iter().any(|state| *state != states[0]);
             if !differ && states.len() == all.len() {
@@ -92,6 +95,13 @@ impl Phases {
     fn record_agreement(&self, group: &str, states: &[&str]) {
         let event = format!("two replicas of `{group}` describe a state that is not empty");
         if states.len() > 1 && !states[0].trim().is_empty() {
+            if reads_like_error(states[0]) {
+                let note = format!(
+                    "the replicas of `{group}` agree on what looks like an error: {:?}",
+                    excerpt(states[0])
+                );
+                self.stage.evidence(|evidence| evidence.note(note));
+            }
             self.require_once(event, None);
             self.stage.evidence(|evidence| evidence.check_ran(&format!("the convergence of `{group}`")));
         } else {
@@ -100,6 +110,15 @@ impl Phases {
             self.require_once(event, Some(note));
         }
     }
+}
+
+/// Returns whether the output of a command that has exited with 0 begins like an error message.
+pub(super) fn reads_like_error(output: &str) -> bool {
+    let mut words = output.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty());
+    let (Some(first), Some(second)) = (words.next(), words.next()) else { return false };
+    let is_among = |word: &str, all: &[&str]| all.iter().any(|it| word.eq_ignore_ascii_case(it));
+    is_among(first, &["err", "error", "fatal", "usage", "noauth", "noperm"])
+        && !is_among(second, &["0", "false", "nil", "none", "null"])
 }
 
 /// Returns a line for each server, which shows its state around the first difference. Each follows a line break.

@@ -13,6 +13,7 @@ use super::availability::Probe;
 use super::load::{BURST, Load, Schedule};
 use super::{Answers, Ending, Phases, Plan};
 use crate::Stage;
+use crate::outcome::Exchange;
 use crate::support::dice::Dice;
 use crate::workloads::generator::Bias;
 
@@ -28,6 +29,9 @@ pub const RESTART: Duration = Duration::from_millis(300);
 /// How long to retry an unanswered final read under `Damage::HalfOrMore`. Servers with damaged data
 /// may refuse to run, so the answer may never come.
 const DAMAGED_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How long to retry a final read that another adapter could make, unless all can read without faults.
+const FOLLOWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The speed of one client.
 #[derive(Clone, Copy, Debug)]
@@ -78,14 +82,14 @@ pub trait Adapter {
     /// Performs and records an operation.
     fn perform(&mut self, op: &Self::Op, timeout: Duration) -> impl Future<Output = Ending>;
 
-    /// Performs a probe of the recovery, unless its workload has no such operation.
+    /// Performs a probe of the recovery, unless its workload has no such operation. A rehearsal needs its text.
     fn probe(
         &mut self,
         probe: &Probe,
         random: u64,
         keep: Keep,
         timeout: Duration,
-    ) -> impl Future<Output = ()>;
+    ) -> impl Future<Output = Option<Exchange>>;
 
     /// Returns whether its program must be started again for the next operation.
     fn needs_restart(&self) -> bool {
@@ -102,7 +106,7 @@ pub trait Adapter {
 /// How many servers of one group have lost data to faults.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Damage {
-    /// No server has lost data. Every adapter must complete its final reads.
+    /// No server has lost data. Every adapter that can read must complete its final reads.
     None,
     /// Fewer than half have lost data. They may never recover, so only one adapter must complete
     /// its final reads.
@@ -114,7 +118,7 @@ pub(super) enum Damage {
 /// What an adapter does after the storm.
 enum Order {
     Read(Damage),
-    Probe { probe: Probe, keep: Keep, done: oneshot::Sender<()> },
+    Probe { probe: Probe, keep: Keep, done: oneshot::Sender<Option<Exchange>> },
 }
 
 /// The orders for one adapter.
@@ -137,6 +141,10 @@ pub struct Driver {
     reading: RefCell<Vec<String>>,
     /// Whether all reads of this round were answered for some adapter.
     has_any_read: Cell<bool>,
+    /// Whether each adapter must complete them, even if another has.
+    pub(super) must_all_read: Cell<bool>,
+    /// Whether one has given up, because it may only have a follower.
+    pub(super) has_skipped_reads: Cell<bool>,
     /// The number of final reads that were answered so far.
     pub(super) final_reads: Cell<u64>,
 }
@@ -155,6 +163,8 @@ impl Driver {
             reading: RefCell::default(),
             final_reads: Cell::default(),
             has_any_read: Cell::default(),
+            must_all_read: Cell::default(),
+            has_skipped_reads: Cell::default(),
         })
     }
 
@@ -203,8 +213,7 @@ impl Driver {
                     self.reading.borrow_mut().retain(|other| other != name);
                 }
                 Order::Probe { probe, keep, done } => {
-                    adapter.probe(&probe, dice.below(u64::MAX), keep, pace.timeout).await;
-                    _ = done.send(());
+                    _ = done.send(adapter.probe(&probe, dice.below(u64::MAX), keep, pace.timeout).await);
                 }
             }
         }
@@ -218,6 +227,7 @@ impl Driver {
         }
         for mut read in adapter.final_reads() {
             let give_up_at = world.now() + DAMAGED_TIMEOUT.min(self.plan.deadline / 4);
+            let skip_at = world.now() + FOLLOWER_TIMEOUT.min(self.plan.deadline / 4);
             loop {
                 let is_answered = adapter.perform(&read, pace.timeout.max(FINAL_TIMEOUT)).await.is_answer();
                 if is_answered && let Some(next) = adapter.continuation(&read) {
@@ -229,7 +239,11 @@ impl Driver {
                 }
                 sleep(RETRY).await;
                 let may_give_up = match damage {
-                    Damage::None => false,
+                    Damage::None if is_answered || self.must_all_read.get() || !self.has_any_read() => false,
+                    Damage::None => {
+                        self.has_skipped_reads.update(|has| has || world.now() >= skip_at);
+                        world.now() >= skip_at
+                    }
                     Damage::Minority => self.has_any_read(),
                     // Time out only if the read is unanswered. A damaged server may refuse to
                     // answer, but a stale answer must still be retried and checked.
@@ -281,7 +295,7 @@ impl Driver {
         self.is_paused.set(true);
     }
 
-    pub(super) fn names(&self) -> Vec<String> {
+    pub(crate) fn names(&self) -> Vec<String> {
         self.adapters.borrow().keys().cloned().collect()
     }
 
@@ -293,11 +307,11 @@ impl Driver {
     }
 
     /// Returns when the probe has ended.
-    pub(super) async fn probe(&self, probe: Probe, keep: Keep) {
+    pub(super) async fn probe(&self, probe: Probe, keep: Keep) -> Option<Exchange> {
         let (done, end) = oneshot::channel();
-        let adapter = self.adapters.borrow()[&probe.client].clone();
+        let adapter = self.adapters.borrow().get(&probe.client)?.clone();
         _ = adapter.unbounded_send(Order::Probe { probe, keep, done });
-        _ = end.await;
+        end.await.ok()?
     }
 
     /// Ends the adapters.

@@ -46,7 +46,10 @@ impl Phases {
     pub(super) fn record_end(&self, cast: &Cast, front_end: &dyn FrontEnd) {
         front_end.record_end();
         self.record_actions();
-        self.record_idle_servers(cast);
+        // Some servers only have work after a fault.
+        if !self.stage.is_rehearsal() {
+            self.record_idle_servers(cast);
+        }
         let mut gaps = Vec::new();
         if cast.driver.is_none() {
             self.record_unprobed_outages(cast);

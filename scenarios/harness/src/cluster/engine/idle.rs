@@ -2,7 +2,7 @@
 
 use stormglass_sim::NodeId;
 
-use super::{Cast, Phases, Server};
+use super::{Cast, Phases};
 use crate::outcome::Gap;
 
 impl Phases {
@@ -18,30 +18,22 @@ impl Phases {
                 continue;
             }
             let gap = Gap::IdleServer { name: self.world.name(node) };
-            if self.is_left_out(cast, server.as_ref()) {
+            let was_sought =
+                self.world.all_nodes().any(|it| it != node && self.world.sent(it, node).messages > 0);
+            let has_peer =
+                cast.servers.iter().any(|it| it.group() == server.group() && self.has_talked(it.id()));
+            let is_relevant = has_peer || self.has_port(node) && self.answers.is_some();
+            // A spare or a standby either has no open port, or gets what is sent to it.
+            if is_relevant && was_sought && self.has_port(node) {
                 self.stage.evidence(|evidence| evidence.add_gap(gap));
-            } else if self.has_port(node) && self.answers.is_some() {
-                self.record(vec![self.meter.with(|availability| availability.partial_outage(gap, false))]);
+            } else if is_relevant {
+                self.record(vec![
+                    self.meter.with(|availability| availability.partial_outage(gap, false, None)),
+                ]);
             } else if self.has_port(node) {
                 self.stage.evidence(|evidence| evidence.note(gap.warning()));
             }
         }
-    }
-
-    /// Returns whether an idle server should have taken part. Otherwise the test may simply have no use for it.
-    fn is_left_out(&self, cast: &Cast, server: &dyn Server) -> bool {
-        let (world, node) = (self.world, server.id());
-        let was_sought = world.all_nodes().any(|other| other != node && world.sent(other, node).messages > 0);
-        let group = cast.servers.iter().filter(|it| it.group() == server.group());
-        let mut peers = Vec::from_iter(group.map(|it| it.id()).filter(|it| self.has_talked(*it)));
-        if peers.is_empty() {
-            return was_sought && self.has_port(node) && self.answers.is_some();
-        }
-        // The messages of a client on a server's node are no replication.
-        peers.retain(|peer| !has_guest(cast, *peer));
-        let replicates =
-            |from: &NodeId| peers.iter().any(|to| to != from && world.data_messages(*from, *to) > 0);
-        was_sought || !world.is_listening(node) || peers.iter().any(replicates)
     }
 
     fn has_talked(&self, node: NodeId) -> bool {

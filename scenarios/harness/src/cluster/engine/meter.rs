@@ -1,6 +1,6 @@
-//! Feeds the recovery rule in a simulated run, where the network shows which servers a client has asked.
+//! Records the operations of a simulated run for its examination, and for the counts and errors in its result.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
 use stormglass_sim::NodeId;
@@ -8,44 +8,36 @@ use stormglass_sim::NodeId;
 use super::availability::{Access, Attempt, Availability, Ending, PartialOutages};
 use crate::Stage;
 
-/// Records the operations of a run for the recovery rule.
+/// Records the operations of a run.
 pub struct Meter {
     stage: Stage,
-    availability: RefCell<Availability>,
+    pub(super) availability: RefCell<Availability>,
+    /// Whether the operations before the first fault are to become the baseline.
+    pub(super) awaits_first_fault: Cell<bool>,
     pub(super) servers: RefCell<Vec<NodeId>>,
-    /// For a client's node and a server, their messages until the end of the client's latest operation.
-    counted: RefCell<BTreeMap<[NodeId; 2], Counts>>,
-}
-
-/// The numbers of messages between a client and a server.
-#[derive(Clone, Copy, Default)]
-struct Counts {
-    sent: u64,
-    received: u64,
-    /// Of these, the ones with data.
-    requests: u64,
-    replies: u64,
-    latest: Exchange,
-}
-
-/// What passed between a client and a server during one operation.
-#[derive(Clone, Copy, Default)]
-struct Exchange {
-    was_asked: bool,
-    has_replied: bool,
+    /// For a sender and a receiver, the messages with data until the end of the client's latest operation.
+    counted: RefCell<BTreeMap<[NodeId; 2], u64>>,
 }
 
 impl Meter {
     /// Creates the record of a run.
     pub fn new(stage: &Stage, policy: PartialOutages) -> Meter {
-        let availability = Availability::new(policy).into();
-        Meter { stage: stage.clone(), availability, servers: RefCell::default(), counted: RefCell::default() }
+        Meter {
+            stage: stage.clone(),
+            availability: Availability::new(policy).into(),
+            awaits_first_fault: Cell::default(),
+            servers: RefCell::default(),
+            counted: RefCell::default(),
+        }
     }
 
     pub(super) fn with<R>(&self, act: impl FnOnce(&mut Availability) -> R) -> R {
         let availability = &mut self.availability.borrow_mut();
-        if self.stage.world().activity(|activity| activity.has_injected_fault()) {
-            availability.begin_faults();
+        if self.awaits_first_fault.get()
+            && self.stage.world().activity(|activity| activity.has_injected_fault())
+        {
+            self.awaits_first_fault.set(false);
+            availability.take_baseline();
         }
         act(availability)
     }
@@ -53,70 +45,79 @@ impl Meter {
     /// Adds an operation that has just ended.
     pub fn add_operation(&self, client: &str, operation: &Attempt) {
         self.with(|availability| availability.add_operation(client, operation));
+        self.quote_error(operation);
         if operation.access != Access::Read && operation.ending == Ending::Answered {
             self.stage.shared(|storm| storm.progress.written_at.update(|at| at.max(operation.during.start)));
         }
     }
 
-    /// Adds an operation that a client has chosen itself. If the run has adapters, only they are counted, because
-    /// only their failures can be probed.
-    pub fn add_own_operation(&self, client: &str, operation: &Attempt) {
-        let has_begun = !self.servers.borrow().is_empty();
-        if has_begun && !self.stage.shared(|storm| storm.has_workload) {
-            self.add_operation(client, operation);
+    fn quote_error(&self, operation: &Attempt) {
+        if let Some(error) = operation.error.as_ref().filter(|_| !operation.ending.is_answer()) {
+            self.stage.evidence(|evidence| evidence.quote_error(&operation.name, error));
         }
     }
 
-    /// Counts an operation for each server that the client on `host` has asked meanwhile.
-    pub fn add_contacts(&self, host: NodeId, operation: &Attempt) {
-        let world = self.stage.world();
-        if self.servers.borrow().contains(&host) {
-            // Its messages cannot be told from those of its server.
-            return self
-                .with(|it| it.add_contact(&world.name(host), operation, operation.ending.is_answer()));
+    /// Adds an operation that a client has chosen itself. If the run has adapters, only they are examined, because
+    /// only their failures can be probed.
+    pub fn add_own_operation(&self, client: &str, operation: &Attempt) {
+        let has_begun = !self.servers.borrow().is_empty();
+        match has_begun && !self.stage.shared(|storm| storm.has_workload) {
+            true => self.add_operation(client, operation),
+            false => self.quote_error(operation),
         }
-        for &server in self.servers.borrow().iter() {
-            let exchange = self.take_exchange(host, server);
-            // The reply of a slow server may arrive during the next operation.
-            if exchange.was_asked || exchange.has_replied {
-                self.with(|it| it.add_contact(&world.name(server), operation, exchange.has_replied));
+    }
+
+    /// Counts an operation for the servers that the client on `host` has chosen. It can only show that one works.
+    pub fn add_contacts(&self, host: NodeId, operation: &Attempt) {
+        let mut asked = self.servers.borrow().clone();
+        asked.retain(|server| self.has_sent(host, *server));
+        for &server in &asked {
+            // If several were asked, the network does not show which has performed it.
+            let has_served = self.has_sent(server, host) && asked.len() == 1;
+            match operation.ending.is_answer() {
+                // A rehearsal asks each server itself, since a run can only repeat such a request.
+                true if has_served && !self.stage.is_rehearsal() => self.add_request(host, server, operation),
+                true if !has_served => self.count(server, Ending::Unknown),
+                _ => self.count(server, operation.ending),
             }
         }
     }
 
     /// Adds a request that the client on `host` was told to send to this server.
-    pub(crate) fn add_request(&self, host: NodeId, server: NodeId, request: &Attempt) {
-        let has_replied = self.take_exchange(host, server).has_replied;
+    pub fn add_request(&self, host: NodeId, server: NodeId, request: &Attempt) {
+        self.has_sent(host, server);
+        let has_replied = self.has_sent(server, host);
         self.with(|it| it.add_request(&self.stage.world().name(server), request, has_replied));
-        if has_replied && request.ending.is_answer() {
+        self.count(server, request.ending);
+    }
+
+    /// Does the same for a server whose answer is the only sign that it is ready.
+    pub(crate) fn add_request_and_readiness(&self, host: NodeId, server: NodeId, request: &Attempt) {
+        let replies = self.counted.borrow().get(&[server, host]).copied().unwrap_or(0);
+        self.add_request(host, server, request);
+        if request.ending.is_answer() && self.stage.world().data_messages(server, host) > replies {
             self.stage.note_ready(server, request.during.start);
         }
     }
 
-    /// Returns the messages since the previous call for these nodes.
-    fn take_exchange(&self, host: NodeId, server: NodeId) -> Exchange {
-        let world = self.stage.world();
-        let earlier = self.counted.borrow().get(&[host, server]).copied().unwrap_or_default();
-        let (sent, received) = (world.sent(host, server).messages, world.sent(server, host).messages);
-        let (requests, replies) = (world.data_messages(host, server), world.data_messages(server, host));
-        // Messages without data also close the previous connection, or keep an idle one alive.
-        let has_tried = sent > earlier.sent
-            && (!world.accepts_connections(server)
-                || received == earlier.received && !earlier.latest.has_replied);
-        let latest = Exchange {
-            was_asked: requests > earlier.requests || has_tried,
-            has_replied: replies > earlier.replies,
-        };
-        self.counted
-            .borrow_mut()
-            .insert([host, server], Counts { sent, received, requests, replies, latest });
-        latest
+    /// Returns whether a node has sent data to another since the previous call for them.
+    fn has_sent(&self, from: NodeId, to: NodeId) -> bool {
+        let messages = self.stage.world().data_messages(from, to);
+        self.counted.borrow_mut().insert([from, to], messages).unwrap_or(0) < messages
     }
 
-    /// Adds the outcomes of each server's requests, and those of the actions, to the evidence.
+    fn count(&self, server: NodeId, ending: Ending) {
+        let name = self.stage.world().name(server);
+        self.stage.evidence(|evidence| ending.count_in(evidence.servers.entry(name).or_default()));
+    }
+
+    /// Adds the outcomes of the actions to the evidence.
     pub(super) fn record_outcomes(&self) {
         let actions = self.stage.shared(|storm| storm.actions.counts.clone());
-        self.stage.evidence(|evidence| evidence.actions = actions);
-        self.stage.evidence(|evidence| evidence.servers.clone_from(self.availability.borrow().outcomes()));
+        let errors = self.stage.shared(|storm| storm.actions.errors.clone());
+        self.stage.evidence(|evidence| {
+            evidence.actions = actions;
+            errors.all().for_each(|quote| evidence.errors.add(quote));
+        });
     }
 }

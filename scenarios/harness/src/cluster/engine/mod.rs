@@ -1,7 +1,7 @@
 //! The phases of a cluster test, which Rust tests and story files share.
 //!
 //! ```text
-//! servers are ready ► clients and storm ► recovery ► final reads ► probes ► final checks
+//! servers are ready ► clients and storm ► recovery ► final reads ► probes ► final checks ► actions again
 //! ```
 //!
 //! A front end starts the servers and clients, and hands them to [`Phases::run`].
@@ -13,6 +13,7 @@ mod catch_up;
 mod convergence;
 mod driver;
 mod evidence;
+mod examiner;
 mod idle;
 mod load;
 mod meter;
@@ -21,6 +22,9 @@ mod probing;
 mod progress;
 mod read_back;
 mod recovery;
+mod rehearsal;
+mod repetition;
+mod strictness;
 
 use std::cell::{Cell, RefCell};
 use std::pin::pin;
@@ -36,12 +40,16 @@ pub use self::answers::{Answers, Effect};
 pub use self::availability::Ending;
 pub use self::catch_up::CatchUp;
 pub use self::driver::{Adapter, Driver, FINAL_TIMEOUT, Keep, Orders, Pace, Purpose, RESTART, RETRY};
+pub use self::examiner::Examiner;
 pub use self::load::Weights;
 pub use self::meter::Meter;
-pub use self::parts::{Cast, Client, FrontEnd, Server, Work};
+pub use self::parts::{Cast, Client, FrontEnd, PendingCall, Server, Work};
+pub use self::strictness::{Strictness, Syntax};
 pub use super::invariant::{CompiledInvariant, Flaw, Monitor};
 use crate::Stage;
 pub use crate::faults::actions::{Action, Changes, Move, Outcome, Perform};
+use crate::outcome::Pass;
+pub use crate::outcome::{Errors, Exchange, Operations, Quote};
 use crate::support::units::span;
 
 /// The default for [`Plan::deadline`].
@@ -62,6 +70,8 @@ pub struct Plan {
     pub progress: Option<Duration>,
     /// The mix of generated operations.
     pub weights: Weights,
+    /// How the test treats what may or may not be a bug.
+    pub strictness: Strictness,
 }
 
 /// Returns what some of these clients and the servers have last reported. Each line follows a line break.
@@ -90,6 +100,16 @@ impl Phases {
         meter: Rc<Meter>,
         last_lines: LastLines,
     ) -> Rc<Phases> {
+        stage.begin_rehearsal(plan.strictness.is_strict);
+        let plan = match stage.is_rehearsal() {
+            true => Plan {
+                expects_faults: false,
+                progress: None,
+                weights: Weights { is_steady: true, ..plan.weights },
+                ..plan
+            },
+            false => plan,
+        };
         let of_any_end = meter.clone();
         stage.add_final_check(move || {
             of_any_end.record_outcomes();
@@ -122,6 +142,7 @@ impl Phases {
             }));
         });
         self.meter.servers.replace(cast.servers.iter().map(|server| server.id()).collect());
+        self.prepare_baseline(cast, front_end);
         if front_end.has_final_phase() {
             self.storm(cast, front_end).await;
             front_end.end_storm().await;
@@ -157,6 +178,8 @@ impl Phases {
             self.converge(cast).await;
         }
         self.settle(cast).await;
+        self.repeat_actions(cast, front_end).await;
+        self.settle(cast).await;
         self.record_end(cast, front_end);
     }
 
@@ -180,7 +203,9 @@ impl Phases {
             return self.record_end_of_clients();
         };
         self.record_end_of_clients();
-        if self.world.activity(|activity| activity.phase) == activity::Phase::Storm {
+        if self.world.activity(|activity| activity.phase) == activity::Phase::Storm
+            || self.stage.is_rehearsal()
+        {
             // Keep finished servers down permanently, or the end of the storm would restart them.
             cast.servers.iter().filter(|it| it.has_finished()).for_each(|it| self.world.retire(it.id()));
             rest.await;
@@ -193,7 +218,10 @@ impl Phases {
             self.stage.use_fair_schedule();
             drop(task::spawn(progress::watch(self.clone(), cast.clone(), limit)));
         }
-        front_end.inject_faults().await;
+        match self.stage.pass() {
+            Pass::Rehearsal { repeats } => self.rehearse(cast, front_end, repeats).await,
+            _ => front_end.inject_faults().await,
+        }
         if self.stage.roster().initial_size() > 0 {
             // The recovery begins when the members are back.
             self.finish_actions(cast).await;

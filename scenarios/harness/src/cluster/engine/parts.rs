@@ -7,7 +7,9 @@ use futures::FutureExt;
 use futures::future::{LocalBoxFuture, Shared, join_all};
 use stormglass_sim::{NodeId, World};
 
-use super::Driver;
+use super::availability::Scope;
+use super::{Driver, Keep};
+use crate::weather::Kind;
 
 /// The participants of a run.
 #[derive(Clone)]
@@ -38,6 +40,11 @@ pub trait Server {
     /// Returns the name of the servers that replicate the same data.
     fn group(&self) -> &str;
 
+    /// Returns whether only the names of the servers suggest that group.
+    fn is_group_guessed(&self) -> bool {
+        false
+    }
+
     /// Waits until it can serve clients.
     fn ready(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(ready(()))
@@ -64,6 +71,9 @@ pub trait Server {
     /// Returns whether the test has a way to get its [`state`](Server::state).
     fn describes_state(&self) -> bool;
 
+    /// Returns whether the test says that writes need not change that state.
+    fn has_static_state(&self) -> bool;
+
     /// Returns a text that is equal on replicas with the same data. An error is the predicate of a sentence about the server.
     fn state(&self) -> LocalBoxFuture<'_, Result<String, String>>;
 
@@ -75,6 +85,22 @@ pub trait Server {
 pub trait FrontEnd {
     /// Injects the faults, and returns when all have ended.
     fn inject_faults(&self) -> LocalBoxFuture<'_, ()>;
+
+    /// Returns the servers that the storm may strike with this kind of fault.
+    fn targets_of(&self, kind: Kind) -> Vec<NodeId>;
+
+    /// Returns the adapters, the servers to which they can be directed, and their kinds of operations.
+    fn scope(&self, keep: Keep) -> Scope;
+
+    /// Returns whether each server was asked for a read and a write just before the storm.
+    fn has_surveyed(&self) -> bool {
+        false
+    }
+
+    /// Returns an operation that still runs in a server's process, although its client has given up.
+    fn pending_call(&self) -> Option<PendingCall> {
+        None
+    }
 
     /// Returns whether the clients are stopped after the storm, and final reads or checks follow.
     /// Otherwise the test ends with its clients.
@@ -113,6 +139,13 @@ pub trait FrontEnd {
 
     /// Records the evidence that only the front end has, at the end of the run.
     fn record_end(&self);
+}
+
+/// A call of an embedded library that has not returned.
+pub struct PendingCall {
+    pub(crate) node: NodeId,
+    /// Whether it may be waiting for something that need not happen, such as a message of another node.
+    pub(crate) may_wait: bool,
 }
 
 /// Who chooses the operations of a client.

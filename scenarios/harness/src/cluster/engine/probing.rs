@@ -1,20 +1,64 @@
-//! Applies the [recovery rule](super::availability) to a simulated run.
+//! Applies the [examination](super::availability) to the clients and servers of a cluster test.
+
+use std::time::Duration;
 
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::availability::{Next, Outage, PROBE_TIMEOUT, Probes};
+use super::availability::{Depth, Nature, Outage, PROBE_TIMEOUT, PartialOutages, Participant, Scope};
 use super::driver::Keep;
-use super::{Cast, Driver, FrontEnd, Phases, Server};
-use crate::outcome::Gap;
+use super::{Cast, Driver, Examiner, FrontEnd, Phases, Server};
+use crate::outcome::{Capability, Gap, Pass, Request, Share};
 
-/// The end of a warning.
-const HINT: &str = "; to fail on this, set `partial-outages = \"fail\"` or call `Cluster::partial_outages`";
+const POLL: Duration = Duration::from_millis(250);
 
 impl Phases {
     /// Notes that everything must work from now on.
     pub(super) fn expect_recovery(&self) {
         self.meter.with(|availability| availability.begin_recovered(self.world.now()));
+    }
+
+    /// Decides what the run itself tells about the system without faults. The rehearsal tells the rest.
+    pub(super) fn prepare_baseline(&self, cast: &Cast, front_end: &dyn FrontEnd) {
+        let mut availability = self.meter.availability.borrow_mut();
+        availability.scope = match cast.driver {
+            Some(_) => self.scope(front_end, Keep::InHistory),
+            None => Scope {
+                clients: cast.clients.iter().map(|it| Participant::new(&it.name, &it.name)).collect(),
+                ..Scope::default()
+            },
+        };
+        if front_end.has_surveyed() {
+            // Any other count may include a server that was still starting, or a leader with its successor.
+            let mut found = availability.measure_survey();
+            found.retain(|it| matches!(it.share, Share::All | Share::Only(1)));
+            availability.baseline.extend(&found);
+        } else {
+            self.meter.awaits_first_fault.set(cast.driver.is_none() || self.stage.pass() == Pass::Only);
+        }
+    }
+
+    /// Returns what can be asked now.
+    pub(super) fn scope(&self, front_end: &dyn FrontEnd, keep: Keep) -> Scope {
+        let (mut scope, roster) = (front_end.scope(keep), self.stage.roster());
+        scope.servers.retain(|it| self.world.id(&it.name).is_some_and(|node| roster.is_member(node)));
+        let may_fail = |name: &String| {
+            self.world.id(name).is_some_and(|node| self.stage.is_damaged(node) || roster.was_spare(node))
+        };
+        for participant in scope.servers.iter_mut().chain(&mut scope.clients) {
+            participant.is_optional = participant.servers.iter().all(may_fail);
+        }
+        // Reads follow, which must still be able to show a loss.
+        if keep == Keep::InHistory && !self.stage.is_rehearsal() {
+            scope.kinds.retain(|kind| kind.nature != Nature::ErasesAll);
+        }
+        scope
+    }
+
+    pub(super) fn examiner<'a>(&'a self, driver: &'a Driver, scope: Scope, keep: Keep) -> Examiner<'a> {
+        self.meter.with(|availability| availability.scope = scope);
+        let perform = Box::new(move |probe| Box::pin(driver.probe(probe, keep)) as _);
+        Examiner { stage: &self.stage, availability: &self.meter.availability, perform }
     }
 
     /// Probes until everything works again, and records what does not. Returns whether the run can still pass.
@@ -25,38 +69,40 @@ impl Phases {
         front_end: &dyn FrontEnd,
         keep: Keep,
     ) -> bool {
-        self.world.note("the clients probe whether everything works again");
+        let are_actions_harmless = matches!(self.stage.pass(), Pass::Second(it) if it.survives_actions);
         let may_have_shrunk = front_end.may_change_members()
-            || self.stage.shared(|storm| storm.actions.may_have_removed_member);
+            || !are_actions_harmless && self.stage.shared(|storm| storm.actions.may_have_removed_member);
         self.meter.with(|availability| {
             availability.may_have_shrunk = may_have_shrunk;
             availability.may_refuse = self.may_refuse_writes(cast);
         });
-        let timeout = PROBE_TIMEOUT + self.plan.recovery;
-        self.perform(Probes::new(driver.names(), self.world.now(), timeout), driver, keep).await;
-        let mut outages = self.meter.with(|availability| availability.outages());
-        if outages.is_empty() {
-            outages.extend(self.silent_server(cast));
+        let examiner = self.examiner(driver, self.scope(front_end, keep), keep);
+        if !examiner.check_recovery(self.plan.strictness, PROBE_TIMEOUT + self.plan.recovery).await {
+            return false;
         }
+        let outages = Vec::from_iter(self.pending_call(front_end).await.or_else(|| self.silent_server(cast)));
         let may_pass = outages.iter().all(|outage| !outage.prevents_pass);
         self.record(outages);
         may_pass
     }
 
-    /// Waits until as many servers answer as before. This is the readiness test of servers that clients can be
-    /// directed to.
-    pub(super) async fn wait_for_answers(&self, driver: &Driver) {
+    /// Waits until as many servers answer as before. This is the readiness test of servers that have no other.
+    pub(super) async fn wait_for_answers(&self, driver: &Driver, front_end: &dyn FrontEnd) {
+        let mut servers = self.scope(front_end, Keep::InTrace).servers;
+        servers.retain(|server| server.depth == Depth::Everything);
         self.expect_recovery();
-        let probes = Probes::new(driver.names(), self.world.now(), PROBE_TIMEOUT).without_writes();
-        self.perform(probes, driver, Keep::InTrace).await;
+        let scope = Scope { servers, is_read_only: true, ..Scope::default() };
+        self.examiner(driver, scope, Keep::InTrace).probe(PROBE_TIMEOUT).await;
     }
 
-    async fn perform(&self, mut probes: Probes, driver: &Driver, keep: Keep) {
-        while let Some(next) = self.meter.with(|availability| probes.next(availability, self.world.now())) {
-            match next {
-                Next::Probe(probe) => driver.probe(probe, keep).await,
-                Next::Pause(pause) => sleep(pause).await,
-            }
+    /// Returns whether each client must complete its final reads, because each can read without faults.
+    pub(super) fn must_all_read(&self) -> bool {
+        let reads = Capability::Clients(Request::Read);
+        match self.stage.pass() {
+            _ if self.plan.strictness.policy() == PartialOutages::Warn => false,
+            Pass::Only => true,
+            Pass::Second(baseline) => baseline.share_of(&reads) == Some(Share::All),
+            _ => self.meter.with(|it| it.baseline.share_of(&reads)) == Some(Share::All),
         }
     }
 
@@ -65,6 +111,10 @@ impl Phases {
     pub(super) fn record_unprobed_outages(&self, cast: &Cast) {
         let mut outages = self.meter.with(|availability| {
             availability.may_refuse = true;
+            availability
+                .baseline
+                .measurements
+                .retain(|it| it.capability == Capability::Clients(Request::Write));
             availability.outages()
         });
         outages.retain(|outage| outage.gap != Gap::NoWriteAfterRecovery);
@@ -73,7 +123,23 @@ impl Phases {
     }
 
     pub(super) fn record(&self, outages: Vec<Outage>) {
-        self.stage.evidence(|evidence| outages.into_iter().for_each(|outage| outage.record(evidence, HINT)));
+        outages.into_iter().for_each(|outage| self.plan.strictness.report_outage(&self.stage, outage));
+    }
+
+    /// Waits for the calls that still run in a living process, although their clients have given up.
+    async fn pending_call(&self, front_end: &dyn FrontEnd) -> Option<Outage> {
+        let give_up_at = self.world.now() + PROBE_TIMEOUT + self.plan.recovery;
+        loop {
+            let call = front_end.pending_call()?;
+            let gap = Gap::CallNeverReturns { name: self.world.name(call.node) };
+            if call.may_wait {
+                self.stage.evidence(|evidence| evidence.note(gap.warning()));
+                return None;
+            } else if self.world.now() >= give_up_at {
+                return Some(self.meter.with(|availability| availability.partial_outage(gap, true, None)));
+            }
+            sleep(POLL).await;
+        }
     }
 
     /// Finds a server that seems to hang although no client asks it. A replica that only receives looks the same.
@@ -89,7 +155,7 @@ impl Phases {
         let mut servers = cast.servers.iter().zip(self.received_in_storm.borrow().clone());
         let (server, _) = servers.find(|(server, received)| is_silent(server.as_ref(), *received))?;
         let gap = Gap::SilentSinceRestart { name: self.world.name(server.id()) };
-        Some(self.meter.with(|availability| availability.partial_outage(gap, false)))
+        Some(self.meter.with(|availability| availability.partial_outage(gap, false, None)))
     }
 
     /// Returns the number of messages with data that a node has received from others.

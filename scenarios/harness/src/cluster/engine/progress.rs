@@ -79,15 +79,26 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
             if awake.any(|it| stage.fault_of(it).is_some()) {
                 continue;
             }
-            stage.shared(|storm| {
-                storm.progress.is_stalled = true;
-                storm.progress.stalled_for += INTERVAL;
-            });
+            stage.shared(|storm| storm.progress.is_stalled = true);
+            stage.shared(|storm| storm.progress.stalled_for += INTERVAL);
+        } else if warns_of_guess(&phases, &nodes, &group) {
+            since = world.now();
         } else {
             let waiting = Vec::from_iter(running.iter().map(|client| client.name.clone()));
             return report(&phases, &group, &waiting, limit, since);
         }
     }
+}
+
+/// Returns whether a server outside the majority may be a shard that is needed. It then records a warning.
+fn warns_of_guess(phases: &Phases, nodes: &[Rc<dyn Server>], majority: &[NodeId]) -> bool {
+    let strictness = phases.plan.strictness;
+    let absent = nodes.iter().find(|it| it.is_group_guessed() && !majority.contains(&it.id()));
+    let Some(absent) = absent.filter(|_| !strictness.is_strict) else { return false };
+    let what =
+        format!("writes stop while one of {} has a fault, and these look like replicas", absent.group());
+    phases.stage.evidence(|it| it.note(strictness.advise(&what, "set `replicas = []`")));
+    true
 }
 
 fn report(phases: &Phases, majority: &[NodeId], waiting: &[String], limit: Duration, since: Duration) {

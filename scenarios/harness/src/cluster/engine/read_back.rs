@@ -8,12 +8,13 @@ use std::rc::Rc;
 
 use stormglass_sim::time::sleep;
 
+use super::availability::PartialOutages;
 use super::driver::{Damage, Keep};
 use super::recovery::READY_AGAIN;
 use super::{Cast, Client, Driver, FrontEnd, Phases, Server};
 use crate::faults::plan::ending::FinalRestart;
 use crate::faults::topology::is_majority;
-use crate::outcome::Gap;
+use crate::outcome::{Capability, Gap, Measurement, Request, Share};
 
 impl Phases {
     /// Lets the servers recover, and makes the final reads. Returns whether everything was read, or `None` if a
@@ -86,7 +87,7 @@ impl Phases {
         self.world.note("the servers restart, and the final reads are repeated");
         for (index, batch) in restart.batches.iter().enumerate() {
             if index > 0 {
-                self.wait_for_answers(driver).await;
+                self.wait_for_answers(driver, front_end).await;
                 self.recover(cast).await?;
             }
             if front_end.is_quiet() {
@@ -104,6 +105,7 @@ impl Phases {
         let members =
             Vec::from_iter(cast.servers.iter().filter(|it| !self.stage.is_kept_down(it.id())).cloned());
         let lost = Cast::groups(&members).find(|it| !is_majority(it.len() - damaged(it), it.len()));
+        driver.must_all_read.set(self.must_all_read());
         driver.begin_reads(match lost {
             Some(_) => Damage::HalfOrMore,
             None if damaged(&cast.servers) > 0 => Damage::Minority,
@@ -116,6 +118,11 @@ impl Phases {
             let before = driver.final_reads.get();
             let busy = || Vec::from_iter(cast.clients.iter().filter(|it| !is_done(it)).cloned());
             self.wait_for_clients(&busy, &|| driver.final_reads.get() > before || is_over()).await;
+        }
+        if driver.has_skipped_reads.take() && self.plan.strictness.policy() != PartialOutages::Warn {
+            let share = Share::Only(cast.clients.len());
+            let found = Measurement { capability: Capability::Clients(Request::Read), share };
+            self.stage.examination(|examination| examination.shortfalls.push(found));
         }
         if let Some(group) = lost.filter(|_| !driver.has_any_read()) {
             let role = group[0].group().to_owned();

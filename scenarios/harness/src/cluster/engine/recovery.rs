@@ -77,7 +77,7 @@ impl Phases {
     pub(super) async fn wait_for_write(&self, cast: &Cast) {
         let Some(answers) = &self.answers else { return };
         let failed_writes = || answers.borrow().failed_writes;
-        if failed_writes() == 0 || self.may_refuse_writes(cast) {
+        if failed_writes() == 0 || self.stage.is_rehearsal() || self.may_refuse_writes(cast) {
             return;
         }
         self.wait_until_ready(&cast.servers, READY_AGAIN).await;

@@ -200,7 +200,7 @@ impl Monitor {
             self.stage.evidence(|evidence| evidence.add_gap(Gap::NoOutput { name }));
         } else if !self.needs_match() || !self.lines.borrow().is_empty() {
             self.stage.evidence(|evidence| evidence.check_ran(&name));
-        } else if self.invariant.is_rare {
+        } else if self.invariant.is_rare || self.stage.is_rehearsal() {
             self.stage.evidence(|evidence| evidence.note(format!("no line matched the invariant {name:?}")));
         } else {
             self.stage.evidence(|evidence| evidence.add_gap(Gap::InvariantUnmatched { name }));

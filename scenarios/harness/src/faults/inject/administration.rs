@@ -40,11 +40,11 @@ impl Injector {
         if due.is_drawn() && !(self.await_turn().await && self.topology.roster.is_member(node))
             || !self.world.is_up(node)
         {
-            return;
+            return self.miss(due, "running target of the command");
         }
         let entry = self.report_action(due, node, &name, &format!("{name} on {}", self.world.name(node)));
         self.mark(due, node, &format!("it runs the command {name}"));
-        self.administrator().act(&name, node, entry);
+        self.administrator().act(&name, node, due.fault.awaits_ready, entry);
     }
 
     /// Lets the targets leave or join, one after the other. Without a direction, members leave and others join.

@@ -15,6 +15,9 @@ use crate::weather::{Kind, Weather};
 /// The percentage of seeds that leave out an action. One action may repair what another has broken.
 const OMITTED: u64 = 25;
 
+/// The percentage of actions that do not wait until a restarted server is ready, and so test its startup.
+const IMPATIENT: u64 = 15;
+
 /// The assumed duration of an action that has not ended yet in this run.
 const FIRST_GUESS: Duration = Duration::from_millis(20);
 
@@ -118,10 +121,9 @@ impl Series {
         targets.first()?;
         let among = targets.iter().map(|node| view.world.name(*node)).collect();
         let aim = Aim { among, ..Aim::ranks(self.roles(40), [0]) };
-        Some(Fault {
-            command: Some(name.into()),
-            ..Fault::new(kind, aim, Duration::ZERO, self.dice.below(u64::MAX))
-        })
+        let fault = Fault::new(kind, aim, Duration::ZERO, self.dice.below(u64::MAX));
+        let awaits_ready = kind == Kind::Commands && !Dice(fault.random).percent(IMPATIENT);
+        Some(Fault { command: Some(name.into()), awaits_ready, ..fault })
     }
 
     fn roles(&mut self, aimed: u64) -> Roles {

@@ -11,6 +11,7 @@ use stormglass_sim::Seed;
 use super::failure::Failure;
 use super::progress::Progress;
 use super::{Settings, profile, registry, story_name};
+use crate::campaign::rehearsal::{self, Rehearsed};
 use crate::campaign::{
     Answer, Attachments, Finding, Known, Pool, SEARCH_TIME, Schedules, StoryTally, Unit, cores, tolerate,
     verify,
@@ -25,6 +26,9 @@ use crate::testing::tally::{conclude, fails_test, print_summary, why_undecided};
 
 /// Whether a test of this program has already warned about saved findings that no test replays.
 static HAS_REPORTED_FILES: AtomicBool = AtomicBool::new(false);
+
+/// The environment variable with which a test prints its rehearsal.
+const SHOW_REHEARSAL: &str = "STORMGLASS_REHEARSAL";
 
 /// The result of all runs.
 pub(super) enum End {
@@ -63,6 +67,14 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
     let whole = corpus.iter().map(|kept| of_seed(kept.finding.seed));
     let units = whole.chain(seeds(settings).map(of_seed));
     let mut tally = StoryTally::new(story);
+    if rehearsal::is_possible(story) && !is_replay {
+        let outcome = pool.run_all(vec![rehearsal::unit(story)])?.remove(0);
+        tally.rehearsal = Rehearsed::of(&outcome);
+        if std::env::var_os(SHOW_REHEARSAL).is_some() || tally.needs_rehearsal() {
+            print!("{}", anstream::adapter::strip_str(&crate::report::transcript(&outcome)));
+        }
+    }
+    let units = units.take(if tally.cannot_work() { 0 } else { usize::MAX });
     let progress = Progress::start(story.name());
     let mut count = |_: &Unit, outcome: &RunResult| {
         tally.count(outcome);

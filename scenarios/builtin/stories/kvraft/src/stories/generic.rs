@@ -98,7 +98,11 @@ fn settings(stage: &Stage, focus: Focus) -> Settings {
         stage,
         stage.setting("faults", [Links, Links, Distance, Distance, Timing, Clocks, Disks]),
     );
-    settings.protocol.pre_vote = stage.setting("pre-vote", [true, false]);
+    // A server with an old configuration keeps starting elections. If timeouts hardly differ, it can take each term just
+    // before the only server that could win.
+    let needs_pre_vote = focus == Focus::Reconfiguration
+        && *settings.protocol.election.end() < 2 * *settings.protocol.election.start();
+    settings.protocol.pre_vote = stage.setting("pre-vote", [true, needs_pre_vote]);
     settings.protocol.check_quorum = stage.setting("check quorum", [true, false]);
     settings
 }
@@ -111,6 +115,7 @@ fn operate(stage: &Stage, cluster: Cluster, focus: Focus, count: u64) -> Cluster
         Focus::Membership => cluster.converges(applied).membership(Membership::default().keep_data(), change),
         Focus::Reconfiguration => cluster
             .converges(async move |server| Ok(status_of_member(server, count).await?.configuration))
+            .static_state()
             .action("first operator", async move |_| order_any(draw, count).await)
             .action("second operator", async move |_| order_any(draw, count).await)
             .max_actions(2)

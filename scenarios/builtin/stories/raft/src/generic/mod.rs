@@ -70,7 +70,9 @@ impl Settings {
     /// Draws them.
     pub fn draw(stage: &Stage, faults: Faults) -> Settings {
         let protocol = protocol::Config {
-            batch_entries: stage.setting("batch", [64, 3, 1]),
+            // With one entry per round trip, a server needs longer to catch up than `progress` allows.
+            batch_entries: stage
+                .setting("batch", if faults == Faults::Plain { [64, 8, 4] } else { [64, 3, 1] }),
             pipeline: stage.setting("pipeline", [4, 1]),
             chunk: if faults.are_plain() { 4096 } else { stage.setting("chunk", [4096, 512, 96]) },
             election: Duration::from_millis(300)..=millis(stage, "longest election timeout", [600, 360]),
@@ -134,7 +136,7 @@ impl Settings {
             stage.world().disk(node, |disk| disk.configure(|it| it.sync = Latency::Uniform(sync / 20, sync)));
         }
         let weather = weather.max_down(stage.setting("max down", [1, 9, 9]));
-        cluster.weather(weather).pause(millis(stage, "pause", [200, 80]))
+        cluster.strict().weather(weather).pause(millis(stage, "pause", [200, 80]))
     }
 }
 

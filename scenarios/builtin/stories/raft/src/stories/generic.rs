@@ -33,5 +33,5 @@ async fn generic(stage: Stage) {
         ListOp::Append { element } => Ok(clerk.append(&element.to_string()).await.map(|()| Vec::new())?),
     };
     let weather = Weather::lasting(STORM, STORM).partitions().crashes().power_losses().pauses();
-    cluster.weather(weather).run_with(Workload::list(), connect, call).await;
+    cluster.strict().weather(weather).run_with(Workload::list(), connect, call).await;
 }

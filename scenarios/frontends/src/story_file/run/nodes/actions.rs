@@ -75,6 +75,7 @@ impl Node {
         let (output, errors) = (output.take(), errors.take());
         let last = |bytes| String::from_utf8_lossy(bytes).trim().lines().next_back().map(str::to_owned);
         let last_line = last(&errors).or_else(|| last(&output)).unwrap_or_default();
+        self.run.stage.keep_action_output(&last_line);
         Finished { exit, output, last_line }
     }
 }
@@ -111,7 +112,14 @@ pub(super) fn declare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
         });
         let servers =
             targets().filter(|node| node.member.commands.contains_key(name)).map(|node| node.id).collect();
-        run.stage.add_action(name, Action { servers, may_remove_members: members.is_empty(), perform });
+        let action = Action {
+            may_remove_members: members.is_empty(),
+            is_endless: targets().any(|node| node.member.endless.contains(name)),
+            moves_on: targets().any(|node| node.member.try_others.contains(name)),
+            ignores_timeout: true,
+            ..Action::new(servers, perform)
+        };
+        run.stage.add_action(name, action);
     }
 }
 

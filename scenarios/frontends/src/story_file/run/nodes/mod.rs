@@ -82,6 +82,10 @@ impl Server for Node {
         position.map_or(&self.member.host.group, |at| &setup.replicas.groups[at])
     }
 
+    fn is_group_guessed(&self) -> bool {
+        self.run.setup.replicas.guessed.iter().any(|group| group == self.group())
+    }
+
     fn ready(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(self.become_ready())
     }
@@ -105,6 +109,10 @@ impl Server for Node {
 
     fn describes_state(&self) -> bool {
         self.member.state.is_some()
+    }
+
+    fn has_static_state(&self) -> bool {
+        self.member.has_static_state
     }
 
     fn state(&self) -> LocalBoxFuture<'_, Result<String, String>> {

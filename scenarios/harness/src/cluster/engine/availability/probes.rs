@@ -1,12 +1,13 @@
-//! Chooses the operations that show whether a system has recovered, and decides when to give up.
+//! Chooses the operations of an examination, and decides when to give up.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use stormglass_checker::Sort;
 
-use super::{Availability, Census};
-use crate::outcome::Ability;
+use super::attempts::{Attempts, MIN_TRIES};
+use super::{Availability, Participant};
+use crate::outcome::{Capability, Request};
 
 /// The pause between two rounds doubles from the first value to the second. Few attempts keep a history with
 /// their unknown outcomes easy to check.
@@ -24,7 +25,7 @@ const MIN_ROUNDS: u32 = 8;
 pub struct Probe {
     /// The client that performs it.
     pub client: String,
-    /// The only server on which to try it. It is one that was named in [`Availability::add_request`].
+    /// The only server on which to try it.
     pub server: Option<String>,
     /// The operation.
     pub task: Task,
@@ -39,33 +40,8 @@ pub enum Task {
     Write,
     /// A write of this key.
     WriteKey(String),
-    /// An operation of the [kind](OperationKind) with this name, on the key of the latest `Write`.
+    /// An operation of this further kind, on the key of the latest `Write`.
     Operation(String),
-    /// Any write, with which a client that chooses its servers itself may reach one that has not answered yet.
-    Reach {
-        /// Whether to restart the client first, so that it forgets which servers have failed.
-        is_fresh: bool,
-    },
-}
-
-/// A kind of operation that a workload has besides plain reads and writes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OperationKind {
-    /// The name that its [attempts](super::Attempt) have.
-    pub name: String,
-    /// What is known about its effect.
-    pub nature: Nature,
-}
-
-/// What is known about the effect of an operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Nature {
-    /// It changes at most its own key.
-    BuiltIn,
-    /// It deletes all data.
-    ErasesAll,
-    /// It belongs to a user's model.
-    Custom,
 }
 
 /// What a front end is to do next.
@@ -77,80 +53,89 @@ pub enum Next {
     Pause(Duration),
 }
 
-/// Rounds of probes, which continue until everything works or the time is over.
+/// What a probe is to find out about a participant.
+struct Question {
+    topic: Topic,
+    participant: Participant,
+    times_asked: u64,
+}
+
+enum Topic {
+    Capability(Capability),
+    Key(String),
+}
+
+/// Rounds of probes, which continue until everything works or the time is over. They ask only what has not succeeded
+/// since the recovery.
 pub struct Probes {
-    clients: Vec<String>,
+    questions: Vec<Question>,
     timeout: Duration,
     give_up_at: Duration,
-    may_write: bool,
-    round: VecDeque<Probe>,
+    /// The indices of the questions that remain in this round.
+    round: VecDeque<usize>,
+    /// The probe for which the previous one has prepared a key.
+    prepared: Option<Probe>,
     /// The number of rounds since the last one in which something began to work.
     rounds: u32,
-    /// The least number of probes that a round has begun with.
+    /// The least number of questions that a round has begun with.
     fewest: usize,
-    /// The keys of all probes so far, and the latest of this round.
-    probed_keys: BTreeSet<String>,
+    /// The latest key of this round.
     last_key: Option<String>,
-    has_restarted_clients: bool,
 }
 
 impl Probes {
-    /// Plans probes by these clients from the time `now` on.
-    pub fn new(clients: Vec<String>, now: Duration, timeout: Duration) -> Probes {
-        let (give_up_at, round) = (now + timeout, VecDeque::new());
+    /// Plans an examination from the time `now` on.
+    pub fn new(availability: &Availability, now: Duration, timeout: Duration) -> Probes {
+        let (scope, mut questions) = (&availability.scope, Vec::new());
+        let mut ask = |topic, participant: &Participant| {
+            questions.push(Question { topic, participant: participant.clone(), times_asked: 0 });
+        };
+        let writes = Capability::Clients(Request::Write);
+        for capability in scope.capabilities() {
+            scope
+                .asked_for(&capability)
+                .into_iter()
+                .for_each(|it| ask(Topic::Capability(capability.clone()), it));
+            if capability == writes {
+                // The clients that have written last come first, since the others may wait for a follower.
+                let mut clients = scope.asked_for(&writes);
+                clients.order_by_key(|client| !availability.attempts(&writes, client).works());
+                for key in &availability.due_keys {
+                    clients.iter().for_each(|client| ask(Topic::Key(key.clone()), client));
+                }
+            }
+        }
         Probes {
-            clients,
+            questions,
             timeout,
-            give_up_at,
-            may_write: true,
-            round,
+            give_up_at: now + timeout,
+            round: VecDeque::new(),
+            prepared: None,
             rounds: 0,
             fewest: usize::MAX,
-            probed_keys: BTreeSet::new(),
             last_key: None,
-            has_restarted_clients: false,
         }
-    }
-
-    /// Leaves out all writes, so that the probes only wait until the servers answer.
-    pub(crate) fn without_writes(self) -> Probes {
-        Probes { may_write: false, ..self }
     }
 
     /// Returns `None` when [`Availability::outages`] has the result.
     pub fn next(&mut self, availability: &Availability, now: Duration) -> Option<Next> {
-        while let Some(probe) = self.round.pop_front() {
-            if !availability.needs(&probe) {
-                continue;
-            }
-            if let Task::WriteKey(key) = &probe.task {
-                // Each failure may cost a timeout, and one key is enough for a verdict.
-                if self
-                    .last_key
-                    .as_ref()
-                    .is_some_and(|last| last != key && availability.keys[last].is_suspect())
-                {
-                    break;
-                }
-                self.last_key = Some(key.clone());
-                self.probed_keys.insert(key.clone());
-            }
+        if let Some(probe) = self.prepared.take().or_else(|| self.next_of_round(availability)) {
             return Some(Next::Probe(probe));
         }
         self.last_key = None;
-        self.round = self.candidates(availability).filter(|probe| availability.needs(probe)).collect();
-        if self.round.is_empty() && self.may_write {
-            self.reach_other_servers(availability);
-        }
-        if self.round.len() < self.fewest {
-            self.fewest = self.round.len();
+        self.round = (0..self.questions.len()).collect();
+        let open = self.questions.iter().filter(|question| availability.is_open(question)).count();
+        // The first write that succeeds opens further questions.
+        let unanswered = open + if availability.lacks_write() { self.questions.len() } else { 0 };
+        if unanswered < self.fewest {
+            self.fewest = unanswered;
             self.rounds = 0;
         }
-        let is_hopeless = match availability.outages().iter().any(|outage| outage.prevents_pass) {
+        let is_hopeless = || match availability.outages().iter().any(|outage| outage.prevents_pass) {
             true => self.rounds >= MIN_ROUNDS && now >= self.give_up_at,
             false => self.rounds >= ROUNDS_FOR_WARNING,
         };
-        if self.round.is_empty() || is_hopeless {
+        if open == 0 || is_hopeless() {
             return None;
         }
         let pause = FIRST_PAUSE * ((1 << self.rounds.min(MIN_ROUNDS)) - 1);
@@ -158,84 +143,83 @@ impl Probes {
         Some(Next::Pause(pause.min(MAX_PAUSE).min(self.timeout / MIN_ROUNDS)))
     }
 
-    /// Plans a round for the servers that the clients have left. It comes last, since a restart also repairs a client.
-    fn reach_other_servers(&mut self, availability: &Availability) {
-        let Some(servers) = availability.missing_servers() else { return };
-        if !std::mem::replace(&mut self.has_restarted_clients, true) {
-            self.fewest = usize::MAX;
-        } else if !servers.has_suspect() {
-            return;
-        }
-        for client in &self.clients {
-            let probe = |nth| Probe {
-                client: client.clone(),
-                server: None,
-                task: Task::Reach { is_fresh: nth == 0 },
-            };
-            self.round.extend((0..servers.members.len()).map(probe));
+    fn next_of_round(&mut self, availability: &Availability) -> Option<Probe> {
+        loop {
+            let question = &mut self.questions[self.round.pop_front()?];
+            if !availability.is_open(question) {
+                continue;
+            }
+            if let Topic::Key(key) = &question.topic {
+                // Each failure may cost a timeout, and one key is enough for a verdict.
+                if self
+                    .last_key
+                    .as_ref()
+                    .is_some_and(|last| last != key && availability.keys[last].is_suspect())
+                {
+                    continue;
+                }
+                self.last_key = Some(key.clone());
+            }
+            question.times_asked += 1;
+            let probe = question.probe();
+            if question.times_asked == 1 || !matches!(probe.task, Task::Operation(_)) {
+                return Some(probe);
+            }
+            // The earlier attempt may have failed because of what its key held.
+            self.prepared = Some(probe.clone());
+            return Some(Probe { task: Task::Write, ..probe });
         }
     }
+}
 
-    fn candidates(&self, availability: &Availability) -> impl Iterator<Item = Probe> {
-        let mut all = Vec::new();
-        if let Some(client) = self.clients.iter().cycle().nth(self.rounds as usize) {
-            for task in [Task::Read, Task::Write] {
-                let on = |server: &String| Probe {
-                    client: client.clone(),
-                    server: Some(server.clone()),
-                    task: task.clone(),
-                };
-                all.extend(availability.outcomes.keys().filter(|_| availability.chooses_servers()).map(on));
-            }
-        }
-        // A workload may be unable to draw a write of a given key.
-        let is_possible =
-            |key: &&String| !self.probed_keys.contains(*key) || availability.keys[*key].tries > 0;
-        let keys = availability.due_keys.iter().filter(is_possible);
-        // The clients that have written last come first, since the others may wait for a follower.
-        let writers = availability.censuses.get(&Ability::ClientWrites);
-        let mut clients = self.clients.clone();
-        clients
-            .order_by_key(|name| !writers.and_then(|it| it.members.get(name)).is_some_and(|it| it.works()));
-        for task in [Task::Write].into_iter().chain(keys.cloned().map(Task::WriteKey)) {
-            all.extend(clients.iter().map(|it| Probe {
-                client: it.clone(),
-                server: None,
-                task: task.clone(),
-            }));
-        }
-        all.into_iter().filter(|probe| self.may_write || probe.task == Task::Read)
+impl Question {
+    fn probe(&self) -> Probe {
+        let task = match &self.topic {
+            Topic::Key(key) => Task::WriteKey(key.clone()),
+            Topic::Capability(Capability::Servers(request) | Capability::Clients(request)) => match request {
+                Request::Read => Task::Read,
+                Request::Write => Task::Write,
+                Request::Operation(name) => Task::Operation(name.clone()),
+            },
+            Topic::Capability(_) => Task::Read,
+        };
+        let is_directed =
+            matches!(self.topic, Topic::Capability(Capability::Replies | Capability::Servers(_)));
+        let Participant { name, client, .. } = &self.participant;
+        Probe { client: client.clone(), server: is_directed.then(|| name.clone()), task }
     }
 }
 
 impl Availability {
-    fn chooses_servers(&self) -> bool {
-        [Ability::ServerReads, Ability::ServerWrites]
-            .iter()
-            .any(|ability| self.censuses.contains_key(ability))
-    }
-
-    /// Returns the servers, if the clients choose among them and too few have answered since the recovery.
-    fn missing_servers(&self) -> Option<&Census> {
-        self.censuses.get(&Ability::ServerAnswers).filter(|it| !self.chooses_servers() && !it.has_recovered())
-    }
-
     /// Returns whether a probe could show something that is not known yet.
-    fn needs(&self, probe: &Probe) -> bool {
-        let lacks = |ability, name: &String| {
-            self.censuses.get(&ability).is_some_and(|census| {
-                census.members.get(name).is_none_or(|it| !it.has_recovered) && !census.has_recovered()
-            })
+    fn is_open(&self, Question { topic, participant, times_asked }: &Question) -> bool {
+        // A workload may have no such operation.
+        let is_pointless = |it: &Attempts| it.has_recovered || *times_asked > 0 && it.tries == 0;
+        let capability = match topic {
+            Topic::Key(key) => return self.writes.successes > 0 && !is_pointless(&self.keys[key]),
+            Topic::Capability(capability) => capability,
         };
-        match (&probe.task, &probe.server) {
-            (Task::WriteKey(key), _) => self.writes.successes > 0 && !self.keys[key].has_recovered,
-            (Task::Read, Some(server)) => {
-                lacks(Ability::ServerAnswers, server) || lacks(Ability::ServerReads, server)
-            }
-            (Task::Write, Some(server)) => lacks(Ability::ServerWrites, server),
-            (Task::Operation(_), _) => false,
-            (Task::Reach { .. }, _) => self.missing_servers().is_some(),
-            (_, None) => self.lacks_write() || lacks(Ability::ClientWrites, &probe.client),
+        let attempts = self.attempts(capability, participant);
+        if is_pointless(attempts) {
+            return false;
+        }
+        let is_serving = |through: fn(Request) -> Capability| {
+            [Request::Read, Request::Write]
+                .into_iter()
+                .any(|it| self.attempts(&through(it), participant).has_recovered)
+        };
+        match capability {
+            Capability::Clients(Request::Write) if self.lacks_write() => true,
+            _ if self.lacks_write() && self.writes.is_suspect() => false,
+            Capability::Servers(Request::Operation(_)) if !is_serving(Capability::Servers) => false,
+            Capability::Clients(Request::Operation(_)) if !is_serving(Capability::Clients) => false,
+            // The system answers, but declines each write that the workload can draw.
+            _ if *times_asked >= MIN_TRIES && attempts.failures == 0 => false,
+            _ => match self.baseline.share_of(capability) {
+                Some(expected) => self.share(capability, |it| it.has_recovered) < expected,
+                // Failures of the final reads may be long ago.
+                None => !attempts.is_down() || *times_asked == 0,
+            },
         }
     }
 }

@@ -1,4 +1,5 @@
 use super::*;
+use crate::outcome::{Ability, Gap};
 
 const SECOND: Duration = Duration::from_secs(1);
 const CLIENTS: [&str; 3] = ["c1", "c2", "c3"];
@@ -14,8 +15,9 @@ struct Run {
 impl Run {
     fn new(policy: PartialOutages, before: Store<'_>) -> Run {
         let mut run = Run { availability: Availability::new(policy), now: SECOND };
+        run.availability.scope.clients = CLIENTS.map(|name| Participant::new(name, name)).into();
         run.work(before);
-        run.availability.begin_faults();
+        run.availability.take_baseline();
         run
     }
 
@@ -25,7 +27,13 @@ impl Run {
         self.now = during.end;
         self.availability.add_operation(
             client,
-            &Attempt { name: "put".into(), access: Access::Write(vec![key.into()]), during, ending },
+            &Attempt {
+                name: "put".into(),
+                access: Access::Write(vec![key.into()]),
+                during,
+                ending,
+                error: None,
+            },
         );
     }
 
@@ -38,11 +46,12 @@ impl Run {
     /// Probes a store that behaves like `after` for the time `lasts`, and then works.
     fn probe_for(mut self, lasts: Duration, after: Store<'_>) -> Vec<Outage> {
         self.availability.begin_recovered(self.now);
-        let mut probes = Probes::new(CLIENTS.map(String::from).into(), self.now, 60 * SECOND);
+        let mut probes = Probes::new(&self.availability, self.now, 60 * SECOND);
         while let Some(next) = probes.next(&self.availability, self.now) {
             let store = if self.now < lasts { after } else { WORKS };
             match next {
                 Next::Pause(pause) => self.now += pause,
+                Next::Probe(Probe { task: Task::Read, .. }) => {}
                 Next::Probe(Probe { client, task: Task::WriteKey(key), .. }) => {
                     self.write(&client, &key, store)
                 }
@@ -65,17 +74,17 @@ fn auto(before: Store<'_>) -> Run {
 
 fn clients(names: &[&str], prevents_pass: bool) -> [Outage; 1] {
     let names = names.iter().map(|name| (*name).to_owned()).collect();
-    [Outage { gap: Gap::FewerWork { ability: Ability::ClientWrites, names }, prevents_pass }]
+    [Outage { gap: Gap::FewerWork { ability: Ability::ClientWrites, names }, prevents_pass, error: None }]
 }
 
 fn key(key: &str, prevents_pass: bool) -> [Outage; 1] {
-    [Outage { gap: Gap::KeyNotWritable { key: key.into() }, prevents_pass }]
+    [Outage { gap: Gap::KeyNotWritable { key: key.into() }, prevents_pass, error: None }]
 }
 
 #[test]
 fn outages_are_found_although_no_earlier_write_met_them() {
     assert_eq!(auto(WORKS).probe(WORKS), []);
-    let total = Outage { gap: Gap::NoWriteAfterRecovery, prevents_pass: true };
+    let total = Outage { gap: Gap::NoWriteAfterRecovery, prevents_pass: true, error: None };
     assert_eq!(auto(WORKS).probe(&|_, _| false), [total]);
     assert_eq!(auto(WORKS).probe(&|client, _| client != "c2"), clients(&["c2"], true));
     assert_eq!(auto(WORKS).probe(&|_, key| key != "c"), key("c", true));
@@ -116,14 +125,22 @@ fn a_key_that_was_written_only_once_hides_no_locked_one() {
 
 #[test]
 fn two_roles_that_move_to_one_client_are_only_a_warning() {
-    assert_eq!(auto(&|client, _| client != "c3").probe(&|client, _| client == "c1"), clients(&["c2"], false));
+    assert_eq!(
+        auto(&|client, _| client != "c3").probe(&|client, _| client == "c1"),
+        clients(&["c2", "c3"], false)
+    );
 }
 
 #[test]
-fn a_client_that_had_not_tried_makes_up_for_no_other() {
-    let mut run = Run { availability: Availability::default(), now: SECOND };
-    ["c2", "c3", "c2", "c3"].into_iter().for_each(|client| run.write(client, "a", WORKS));
-    assert_eq!(run.probe(&|client, _| client != "c2"), clients(&["c2"], false));
+fn nothing_is_asked_that_has_succeeded_since_the_recovery() {
+    let mut run = auto(WORKS);
+    run.availability.begin_recovered(run.now);
+    run.work(WORKS);
+    let mut probes = Probes::new(&run.availability, run.now, SECOND);
+    let steps = Vec::from_iter(std::iter::from_fn(|| probes.next(&run.availability, run.now)));
+    let reads =
+        CLIENTS.map(|client| Next::Probe(Probe { client: client.into(), server: None, task: Task::Read }));
+    assert_eq!(steps[1..], reads);
 }
 
 #[test]
@@ -138,6 +155,7 @@ fn declined_writes_do_not_turn_one_failure_into_an_outage() {
                 access: Access::Write(vec!["a".into()]),
                 during: run.now..run.now,
                 ending,
+                error: None,
             };
             run.availability.add_operation("c1", &attempt);
         }

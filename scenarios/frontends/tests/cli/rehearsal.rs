@@ -1,0 +1,118 @@
+//! Tests the rehearsal, the comparison of a seed with it, and the quoted errors.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use crate::Test;
+use crate::executables::story;
+use crate::shell::{Finished, call, command, finish};
+
+pub(crate) const TESTS: &[Test] = &[
+    ("rehearsal::each_step_is_shown", each_step_is_shown),
+    ("rehearsal::what_works_without_faults_must_work_again", what_works_without_faults_must_work_again),
+    ("rehearsal::an_action_need_not_be_repeatable", an_action_need_not_be_repeatable),
+    ("rehearsal::a_test_that_cannot_work_stops_early", a_test_that_cannot_work_stops_early),
+    ("rehearsal::a_state_must_depend_on_the_data", a_state_must_depend_on_the_data),
+    ("rehearsal::an_action_moves_on_and_is_heard", an_action_moves_on_and_is_heard),
+    ("rehearsal::commands_get_their_words_files_and_path", commands_get_their_words_files_and_path),
+];
+
+const STORY: &str = "deadline = '20s'
+[[node]]
+name = 'db'
+run = 'sh c.sh serve'
+ready = 'serving'
+commands.compact = 'sh c.sh compact'
+env.BROKEN = 'none'
+[[client]]
+name = 'c'
+on = 'db'
+adapter = 'sh c.sh adapt'
+env.BROKEN = 'none'
+[workload]
+operations = { list = 1 }
+[faults]
+kinds = ['crashes', 'commands']
+storm = '5s'
+[check]
+model = 'kv'
+";
+
+const FUZZ: &str = "fuzz s.toml --from 1 --seeds 6 -j1";
+
+fn execute(toml: &str, line: &str) -> Option<Finished> {
+    story(toml, include_str!("rehearsal.sh")).map(|folder| call(folder.path(), line))
+}
+
+fn each_step_is_shown() {
+    let Some(ran) = execute(&STORY.replace("'crashes'", "'restarts'"), "rehearse s.toml") else { return };
+    ran.code(0)
+        .stdout(r#"c: {"op":"list"} → {}"#)
+        .stdout("action compact on db, again → compacted")
+        .stdout("db restarts gracefully → ready")
+        .stdout("bin/sleep")
+        .stdout("of CPU time")
+        .stdout("result: ok. Each step works");
+}
+
+fn what_works_without_faults_must_work_again() {
+    let Some(ran) = execute(&format!("{STORY}strict = true"), FUZZ) else { return };
+    ran.code(0);
+    for (name, error) in [("list", "no index"), ("compact", "the lock file exists")] {
+        let toml = STORY.replace("none", name);
+        execute(&toml, FUZZ).unwrap().code(3).stdout(&format!("`{name}` works without faults")).stdout(error);
+        execute(&format!("{toml}partial-outages = 'warn'"), FUZZ).unwrap().code(0).stdout(error);
+    }
+}
+
+fn an_action_need_not_be_repeatable() {
+    for command in ["sleep 0.1; mkdir once", "sleep 0.1; rm restarted"] {
+        let toml =
+            STORY.replace("'sh c.sh compact'", &format!("['sh', '-c', '{command}']")) + "strict = true";
+        execute(&toml, FUZZ).map(|ran| ran.code(0).stdout("errors of action compact"));
+    }
+}
+
+fn a_test_that_cannot_work_stops_early() {
+    let toml = STORY.replace("env.BROKEN = 'none'", "env.ACK = 'stored'");
+    let Some(ran) = execute(&toml, "fuzz s.toml --from 1 --seeds 100000 -j1") else { return };
+    ran.code(3).stdout("the test cannot work").stdout("only: stored").stdout("rehearse s.toml");
+    execute(&toml, "rehearse s.toml").unwrap().code(3).stdout("only: stored");
+}
+
+fn a_state_must_depend_on_the_data() {
+    let with = |keys: &str, check: &str| {
+        let toml = STORY
+            .replace("ready =", &format!("count = 2\n{keys}\nready ="))
+            .replace("on = 'db'", "on = 'db1'");
+        execute(&(toml + check), FUZZ)
+    };
+    let Some(ran) = with("state = 'echo ERR unknown command'", "") else { return };
+    ran.code(3).stdout("ERR unknown command");
+    with("state = 'echo two members'", "").unwrap().code(0).stdout("`static-state = true`");
+    with("state = 'echo two members'", "strict = true").unwrap().code(3).stdout("before and after writes");
+    with("state = 'echo two members'\nstatic-state = true", "strict = true").unwrap().code(0);
+}
+
+fn an_action_moves_on_and_is_heard() {
+    let toml = "[[node]]\nname = 'db'\ncount = 2\nrun = 'sh c.sh serve'\ntry-others = 'verify'\n\
+                commands.verify = ['sh', '-c', 'test {index} = 2 && echo corrupt']\n\
+                [[invariant]]\nname = 'intact'\nline = 'corrupt'\nnever = true\n\
+                [faults]\nsequence = [{ at = '1s', kind = 'commands', nodes = 'db1' }]";
+    execute(toml, "run s.toml --seed 1").map(|ran| ran.code(1).stdout("intact"));
+}
+
+fn commands_get_their_words_files_and_path() {
+    let toml = "[settings]\nfile = ['a b.conf']\n[[node]]\nname = 'db'\nrun = 'tool 999'\nfiles = ['data']\n\
+                commands.show = 'sh c.sh {address of {name}} {setting file}'\n[faults]\nkinds = ['commands']";
+    let script =
+        r#"echo $1 $(cat "$2") $(stat -c %a data/empty) $(command -v tool >/dev/null && echo found)"#;
+    let Some(folder) = story(toml, script) else { return };
+    let (folder, programs) = (folder.path(), tempfile::tempdir().unwrap());
+    fs::copy("/bin/sleep", programs.path().join("tool")).unwrap();
+    fs::write(folder.join("a b.conf"), "copied").unwrap();
+    fs::create_dir_all(folder.join("data/empty")).unwrap();
+    fs::set_permissions(folder.join("data/empty"), fs::Permissions::from_mode(0o700)).unwrap();
+    let path = format!("{}:/usr/bin:/bin", programs.path().display());
+    finish(command(folder, "rehearse s.toml").env("PATH", path)).code(0).stdout("10.0.0.2 copied 700 found");
+}

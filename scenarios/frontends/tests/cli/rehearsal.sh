@@ -1,0 +1,31 @@
+# A store in the files of its node. What $BROKEN names fails once the node has restarted.
+is_broken() { [ "$BROKEN" = "$1" ] && [ -e restarted ]; }
+
+case $1 in
+serve)
+    [ -e started ] && : >restarted
+    : >started
+    echo serving
+    exec sleep 9999
+    ;;
+compact)
+    is_broken compact && echo "the lock file exists" >&2 && exit 1
+    sleep 0.1
+    echo compacted
+    ;;
+adapt)
+    while read -r line; do
+        key=${line#*\"key\":} value=${line#*\"value\":}
+        file=key${key%%[,\}]*}
+        case $line in
+        *put*) echo "${value%%[,\}]*}" >>"$file" && echo "${ACK:-{\}}" ;;
+        *get*)
+            last=null
+            [ -e "$file" ] && while read -r value; do last=$value; done <"$file"
+            echo "{\"output\":$last}"
+            ;;
+        *) is_broken list && echo '{"error":"no index"}' || echo '{}' ;;
+        esac
+    done
+    ;;
+esac

@@ -1,0 +1,133 @@
+//! The outcome of one operation, and the sum of those of a server, a client or a key.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use crate::outcome::Operations;
+
+/// Fewer attempts may all fail by chance.
+pub(super) const MIN_TRIES: u64 = 3;
+
+/// How an operation has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ending {
+    /// The system has answered.
+    Answered,
+    /// The system has answered that the write changed nothing, as it does for a failed compare-and-set.
+    Declined,
+    /// It has certainly had no effect.
+    Failed,
+    /// It may take effect, now or later.
+    Unknown,
+}
+
+impl Ending {
+    /// Adds one to its count.
+    pub fn count_in(self, outcomes: &mut Operations) {
+        match self {
+            Ending::Answered | Ending::Declined => outcomes.ok += 1,
+            Ending::Failed => outcomes.failed += 1,
+            Ending::Unknown => outcomes.unknown += 1,
+        }
+    }
+
+    /// Returns whether the system has answered.
+    pub fn is_answer(self) -> bool {
+        matches!(self, Ending::Answered | Ending::Declined)
+    }
+}
+
+/// What an operation does to the data.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// It changes nothing.
+    Read,
+    /// It writes these keys. There are none if the workload has a single object.
+    Write(Vec<String>),
+}
+
+/// An operation that has ended, or one request of it.
+#[derive(Clone, Debug)]
+pub struct Attempt {
+    /// The name of the operation.
+    pub name: String,
+    /// Whether it reads or writes.
+    pub access: Access,
+    /// The times of its call and its end.
+    pub during: Range<Duration>,
+    /// How it has ended.
+    pub ending: Ending,
+    /// Why it has no answer, if the front end knows.
+    pub error: Option<String>,
+}
+
+/// The successes and failures of one server, client or key.
+#[derive(Debug, Default)]
+pub(super) struct Attempts {
+    pub(super) successes: u64,
+    pub(super) has_failed_last: bool,
+    pub(super) last_error: Option<String>,
+    /// Whether an attempt has succeeded that began after the recovery.
+    pub(super) has_recovered: bool,
+    /// The number of attempts that began after the recovery.
+    pub(super) tries: u64,
+    /// The number of those attempts that failed or had an unknown outcome. A declined compare-and-set does not count.
+    pub(super) failures: u64,
+}
+
+impl Attempts {
+    pub(super) const NONE: &Attempts = &Attempts {
+        successes: 0,
+        has_failed_last: false,
+        last_error: None,
+        has_recovered: false,
+        tries: 0,
+        failures: 0,
+    };
+
+    pub(super) fn add(&mut self, attempt: &Attempt, ending: Ending, recovered_from: Option<Duration>) {
+        let counts = recovered_from.is_some_and(|from| attempt.during.start >= from);
+        self.tries += u64::from(counts);
+        match ending {
+            Ending::Answered => {
+                self.successes += 1;
+                self.has_failed_last = false;
+                self.has_recovered |= counts;
+            }
+            // The state of the data explains it, so it shows neither that writes work nor that they do not.
+            Ending::Declined => {}
+            Ending::Failed | Ending::Unknown => {
+                self.has_failed_last = true;
+                if counts {
+                    self.failures += 1;
+                    self.last_error.clone_from(&attempt.error);
+                }
+            }
+        }
+    }
+
+    pub(super) fn forget_recovery(&mut self) {
+        self.has_recovered = false;
+        self.tries = 0;
+        self.failures = 0;
+    }
+
+    /// Returns whether any attempt has succeeded or failed.
+    pub(super) fn is_known(&self) -> bool {
+        self.successes > 0 || self.has_failed_last
+    }
+
+    /// Returns whether its latest attempt has succeeded.
+    pub(super) fn works(&self) -> bool {
+        self.successes > 0 && !self.has_failed_last
+    }
+
+    /// Returns whether it has failed since the recovery, and has not succeeded.
+    pub(super) fn is_suspect(&self) -> bool {
+        self.failures > 0 && !self.has_recovered
+    }
+
+    pub(super) fn is_down(&self) -> bool {
+        self.failures >= MIN_TRIES && !self.has_recovered
+    }
+}

@@ -1,0 +1,113 @@
+//! Compares what works after the faults with the baseline.
+
+use stormglass_checker::Sort;
+
+use super::attempts::MIN_TRIES;
+use super::{Availability, Nature, Participant};
+use crate::outcome::{Ability, Capability, Gap, Measurement, Request, Share};
+
+/// What a test does if only a part of the system has recovered, such as all keys but one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum PartialOutages {
+    /// The run passes with a warning if a correct system could look the same, unless the test is strict. Otherwise
+    /// it is undecided.
+    #[default]
+    Auto,
+    /// The run does not pass.
+    Fail,
+    /// The run passes with a warning, even if the test is strict.
+    Warn,
+}
+
+/// Something that works without faults and does not work after them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Outage {
+    /// What does not work.
+    pub gap: Gap,
+    /// Whether it prevents a pass. Otherwise it is a [warning](Gap::warning).
+    pub prevents_pass: bool,
+    /// What the system has last answered.
+    pub error: Option<String>,
+}
+
+impl Availability {
+    /// Returns what has been tried since the recovery and does not work, without the effects of other outages.
+    pub fn outages(&self) -> Vec<Outage> {
+        if self.lacks_write() && self.writes.tries >= MIN_TRIES {
+            let prevents_pass = !self.may_refuse || self.policy == PartialOutages::Fail;
+            let error = self.writes.last_error.clone();
+            return vec![Outage { gap: Gap::NoWriteAfterRecovery, prevents_pass, error }];
+        }
+        let mut shortfalls = self.shortfalls();
+        shortfalls.order_by_key(|it| it.capability.clone());
+        let of_participants = shortfalls.iter().filter_map(|found| self.outage(found));
+        // A key that was never overwritten may be one that can be written only once.
+        let of_keys = self.due_keys.iter().filter(|name| self.keys[*name].is_down()).map(|name| {
+            let key = &self.keys[name];
+            self.partial_outage(
+                Gap::KeyNotWritable { key: name.clone() },
+                key.successes > 1,
+                key.last_error.clone(),
+            )
+        });
+        let is_mild = |outage: &Outage| !outage.prevents_pass;
+        of_participants.min_by_key(is_mild).into_iter().chain(of_keys.min_by_key(is_mild)).collect()
+    }
+
+    /// Measures the capabilities at which a participant keeps failing.
+    pub(crate) fn shortfalls(&self) -> Vec<Measurement> {
+        let failing = self.scope.capabilities().into_iter().filter(|it| !self.failing(it).is_empty());
+        let measure = |capability| {
+            let share = self.share(&capability, |it| !it.is_down() && (it.tries > 0 || it.works()));
+            Measurement { capability, share }
+        };
+        failing.map(measure).collect()
+    }
+
+    /// Returns whether a server that replies without faults no longer does.
+    pub fn has_lost_server(&self) -> bool {
+        self.shortfalls().iter().any(|it| it.capability == Capability::Replies && self.outage(it).is_some())
+    }
+
+    fn failing(&self, capability: &Capability) -> Vec<&Participant> {
+        let mut all = self.scope.asked_for(capability);
+        all.retain(|it| !it.is_optional && self.attempts(capability, it).is_down());
+        all
+    }
+
+    fn outage(&self, Measurement { capability, share }: &Measurement) -> Option<Outage> {
+        let expected = self.baseline.share_of(capability).filter(|expected| expected > share)?;
+        let failing = self.failing(capability);
+        let names = failing.iter().map(|it| it.name.clone()).collect();
+        // If not all work without faults, they have roles, and one of them may have taken over a second role.
+        let mut is_certain = expected == Share::All && !self.may_have_shrunk;
+        let fewer = |ability, names| Gap::FewerWork { ability, names };
+        let gap = match capability {
+            Capability::Replies => fewer(Ability::ServerAnswers, names),
+            Capability::Servers(Request::Read) => fewer(Ability::ServerReads, names),
+            Capability::Servers(Request::Write) => fewer(Ability::ServerWrites, names),
+            Capability::Clients(Request::Read) => fewer(Ability::ClientReads, names),
+            Capability::Clients(Request::Write) => fewer(Ability::ClientWrites, names),
+            Capability::Servers(Request::Operation(name)) | Capability::Clients(Request::Operation(name)) => {
+                is_certain |= *share == Share::Only(0) && matches!(capability, Capability::Clients(_));
+                is_certain &= self.scope.nature_of(name) != Some(Nature::Custom);
+                Gap::OperationStaysBroken { name: name.clone(), names }
+            }
+            Capability::Action(_) => return None,
+        };
+        let error = self.attempts(capability, failing.first()?).last_error.clone();
+        Some(self.partial_outage(gap, is_certain, error))
+    }
+
+    /// Applies the test's policy to an outage. It `is_certain` if no correct system is known to look the same.
+    pub(crate) fn partial_outage(&self, gap: Gap, is_certain: bool, error: Option<String>) -> Outage {
+        let prevents_pass = match self.policy {
+            PartialOutages::Auto => is_certain && !self.may_refuse,
+            PartialOutages::Fail => true,
+            PartialOutages::Warn => false,
+        };
+        Outage { gap, prevents_pass, error }
+    }
+}

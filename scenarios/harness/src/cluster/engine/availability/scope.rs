@@ -1,0 +1,108 @@
+//! Says what an examination asks, and whom.
+
+use crate::outcome::{Capability, Request};
+
+/// The clients, servers and kinds of operations of a test.
+#[derive(Clone, Debug, Default)]
+pub struct Scope {
+    /// The clients.
+    pub clients: Vec<Participant>,
+    /// The servers to which a request can be directed.
+    pub servers: Vec<Participant>,
+    /// The operations besides plain reads and writes.
+    pub kinds: Vec<OperationKind>,
+    /// Whether nothing may be written.
+    pub is_read_only: bool,
+}
+
+/// A client or a server.
+#[derive(Clone, Debug)]
+pub struct Participant {
+    /// Its name.
+    pub name: String,
+    /// The client that makes its requests.
+    pub client: String,
+    /// The servers that it uses, or else its own name. Clients with the same servers share their roles.
+    pub servers: Vec<String>,
+    /// How much it is asked.
+    pub depth: Depth,
+    /// Whether it may fail although all work without faults, because it has joined later or has lost its data.
+    pub is_optional: bool,
+}
+
+/// How much a participant is asked. Each level includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd)]
+pub enum Depth {
+    /// Any reply. The rest is asked of a client that uses only this server.
+    Replies,
+    /// A read.
+    Reads,
+    /// A write.
+    Writes,
+    /// Each kind of operation.
+    Everything,
+}
+
+/// A kind of operation that a workload has besides its plain reads and writes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OperationKind {
+    /// Its name in the history.
+    pub name: String,
+    /// What is known about it.
+    pub nature: Nature,
+}
+
+/// What is known about a kind of operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Nature {
+    /// It does not depend on the state of the data.
+    BuiltIn,
+    /// The same, but it erases all data.
+    ErasesAll,
+    /// It belongs to a user's model, so it may fail in some states.
+    Custom,
+}
+
+impl Participant {
+    /// Describes one that is asked everything, through this client.
+    pub fn new(name: &str, client: &str) -> Participant {
+        Participant {
+            name: name.into(),
+            client: client.into(),
+            servers: vec![name.into()],
+            depth: Depth::Everything,
+            is_optional: false,
+        }
+    }
+}
+
+impl Scope {
+    /// Returns the capabilities in the order in which they are examined.
+    pub(super) fn capabilities(&self) -> Vec<Capability> {
+        let mut requests = vec![Request::Read];
+        if !self.is_read_only {
+            requests.push(Request::Write);
+            requests.extend(self.kinds.iter().map(|kind| Request::Operation(kind.name.clone())));
+        }
+        let of_both =
+            requests.into_iter().flat_map(|it| [Capability::Clients(it.clone()), Capability::Servers(it)]);
+        of_both.chain([Capability::Replies]).collect()
+    }
+
+    /// Returns those that are asked for a capability.
+    pub(super) fn asked_for(&self, capability: &Capability) -> Vec<&Participant> {
+        let depth = match capability {
+            Capability::Clients(_) => return self.clients.iter().collect(),
+            Capability::Action(_) => return Vec::new(),
+            Capability::Replies => Depth::Replies,
+            Capability::Servers(Request::Read) => Depth::Reads,
+            Capability::Servers(Request::Write) => Depth::Writes,
+            Capability::Servers(Request::Operation(_)) => Depth::Everything,
+        };
+        self.servers.iter().filter(|server| server.depth >= depth).collect()
+    }
+
+    pub(super) fn nature_of(&self, name: &str) -> Option<Nature> {
+        self.kinds.iter().find(|kind| kind.name == name).map(|kind| kind.nature)
+    }
+}

@@ -1,0 +1,121 @@
+//! Performs the [examination](super::availability) in a simulated world.
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use futures::future::LocalBoxFuture;
+use stormglass_sim::time::sleep;
+
+use super::Strictness;
+use super::availability::{Availability, Next, Probe, Probes, Task};
+use crate::Stage;
+use crate::outcome::{Baseline, Exchange, Measurement, Pass, Share};
+
+/// A rehearsal repeats its examination until two agree, at most this often and with this pause.
+const MAX_EXAMINATIONS: usize = 5;
+const SETTLING: Duration = Duration::from_secs(2);
+
+/// The time for which one of these examinations waits for a write.
+const REHEARSAL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Performs a probe, and adds it to the [`Availability`]. In a rehearsal it returns what was asked and answered.
+type PerformProbe<'a> = Box<dyn Fn(Probe) -> LocalBoxFuture<'a, Option<Exchange>> + 'a>;
+
+/// What an examination needs of a front end.
+pub struct Examiner<'a> {
+    /// The stage of the run.
+    pub stage: &'a Stage,
+    /// The record of its operations, whose scope is set.
+    pub availability: &'a RefCell<Availability>,
+    /// Performs the probes.
+    pub perform: PerformProbe<'a>,
+}
+
+impl Examiner<'_> {
+    /// Finds out what works in a rehearsal, and records that as its baseline.
+    pub async fn rehearse(&self) {
+        let mut transcript = Vec::new();
+        let baseline =
+            Baseline { measurements: self.measure(&mut transcript).await, survives_actions: false };
+        self.availability.borrow_mut().baseline.clone_from(&baseline);
+        self.stage.examination(|examination| {
+            examination.baseline = Some(baseline);
+            examination.transcript.extend(transcript);
+        });
+    }
+
+    /// Returns what works once the roles have settled. `transcript` gets the last examination.
+    pub(super) async fn measure(&self, transcript: &mut Vec<Exchange>) -> Vec<Measurement> {
+        let baseline = std::mem::take(&mut self.availability.borrow_mut().baseline);
+        let (mut previous, mut stable) = (Vec::new(), Vec::new());
+        for _ in 0..MAX_EXAMINATIONS {
+            self.availability.borrow_mut().begin_recovered(self.stage.world().now());
+            *transcript = self.probe(REHEARSAL_TIMEOUT).await;
+            let found = self.availability.borrow().measure_recovery();
+            stable.clone_from(&found);
+            stable.retain(|it| previous.contains(it));
+            if stable == found {
+                break;
+            }
+            if found.iter().any(|it| it.share != Share::All) {
+                sleep(SETTLING).await;
+            }
+            previous = found;
+        }
+        self.availability.borrow_mut().baseline = baseline;
+        stable
+    }
+
+    /// Probes until everything works again, and records what does not. Returns whether the run can still pass.
+    pub async fn check_recovery(&self, strictness: Strictness, timeout: Duration) -> bool {
+        let pass = self.stage.pass();
+        if let Pass::Second(baseline) = &pass {
+            self.availability.borrow_mut().baseline.extend(&baseline.measurements);
+        }
+        self.stage.world().note("the clients probe whether everything works again");
+        self.probe(timeout).await;
+        let availability = self.availability.borrow();
+        let outages = availability.outages();
+        let may_pass = outages.iter().all(|outage| !outage.prevents_pass);
+        outages.into_iter().for_each(|outage| strictness.report_outage(self.stage, outage));
+        self.stage.examination(|examination| match &mut examination.baseline {
+            // Some requests are only made after the final reads, also in a rehearsal.
+            Some(baseline) => baseline.extend(&availability.measure_recovery()),
+            None if pass == Pass::First && may_pass => {
+                let is_new = |it: &Measurement| availability.baseline.share_of(&it.capability).is_none();
+                examination.shortfalls.extend(availability.shortfalls().into_iter().filter(is_new));
+            }
+            None => {}
+        });
+        may_pass
+    }
+
+    /// Performs one examination. In a rehearsal, it returns the last answer to each probe.
+    pub(super) async fn probe(&self, timeout: Duration) -> Vec<Exchange> {
+        let world = self.stage.world();
+        let mut probes = Probes::new(&self.availability.borrow(), world.now(), timeout);
+        let (mut asked, mut answers) = (Vec::new(), Vec::new());
+        loop {
+            let next = probes.next(&self.availability.borrow(), world.now());
+            let probe = match next {
+                None => return answers,
+                Some(Next::Pause(pause)) => {
+                    sleep(pause).await;
+                    continue;
+                }
+                Some(Next::Probe(probe)) => probe,
+            };
+            let Some(mut exchange) = (self.perform)(probe.clone()).await else { continue };
+            let target = probe.server.as_ref().map(|server| format!(" to {server}")).unwrap_or_default();
+            exchange.request.insert_str(0, &format!("{}{target}: ", probe.client));
+            match asked.iter().position(|other| *other == probe) {
+                Some(index) => answers[index] = exchange,
+                None if exchange.ok && matches!(probe.task, Task::WriteKey(_)) => {}
+                None => {
+                    asked.push(probe);
+                    answers.push(exchange);
+                }
+            }
+        }
+    }
+}

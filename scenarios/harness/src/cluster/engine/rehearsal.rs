@@ -1,0 +1,171 @@
+//! The steps that take the place of the storm in a rehearsal.
+//!
+//! ```text
+//! workload ► examination ► state, writes, state ► actions ► examination ► leave, join ► graceful restart
+//! ```
+//! The usual ending follows, so the history of all this is checked too.
+
+use std::future::pending;
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use stormglass_sim::NodeId;
+use stormglass_sim::time::sleep;
+
+use super::availability::{PROBE_TIMEOUT, Probe, Task};
+use super::convergence::reads_like_error;
+use super::{Cast, Driver, FrontEnd, Keep, Phases, RETRY, Server};
+use crate::outcome::{Baseline, Capability, Exchange, Gap, Request, Share, Verdict, excerpt};
+use crate::verdict::failure_of_gap;
+use crate::weather::{Kind, Strike, Target};
+
+/// The time for which the ordinary workload runs first.
+const WORKLOAD: Duration = Duration::from_secs(2);
+
+/// The rounds of writes after which a state must have changed.
+const STATE_ROUNDS: usize = 6;
+
+const DOWNTIME: Duration = Duration::from_millis(100);
+
+impl Phases {
+    pub(super) async fn rehearse(&self, cast: &Cast, front_end: &dyn FrontEnd, repeats: u64) {
+        self.show(
+            "the servers start",
+            &format!("ready after {}", crate::support::units::span(self.world.now())),
+            true,
+        );
+        sleep(WORKLOAD).await;
+        match &cast.driver {
+            Some(driver) => self.rehearse_operations(driver, front_end).await,
+            None => self.stage.examination(|it| it.baseline = Some(Baseline::default())),
+        }
+        let described = Vec::from_iter(cast.servers.iter().filter(|it| it.describes_state()).cloned());
+        for group in Cast::groups(&described) {
+            self.rehearse_state(group, cast.driver.as_deref()).await;
+        }
+        if !front_end.targets_of(Kind::Commands).is_empty() {
+            self.rehearse_actions(cast, front_end, repeats).await;
+        }
+        let roster = self.stage.roster();
+        let mut members = front_end.targets_of(Kind::Membership);
+        members.retain(|it| roster.has(*it) && roster.is_member(*it));
+        if let [_, .., last] = members[..] {
+            self.rehearse_membership(cast, last).await;
+        }
+        let targets = front_end.targets_of(Kind::Restarts);
+        for group in Cast::groups(&cast.servers) {
+            if let Some(server) =
+                group.iter().rfind(|it| targets.contains(&it.id()) && self.world.is_up(it.id()))
+            {
+                self.rehearse_restart(cast, server.id()).await;
+            }
+        }
+    }
+
+    /// Adds a step to the transcript.
+    pub(super) fn show(&self, request: &str, answer: &str, ok: bool) {
+        let exchange = Exchange { request: request.into(), answer: excerpt(answer), ok };
+        self.stage.examination(|it| it.transcript.push(exchange));
+    }
+
+    /// Shows a step that may end the run. It returns its output.
+    async fn show_step(&self, request: &str, step: impl Future<Output = String>) {
+        self.show(request, "the run ended here", false);
+        let output = step.await;
+        self.stage.examination(|it| it.transcript.pop());
+        self.show(request, &output, true);
+    }
+
+    /// Ends the rehearsal, because the test cannot work.
+    async fn give_up(&self, gap: Gap) {
+        let failure = self.stage.evidence(|evidence| failure_of_gap(&gap, evidence));
+        self.stage.end(Verdict::Undecided, failure.violation);
+        pending().await
+    }
+
+    async fn rehearse_operations(&self, driver: &Driver, front_end: &dyn FrontEnd) {
+        // Servers that are ready may still have to elect a leader.
+        let give_up_at = self.world.now() + self.plan.deadline.min(PROBE_TIMEOUT);
+        while self.answers.as_ref().is_some_and(|it| it.borrow().awaits_first_success())
+            && self.world.now() < give_up_at
+        {
+            sleep(RETRY).await;
+        }
+        driver.pause();
+        self.examiner(driver, self.scope(front_end, Keep::InHistory), Keep::InHistory).rehearse().await;
+        for found in self.meter.with(|it| it.baseline.measurements.clone()) {
+            match found.capability {
+                _ if found.share != Share::Only(0) => {}
+                Capability::Clients(Request::Read) => self.give_up(Gap::NoRead).await,
+                Capability::Clients(Request::Write) => self.give_up(Gap::NoWrite).await,
+                Capability::Clients(Request::Operation(name)) => {
+                    self.warn(format!("no `{name}` succeeded without faults"));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    pub(super) fn warn(&self, text: String) {
+        self.stage.examination(|it| it.warnings.extend((!it.warnings.contains(&text)).then_some(text)));
+    }
+
+    /// Checks that the state of some replica depends on the data. Otherwise equal states would show nothing.
+    async fn rehearse_state(&self, mut group: Vec<Rc<dyn Server>>, driver: Option<&Driver>) {
+        group.retain(|server| self.must_agree(server.as_ref()));
+        let read = || join_all(group.iter().map(|server| server.state()));
+        let show = |states: &[Result<String, String>], when: &str| {
+            for (server, state) in group.iter().zip(states) {
+                let (Ok(text) | Err(text)) = state;
+                self.show(&format!("state of {}{when}", self.world.name(server.id())), text, state.is_ok());
+            }
+        };
+        let before = read().await;
+        show(&before, "");
+        let Some(driver) = driver.filter(|_| !group.iter().all(|it| it.has_static_state())) else { return };
+        let mut after = before.clone();
+        for _ in 0..STATE_ROUNDS {
+            for client in driver.names() {
+                driver.probe(Probe { client, server: None, task: Task::Write }, Keep::InHistory).await;
+            }
+            sleep(RETRY).await;
+            after = read().await;
+            if after != before {
+                break;
+            }
+        }
+        show(&after, " after writes");
+        let Some(state) = after.iter().flatten().next().filter(|_| after == before) else { return };
+        let gap = Gap::StateNeverChanges { group: group[0].group().into(), state: excerpt(state) };
+        // A correct state may describe something else than the data, such as the members.
+        match self.plan.strictness.is_strict || reads_like_error(state) {
+            true => self
+                .stage
+                .examination(|it| it.obstacle = Some(format!("{}; {}", gap.text().what, gap.text().advice))),
+            false => self.warn(self.plan.strictness.warning(&gap)),
+        }
+    }
+
+    async fn rehearse_membership(&self, cast: &Cast, member: NodeId) {
+        let (administrator, name) = (self.stage.administrator(), self.world.name(member));
+        let end = async || {
+            self.await_actions(cast).await;
+            self.stage.shared(|storm| std::mem::take(&mut storm.actions.output))
+        };
+        administrator.remove(member, DOWNTIME, None);
+        self.show_step(&format!("{name} leaves"), end()).await;
+        administrator.add(member, None);
+        self.show_step(&format!("{name} joins"), end()).await;
+    }
+
+    async fn rehearse_restart(&self, cast: &Cast, server: NodeId) {
+        let restart = async {
+            let strike = Strike::new(Kind::Restarts, Duration::ZERO, DOWNTIME, [Target::Node(server)]);
+            self.stage.strike_now(vec![strike], &[server]).await;
+            self.wait_until_ready(&cast.servers, "the nodes are ready again after a restart").await;
+            "ready".to_owned()
+        };
+        self.show_step(&format!("{} restarts gracefully", self.world.name(server)), restart).await;
+    }
+}

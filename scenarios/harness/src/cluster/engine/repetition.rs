@@ -1,0 +1,232 @@
+//! Examines the actions: a rehearsal finds those that can be repeated, and these must work again after the faults.
+//!
+//! A run repeats them last, because an action may change anything.
+
+use std::time::Duration;
+
+use stormglass_sim::NodeId;
+use stormglass_sim::time::{sleep, timeout};
+
+use super::availability::PROBE_TIMEOUT;
+use super::convergence::reads_like_error;
+use super::{Action, Cast, FrontEnd, Keep, Outcome, Phases, RESTART, RETRY};
+use crate::outcome::{Capability, Gap, Measurement, Pass, Share};
+
+/// The rounds over the servers in which an action must succeed once. The pause between them doubles.
+const BRIEF_ROUNDS: u32 = 3;
+const MAX_PAUSE: Duration = Duration::from_secs(8);
+
+/// The most successes that a rehearsal asks of an action.
+const MAX_REPEATS: u64 = 200;
+
+/// An action that is being examined.
+struct Trial {
+    name: String,
+    action: Action,
+    /// The servers on which it has not succeeded.
+    failing: Vec<NodeId>,
+    successes: u64,
+    last_error: Option<String>,
+}
+
+impl Trial {
+    fn measurement(&self) -> Measurement {
+        let share = match self.successes {
+            0 => Share::Only(0),
+            _ if self.failing.is_empty() => Share::All,
+            _ => Share::Only(1),
+        };
+        Measurement { capability: Capability::Action(self.name.clone()), share }
+    }
+}
+
+impl Phases {
+    /// Returns the actions whose end can be seen.
+    fn trials(&self) -> Vec<Trial> {
+        let all = self.stage.shared(|storm| storm.actions.all.clone()).into_iter();
+        all.filter(|(_, action)| !action.servers.is_empty() && !action.is_endless)
+            .map(|(name, action)| Trial { name, action, failing: Vec::new(), successes: 0, last_error: None })
+            .collect()
+    }
+
+    fn servers_of(&self, trial: &Trial) -> Vec<NodeId> {
+        let works = |node| {
+            self.world.is_up(node) && self.stage.roster().is_member(node) && !self.stage.is_damaged(node)
+        };
+        trial.action.servers.iter().copied().filter(|node| works(*node)).collect()
+    }
+
+    async fn attempt(&self, trial: &mut Trial, server: NodeId) -> Outcome {
+        self.world.note_on(server, &format!("the action {} is examined", trial.name));
+        let limit = self.plan.deadline;
+        let outcome =
+            timeout(limit, (trial.action.perform)(server, limit)).await.unwrap_or(Outcome::TimedOut);
+        match &outcome {
+            Outcome::Done => trial.successes += 1,
+            Outcome::Refused if trial.last_error.is_some() => {}
+            _ => trial.last_error = Some(format!("{} {}", self.world.name(server), outcome.describe())),
+        }
+        outcome
+    }
+
+    /// Adds the actions to the baseline that succeed repeatedly, also after the others, and leave the system working.
+    pub(super) async fn rehearse_actions(&self, cast: &Cast, front_end: &dyn FrontEnd, repeats: u64) {
+        let (all, mut repeatable) = (self.trials(), Vec::new());
+        let count = all.len();
+        for mut trial in all {
+            self.stage
+                .shared(|storm| storm.actions.may_have_removed_member |= trial.action.may_remove_members);
+            let mut sweeps = 0;
+            while self.sweep(cast, &mut trial, sweeps).await {
+                sweeps += 1;
+                if sweeps >= 2 && trial.successes >= repeats.min(MAX_REPEATS) {
+                    repeatable.push(trial);
+                    break;
+                }
+            }
+        }
+        let mut found = Vec::new();
+        for mut trial in repeatable {
+            if count == 1 || self.sweep(cast, &mut trial, 2).await {
+                found.push(trial.measurement());
+            }
+        }
+        if let Some(driver) = &cast.driver {
+            let examiner = self.examiner(driver, self.scope(front_end, Keep::InHistory), Keep::InHistory);
+            let after = examiner.measure(&mut Vec::new()).await;
+            if self.meter.with(|it| it.baseline.exceeds(&after)) {
+                return self.show("the operations after the actions", "fewer of them succeed", false);
+            }
+        }
+        self.stage.examination(|examination| {
+            let baseline = examination.baseline.get_or_insert_default();
+            baseline.survives_actions = true;
+            baseline.extend(&found);
+        });
+    }
+
+    /// Tries an action on each server. Returns whether it has succeeded on one, and has left all running.
+    async fn sweep(&self, cast: &Cast, trial: &mut Trial, nth: u64) -> bool {
+        let starts = || {
+            Vec::from_iter(
+                cast.servers.iter().map(|it| self.world.is_up(it.id()).then(|| self.world.starts(it.id()))),
+            )
+        };
+        let (before, earlier, mut servers) = (starts(), trial.successes, self.servers_of(trial));
+        // An action that passes a role to the next server would otherwise seem to work on all.
+        if nth % 2 == 1 {
+            servers.reverse();
+        }
+        for round in 0..BRIEF_ROUNDS {
+            for &server in &servers {
+                let outcome = self.attempt(trial, server).await;
+                let output = self.stage.shared(|storm| std::mem::take(&mut storm.actions.output));
+                let (name, is_done) = (&trial.name, outcome == Outcome::Done);
+                if nth < 2 && (round == 0 || is_done) {
+                    let request = format!(
+                        "action {name} on {}{}",
+                        self.world.name(server),
+                        [" ", ", again"][nth as usize]
+                    );
+                    self.show(
+                        request.trim_end(),
+                        if is_done { &output } else { outcome.describe() },
+                        is_done,
+                    );
+                }
+                if is_done && trial.successes == 1 && reads_like_error(&output) {
+                    self.warn(format!("the action `{name}` exits with 0, but prints: {output:.200}"));
+                }
+                trial.failing.extend((!is_done).then_some(server));
+                sleep(RESTART).await;
+                if outcome == Outcome::TimedOut || starts() != before {
+                    // As at the end of a storm.
+                    let running = cast.servers.iter().zip(&before).filter(|(_, start)| start.is_some());
+                    running.for_each(|(server, _)| self.world.restart(server.id()));
+                    return false;
+                }
+            }
+            if trial.successes > earlier {
+                return true;
+            }
+            sleep(RETRY * (1 << round)).await;
+        }
+        false
+    }
+
+    /// Repeats the actions that have not succeeded since the last fault, and records those that no longer work.
+    pub(super) async fn repeat_actions(&self, cast: &Cast, front_end: &dyn FrontEnd) {
+        let baseline = match self.stage.pass() {
+            // The test has shut a server down.
+            _ if cast.servers.iter().any(|it| it.has_finished() && self.world.has_ever_listened(it.id())) => {
+                return;
+            }
+            Pass::First => None,
+            Pass::Second(baseline) => Some(baseline),
+            Pass::Only | Pass::Rehearsal { .. } => return,
+        };
+        let (mut due, mut others) = (Vec::new(), Vec::new());
+        for trial in self.trials() {
+            let servers = self.servers_of(&trial);
+            match self.stage.shared(|storm| storm.actions.in_doubt(&trial.name)) {
+                _ if servers.is_empty()
+                    || baseline.as_ref().is_some_and(|it| !it.is_repeatable(&trial.name)) => {}
+                Some(mut failing) => {
+                    failing.retain(|server| servers.contains(server));
+                    due.push(Trial { failing, ..trial });
+                }
+                None => others.push(trial),
+            }
+        }
+        let Some(baseline) = baseline else {
+            self.stage.examination(|it| it.repeated.extend(due.iter().map(|trial| trial.name.clone())));
+            for round in 0..BRIEF_ROUNDS {
+                for trial in due.iter_mut().filter(|trial| trial.successes == 0) {
+                    sleep(RETRY * round).await;
+                    self.retry(trial).await;
+                }
+            }
+            let found = due.iter().map(Trial::measurement).filter(|it| it.share != Share::All);
+            return self.stage.examination(|it| it.shortfalls.extend(found));
+        };
+        let (give_up_at, mut pause) = (self.world.now() + PROBE_TIMEOUT + self.plan.recovery, RETRY);
+        loop {
+            for trial in &mut due {
+                self.retry(trial).await;
+            }
+            others.extend(due.extract_if(.., |trial| !baseline.exceeds(&[trial.measurement()])));
+            if due.is_empty() || pause == MAX_PAUSE && self.world.now() >= give_up_at {
+                break;
+            }
+            // One action may need what another has prepared, as it had in the rehearsal.
+            for mut trial in std::mem::take(&mut others) {
+                trial.failing = self.servers_of(&trial);
+                self.retry(&mut trial).await;
+            }
+            sleep(pause).await;
+            pause = MAX_PAUSE.min(2 * pause);
+        }
+        // A client of the test's own may have removed what an action needs.
+        let is_certain =
+            !(front_end.has_final_checks() || front_end.may_change_members() || self.may_refuse_writes(cast));
+        for Trial { name, last_error, .. } in due {
+            let gap = Gap::ActionStaysBroken { name };
+            self.record(vec![self.meter.with(|it| it.partial_outage(gap, is_certain, last_error))]);
+        }
+    }
+
+    /// Tries an action where it has failed, and on further servers until it has succeeded somewhere.
+    async fn retry(&self, trial: &mut Trial) {
+        let mut servers = trial.failing.clone();
+        servers.extend(self.servers_of(trial).into_iter().filter(|it| !trial.failing.contains(it)));
+        for server in servers {
+            if trial.successes > 0 && !trial.failing.contains(&server) || !self.world.is_up(server) {
+                continue;
+            }
+            trial.failing.retain(|other| *other != server);
+            if self.attempt(trial, server).await != Outcome::Done {
+                trial.failing.push(server);
+            }
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! Reports what a correct system could show too: as a warning, or in a strict test as missing evidence.
+
+use super::availability::{Outage, PartialOutages};
+use crate::Stage;
+use crate::outcome::Gap;
+
+/// How a test treats behaviour that may or may not be a bug.
+#[derive(Clone, Copy, Debug)]
+pub struct Strictness {
+    /// Whether such behaviour prevents a pass.
+    pub is_strict: bool,
+    /// What the test says about outages in particular.
+    pub partial_outages: PartialOutages,
+    /// How the test is written.
+    pub syntax: Syntax,
+}
+
+/// The language in which a warning gives its advice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Syntax {
+    /// The keys of a story file.
+    Toml,
+    /// The methods of a cluster test.
+    Rust,
+    /// The options of `maelstrom test`.
+    Flags,
+}
+
+impl Strictness {
+    /// Returns the policy for outages.
+    pub fn policy(self) -> PartialOutages {
+        match self.partial_outages {
+            PartialOutages::Auto if self.is_strict => PartialOutages::Fail,
+            policy => policy,
+        }
+    }
+
+    pub(super) fn report_outage(self, stage: &Stage, Outage { gap, prevents_pass, error }: Outage) {
+        let is_declared = self.partial_outages == PartialOutages::Warn && self.syntax != Syntax::Flags;
+        stage.evidence(|evidence| match prevents_pass {
+            true => {
+                evidence.outage_error = evidence.outage_error.take().or(error);
+                evidence.add_gap(gap);
+            }
+            false if is_declared => evidence.note(gap.warning()),
+            false => evidence.note(self.warning(&gap)),
+        });
+    }
+
+    /// Says what was seen, and what the test can declare about it.
+    pub(super) fn warning(self, gap: &Gap) -> String {
+        let declaration = match (gap, self.syntax) {
+            (_, Syntax::Flags) => return format!("{} (--strict fails on this)", gap.warning()),
+            (Gap::IdleServer { name } | Gap::SilentSinceRestart { name }, Syntax::Rust) => {
+                format!("call `.idle({name:?})`")
+            }
+            (Gap::IdleServer { .. } | Gap::SilentSinceRestart { .. }, _) => {
+                "give its [[node]] `idle = true`".into()
+            }
+            (Gap::StateNeverChanges { .. }, Syntax::Rust) => "call `.static_state()`".into(),
+            (Gap::StateNeverChanges { .. }, _) => "give its [[node]] `static-state = true`".into(),
+            (_, Syntax::Rust) => "call `.partial_outages(PartialOutages::Warn)`".into(),
+            (_, Syntax::Toml) => "set `partial-outages = \"warn\"` in [check]".into(),
+        };
+        self.advise(&gap.warning(), &declaration)
+    }
+
+    pub(super) fn advise(self, what: &str, declaration: &str) -> String {
+        let switch =
+            if self.syntax == Syntax::Rust { "call `.strict()`" } else { "set `strict = true` in [check]" };
+        format!("{what}; if that is intended, {declaration}; to fail on this, {switch}")
+    }
+}

@@ -1,0 +1,124 @@
+//! What an examination of a system has found, and what a run knows about the rehearsal of its test.
+
+use serde::{Deserialize, Serialize};
+
+/// A kind of request.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Request {
+    /// A plain read.
+    Read,
+    /// A plain write.
+    Write,
+    /// The further kind of operation with this name.
+    Operation(String),
+}
+
+/// Something that a system can do. The loss of one may explain the loss of those after it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Capability {
+    /// Servers reply, if only with an error.
+    Replies,
+    /// Servers perform a request that is directed to them.
+    Servers(Request),
+    /// Clients get a request performed.
+    Clients(Request),
+    /// Servers perform this action, however often they are asked.
+    Action(String),
+}
+
+/// How many servers or clients have a capability.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Share {
+    /// Only this many, as if they had a role. Roles move, so their names do not matter.
+    Only(usize),
+    /// Each of them.
+    All,
+}
+
+/// A capability, and how much of the system has it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Measurement {
+    pub(crate) capability: Capability,
+    pub(crate) share: Share,
+}
+
+/// What works without faults.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Baseline {
+    pub(crate) measurements: Vec<Measurement>,
+    /// Whether as much works after the actions as before, so that none of them removes a server.
+    pub(crate) survives_actions: bool,
+}
+
+impl Baseline {
+    pub(crate) fn share_of(&self, capability: &Capability) -> Option<Share> {
+        self.measurements.iter().find(|it| it.capability == *capability).map(|it| it.share)
+    }
+
+    /// Adds the capabilities that it lacks.
+    pub(crate) fn extend(&mut self, measurements: &[Measurement]) {
+        for new in measurements {
+            if self.share_of(&new.capability).is_none() {
+                self.measurements.push(new.clone());
+            }
+        }
+    }
+
+    /// Returns whether more works without faults than one of these measurements has found.
+    pub(crate) fn exceeds(&self, found: &[Measurement]) -> bool {
+        found.iter().any(|it| self.share_of(&it.capability) > Some(it.share))
+    }
+
+    pub(crate) fn is_repeatable(&self, action: &str) -> bool {
+        self.share_of(&Capability::Action(action.into())).is_some()
+    }
+}
+
+/// How a run relates to the rehearsal of its test. Two passes of a seed differ only after the storm.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub enum Pass {
+    /// No rehearsal is available, as under a debugger. Only what the run sees before its first fault must work again.
+    #[default]
+    Only,
+    /// The run lists what does not work after the faults, without waiting for it.
+    First,
+    /// Some of that works in the rehearsal, so the run waits for it, and reports it.
+    Second(Baseline),
+    /// The run is the rehearsal.
+    Rehearsal {
+        /// How often an action must succeed at least, to count as repeatable.
+        repeats: u64,
+    },
+}
+
+/// What a run hands to its worker besides its result.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Examination {
+    /// What a first pass has found not to work everywhere.
+    pub(crate) shortfalls: Vec<Measurement>,
+    /// The actions that it has repeated without knowing whether they can be.
+    pub(crate) repeated: Vec<String>,
+    /// Whether the run is a rehearsal. A story that scripts its own faults ignores the request for one.
+    pub(crate) has_begun: bool,
+    pub(crate) is_strict: bool,
+    /// What a rehearsal has found to work, if it got that far.
+    pub(crate) baseline: Option<Baseline>,
+    pub(crate) transcript: Vec<Exchange>,
+    /// Why the test would pass without testing what it should.
+    pub(crate) obstacle: Option<String>,
+    /// The doubts about the test that only a rehearsal can have.
+    pub(crate) warnings: Vec<String>,
+    /// The paths of the programs that the rehearsal has executed.
+    pub(crate) executed: Vec<String>,
+}
+
+/// One step of a rehearsal, with the system's answer.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Exchange {
+    /// What was asked.
+    pub request: String,
+    /// The output or the error.
+    pub answer: String,
+    /// Whether it has succeeded.
+    pub ok: bool,
+}

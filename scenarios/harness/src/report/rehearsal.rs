@@ -1,0 +1,27 @@
+//! The steps of a rehearsal, with the system's answers.
+
+use owo_colors::OwoColorize;
+
+use crate::outcome::{Exchange, RunResult, excerpt};
+use crate::support::terminal::printable;
+use crate::support::wrap::WIDTH;
+
+/// The column at which the request of a step begins.
+const MARGIN: usize = 9;
+
+/// Returns a line or two for each step, and the executed files.
+pub(crate) fn transcript(run: &RunResult) -> String {
+    let mut text = String::from_iter(run.examination.transcript.iter().map(step));
+    text.extend(run.examination.executed.iter().map(|path| format!("  executed {}\n", printable(path))));
+    text
+}
+
+fn step(Exchange { request, answer, ok }: &Exchange) -> String {
+    let [request, answer] = [request, answer].map(|text| printable(&excerpt(text)));
+    let status = if *ok { "ok    ".green().to_string() } else { "error ".yellow().to_string() };
+    match MARGIN + format!("{request} → {answer}").chars().count() {
+        _ if answer.is_empty() => format!("  {status} {request}\n"),
+        ..=WIDTH => format!("  {status} {request} → {answer}\n"),
+        _ => format!("  {status} {request}\n{:MARGIN$}  → {answer}\n", ""),
+    }
+}
