@@ -141,17 +141,17 @@ fn prepend<I, O>(made: Vec<(u64, I, O)>, history: &mut Vec<Operation<I, O>>) -> 
     Ok(())
 }
 
-/// Operations, each with its place among them.
-type Steps<M> = Vec<(u64, <M as Model>::Input, <M as Model>::Output)>;
+/// Operations, each with its index among them.
+type Numbered<M> = Vec<(u64, <M as Model>::Input, <M as Model>::Output)>;
 
-/// Returns the operations that lead to `value`, each with its place among them.
+/// Returns the operations that lead to `value`, each with its index among them.
 fn operations(
     model: &AnyModel,
     against: ModelName,
     key: &str,
     value: &Value,
     clients: &ClientNames,
-) -> Result<Steps<AnyModel>, String> {
+) -> Result<Numbered<AnyModel>, String> {
     let wrong = |kind: &str| {
         let model = against.name();
         format!("expected {kind} as the initial state of {key} (--model {model}); it is {}", show(value))

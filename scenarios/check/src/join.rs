@@ -151,6 +151,7 @@ fn line_remark(result: &FileResult, files: &[JoinedFile]) -> String {
     if !(1..=NAMED).contains(&lines.len()) {
         lines = files.iter().map(|file| &file.first_line).collect();
     }
-    let places = Vec::from_iter(lines.into_iter().map(|line| format!("{line} is {}", locate(files, *line))));
-    format!("lines are counted through all files: {}", places.join(", "))
+    let locations =
+        Vec::from_iter(lines.into_iter().map(|line| format!("{line} is {}", locate(files, *line))));
+    format!("lines are counted through all files: {}", locations.join(", "))
 }

@@ -157,7 +157,7 @@ impl Check {
                 };
             }
         };
-        let mut result = match opened.filter(|_| files.len() == 1) {
+        let result = match opened.filter(|_| files.len() == 1) {
             None => spec
                 .check_joined(files)
                 .unwrap_or_else(|error| FileResult::unreadable(&join::name(files), spec.level(), error)),
@@ -171,9 +171,6 @@ impl Check {
                 }
             }),
         };
-        if stored.is_some() && !self.spec.subject.is_given() {
-            result.stored_subject = Some(spec.subject_in_words());
-        }
         let mut result = spec.with_workload(result);
         let is_default = spec.level() == Level::StrictSerializable
             && self.spec.level.is_none()

@@ -93,7 +93,7 @@ pub(super) struct FileResult {
     /// The reads and writes of such a history, if it is not linearizable.
     #[serde(skip)]
     pub(super) entries: Vec<history::Entry>,
-    /// The model or workload, if the file has named it.
+    /// The model or workload, if the file names one.
     #[serde(skip)]
     pub(super) stored_subject: Option<String>,
     /// The option whose limit has ended the search.
@@ -310,6 +310,8 @@ impl FileResult {
     pub(super) fn error_text(&self) -> String {
         // Escape line breaks, so that text quoted from the file cannot pose as a line of output.
         let error = safe(&self.sentence.as_deref().unwrap_or_default().replace('\n', "\\n"));
+        // The blanks make room for the name of the program.
+        let error = indented(&format!("{:10}{error}", "")).trim_start().to_owned();
         self.remarks.iter().fold(error, |text, remark| text + "\n" + &indented(remark))
     }
 }
@@ -320,7 +322,9 @@ fn indented(text: &str) -> String {
     let escape = |it: &str| {
         if it.trim_start().starts_with("::") { it.replacen(':', "\\u{3a}", 1) } else { it.to_owned() }
     };
-    Vec::from_iter(wrapped(&safe(text), 2).lines().map(escape)).join("\n")
+    // A parenthesis such as "(line 3)" stays with what it describes. A safe text has no control character.
+    let text = wrapped(&safe(text).replace(" (", "\u{1}("), 2).replace('\u{1}', " ");
+    Vec::from_iter(text.lines().map(escape)).join("\n")
 }
 
 /// Escapes what could steer a terminal or a CI service: GitHub and Azure run `##[command]` anywhere in a

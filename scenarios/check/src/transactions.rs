@@ -142,12 +142,12 @@ fn sentence(anomalies: &[Anomaly], imported: &Imported<Recorded>) -> String {
 /// Returns a transaction in words: "  T3 is line 7: c1 read x = [1 2], appended 3 to x"
 fn transaction(txn: usize, imported: &Imported<Recorded>) -> String {
     let transaction = &imported.history.transactions[txn];
-    let place = match imported.history.lines[txn] {
+    let location = match imported.history.lines[txn] {
         NO_LINE => String::new(),
         line => format!(" is line {line}"),
     };
     let client = imported.clients.show(transaction.client);
-    format!("  T{txn}{place}: {client} {}", in_words(transaction))
+    format!("  T{txn}{location}: {client} {}", in_words(transaction))
 }
 
 /// Returns what a transaction did: "read x = [1 2], appended 3 to x".

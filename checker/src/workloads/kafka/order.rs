@@ -87,18 +87,16 @@ fn first_message(
     is_polled_later: &dyn Fn(i64) -> bool,
 ) {
     let Position { entry, offset, .. } = first;
-    // If the head of a log stays missing from the final polls, their comparison with the acknowledged sends says so.
-    let is_lost = |skipped: i64| {
-        let mut sends = log.offsets[&skipped].keys().flat_map(|message| &log.messages[message].sends);
-        entry.is_final && from == 0 && sends.any(|send| send.is_ok()) && !is_polled_later(skipped)
-    };
     let (kind, effect) = if offset < from {
         (Kind::NonmonotonicPoll, "repeated a message".to_owned())
-    } else if let Some((skipped, _)) = log.offsets.range(from..offset).next().filter(|(at, _)| !is_lost(**at))
-    {
-        (Kind::PollSkip, format!("skipped the message at {skipped}"))
     } else {
-        return;
+        let Some((&skipped, messages)) = log.offsets.range(from..offset).next() else { return };
+        let stays_missing = entry.is_final && from == 0 && !is_polled_later(skipped);
+        // The comparison of all final polls with the acknowledged sends tells a loss from a lagging replica.
+        if stays_missing && messages.keys().flat_map(|it| &log.messages[it].sends).any(|send| send.is_ok()) {
+            return;
+        }
+        (if stays_missing { Kind::Lost } else { Kind::PollSkip }, format!("skipped the message at {skipped}"))
     };
     run.found(kind, format!("[{from} {offset}]"), |run| {
         Case::new(&[entry], format!("{} from {from} begins at {offset}, and so {effect}", run.name(entry)))

@@ -119,7 +119,7 @@ impl CheckSpec {
         opened: Opened,
         test: &Test,
     ) -> Result<FileResult, CheckError> {
-        let Opened { mut input, first_line, .. } = opened;
+        let Opened { mut input, first_line, stored } = opened;
         let recorded = format_after(HEADER, &first_line);
         let exported = format_after(HISTORY_HEADER, &first_line);
         if recorded.or(exported).is_none() || self.follow {
@@ -139,12 +139,14 @@ impl CheckSpec {
         // The last line can end within a character.
         let text = String::from_utf8(bytes)
             .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned());
-        match recorded {
+        let result = match recorded {
             Some(1) => self.check_format_1(name, text),
             Some(FORMAT) => self.check_evidence(name, text),
             None if exported == Some(HistoryNote::FORMAT) => self.check_export(name, text),
             _ => Err(CheckError::Invalid { line: 1, why: "this format needs a later Stormglass".to_owned() }),
-        }
+        };
+        let stored_subject = stored.and_then(|it| it.built_in()).map(|_| self.subject_in_words());
+        Ok(FileResult { stored_subject, ..result? })
     }
 
     /// Adds the anomalies that a story allows, unless they are forbidden.

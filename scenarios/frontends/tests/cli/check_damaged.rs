@@ -103,10 +103,10 @@ fn unusual() {
     let marked = [&b"\xef\xbb\xbf"[..], PUT.as_bytes()].concat();
     let most = PUT.replace(":1,", ":18446744073709551615,").replace(":2}", ":18446744073709551615}");
     for (bytes, words) in [
-        (&marked[..], "linearizable  (1 operation, "),
+        (&marked[..], "linearizable  (1 operation"),
         (
             b"\xef\xbb\xbf{:process 0, :type :invoke, :f :write, :value 1} {:process 0, :type :ok, :f :write}",
-            "linearizable  (1 operation, ",
+            "linearizable  (1 operation",
         ),
         (PUT.replace('}', "}\r\n").as_bytes(), "linearizable"),
         (b"0\t:invoke\t:write\t1\r\n0\t:ok\t:write\t1\r\n", "linearizable"),

@@ -129,7 +129,7 @@ fn sessions_and_forks() {
 
     level("fork-linearizable", ANSWER).code(1).stdout("NOT FORK-LINEARIZABLE");
     let hidden = ANSWER.replace("\"output\":\"2\"", "\"output\":null");
-    level("fork-linearizable", &hidden).code(0).stdout("2 worlds");
+    level("fork-linearizable", &hidden).code(0).stdout("2 views");
     level("fork-linearizable", GOOD).code(0).stdout("no fork");
     level("fork-linearizable --budget 1", &hidden).code(3).stdout("undecided");
 }

@@ -95,7 +95,7 @@ fn long_operations() {
         let fields =
             |prefix| Vec::from_iter((0..20).map(|n| format!(":{prefix}-field-{n} {unused}"))).join(" ");
         let value = format!("{{{} :key :colour {}}}", fields("a"), fields("z"));
-        check(&once(""), &events([&value, &value]), "").said.code(1).stdout(r#"ran put {"key":"colour"}"#);
+        check(&once(""), &events([&value, &value]), "").said.code(1).stdout(r#"c0: put {"key":"colour"}"#);
     }
 }
 
@@ -160,7 +160,7 @@ fn store(program: &str) {
     assert!(good.questions.contains(r#""type":"batch""#));
     let stale = check(program, &revisions(&json!({"Revision": 191, "Found": {"a": "191"}})), "");
     let said = stale.said.code(1).stdout("range a..b at revision 191 (line 402): the revision must be");
-    said.stdout("last possible before c2's operation put a=192");
+    said.stdout("last possible before c2's put a=192");
     let steps = |questions: &str| questions.matches("\"op\"").count();
     assert!(steps(&stale.questions) < 5 * steps(&good.questions), "{}", steps(&stale.questions));
     check(program, &revisions(&json!({"Revision": 201})), "").said.code(1);

@@ -154,7 +154,9 @@ fn html() {
     call(folder.path(), "check --model kv stale --html page.html").code(1).stdout("NOT LINEARIZABLE");
     let page = fs::read_to_string(folder.path().join("page.html")).unwrap();
     assert!(
-        page.starts_with("<!doctype html>") && page.contains("NOT LINEARIZABLE") && page.contains(" · kv · ")
+        page.starts_with("<!doctype html>")
+            && page.contains("NOT LINEARIZABLE")
+            && page.contains("model kv, ")
     );
     call(folder.path(), "check --model kv stale --html stale/page.html").code(64).stderr("stale/page.html");
     call(folder.path(), "check --model kv stale stale --html page.html").code(64).stderr("--html");
@@ -185,7 +187,7 @@ fn unknown() {
     let lost = r#"{"client":3,"op":"put","key":"k","value":"3","call":15}"#;
     check(&[("h", &format!("{GOOD}{lost}"))], "--model kv")
         .code(0)
-        .stdout("(3 operations, 1 of unknown outcome, decided");
+        .stdout("(3 operations, 1 of unknown outcome");
     check(&[("h", lost)], "--model kv").code(3).stdout("no operation succeeded");
     let misspelt = GOOD.replace("return", "end");
     check(&[("h", &misspelt)], "--model kv").code(64).stderr("did you mean \"return\"?");

@@ -20,7 +20,7 @@ pub(crate) const TESTS: &[Test] = &[
 
 const SEEDS: u64 = 40;
 
-/// A value that nobody writes, and that is no sum of written ones.
+/// A value that no client writes, and that is no sum of written ones.
 const GARBAGE: u64 = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -11,7 +11,7 @@ use stormglass_harness::cluster::{
     Anomaly, Consistency, Feature, KvOp, ListOp, LogOp, Message, OpError, ScanRule, StoreOp, StoreReply,
     TxnOp, Workload,
 };
-use stormglass_harness::internal::hash_text;
+use stormglass_harness::internal::{RunResult, hash_text};
 use stormglass_harness::{Stage, Story, Weather};
 
 use crate::Test;
@@ -42,7 +42,7 @@ const TABLE: [&str; 23] = [
     "weak,forgets,lost",
     "weak,forgets,+lost",
     "txn,none,",
-    "txn,doubles,duplicate_elements",
+    "txn,doubles,duplicate-elements",
     "logs,none,",
     "logs,skips,poll-skip",
     "logs,skips,+poll-skip",
@@ -271,8 +271,8 @@ impl Reported {
     /// Reads the JSON of a run, or that of a file's check.
     fn of(finished: &Finished) -> Reported {
         let json: Value = serde_json::from_str(&finished.out).expect(&finished.err);
-        let of_run =
-            json["failures"].as_array().into_iter().flatten().map(|it| it["id"].as_str().unwrap().to_owned());
+        let run = from_value::<RunResult>(json.clone());
+        let of_run = run.iter().flat_map(|run| &run.failures).map(|it| it.identity.id());
         let signatures = json[0]["signatures"].as_array().into_iter().flatten();
         let of_file = signatures.map(|it| format!("{:.10}", hash_text(it.as_str().unwrap().as_bytes())));
         let notes =

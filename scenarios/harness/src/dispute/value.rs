@@ -137,7 +137,7 @@ impl Key {
         self.writes.is_empty() || !self.has_puts && !self.reads.is_empty() && self.reads.iter().all(is_number)
     }
 
-    /// Returns whether a read certainly lacks a write. A value that nobody wrote may be a damaged copy of any put.
+    /// Returns whether a read certainly lacks a write. A value that no client wrote may be a damaged copy of any put.
     fn omits(&self, read: &Read, write: &Write) -> bool {
         (read.is_written || !self.has_puts) && self.lacks(read, write)
     }

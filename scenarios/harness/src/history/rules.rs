@@ -104,7 +104,7 @@ impl CheckRules {
         settings.allowed.clone_from(&self.allow);
         settings.forbidden.clone_from(&self.forbid);
         settings.level = self.level.isolation().unwrap_or(settings.level);
-        // Unless the rules name it, reading a refused write is as wrong as reading what nobody wrote.
+        // Unless the rules name it, reading a refused write is as wrong as reading what no client wrote.
         let is_named = self.allow.iter().chain(&self.forbid).any(|kind| *kind == Kind::AbortedRead);
         if let Some(workload) =
             self.own_workload().filter(|_| !is_named && self.producer != Producer::Maelstrom)

@@ -204,7 +204,7 @@ pub fn messages(operation: &Operation) -> Result<Vec<Message>, &'static str> {
         let (Value::Int(offset @ 0..), Value::Int(_) | Value::Number(_)) = (offset, value) else {
             return None;
         };
-        // The checker reports a number that nobody can have sent.
+        // The checker reports a number that no client can have sent.
         Some(Message { offset: *offset as u64, value: value.text()?.parse().unwrap_or(u64::MAX) })
     };
     let of_pair =

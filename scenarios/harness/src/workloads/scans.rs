@@ -172,7 +172,7 @@ fn failure(claim: &str, witness: String) -> Failure {
 
 /// Checks that scans are atomic, if the rules require it. Each key must be linearizable by itself.
 ///
-/// A key that nobody writes during a scan has one value throughout. So only the other parts of a scan are kept together,
+/// A key that no client writes during a scan has one value throughout. So only the other parts of a scan are kept together,
 /// and only the keys that these connect share a search.
 pub(crate) fn check_atomicity(
     parts: &[Operation],
@@ -238,7 +238,7 @@ pub(crate) fn check_atomicity(
     }
 }
 
-/// Says which operations the search needs. Each write of unknown outcome doubles its states, so those that nobody has
+/// Says which operations the search needs. Each write of unknown outcome doubles its states, so those that no client has
 /// seen are left out, together with the refusals of compare-and-set that they could explain.
 fn relevant_operations(history: &[KvOperation]) -> Vec<bool> {
     let mut is_kept = vec![true; history.len()];
