@@ -65,12 +65,13 @@ pub mod cluster {
 
 /// The recording, checking and export of histories.
 pub mod history {
+    pub use crate::cluster::checking::*;
     pub use crate::history::*;
 }
 
 /// The generators of workloads, and their validation of replies.
 pub mod workloads {
-    pub use crate::workloads::*;
+    pub use crate::cluster::workloads::*;
 }
 
 /// Prepares findings to be repeated on the real kernel, for `stormglass confirm`.

@@ -26,7 +26,6 @@ mod support;
 mod testing;
 mod verdict;
 pub mod weather;
-mod workloads;
 
 pub use stormglass_checker as checker;
 /// Makes `async fn name(stage: Stage)` a test, for `cargo test` and nextest.

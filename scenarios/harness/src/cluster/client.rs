@@ -13,9 +13,9 @@ use super::engine::availability::{Attempt, Probe, Task};
 use super::engine::{Adapter, CatchUp, Ending, Exchange, Keep, Meter, Purpose};
 use super::workload::Started;
 use crate::Stage;
+use crate::cluster::workloads::generator::Bias;
 use crate::faults::roster::Status;
 use crate::support::dice::Dice;
-use crate::workloads::generator::Bias;
 
 /// The pause between a client's attempts to get its first answer.
 const STARTUP_PAUSE: Duration = Duration::from_millis(100);

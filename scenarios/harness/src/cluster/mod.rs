@@ -8,6 +8,7 @@
 
 mod administration;
 mod caller;
+pub(crate) mod checking;
 mod client;
 mod embedded;
 pub(crate) mod engine;
@@ -15,6 +16,7 @@ mod invariant;
 mod member;
 mod run;
 pub(crate) mod workload;
+pub(crate) mod workloads;
 
 use std::cell::RefCell;
 use std::fmt::Debug;
@@ -33,14 +35,14 @@ pub use self::engine::availability::PartialOutages;
 use self::engine::{DEADLINE, Pace, Strictness, Syntax};
 pub use self::invariant::Invariant;
 pub use self::workload::{Draw, Workload};
+pub use crate::cluster::workloads::custom::Record;
+pub use crate::cluster::workloads::kv::{Consistency, KvOp};
+pub use crate::cluster::workloads::list::ListOp;
+pub use crate::cluster::workloads::logs::{LogOp, Message};
+pub use crate::cluster::workloads::store::{Feature, StoreOp, StoreReply};
+pub use crate::cluster::workloads::transactions::TxnOp;
 pub use crate::faults::roster::Membership;
 pub use crate::history::ScanRule;
-pub use crate::workloads::custom::Record;
-pub use crate::workloads::kv::{Consistency, KvOp};
-pub use crate::workloads::list::ListOp;
-pub use crate::workloads::logs::{LogOp, Message};
-pub use crate::workloads::store::{Feature, StoreOp, StoreReply};
-pub use crate::workloads::transactions::TxnOp;
 use crate::{Stage, Weather};
 pub use stormglass_checker::workloads::Kind as Anomaly;
 

@@ -9,13 +9,14 @@ use stormglass_checker::{Model, Phrase};
 use super::Anomaly;
 use super::engine::availability::{Access, Nature, OperationKind, Task};
 use super::engine::{Answers, Effect, Ending, Keep, Purpose};
-use crate::history::{BuiltIn, CheckRules, Checker, Level, Producer, RunHistory, decide};
+use crate::cluster::checking::{Checker, RunHistory, decide};
+use crate::cluster::workloads::Generate;
+use crate::cluster::workloads::codec::{Codec, Untyped};
+use crate::cluster::workloads::generator::Bias;
+use crate::cluster::workloads::values::{Values, distinctive};
+use crate::history::{BuiltIn, CheckRules, Level, Producer};
 use crate::story::history::is_blind_write;
 use crate::support::dice::Dice;
-use crate::workloads::Generate;
-use crate::workloads::codec::{Codec, Untyped};
-use crate::workloads::generator::Bias;
-use crate::workloads::values::{Values, distinctive};
 use crate::{Call, History, Stage};
 
 /// How often the user's generator is asked for an operation that suits a probe.

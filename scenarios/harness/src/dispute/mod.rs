@@ -9,35 +9,13 @@ mod value;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use stormglass_checker::Counterexample;
+
 use stormglass_checker::workloads::Operation;
 
 pub(crate) use self::patterns::patterns;
 pub(crate) use self::value::{Disputed, Reading};
+pub use crate::history::Contradiction;
 use crate::history::entry::{Entry, Span};
-
-/// The operations that a check names, as indices into the history that it has checked.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-#[doc(hidden)]
-pub struct Contradiction {
-    pub operations: Vec<usize>,
-    /// A valid order of some operations.
-    pub order: Vec<usize>,
-    /// The operation whose result cannot be explained, if the check singles one out.
-    pub culprit: Option<usize>,
-}
-
-impl Contradiction {
-    pub fn among(operations: Vec<usize>) -> Contradiction {
-        Contradiction { operations, ..Contradiction::default() }
-    }
-
-    pub fn of(found: &Counterexample) -> Contradiction {
-        let Counterexample { operations, explained: order, culprit, .. } = found.clone();
-        Contradiction { operations, order, culprit: Some(culprit) }
-    }
-}
 
 /// The content of the trace's line `order`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

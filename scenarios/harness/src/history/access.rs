@@ -1,13 +1,10 @@
 //! Classifies operations by what they read and write, since each workload names them differently.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::collections::BTreeMap;
 
 use stormglass_checker::Sort;
 use stormglass_checker::format::edn::Value;
-use stormglass_checker::workloads::{Operation, Outcome};
-
-use crate::cluster::engine::availability::{self, Attempt, Ending};
+use stormglass_checker::workloads::Operation;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verb {
@@ -27,7 +24,7 @@ pub(crate) enum Verb {
 }
 
 impl Verb {
-    fn of(name: &str) -> Verb {
+    pub(crate) fn of(name: &str) -> Verb {
         match name {
             "r" | "read" | "get" => Verb::Read,
             "contains" | "scan" | "poll" | "assign" | "dequeue" | "pop" | "drain" => Verb::Lookup,
@@ -96,32 +93,6 @@ pub fn observes(operation: &Operation) -> bool {
 /// Returns whether the operation may store or delete data.
 pub fn changes(operation: &Operation) -> bool {
     accesses(operation).iter().any(|access| !matches!(access.verb, Verb::Read | Verb::Lookup))
-}
-
-/// Describes for the recovery rule an operation that has ended at the time `end`.
-pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
-    let writes = accesses(operation).into_iter().filter(|it| !matches!(it.verb, Verb::Read | Verb::Lookup));
-    let mut keys = BTreeSet::from_iter(writes.filter_map(|write| write.key));
-    if Verb::of(&operation.f) == Verb::Transfer {
-        keys.extend(["from", "to"].iter().filter_map(|side| operation.value.get(side)).map(canonical));
-    }
-    let access = match changes(operation) {
-        true => availability::Access::Write(Vec::from_iter(keys)),
-        false => availability::Access::Read,
-    };
-    let ending = match operation.outcome {
-        Outcome::Ok { .. } if is_refusal(operation) => Ending::Declined,
-        Outcome::Ok { .. } => Ending::Answered,
-        Outcome::Failed { .. } => Ending::Failed,
-        Outcome::Unknown => Ending::Unknown,
-    };
-    Attempt {
-        name: operation.f.clone(),
-        access,
-        during: Duration::from_nanos(operation.call)..end,
-        ending,
-        error: None,
-    }
 }
 
 impl Access<'_> {

@@ -194,7 +194,7 @@ struct Shortfall<'a> {
 }
 
 /// Compares each client's last final read of each key with the acknowledged writes.
-pub(super) fn find(due: &DueWrites, history: &[Operation], clients: &ClientNames) -> Option<Anomaly> {
+pub(crate) fn find(due: &DueWrites, history: &[Operation], clients: &ClientNames) -> Option<Anomaly> {
     let mut reads: BTreeMap<Option<String>, BTreeMap<u64, Shortfall<'_>>> = BTreeMap::new();
     let mut has_finished = BTreeMap::new();
     for (index, operation) in history.iter().enumerate().filter(|(_, operation)| operation.is_final) {

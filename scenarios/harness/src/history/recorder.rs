@@ -85,7 +85,7 @@ impl Recorder {
     }
 
     /// Returns the number under which the checker knows a session. It has the name of its client.
-    pub(super) fn session(&mut self, client: &str, session: u32) -> u64 {
+    pub(crate) fn session(&mut self, client: &str, session: u32) -> u64 {
         let own = self.number(client);
         let number = (own + 1) * FIRST_SESSION + u64::from(session);
         self.clients.insert(number, client);

@@ -90,7 +90,7 @@ impl CheckRules {
     }
 
     /// Returns whether the checker gets an operation. It gets a failed one only if it can recognise a read of it.
-    pub(super) fn checks(&self, operation: &Operation) -> bool {
+    pub(crate) fn checks(&self, operation: &Operation) -> bool {
         !operation.has_failed()
             || operation.f == "txn"
             || self.producer == Producer::Maelstrom

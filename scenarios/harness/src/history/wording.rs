@@ -41,7 +41,7 @@ impl CheckRules {
         }
     }
 
-    pub(super) fn claims_linearizability(&self) -> bool {
+    pub(crate) fn claims_linearizability(&self) -> bool {
         self.level == Level::Linearizable && self.claimed_workload().is_none()
     }
 
@@ -53,7 +53,7 @@ impl CheckRules {
         }
     }
 
-    pub(super) fn violated(&self, explanation: &str) -> Failure {
+    pub(crate) fn violated(&self, explanation: &str) -> Failure {
         let headline = match (self.producer, self.claimed_workload()) {
             _ if self.claims_linearizability() => String::new(),
             (Producer::RustTest | Producer::File, _) => String::new(),
@@ -83,7 +83,7 @@ impl CheckRules {
     }
 
     /// Returns the failure for an operation that the checker cannot read.
-    pub(super) fn malformed(&self, why: String) -> Failure {
+    pub(crate) fn malformed(&self, why: String) -> Failure {
         match self.producer {
             Producer::Maelstrom => Failure::new(
                 Verdict::Safety,
@@ -94,7 +94,7 @@ impl CheckRules {
     }
 
     /// Returns the failure of final reads that lack acknowledged writes.
-    pub(super) fn not_read_back(&self, kind: Kind, sentence: &str) -> Failure {
+    pub(crate) fn not_read_back(&self, kind: Kind, sentence: &str) -> Failure {
         let (headline, condition) = match kind {
             Kind::Lost => ("acknowledged writes are lost", "the system may lose writes"),
             _ => ("a replica still lacks acknowledged writes after the recovery", "replicas may stay behind"),

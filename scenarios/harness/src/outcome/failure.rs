@@ -128,7 +128,7 @@ fn on_real_kernel(mut identity: Identity) -> Option<Identity> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::symptoms::HistorySymptom;
+    use crate::outcome::HistorySymptom;
     use crate::outcome::Origin;
 
     #[test]

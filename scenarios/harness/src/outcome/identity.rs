@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::mask::{without_numbered_names, without_operands, without_values};
 use super::symptoms::Origin;
 use super::{Verdict, Violation, ViolationKind};
-use crate::history::symptoms::HistorySymptom;
+
 use crate::support::inputs::hash_text;
 
 /// The number of hexadecimal digits of [`Identity::id`].
@@ -73,6 +73,45 @@ pub enum Identity {
     },
     /// Any other violation.
     Check { verdict: Verdict, violation: Violation },
+}
+
+/// A way in which a history is not linearizable, the most serious first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum HistorySymptom {
+    /// A read returned something that no client had written.
+    NeverWritten,
+    /// The final reads of a key all miss an acknowledged write.
+    Lost,
+    /// They all miss a write that was not acknowledged, but that an earlier read had returned.
+    Undone,
+    /// Any other read misses a write that was acknowledged or read.
+    Stale,
+    /// Nothing is missing or foreign, but writes took effect twice or in no consistent order.
+    Misordered,
+}
+
+impl HistorySymptom {
+    pub(crate) fn sentence(self) -> &'static str {
+        match self {
+            HistorySymptom::NeverWritten => "a read returned what was never written",
+            HistorySymptom::Lost => "an acknowledged write is lost at the final read",
+            HistorySymptom::Undone => "a write that had been read is lost at the final read",
+            HistorySymptom::Stale => "a read is stale",
+            HistorySymptom::Misordered => "no order explains all answers",
+        }
+    }
+
+    /// Returns the name that is part of the failure's id, and so must not change.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            HistorySymptom::NeverWritten => "never written",
+            HistorySymptom::Lost => "lost",
+            HistorySymptom::Undone => "undone",
+            HistorySymptom::Stale => "stale",
+            HistorySymptom::Misordered => "misordered",
+        }
+    }
 }
 
 impl Identity {

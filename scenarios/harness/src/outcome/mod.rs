@@ -33,6 +33,7 @@ pub(crate) use errors::excerpt;
 pub use errors::{Errors, Quote};
 pub use examination::Exchange;
 pub(crate) use examination::{Baseline, Capability, Examination, Measurement, Pass, Request, Share};
+pub(crate) use identity::HistorySymptom;
 pub(crate) use identity::ID_LENGTH;
 pub use identity::Identity;
 pub use kind::ViolationKind;

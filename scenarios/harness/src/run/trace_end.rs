@@ -5,8 +5,8 @@ use serde_json::json;
 use stormglass_checker::export::Export;
 
 use super::Unit;
+use crate::cluster::checking::HistoryNote;
 use crate::dispute::Dispute;
-use crate::history::HistoryNote;
 use crate::outcome::{RunResult, Violation};
 
 #[derive(Serialize)]

@@ -17,8 +17,8 @@ use stormglass_sim::activity::{Phase, count_operation};
 use stormglass_sim::{World, guard, trace};
 
 use crate::dispute::Dispute;
-use crate::history::checkers::linearizability;
-use crate::history::{Assessment, CheckRules, Conclusion, Level, Producer, Recorder};
+use crate::history::decision::linearizability;
+use crate::history::{CheckRules, Conclusion, Level, Producer, Recorder};
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::units::span;
 use crate::verdict::Answers;
@@ -233,8 +233,7 @@ impl<M: Model> History<M> {
         if let Conclusion::Violated(_) = decision.conclusion {
             keep(Dispute::new(&decision.entries, decision.contradiction.clone()));
         }
-        Assessment::of(decision, &CheckRules::new(Producer::RustTest, None, Level::Linearizable), final_from)
-            .failures
+        decision.failures(&CheckRules::new(Producer::RustTest, None, Level::Linearizable), final_from)
     }
 
     /// Describes the latest operation of a client, with its answer if it has one.

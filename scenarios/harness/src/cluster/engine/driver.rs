@@ -13,9 +13,9 @@ use super::availability::Probe;
 use super::load::{BURST, Load, Schedule};
 use super::{Answers, Ending, Phases, Plan};
 use crate::Stage;
+use crate::cluster::workloads::generator::Bias;
 use crate::outcome::Exchange;
 use crate::support::dice::Dice;
-use crate::workloads::generator::Bias;
 
 /// The least time for a final read, which may return much.
 pub const FINAL_TIMEOUT: Duration = Duration::from_secs(10);

@@ -5,51 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
 use stormglass_checker::Sort;
 
 use super::entry::{Entry, Seen};
 use super::index::{Index, Key, NEVER, Read, Write};
-use crate::outcome::{Failure, Identity};
-
-/// A way in which a history is not linearizable, the most serious first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum HistorySymptom {
-    /// A read returned something that no client had written.
-    NeverWritten,
-    /// The final reads of a key all miss an acknowledged write.
-    Lost,
-    /// They all miss a write that was not acknowledged, but that an earlier read had returned.
-    Undone,
-    /// Any other read misses a write that was acknowledged or read.
-    Stale,
-    /// Nothing is missing or foreign, but writes took effect twice or in no consistent order.
-    Misordered,
-}
-
-impl HistorySymptom {
-    pub(crate) fn sentence(self) -> &'static str {
-        match self {
-            HistorySymptom::NeverWritten => "a read returned what was never written",
-            HistorySymptom::Lost => "an acknowledged write is lost at the final read",
-            HistorySymptom::Undone => "a write that had been read is lost at the final read",
-            HistorySymptom::Stale => "a read is stale",
-            HistorySymptom::Misordered => "no order explains all answers",
-        }
-    }
-
-    /// Returns the name that is part of the failure's id, and so must not change.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            HistorySymptom::NeverWritten => "never written",
-            HistorySymptom::Lost => "lost",
-            HistorySymptom::Undone => "undone",
-            HistorySymptom::Stale => "stale",
-            HistorySymptom::Misordered => "misordered",
-        }
-    }
-}
+use crate::outcome::{Failure, HistorySymptom, Identity};
 
 /// For each symptom, the index of a read that shows it.
 type Examples = BTreeMap<HistorySymptom, usize>;

@@ -1,7 +1,7 @@
 //! Connects a history to a simulated run: to its clock, its trace, its evidence and its final checks.
 
 use std::cell::{Cell, Ref, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -9,13 +9,11 @@ use stormglass_checker::ClientNames;
 use stormglass_checker::workloads::{Operation, Outcome};
 use stormglass_sim::activity::Phase;
 
-use super::access::is_refusal;
-use super::{
-    CheckRules, Circumstances, Completeness, Coverage, Decision, DueWrites, Level, Recorder, attempt_of,
-    changes, check, export, observes,
-};
-use crate::cluster::engine::availability::Attempt;
+use super::{Circumstances, Completeness, check, export};
+use crate::cluster::engine::availability::{self, Attempt, Ending};
 use crate::cluster::engine::{Answers, Effect, Keep, Purpose};
+use crate::history::access::{Verb, accesses, canonical, is_refusal};
+use crate::history::{CheckRules, Coverage, Decision, DueWrites, Level, Recorder, changes, observes};
 use crate::outcome::Failure;
 use crate::support::units::span;
 use crate::{Stage, verdict};
@@ -244,5 +242,31 @@ impl RunHistory {
             // The comparison of the replicas' states takes the place of the final reads.
             None => verdict::Answers { last_read: Some(Phase::Calm), unread_writes: 0, ..answers },
         }
+    }
+}
+
+/// Describes for the recovery rule an operation that has ended at the time `end`.
+pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
+    let writes = accesses(operation).into_iter().filter(|it| !matches!(it.verb, Verb::Read | Verb::Lookup));
+    let mut keys = BTreeSet::from_iter(writes.filter_map(|write| write.key));
+    if Verb::of(&operation.f) == Verb::Transfer {
+        keys.extend(["from", "to"].iter().filter_map(|side| operation.value.get(side)).map(canonical));
+    }
+    let access = match changes(operation) {
+        true => availability::Access::Write(Vec::from_iter(keys)),
+        false => availability::Access::Read,
+    };
+    let ending = match operation.outcome {
+        Outcome::Ok { .. } if is_refusal(operation) => Ending::Declined,
+        Outcome::Ok { .. } => Ending::Answered,
+        Outcome::Failed { .. } => Ending::Failed,
+        Outcome::Unknown => Ending::Unknown,
+    };
+    Attempt {
+        name: operation.f.clone(),
+        access,
+        during: Duration::from_nanos(operation.call)..end,
+        ending,
+        error: None,
     }
 }

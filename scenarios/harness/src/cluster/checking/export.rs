@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use stormglass_checker::workloads::Outcome;
 
-use super::line::{self, Parsed};
-use super::{CheckRules, Circumstances, Completeness, Recorder};
+use super::{Circumstances, Completeness};
+use crate::cluster::workloads::scans::WrongScans;
+use crate::history::line::{self, Parsed};
+use crate::history::{CheckRules, Recorder};
 use crate::support::file_kind::HISTORY_HEADER;
 use crate::support::shell::shell_word;
 use crate::support::terminal::printable;
-use crate::workloads::scans::WrongScans;
 
 /// The beginning of the line of a failed operation. It is a comment to the readers that know no failures.
 const FAILED: &str = "# failed: ";

@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use stormglass_checker::workloads::{Kind, Operation, Workload};
 use stormglass_checker::{ClientNames, CollectByInsert};
 
-use super::{
-    Anomaly, AnomalyClass, CheckRules, Entry, ModelName, Producer, Recorder, changes, read_back, symptoms,
-};
 use crate::Stage;
+use crate::cluster::workloads::logs;
+use crate::cluster::workloads::scans::{self, WrongScans};
 use crate::dispute::{Contradiction, Dispute};
+use crate::history::{
+    Anomaly, CheckRules, Conclusion, Decision, Level, ModelName, Producer, Recorder, changes, read_back,
+};
 use crate::outcome::{Failure, Gap, Identity, Verdict};
-use crate::workloads::logs;
-use crate::workloads::scans::{self, WrongScans};
 
 /// How far the clients had come when their history ended.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -39,37 +39,6 @@ pub struct Circumstances {
 impl From<Completeness> for Circumstances {
     fn from(completeness: Completeness) -> Circumstances {
         Circumstances { completeness, ..Circumstances::default() }
-    }
-}
-
-/// What a checker has found.
-#[derive(Default)]
-pub struct Decision {
-    pub conclusion: Conclusion,
-    /// The classes of the violations, the most serious first, if the checker has classes.
-    pub classes: Vec<AnomalyClass>,
-    /// The anomalies that are no violation.
-    pub allowed: Vec<Anomaly>,
-    /// What might explain a violation.
-    pub remarks: Vec<String>,
-    pub contradiction: Contradiction,
-    /// A history that is not linearizable, as its model sees it.
-    pub entries: Vec<Entry>,
-}
-
-#[derive(Default)]
-pub enum Conclusion {
-    #[default]
-    Holds,
-    Undecided(String),
-    Violated(String),
-    /// The checker has a failure in its own words, such as that of an invalid operation.
-    Failed(Box<Failure>),
-}
-
-impl From<Conclusion> for Decision {
-    fn from(conclusion: Conclusion) -> Decision {
-        Decision { conclusion, ..Decision::default() }
     }
 }
 
@@ -160,22 +129,9 @@ impl CheckRules {
 }
 
 impl Assessment {
-    /// Gives each symptom or independent anomaly of a decision its failure. Reads from the time `final_from` on show the
-    /// final state.
-    pub(crate) fn of(decision: Decision, rules: &CheckRules, final_from: Option<u64>) -> Assessment {
-        let Decision { conclusion, classes, allowed, remarks, entries, .. } = decision;
-        let with_remarks = |text: String| remarks.iter().fold(text, |text, remark| text + "\n" + remark);
-        let failures = match conclusion {
-            Conclusion::Holds => Vec::new(),
-            Conclusion::Failed(failure) => vec![*failure],
-            Conclusion::Undecided(why) => vec![rules.undecided(&with_remarks(why))],
-            Conclusion::Violated(why) if rules.claims_linearizability() => {
-                symptoms::split(rules.violated(&with_remarks(why)), &entries, final_from)
-            }
-            Conclusion::Violated(why) => {
-                rules.violated(&with_remarks(why)).split(AnomalyClass::identities(&classes))
-            }
-        };
+    fn of(decision: Decision, rules: &CheckRules, final_from: Option<u64>) -> Assessment {
+        let failures = decision.failures(rules, final_from);
+        let Decision { allowed, remarks, .. } = decision;
         let is_decided = failures.iter().all(|it| it.verdict == Verdict::Safety);
         Assessment { failures, further: Vec::new(), allowed, remarks, is_decided, dispute: None }
     }
@@ -204,7 +160,7 @@ impl Assessment {
         }
         // Fork-linearizability allows a server to show its clients different views forever.
         let may_differ = completeness == Completeness::MayLag && !rules.forbid.contains(&Kind::Diverged)
-            || rules.level == super::Level::ForkLinearizable;
+            || rules.level == Level::ForkLinearizable;
         let is_allowed = rules.allow.iter().any(|kind| [Kind::Lost, anomaly.kind].contains(kind))
             || anomaly.kind == Kind::Diverged && may_differ;
         if is_allowed {

@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use stormglass_checker::consistency::{self, Guarantee, Sessions};
 use stormglass_checker::models::kv::Kv;
 use stormglass_checker::workloads::{self, Kind, Operation, Workload};
-use stormglass_checker::{self as checker, Budget, ClientNames, Explainer, Model, describe_lost_writes};
+use stormglass_checker::{Budget, ClientNames, Explainer};
 
-use super::{Anomaly, AnomalyClass, BuiltIn, CheckRules, Conclusion, Decision, Entry, Level, ModelName};
-use crate::dispute::Contradiction;
-use crate::workloads::kv::{KvOperation, for_model};
+use crate::cluster::workloads::kv::{KvOperation, for_model};
+use crate::history::Contradiction;
+use crate::history::decision::linearizability;
+use crate::history::{Anomaly, AnomalyClass, BuiltIn, CheckRules, Conclusion, Decision, Level, ModelName};
 
 /// The most operations that the witness of an anomaly lists.
 const MAX_LISTED: usize = 8;
@@ -89,28 +90,6 @@ pub fn describe_anomaly(anomaly: &workloads::Anomaly) -> String {
     let first: Vec<String> = different.by_ref().take(MOST).map(|value| format!("{value:.60}")).collect();
     let more = if different.next().is_some() { ", …" } else { "" };
     format!("{kind}: {sentence}\n  ({} cases: {}{more})", values.len(), first.join(", "))
-}
-
-pub(crate) fn linearizability<M: Model>(
-    model: &M,
-    history: &[checker::Operation<M::Input, M::Output>],
-    clients: &ClientNames,
-    budget: Budget,
-) -> Decision {
-    match checker::check(model, history, budget) {
-        checker::Verdict::Linearizable { .. } => Decision::default(),
-        checker::Verdict::Undecided { explored, why } => Conclusion::Undecided(why.after(explored)).into(),
-        checker::Verdict::NotLinearizable(found) => {
-            let lost = describe_lost_writes(model, history, found.culprit).map(|line| line + "\n");
-            let sentence = Explainer::new(model, history).clients(clients.clone()).explain(&found);
-            Decision {
-                conclusion: Conclusion::Violated(lost.unwrap_or_default() + &sentence),
-                contradiction: Contradiction::of(&found),
-                entries: Entry::all_of(model, history),
-                ..Decision::default()
-            }
-        }
-    }
 }
 
 fn weak_level(level: Level, history: &[KvOperation], clients: &ClientNames) -> Decision {

@@ -13,11 +13,12 @@ use stormglass_checker::{self as checker, Budget, ClientNames, Model, Next, Phra
 
 use super::kv::{KvOperation, for_model};
 use super::store;
+use crate::cluster::checking::Assessment;
 use crate::dispute::{Contradiction, Dispute};
 use crate::history::access::canonical;
 use crate::history::index::{Index, NEVER};
 use crate::history::line::has_output;
-use crate::history::{Assessment, CheckRules, Entry, Recorder, ScanRule};
+use crate::history::{CheckRules, Entry, Recorder, ScanRule};
 use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
 
 /// The most keys in the range of a scan that a client has chosen itself.

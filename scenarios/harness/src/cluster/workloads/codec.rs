@@ -7,10 +7,10 @@ use stormglass_checker::workloads::Operation;
 use stormglass_sim::guard::unguarded;
 
 use crate::cluster::VALID;
+use crate::cluster::checking::{OpenCall, RunHistory, attempt_of};
 use crate::cluster::engine::availability::{Access, Attempt};
 use crate::cluster::engine::{Ending, Keep, Purpose};
 use crate::cluster::workload::{Classify, Journal, OperationClass};
-use crate::history::{OpenCall, RunHistory, attempt_of};
 use crate::outcome::{Verdict, Violation};
 use crate::{Call, Stage};
 

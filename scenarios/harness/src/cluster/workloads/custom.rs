@@ -11,11 +11,12 @@ use stormglass_checker::workloads::Operation;
 use stormglass_checker::{Model, Next};
 
 use super::codec::Codec;
+use crate::cluster::checking::Checker;
 use crate::cluster::engine::availability::Access;
 use crate::cluster::workload::{Checking, Classify};
 use crate::cluster::{Draw, Workload};
 use crate::history::line::{self, Fields};
-use crate::history::{CheckRules, Checker, Conclusion, Decision, Level};
+use crate::history::{CheckRules, Conclusion, Decision, Level};
 use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
 
 /// The most characters of an operation or a reply in the trace.

@@ -1,0 +1,106 @@
+//! What a checker has found in a history, and the failures that this means.
+
+use serde::{Deserialize, Serialize};
+use stormglass_checker::{
+    self as checker, Budget, ClientNames, Counterexample, Explainer, Model, describe_lost_writes,
+};
+
+use super::{Anomaly, AnomalyClass, CheckRules, Entry, symptoms};
+use crate::outcome::Failure;
+
+/// What a checker has found.
+#[derive(Default)]
+pub struct Decision {
+    pub conclusion: Conclusion,
+    /// The classes of the violations, the most serious first, if the checker has classes.
+    pub classes: Vec<AnomalyClass>,
+    /// The anomalies that are no violation.
+    pub allowed: Vec<Anomaly>,
+    /// What might explain a violation.
+    pub remarks: Vec<String>,
+    pub contradiction: Contradiction,
+    /// A history that is not linearizable, as its model sees it.
+    pub entries: Vec<Entry>,
+}
+
+#[derive(Default)]
+pub enum Conclusion {
+    #[default]
+    Holds,
+    Undecided(String),
+    Violated(String),
+    /// The checker has a failure in its own words, such as that of an invalid operation.
+    Failed(Box<Failure>),
+}
+
+impl From<Conclusion> for Decision {
+    fn from(conclusion: Conclusion) -> Decision {
+        Decision { conclusion, ..Decision::default() }
+    }
+}
+
+impl Decision {
+    /// Gives each symptom or independent anomaly of a decision its failure. Reads from the time `final_from` on show the
+    /// final state.
+    pub(crate) fn failures(&self, rules: &CheckRules, final_from: Option<u64>) -> Vec<Failure> {
+        let Decision { conclusion, classes, remarks, entries, .. } = self;
+        let with_remarks =
+            |text: &String| remarks.iter().fold(text.clone(), |text, remark| text + "\n" + remark);
+        match conclusion {
+            Conclusion::Holds => Vec::new(),
+            Conclusion::Failed(failure) => vec![(**failure).clone()],
+            Conclusion::Undecided(why) => vec![rules.undecided(&with_remarks(why))],
+            Conclusion::Violated(why) if rules.claims_linearizability() => {
+                symptoms::split(rules.violated(&with_remarks(why)), entries, final_from)
+            }
+            Conclusion::Violated(why) => {
+                rules.violated(&with_remarks(why)).split(AnomalyClass::identities(classes))
+            }
+        }
+    }
+}
+
+/// The operations that a check names, as indices into the history that it has checked.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+#[doc(hidden)]
+pub struct Contradiction {
+    pub operations: Vec<usize>,
+    /// A valid order of some operations.
+    pub order: Vec<usize>,
+    /// The operation whose result cannot be explained, if the check singles one out.
+    pub culprit: Option<usize>,
+}
+
+impl Contradiction {
+    pub fn among(operations: Vec<usize>) -> Contradiction {
+        Contradiction { operations, ..Contradiction::default() }
+    }
+
+    pub fn of(found: &Counterexample) -> Contradiction {
+        let Counterexample { operations, explained: order, culprit, .. } = found.clone();
+        Contradiction { operations, order, culprit: Some(culprit) }
+    }
+}
+
+pub(crate) fn linearizability<M: Model>(
+    model: &M,
+    history: &[checker::Operation<M::Input, M::Output>],
+    clients: &ClientNames,
+    budget: Budget,
+) -> Decision {
+    match checker::check(model, history, budget) {
+        checker::Verdict::Linearizable { .. } => Decision::default(),
+        checker::Verdict::Undecided { explored, why } => Conclusion::Undecided(why.after(explored)).into(),
+        checker::Verdict::NotLinearizable(found) => {
+            let lost = describe_lost_writes(model, history, found.culprit).map(|line| line + "\n");
+            let sentence = Explainer::new(model, history).clients(clients.clone()).explain(&found);
+            Decision {
+                conclusion: Conclusion::Violated(lost.unwrap_or_default() + &sentence),
+                contradiction: Contradiction::of(&found),
+                entries: Entry::all_of(model, history),
+                ..Decision::default()
+            }
+        }
+    }
+}
