@@ -124,7 +124,7 @@ fn a_seed_repeats(folder: &Path) {
         fs::read(folder.join("store/latest/messages.log")).unwrap()
     };
     assert!(messages() == messages());
-    expect(&mut maelstrom(folder, "with store/echo/2 shrink maelstrom/echo:1"), 1, "after:");
+    expect(&mut maelstrom(folder, "with store/echo/2 shrink maelstrom/echo:1"), 1, "shrunk:");
 }
 
 fn a_breach_of_the_protocol_is_explained(folder: &Path) {

@@ -55,7 +55,7 @@ impl Bundle {
         let story = &subject.unit.story;
         if !subject.profile(stories).is_loaded_from_file() {
             return Err(CommandError::usage(format!(
-                "`{story}` is part of this program, which replays its findings as they are;\n  a bundle is for a story file or `exec`"
+                "`{story}` is part of this program, which replays its findings as they are;\n    a bundle is for a story file or `exec`"
             )));
         }
         story_file::check_self_contained(story).map_err(CommandError::Usage)?;

@@ -70,7 +70,7 @@ impl Confirm {
         let name = self.finding.name.what.clone();
         if is_bundle(Path::new(&name)) || self.finding.inputs == Some(Inputs::Recorded) {
             return Err(refusal(
-                "`confirm` runs the story and the programs of this host;\n  it cannot use a bundle or recorded inputs",
+                "`confirm` runs the story and the programs of this host;\n    it cannot use a bundle or recorded inputs",
             ));
         }
         self.finding.inputs = Some(Inputs::Current);

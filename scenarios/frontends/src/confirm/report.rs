@@ -124,7 +124,7 @@ impl<'a> Report<'a> {
             text += &format!("; {count} had no verdict");
         }
         if !self.is_reproduced() {
-            text += "\nThis does not mean that there is no bug:\n  the failure may need a timing that these runs did not have";
+            text += "\nThis does not mean that there is no bug:\n    the failure may need a timing that these runs did not have";
             text += if self.not_injected.is_empty() { "." } else { ", or a fault that cannot be injected." };
         }
         text

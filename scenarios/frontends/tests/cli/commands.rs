@@ -295,7 +295,7 @@ while read -r unit; do printf '%s\n' "$unit" | sed 's/"seed":1,/"seed":7,/; /"se
     compare("--beside ./same --beside ./same").code(0).stdout("3 runs in each of 3 builds").stdout(digest);
     compare("--beside ./same --against ./other")
         .code(1)
-        .stdout("seed 1, schedule pos: DIFFERS in ./other")
+        .stdout("seed 1: DIFFERS in ./other")
         .stdout("the second run");
     let report: Value = serde_json::from_str(&compare("--against ./other --json").code(1).out).unwrap();
     assert_eq!((&report["seed"], &report["beside"]), (&json!(1), &json!("./other")));
@@ -316,7 +316,7 @@ fn closed_stdout() {
 fn fresh_seed() {
     let folder = tempfile::tempdir().unwrap();
     let said = call(folder.path(), "run rough/holds").code(0);
-    let seed = said.out.split_whitespace().nth(2).unwrap().to_owned();
+    let seed = said.out.split_whitespace().nth(2).unwrap().trim_end_matches(':');
     let again = call(folder.path(), &format!("run rough/holds --seed {seed}")).code(0);
     assert_eq!(said.out, again.out);
     call(folder.path(), "fuzz rough/holds --seeds 2").code(0).stdout("seeds from ");

@@ -90,7 +90,7 @@ fn a_wrong_file_is_named() {
 fn a_program_that_fails_is_a_failure() {
     let Some(ran) = run(CLIENT, "printf 'no \\033[2J luck\\n'; exit 3") else { return };
     ran.code(1)
-        .stdout("FAILED: c ended with exit code 3, after")
+        .stdout("FAILED: c ended with exit code 3 after")
         .stdout("\n  | no \\u{1b}[2J luck")
         .stdout("replay s.toml:1");
     let node = CLIENT.replace("client", "node");
@@ -161,7 +161,7 @@ fn a_finding_knows_its_programs() {
     assert!(fs::read_to_string(folder.join(&finding)).unwrap().contains("\"program sh\": "));
     assert_eq!(call(folder, &format!("replay {finding}")).code(1).err, "");
     assert_eq!(call(&folder.join("findings"), &format!("replay ../{finding}")).code(1).err, "");
-    call(folder, &format!("shrink {finding} --budget 10")).code(1).stdout("after:");
+    call(folder, &format!("shrink {finding} --budget 10")).code(1).stdout("shrunk:");
     call(folder, &format!("explain {finding} --moments 2 --futures 2")).stdout("probability of this failure");
     fs::write(folder.join("c.sh"), "true").unwrap();
     call(folder, &format!("replay {finding}")).code(0).stderr("was written: the file c.sh\n");

@@ -247,6 +247,6 @@ fn found() {
         let said =
             call(folder.path(), &format!("explore {story} --bug {bug}")).code(1).stdout("found in schedule ");
         let replay = said.out.lines().find_map(|line| line.trim().strip_prefix("replay:  rough ")).unwrap();
-        call(folder.path(), replay).code(1).stdout("under asynchronous");
+        call(folder.path(), replay).code(1).stdout(", saved run, ");
     }
 }

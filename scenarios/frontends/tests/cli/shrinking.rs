@@ -243,7 +243,7 @@ fn holds() {
     let folder = tempfile::tempdir().unwrap();
     call(folder.path(), "shrink rough/holds:1")
         .code(64)
-        .stderr("rough/holds:1: holds, there is no failure to explain or to shrink");
+        .stderr("rough/holds, seed 1: holds, there is no failure to explain or to shrink");
     call(folder.path(), "shrink rough/hodls:1").code(64).stderr("did you mean");
     call(folder.path(), "shrink rough/bites:1:bites-often --jobs 0").code(64).stderr("0 is not in 1..");
 }

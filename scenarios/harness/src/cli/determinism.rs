@@ -140,7 +140,9 @@ impl Determinism {
     fn units(&self, stories: &Catalog) -> Result<Vec<Unit>, CommandError> {
         let bug = self.bug.as_deref();
         if let [what, rest @ ..] = &self.stories[..]
-            && (self.seed.is_some() || names_run(what, stories))
+            && (self.seed.is_some()
+                || rest.iter().any(|word| args::seed(word).is_ok())
+                || names_run(what, stories))
         {
             let name =
                 RunName { what: what.clone(), rest: rest.to_vec(), seed: self.seed, bug: self.bug.clone() };

@@ -27,7 +27,7 @@ impl HistoryExport {
             trace.and_then(|trace| serde_json::from_str(trace.lines().next_back()?).ok());
         let history = last.as_ref().and_then(|line| line["history"].as_str()).ok_or_else(|| {
             CommandError::usage(
-                "--history: this run has no history to export.\n  A story file needs [check], and a story in Rust a check of its history",
+                "--history: this run has no history to export.\n    A story file needs [check], and a story in Rust a check of its history",
             )
         })?;
         Ok(write_output(path, history.as_bytes())?)

@@ -177,7 +177,7 @@ fn compare(
     };
     if let Some(removed) = removed_schedule(path, finding) {
         print_note(format!(
-            "{}: its run was made under the schedule `{removed}`, which this version does not have;\n  under `{}` the seed means \
+            "{}: its run was made under the schedule `{removed}`, which this version does not have;\n    under `{}` the seed means \
                  another run",
             path.display(),
             finding.schedule
@@ -190,14 +190,14 @@ fn compare(
     }
     if is_fixed(finding, outcome) && is_unchanged(finding, source) {
         print_note(
-            "undecided: it no longer fails, but its programs are unchanged;\n  this version plans other faults",
+            "undecided: it no longer fails, but its programs are unchanged;\n    this version plans other faults",
         );
         return Ok(Verdict::Undecided.exit_code());
     }
     let unused = unused_streams(finding, &mut limits.pool(1))?;
     if !unused.is_empty() {
         difference.push_str(&format!(
-            ".\n  The file overrides decisions of {}, which the run does not make",
+            ".\n    The file overrides decisions of {}, which the run does not make",
             unused.join(", ")
         ));
     }
@@ -231,7 +231,7 @@ fn print_likely_source(
                 .unwrap_or_else(|| "another --memory, or a file that changed during the first run".to_owned())
         }
     };
-    print_note(format!("here the run repeats; the likely source of the difference is\n  {likely}"));
+    print_note(format!("here the run repeats; the likely source of the difference is\n    {likely}"));
     Ok(())
 }
 
@@ -282,12 +282,12 @@ fn difference(finding: &Finding, outcome: &RunResult, has_same_programs: bool) -
     if is_fixed(finding, outcome) {
         let failure = titles(expected);
         let why = if is_same_build {
-            "although this program wrote the file; either the file or a limit was changed,\n  or the run is not deterministic: \
+            "although this program wrote the file; either the file or a limit was changed,\n    or the run is not deterministic: \
              `determinism` finds out"
         } else {
             "because the cause is fixed, or because the code has changed so that the seed means another run"
         };
-        return Some(format!("it no longer fails ({failure}),\n  {why}"));
+        return Some(format!("it no longer fails ({failure}),\n    {why}"));
     }
     let why = if is_same_build && outcome.profile.is_loaded_from_file() {
         "neither the story nor its programs have changed".to_owned()
@@ -300,5 +300,5 @@ fn difference(finding: &Finding, outcome: &RunResult, has_same_programs: bool) -
     } else {
         format!("another build wrote the file ({}), and the code may have changed since", finding.stormglass)
     };
-    Some(format!("the run differs from its file: {what} was {then}, is {now};\n  {why}"))
+    Some(format!("the run differs from its file: {what} was {then}, is {now};\n    {why}"))
 }

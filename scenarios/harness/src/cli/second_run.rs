@@ -30,10 +30,10 @@ pub fn repeats(workers: Workers, unit: &Unit, first: &RunResult) -> Result<bool,
     let program = difference.as_ref().and_then(TraceDiff::program).unwrap_or_else(|| "a program".to_owned());
     let source = match read_here(&unit.story, |noted| noted.has_changed) {
         Some(paths) => format!("a file that has changed between them: {paths}"),
-        None => "an instruction that a world does not control,\n  such as `rdrand` in generated code, `lsl` or `xbegin`".to_owned(),
+        None => "an instruction that a world does not control,\n    such as `rdrand` in generated code, `lsl` or `xbegin`".to_owned(),
     };
     print_note(format!(
-        "seed {} of {} gave two different runs, first in {program}.\n  The likely source is {source}\n{}",
+        "seed {} of {} gave two different runs, first in {program}.\n    The likely source is {source}\n{}",
         unit.seed,
         unit.story,
         difference.map(|found| found.describe()).unwrap_or_default().trim_end()

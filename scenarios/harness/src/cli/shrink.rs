@@ -121,7 +121,7 @@ fn ids_to_keep(
             Vec::from_iter(outcome.failures.iter().map(id)).join(", ")
         ))),
         None if finding.is_some_and(|it| !it.is_repeated_by(&outcome)) => Err(CommandError::usage(
-            "the programs have changed, and the run no longer has the finding's failure;\n  `replay` searches for one that does",
+            "the programs have changed, and the run no longer has the finding's failure;\n    `replay` searches for one that does",
         )),
         _ => Ok(ids),
     }
@@ -283,7 +283,8 @@ impl Shrink {
         let (traced, trace) = repeat_with_trace(comparison.recording(&unit), limits, None)?;
         if !self.json {
             let verdict = report::verdict(outcome, self.verbosity.verbose);
-            let faults = if self.verbosity.verbose { report::weather(outcome) } else { String::new() };
+            let lists_faults = self.verbosity.verbose || outcome.profile == Profile::Cluster;
+            let faults = if lists_faults { report::weather(outcome) } else { String::new() };
             print_line(&format!("{verdict}\n{}{faults}{lines}", cause(outcome, summary, trace.as_deref())?))?;
             print_line(&report::command_line("replay", &format!("replay {}", self.reference(path))))?;
         }

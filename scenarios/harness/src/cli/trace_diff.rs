@@ -136,7 +136,11 @@ impl TraceDiff {
             Some(DecisionDiff { same, first, second }) => {
                 let taken =
                     |decision: &Option<Decision>| decision.as_ref().map_or("nothing".to_owned(), draw);
-                format!("  {same} decisions are the same; then {}, and {}\n", taken(first), taken(second))
+                format!(
+                    "  {same} decisions are the same; then {},\n      and {}\n",
+                    taken(first),
+                    taken(second)
+                )
             }
         });
         text
@@ -218,7 +222,7 @@ mod tests {
             "the first run: at 0 ns a sent Put to b",
             "the second run: at 0 ns a sent Put to c",
             "at this point it drew 1 from `x` (decision 0, u64), 7 from `a>b/link`",
-            "1 decisions are the same; then 7 from `a>b/link` (decision 0, u64), and 8 from `a>c/link`",
+            "1 decisions are the same; then 7 from `a>b/link` (decision 0, u64),\n      and 8 from `a>c/link`",
         ] {
             assert!(text.contains(part), "{part}: {text}");
         }

@@ -160,7 +160,10 @@ pub fn headline(outcome: &RunResult) -> String {
         outcome.digest.map(|_| format!(" after {} (simulated)", span(outcome.at()))).unwrap_or_default();
     let claim = cut(&without_runs(&violation.claim), 200);
     let what = match (event(violation, outcome.profile), violation.kind()) {
-        (Some(event), _) => failed_tests(outcome).into_iter().next().unwrap_or_else(|| event.to_owned()),
+        (Some(event), _) => {
+            let test = failed_tests(outcome).into_iter().next();
+            return format!("{label}: {}{node}{time}", test.as_deref().unwrap_or(event));
+        }
         (_, Kind::Converges) => return format!("{label}{node}{time}, waiting until {claim}"),
         (_, Kind::Harness) => format!("expected that {claim}"),
         (_, Kind::History) if *verdict == Verdict::Safety => claim,

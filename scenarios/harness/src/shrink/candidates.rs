@@ -369,7 +369,7 @@ impl Candidates for WorkerCandidates<'_> {
         let (outcome, decisions) = self.recorded(self.unit(overrides))?;
         if !self.failure.matches(&outcome) {
             return Err(CommandError::Internal(format!(
-                "{0} did not repeat its failure;\n  `determinism {0}` finds the reason{LIKELY_CAUSE}",
+                "{0} did not repeat its failure;\n    `determinism {0}` finds the reason{LIKELY_CAUSE}",
                 outcome.story
             )));
         }
