@@ -34,6 +34,8 @@ pub struct Activity {
     pub phase: Phase,
     /// The number of faults by kind, which is a noun in the singular.
     pub faults: BTreeMap<&'static str, u64>,
+    /// The kinds of the disk faults among them.
+    pub disk_faults: Vec<crate::model::random::FaultKind>,
     /// The number of starts of nodes that a fault had stopped.
     pub restarts: u64,
     operations: [Operations; 3],
@@ -55,6 +57,7 @@ impl Activity {
     pub(crate) const NONE: Activity = Activity {
         phase: Phase::Before,
         faults: BTreeMap::new(),
+        disk_faults: Vec::new(),
         restarts: 0,
         operations: [Operations { ok: 0, failed: 0, unknown: 0 }; 3],
         open: BTreeMap::new(),

@@ -152,6 +152,8 @@ pub(crate) struct Accounts {
     pub(crate) before_turn: Option<fn()>,
     pub(crate) is_branch: bool,
     pub(crate) has_read_empty_stdin: bool,
+    /// The node whose line of output the test is reading.
+    pub(crate) printing: Option<crate::NodeId>,
     pub(crate) timing: Timing,
     /// The nanoseconds that reading the clock takes at least.
     pub(crate) min_clock_read_ns: u64,
@@ -190,6 +192,7 @@ impl Accounts {
             before_turn: None,
             is_branch: false,
             has_read_empty_stdin: false,
+            printing: None,
             timing: Timing::DEFAULT,
             prolongs_naps: false,
             min_clock_read_ns: 0,

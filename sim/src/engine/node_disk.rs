@@ -104,8 +104,11 @@ impl WorldState {
     }
 
     fn record_disk(&mut self, node: NodeId, event: &DiskEvent, detail: Option<&str>) {
-        if event.fault.is_some() {
+        if let Some(kind) = event.fault.map(Fault::kind) {
             self.activity.add_fault("disk fault");
+            if !self.activity.disk_faults.contains(&kind) {
+                self.activity.disk_faults.push(kind);
+            }
         }
         let is_full = |errno| os_error::from_linux(errno).kind() == std::io::ErrorKind::StorageFull;
         let is_harmful =

@@ -27,6 +27,16 @@ impl Stream {
         self.decide(DecisionKind::Below, 0, |raw| scale(raw, n)).min(n - 1)
     }
 
+    /// Makes the decision of [`below`](Stream::below) with a value that the caller has chosen. Overrides and redraws
+    /// replace it like any other.
+    #[doc(hidden)]
+    pub fn preset_below(self, n: u64, value: u64) -> u64 {
+        if with_world(|world| world.chance.has_redrawn()) {
+            return self.below(n);
+        }
+        self.decide(DecisionKind::Below, 0, |_| value).min(n - 1)
+    }
+
     /// Returns a uniform number in the range. The calm value is its start.
     ///
     /// # Panics

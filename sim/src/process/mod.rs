@@ -28,6 +28,8 @@ pub mod branch;
 pub(crate) mod exec;
 pub(crate) mod options;
 mod parker;
+#[doc(hidden)]
+pub mod probes;
 mod wait;
 
 pub use crate::engine::executables::{AbsentFeature, EndlessLoop, Report, Resource, Timing, Usage};
@@ -35,7 +37,7 @@ pub use exec::{
     ChildEnd, Exit, Job, MappedCode, Program, Stream, ThreadState, check_tracing, write_cores_to,
 };
 #[doc(hidden)]
-pub use exec::{External, Guest, Launch, REPORTS, container};
+pub use exec::{External, Guest, Launch, ProcessCode, REPORTS, container};
 pub(crate) use linked::stacks;
 pub use options::Options;
 

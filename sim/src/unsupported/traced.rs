@@ -14,6 +14,10 @@ pub(crate) fn check() -> Result<(), String> {
     Err(WHY.to_owned())
 }
 
+pub(crate) fn check_executable(_: &std::fs::File) -> std::io::Result<()> {
+    Err(std::io::Error::other(WHY))
+}
+
 pub(crate) fn start(_: NodeId, _: &Rc<Handle>) -> Pin<Box<dyn Runnable>> {
     Box::pin(futures::future::maybe_done(async { found(FindingKind::Refused, WHY.to_owned(), None) }))
 }

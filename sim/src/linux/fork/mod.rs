@@ -6,6 +6,7 @@
 
 mod demangle;
 pub(crate) mod executable;
+pub(crate) mod llvm_profile;
 mod locks;
 mod meter;
 pub(crate) mod notes;
@@ -201,6 +202,7 @@ fn run(writer: io::PipeWriter, attempt: u32, f: impl FnOnce() -> Vec<u8>) -> ! {
     if attempt <= ATTEMPTS && unsafe { locks::are_held(LOCK_TIMEOUT * (1 + attempt / 25)) } {
         send_and_exit(writer, &[RETRY]);
     }
+    llvm_profile::reset();
     let (mut bytes, last) = match catch_unwind(AssertUnwindSafe(f)) {
         Ok(bytes) => (bytes, RESULT),
         Err(panic) => {
@@ -210,6 +212,7 @@ fn run(writer: io::PipeWriter, attempt: u32, f: impl FnOnce() -> Vec<u8>) -> ! {
         }
     };
     bytes.push(last);
+    llvm_profile::write();
     send_and_exit(writer, &bytes)
 }
 

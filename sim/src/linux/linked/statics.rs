@@ -14,6 +14,7 @@ use super::environment;
 use super::space::inheritance::Inheritance;
 use super::space::{allocator, arguments};
 use super::swap::Swapper;
+use crate::linux::fork::llvm_profile::without_counters;
 use crate::linux::syscall::page_size;
 use crate::process::AnyMain;
 
@@ -72,7 +73,7 @@ fn leave_out(parts: &mut Vec<Part>, memory: &Range<usize>) {
 impl Initial {
     pub(super) fn new() -> Initial {
         super::space::install();
-        let memory = allocator::without_its_state(writable_parts(Objects::Program));
+        let memory = without_counters(allocator::without_its_state(writable_parts(Objects::Program)));
         let inheritance = Inheritance::of(&memory);
         let mut parts: Vec<_> = memory.into_iter().map(Part::in_place).collect();
         for variable in &inheritance.fresh {

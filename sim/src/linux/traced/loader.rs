@@ -95,6 +95,7 @@ impl Plan {
         } else {
             0
         };
+        space.tracee.expect_program(&program.file.path);
         program.map(caller, space, base)?;
         space.layout.borrow_mut().heap = base + program.end()..base + program.end();
         let has_table = |it: &&Segment| (it.offset..it.offset + it.length_in_file).contains(&program.table);

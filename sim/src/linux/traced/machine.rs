@@ -28,6 +28,7 @@ use crate::engine::{CONTEXT, with_world};
 use crate::linux::kernel::{Boot, Kernel, Process, Result, Signal};
 use crate::linux::quirks::go::Naps;
 use crate::outcome::FindingKind;
+use crate::process::ProcessCode;
 use crate::process::exec::Handle;
 use crate::process::{AbsentFeature, Exit};
 use crate::{NodeId, guard};
@@ -44,6 +45,8 @@ pub(super) struct Machine {
     pub(super) load: Load,
     pub(super) stalls: Option<Stalls>,
     pub(super) sightings: Sightings,
+    /// The code of the processes that have exited last.
+    pub(super) exited: RefCell<Vec<ProcessCode>>,
     pub(super) naps: Naps,
     /// The unsupported features requested by each process or by its failed children.
     absent: RefCell<BTreeMap<libc::pid_t, BTreeSet<String>>>,
@@ -166,6 +169,7 @@ impl Machine {
             load: Load::new(),
             stalls: Stalls::new(node, program),
             sightings: Sightings::default(),
+            exited: RefCell::default(),
             naps: Naps::default(),
             absent: RefCell::default(),
             spaces: RefCell::default(),

@@ -45,6 +45,7 @@ mod workarounds;
 
 pub(crate) use machine::start;
 pub use snapshot::Snapshot;
+pub(crate) use tracee::check_executable;
 
 use std::rc::Rc;
 

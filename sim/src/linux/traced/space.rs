@@ -132,6 +132,7 @@ impl Space {
         known_flags("mmap", flags, KEPT | PLACING | HINTS)?;
         let range = self.place(hint, length, flags)?;
         self.forget_code(&range);
+        self.tracee.forget_probes(&range);
         let real = (flags & KEPT | libc::MAP_FIXED | libc::MAP_NORESERVE) as u64;
         let arguments = [range.start, length, access, real, file, offset];
         if has(libc::MAP_ANONYMOUS) {
@@ -142,9 +143,11 @@ impl Space {
             let count = self.anonymous.replace_with(|count| *count + 1);
             has(libc::MAP_SHARED).then_some(Key { space: 1 << 62 | self.number << 32 | count, address: 0 })
         } else {
-            self.tracee.map_file(arguments)?;
             if access as c_int & libc::PROT_EXEC != 0 && !has(libc::MAP_SHARED) {
+                self.tracee.map_code(range.clone(), arguments)?;
                 patches::apply(&self.tracee, file as c_int, offset, &range)?;
+            } else {
+                self.tracee.map_file(arguments)?;
             }
             has(libc::MAP_SHARED)
                 .then(|| Key { space: 1 << 63 | snapshot::file_number(file as c_int), address: offset })
@@ -181,6 +184,7 @@ impl Space {
     fn munmap(&self, address: u64, length: u64) -> Result {
         let range = pages(address, length)?;
         self.forget_code(&range);
+        self.tracee.forget_probes(&range);
         self.tracee.call(libc::SYS_munmap, [address, length, 0, 0, 0, 0])?;
         self.layout.borrow_mut().release(range);
         Ok(0)

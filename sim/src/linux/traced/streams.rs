@@ -112,7 +112,9 @@ impl Streams {
             with_world(|world| world.log_line(self.node, stream, &line));
             crate::engine::events::announce_line(self.node, &line);
         }
+        let outer = with_world(|world| world.executables.printing.replace(self.node));
         guard::inside(|| self.handle.program.on_line.iter().for_each(|reader| reader(output.stream, &line)));
+        with_world(|world| world.executables.printing = outer);
         let mut last_lines = output.last_lines.borrow_mut();
         if last_lines.len() == LAST_LINES {
             last_lines.pop_front();

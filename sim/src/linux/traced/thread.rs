@@ -93,6 +93,7 @@ impl Thread {
             }
             return match end {
                 End::Process(_) => {
+                    self.machine.remember_code(self.process.pid, &self.space);
                     self.space.meter.expire();
                     self.measure().map_or(end, End::Exceeds)
                 }

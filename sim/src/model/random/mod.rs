@@ -239,6 +239,10 @@ impl Chance {
         self.cause = cause;
     }
 
+    pub(crate) fn has_redrawn(&self) -> bool {
+        self.redrawn > 0
+    }
+
     /// Returns the number of decisions so far.
     pub(crate) fn drawn(&self) -> u64 {
         self.sources.iter().map(|source| source.next).sum()

@@ -41,6 +41,7 @@ impl World {
 
     /// Returns the regular files at or below a path whose content is on a node's disk.
     pub fn written_files(self, node: NodeId, path: &Path) -> Vec<PathBuf> {
+        self.collect_mapped_writes(node);
         let mut files = self.files_under(node, Path::new(&*crate::fs::normalized(path)));
         files.retain(|file| {
             let inode = self.disk(node, |disk| disk.inode(disk.number(file).ok()?));

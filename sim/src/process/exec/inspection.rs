@@ -31,10 +31,19 @@ pub struct ThreadState {
 
 /// An executable mapping of a file.
 #[doc(hidden)]
+#[derive(Clone)]
 pub struct MappedCode {
     pub addresses: Range<u64>,
     pub offset: u64,
     pub file: Rc<File>,
+}
+
+/// The programs and libraries that a process has mapped.
+#[doc(hidden)]
+#[derive(Clone)]
+pub struct ProcessCode {
+    pub pid: i32,
+    pub code: Vec<MappedCode>,
 }
 
 /// Describes where a thread is; with the flag only if that is in the program's own code.
@@ -43,7 +52,9 @@ pub(crate) type Locate = fn(&ThreadState, bool) -> Option<String>;
 /// A node that is up.
 pub(crate) trait Inspect {
     fn threads(&self) -> Vec<ThreadState>;
+    fn exited(&self) -> Vec<ProcessCode>;
     fn call_handler(&self, pid: i32, signal: i32) -> bool;
+    fn collect_mapped_writes(&self, node: NodeId);
 }
 
 #[doc(hidden)]
@@ -58,9 +69,24 @@ impl World {
         self.inspect(node, |machine| machine.threads())
     }
 
+    /// Returns the code of the processes of a node that have exited last.
+    pub fn exited_processes_of(self, node: NodeId) -> Vec<ProcessCode> {
+        self.inspect(node, |machine| machine.exited())
+    }
+
+    /// Returns the node that has printed the line which a reader is being given, unless it runs outside of the simulator.
+    pub fn printing_node(self) -> Option<NodeId> {
+        with_world(|world| world.executables.printing)
+    }
+
     /// Sends a signal to a process if that has a handler for it. Returns whether it has.
     pub fn call_handler(self, node: NodeId, pid: i32, signal: i32) -> bool {
         self.inspect(node, |machine| machine.call_handler(pid, signal))
+    }
+
+    /// Shows a node's disk what its processes have stored in mapped files, as a read of these files would.
+    pub fn collect_mapped_writes(self, node: NodeId) {
+        self.inspect(node, |machine| machine.collect_mapped_writes(node));
     }
 
     /// Returns whether any program has tried to read standard input although it was given none.

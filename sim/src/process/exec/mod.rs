@@ -10,7 +10,7 @@ mod program;
 pub use crate::model::exit::Exit;
 pub use external::{External, Launch};
 pub use guest::Guest;
-pub use inspection::{MappedCode, ThreadState};
+pub use inspection::{MappedCode, ProcessCode, ThreadState};
 pub use job::Job;
 pub use program::{ChildEnd, Program, Stream};
 

@@ -191,9 +191,9 @@ fn is_heap(address: usize) -> bool {
 
 fn note(what: &str, variables: impl Iterator<Item = &'static Variable>) {
     // The simulator itself fills these: while it writes a trace, runs tasks on threads, or reports a panic. rustix
-    // points to the arguments of the program.
+    // points to the arguments of the program, and LLVM's coverage runtime to the name of its file.
     let is_own = |name: &&str| {
-        ["tracing_core::callsite", "tokio::signal::", "::auxv::EXECFN", BACKTRACE_CACHE]
+        ["tracing_core::callsite", "tokio::signal::", "::auxv::EXECFN", "lprofCurFilename", BACKTRACE_CACHE]
             .iter()
             .any(|it| name.contains(it))
     };

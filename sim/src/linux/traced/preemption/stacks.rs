@@ -4,8 +4,8 @@ use crate::linux::kernel::{self, Call, Process};
 use crate::linux::syscall::{Registers, page_size};
 use crate::linux::traced::machine::Machine;
 use crate::linux::traced::space::Space;
-use crate::process::ThreadState;
 use crate::process::exec::Inspect;
+use crate::process::{ProcessCode, ThreadState};
 
 /// The bytes of a stack that are copied.
 const STACK: usize = 64 << 10;
@@ -46,7 +46,21 @@ impl Space {
     }
 }
 
+impl Machine {
+    /// Keeps the code of a process that exits, since another one may pass on its output later.
+    pub(in crate::linux::traced) fn remember_code(&self, pid: i32, space: &Space) {
+        const KEPT: usize = 32;
+        let mut exited = self.exited.borrow_mut();
+        exited.insert(0, ProcessCode { pid, code: space.code.borrow().mappings() });
+        exited.truncate(KEPT);
+    }
+}
+
 impl Inspect for Machine {
+    fn exited(&self) -> Vec<ProcessCode> {
+        self.exited.borrow().clone()
+    }
+
     fn threads(&self) -> Vec<ThreadState> {
         let (spaces, mut states) = (self.spaces(), Vec::new());
         self.kernel.for_each_thread(|process, thread| {
@@ -56,6 +70,10 @@ impl Inspect for Machine {
             );
         });
         states
+    }
+
+    fn collect_mapped_writes(&self, node: crate::NodeId) {
+        self.kernel.collect_mapped_writes(node);
     }
 
     fn call_handler(&self, pid: i32, signal: i32) -> bool {

@@ -5,8 +5,11 @@
 
 mod handover;
 mod patches;
+mod probes;
 
-use std::cell::Cell;
+pub(crate) use probes::check_executable;
+
+use std::cell::{Cell, RefCell};
 use std::ffi::{c_int, c_long};
 use std::rc::Rc;
 
@@ -35,6 +38,7 @@ pub(super) struct Tracee {
     /// The addresses of its breakpoints; 0 for one that is not set.
     breakpoints: Cell<[u64; BREAKPOINTS]>,
     pub(super) cpu: arch::Cpu,
+    probes: RefCell<probes::Probes>,
 }
 
 /// Why a real process has stopped.
@@ -81,6 +85,7 @@ impl Tracee {
             has_ended: false.into(),
             breakpoints: Cell::default(),
             cpu: arch::Cpu::default(),
+            probes: RefCell::default(),
         };
         tracee.next_stop()?;
         tracee.initial = tracee.registers()?;
@@ -155,9 +160,14 @@ impl Tracee {
 
     /// Continues the process, without the signal at which it has stopped.
     pub(super) fn resume(&self, request: u64) -> Result<Stop> {
-        // SAFETY: these requests only have numbers.
-        unsafe { self.request(request, 0, 0) }?;
-        self.next_stop()
+        loop {
+            // SAFETY: these requests only have numbers.
+            unsafe { self.request(request, 0, 0) }?;
+            let stop = self.next_stop()?;
+            if stop != Stop::Fault(libc::SIGTRAP) || !self.pass_probe()? {
+                return Ok(stop);
+            }
+        }
     }
 
     pub(super) fn resume_past_ticks(&self, request: u64) -> Result<Stop> {
@@ -202,6 +212,7 @@ impl Tracee {
     /// Copies the process. The copy is a child of the test, and is traced from its start.
     pub(super) fn fork(&self) -> Result<Tracee> {
         let copy = self.copy()?;
+        copy.probes.replace(self.probes.borrow().clone());
         self.launcher.start_ticks(&copy).map(|()| copy)
     }
 
@@ -219,12 +230,14 @@ impl Tracee {
 
     /// Appends bytes of its memory.
     pub(super) fn read(&self, address: u64, length: usize, bytes: &mut Vec<u8>) -> Result<()> {
+        let start = bytes.len();
         bytes.reserve(length);
         // SAFETY: the room was reserved, and all of it is written if the transfer succeeds.
         unsafe {
             self.transfer(libc::SYS_process_vm_readv, bytes.as_mut_ptr().add(bytes.len()), address, length)?;
             bytes.set_len(bytes.len() + length);
         }
+        self.probes.borrow().hide(address, &mut bytes[start..]);
         Ok(())
     }
 

@@ -15,13 +15,23 @@ const MIN_BATCH: usize = 64;
 impl Tracee {
     /// Replaces code in a private mapping, even a read-only one. Returns the old code.
     pub(in super::super) fn patch(&self, address: u64, patch: Patch) -> Result<Patch> {
+        let mut word = self.peek(address)?;
+        let old = self.probes.borrow_mut().replace(address, &mut word[address as usize % 8..], patch);
+        self.poke(address, word).map(|()| old)
+    }
+
+    /// Reads the aligned word that contains an address.
+    pub(super) fn peek(&self, address: u64) -> Result<[u8; 8]> {
         let mut word = [0; 8];
-        // SAFETY: the first request writes one word to `word`, and the second takes only integers.
-        unsafe {
-            self.request(libc::PTRACE_PEEKTEXT as u64, address & !7, word.as_mut_ptr() as u64)?;
-            let old = replace(&mut word[address as usize % 8..], patch);
-            self.request(libc::PTRACE_POKETEXT as u64, address & !7, u64::from_le_bytes(word)).map(|()| old)
-        }
+        // SAFETY: the request writes one word to `word`.
+        unsafe { self.request(libc::PTRACE_PEEKTEXT as u64, address & !7, word.as_mut_ptr() as u64) }?;
+        Ok(word)
+    }
+
+    /// Writes the aligned word that contains an address.
+    pub(super) fn poke(&self, address: u64, word: [u8; 8]) -> Result<()> {
+        // SAFETY: the request takes only integers.
+        unsafe { self.request(libc::PTRACE_POKETEXT as u64, address & !7, u64::from_le_bytes(word)) }
     }
 
     /// Writes `patch` to each of `addresses`, which must be strictly ascending, using one write per
@@ -30,7 +40,7 @@ impl Tracee {
         let memory = (addresses.len() >= MIN_BATCH).then(|| self.open_memory()).flatten();
         let mut old = Vec::with_capacity(addresses.len());
         for page in addresses.chunk_by(|one, next| one / page_size() == next / page_size()) {
-            match memory.as_ref().and_then(|memory| patch_page(memory, page, patch)) {
+            match memory.as_ref().and_then(|memory| self.patch_page(memory, page, patch)) {
                 Some(bytes) => old.extend(bytes.into_iter().map(Some)),
                 None => old.extend(page.iter().map(|address| self.patch(*address, patch).ok())),
             }
@@ -44,19 +54,22 @@ impl Tracee {
         }
         File::options().read(true).write(true).open(self.proc_file("mem").ok()?).ok()
     }
-}
 
-/// Patches addresses within one page, which Linux writes either completely or not at all.
-fn patch_page(memory: &File, addresses: &[u64], patch: Patch) -> Option<Vec<Patch>> {
-    let start = *addresses.first()?;
-    let mut code = vec![0; (addresses.last()? - start) as usize + patch.len()];
-    memory.read_exact_at(&mut code, start).ok()?;
-    let old =
-        addresses.iter().map(|address| replace(&mut code[(address - start) as usize..], patch)).collect();
-    memory.write_all_at(&code, start).ok().map(|()| old)
-}
-
-fn replace(code: &mut [u8], mut patch: Patch) -> Patch {
-    code[..patch.len()].swap_with_slice(&mut patch);
-    patch
+    /// Patches addresses within one page, which Linux writes either completely or not at all.
+    fn patch_page(&self, memory: &File, addresses: &[u64], patch: Patch) -> Option<Vec<Patch>> {
+        let start = *addresses.first()?;
+        let mut old = vec![0; (addresses.last()? - start) as usize + patch.len()];
+        memory.read_exact_at(&mut old, start).ok()?;
+        let index = |address: u64| (address - start) as usize;
+        let mut new = old.clone();
+        addresses.iter().for_each(|&address| new[index(address)..][..patch.len()].copy_from_slice(&patch));
+        memory.write_all_at(&new, start).ok()?;
+        let mut probes = self.probes.borrow_mut();
+        Some(
+            addresses
+                .iter()
+                .map(|&address| probes.replace(address, &mut old[index(address)..], patch))
+                .collect(),
+        )
+    }
 }

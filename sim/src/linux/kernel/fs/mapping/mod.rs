@@ -18,8 +18,8 @@ use crate::engine::lifecycle::NodeStatus;
 use crate::engine::with_world;
 use crate::linux::kernel::failure::{Result, ensure};
 use crate::linux::kernel::file::File;
-use crate::linux::kernel::on_node;
 use crate::linux::kernel::process::Process;
+use crate::linux::kernel::{Kernel, on_node};
 use crate::model::collect::CollectByInsert;
 use crate::model::disk::Disk;
 
@@ -192,6 +192,12 @@ impl super::Files {
     /// Returns the memfds of all mapped files.
     pub(in crate::linux::kernel) fn memory_files(&self) -> Vec<c_int> {
         self.mappings.mirrors(|_| true).iter().map(|mirror| mirror.memory.as_raw_fd()).collect()
+    }
+}
+
+impl Kernel {
+    pub(crate) fn collect_mapped_writes(&self, node: NodeId) {
+        self.files.mappings.collect_all(node);
     }
 }
 
