@@ -76,6 +76,10 @@ impl FrontEnd for Executables {
         bundle::unpack(bundle, folder)
     }
 
+    fn line_reader(&self) -> stormglass_harness::internal::coverage::LineReader {
+        crate::stack::line_table::read
+    }
+
     fn story_of(&self, unit: &Unit) -> Option<Result<Story, String>> {
         if let Some(command) = &unit.command {
             let command = exec::story::Command::deserialize(command).map_err(|error| error.to_string());

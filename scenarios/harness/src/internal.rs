@@ -54,7 +54,7 @@ pub mod verdict {
     pub use crate::story::processes::ProcessLog;
     pub use crate::verdict::{
         Answers, COMMAND_CLAIM, COMPANION_STAYS, Child, End, Evidence, Expectation, Hang, HangCause, Process,
-        Subject, Touch, is_mostly_untested,
+        SanitizerReport, SanitizerReports, Subject, Touch, is_mostly_untested,
     };
 }
 
@@ -77,6 +77,11 @@ pub mod workloads {
 /// Prepares findings to be repeated on the real kernel, for `stormglass confirm`.
 pub mod confirm {
     pub use crate::confirm::{Confirmation, MissingFault, RealRun, own_command};
+}
+
+/// The source coverage of executables, for the front end that reads their debug information.
+pub mod coverage {
+    pub use crate::source_coverage::{Function, LineReader, LineTable, Statement, Uncovered, content_of};
 }
 
 /// The recorded inputs of findings.

@@ -20,6 +20,7 @@ mod recording;
 mod report;
 mod run;
 mod shrink;
+mod source_coverage;
 mod story;
 mod story_macros;
 mod support;

@@ -72,7 +72,10 @@ fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &RunResult) {
         let is_test = matches!(identity, Identity::Test { .. });
         let name = match identity {
             Identity::Test { name, .. } => name.clone(),
-            Identity::Exit { .. } | Identity::Signal { .. } | Identity::Unexplained { .. } => {
+            Identity::Exit { .. }
+            | Identity::Signal { .. }
+            | Identity::Sanitizer { .. }
+            | Identity::Unexplained { .. } => {
                 format!("FAILED: {}", failure_title(failure, outcome))
             }
             // The name stands for many runs, so it must not include this run's failure time.

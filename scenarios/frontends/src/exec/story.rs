@@ -122,6 +122,7 @@ impl Command {
         let slot = ended.clone();
         let program =
             output::on_end(watch.listen(self.program(), world), &log, move |end| _ = slot.replace(Some(end)));
+        let program = output::sanitizers::watch(program, &stage, NAME, NAME);
         let tests = Rc::<RefCell<TestCount>>::default();
         let counter = tests.clone();
         let program = program.on_line(move |_, line| counter.borrow_mut().read(line));

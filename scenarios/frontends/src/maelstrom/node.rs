@@ -91,9 +91,8 @@ impl Node {
                 log.ended(End { output: format!("\n{}", network.journal.borrow().last_words(&name)), ..end })
             }
         };
-        let id = network
-            .world
-            .exec(name, crate::output::on_end(program(settings).on_line(on_line), &log, on_exit));
+        let program = crate::output::sanitizers::watch(program(settings), stage, name, "node");
+        let id = network.world.exec(name, crate::output::on_end(program.on_line(on_line), &log, on_exit));
         network.join(name, id);
         let node = Node {
             name: name.to_owned(),

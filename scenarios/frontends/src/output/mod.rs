@@ -9,6 +9,7 @@ mod last_words;
 mod released;
 mod requests;
 mod runners;
+pub(crate) mod sanitizers;
 mod symptoms;
 mod text;
 

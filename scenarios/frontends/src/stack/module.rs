@@ -23,7 +23,7 @@ const FRAME_POINTER: Register = if IS_ARM { AArch64::X29 } else { X86_64::RBP };
 const VENDOR: Vendor = if IS_ARM { Vendor::AArch64 } else { Vendor::Default };
 
 type Bytes = EndianRcSlice<LittleEndian>;
-type Elf<'a> = ElfFile64<'a, object::LittleEndian, &'a ReadCache<&'a File>>;
+pub(super) type Elf<'a> = ElfFile64<'a, object::LittleEndian, &'a ReadCache<&'a File>>;
 
 pub(super) struct Module {
     segments: Vec<Segment>,
@@ -64,7 +64,7 @@ pub(super) struct Rule {
 }
 
 /// Returns the content of a section; nothing if it is missing or cannot be read.
-fn section(elf: &Elf<'_>, name: &str) -> Bytes {
+pub(super) fn section(elf: &Elf<'_>, name: &str) -> Bytes {
     let found = elf.section_by_name(name).or_else(|| elf.section_by_name(&name.replace(".debug", ".zdebug")));
     let content = found.and_then(|it| it.compressed_data().ok()).and_then(|it| match it.format {
         CompressionFormat::None => Some(Rc::from(it.data)),

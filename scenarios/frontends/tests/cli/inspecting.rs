@@ -10,6 +10,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("inspecting::a_command_sees_the_moment", a_command_sees_the_moment),
     ("inspecting::the_run_is_the_same_until_then", the_run_is_the_same_until_then),
     ("inspecting::a_node_that_is_down_shows_its_disk", a_node_that_is_down_shows_its_disk),
+    ("inspecting::a_copy_has_the_stores_to_a_mapping", a_copy_has_the_stores_to_a_mapping),
 ];
 
 const NODE: &str = "[[node]]\nname = 'n'\ncount = 2\nrun = ['sh', 'c.sh']\nenv = { ME = '{name}' }\n";
@@ -60,4 +61,14 @@ fn a_node_that_is_down_shows_its_disk() {
     assert_eq!(fs::read(folder.join("n/d/f")).unwrap(), [255, 0]);
     call(folder, "inspect s.toml:1 --copy d").code(64).stderr("n/d/f exists");
     call(folder, "inspect s.toml:1 --copy gone").code(64).stderr("no file there");
+}
+
+fn a_copy_has_the_stores_to_a_mapping() {
+    let source = "#include <fcntl.h>\n#include <sys/mman.h>\n#include <unistd.h>\n\
+        int main(void) { int file = open(\"state\", O_RDWR | O_CREAT, 0644); write(file, \"0\", 1);\n\
+        *(char *)mmap(0, 1, PROT_WRITE, MAP_SHARED, file, 0) = '1'; pause(); }";
+    let Some(folder) = crate::flaky::compiled(source) else { return };
+    fs::write(folder.path().join("s.toml"), "[[node]]\nname = 'n'\nrun = './a.out'").unwrap();
+    call(folder.path(), "inspect s.toml:1 --at 1s --copy state").code(0);
+    assert_eq!(fs::read(folder.path().join("n/state")).unwrap(), b"1");
 }

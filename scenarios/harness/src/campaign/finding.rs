@@ -122,7 +122,8 @@ impl Finding {
 
     /// Returns the run for a worker.
     pub(crate) fn unit(&self) -> Unit {
-        self.original_unit().with_scripts(self.expected.as_ref().map_or(&[], |it| &it.scripts))
+        let Some(run) = &self.expected else { return self.original_unit() };
+        self.original_unit().with_scripts(&run.scripts).with_settings(run.settings.clone())
     }
 
     /// Returns the run as it was first made, which another version may plan differently.

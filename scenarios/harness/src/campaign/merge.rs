@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::program::both_builds;
 use super::state::State;
 use super::{CampaignResult, Plan, Shard};
+use crate::source_coverage::Coverage;
 use crate::support::error::CommandError;
 use crate::support::json::from_bytes;
 
@@ -29,7 +30,7 @@ impl Part {
         let (result, unfinished) = read(&text).map_err(|error| {
             CommandError::usage(format!("{file}: not a result of `fuzz --json` ({error})"))
         })?;
-        Ok(Part { file, result, unfinished })
+        Ok(Part { file, result: result.with_coverage(path), unfinished })
     }
 
     /// Fails if the file is the result of a shard, of which there may be no other copy.
@@ -63,7 +64,7 @@ impl Part {
         let error = if whole(own) != whole(other) {
             format!(
                 "{file} and {first_file} are shards of different campaigns.\n\
-                 The stories, --from, --seeds, --time, --cpu, --bug, --strategy and --schedule must be the same."
+                 The stories, --from, --seeds, --time, --cpu, --bug, --setting, --coverage, --strategy and --schedule must be the same."
             )
         } else if self.shard().of != first.shard().of {
             let of = first.shard().of;
@@ -153,6 +154,7 @@ pub(crate) fn merge(parts: &[Part], mixed_builds: bool) -> Result<CampaignResult
     let unfinished = present.iter().filter_map(|(shard, part)| Some((*shard, part.unfinished?)));
     let sum = CampaignResult::new(Plan { shard: None, ..plan }, stories, cpu_ms);
     let is_nondeterministic = present.values().any(|part| part.result.is_nondeterministic);
-    Ok(CampaignResult { corpus_skipped, is_nondeterministic, ..sum }
+    let coverage = present.values().filter_map(|part| part.result.coverage.clone()).reduce(Coverage::merged);
+    Ok(CampaignResult { corpus_skipped, coverage, is_nondeterministic, ..sum }
         .without(missing.collect(), unfinished.collect()))
 }

@@ -38,6 +38,7 @@ mod known;
 mod limits;
 mod lock;
 mod merge;
+pub(crate) mod never_tested;
 mod plan;
 mod pool;
 mod process;
@@ -65,6 +66,7 @@ use crate::outcome::{Rules, RunResult, Tolerance, names_story_file};
 use crate::recording::changes::hash_of_variables;
 pub(crate) use crate::run::Unit;
 use crate::run::catalog::Catalog;
+use crate::source_coverage;
 use crate::story::Story;
 use crate::support::error::CommandError;
 
@@ -199,6 +201,10 @@ impl Campaign {
         let read = |corpus: &PathBuf| Corpus::read(corpus, stories, &chosen, shard);
         let corpus = state.corpus.as_ref().map(read).transpose()?;
         let folder = file.parent().unwrap_or(Path::new("")).to_owned();
+        if state.plan.records_coverage {
+            source_coverage::folder::prepare(&file, state.done() > 0)
+                .map_err(|error| cannot_write(&folder, &error))?;
+        }
         let mut campaign =
             Campaign { state, stories: stories.clone(), corpus, folder, file, is_resumed, _lock: lock };
         // From here on an interruption loses nothing.
@@ -263,8 +269,12 @@ impl Campaign {
         }
         let stories = self.stories()?;
         let units = stories.iter().filter(|story| rehearsal::is_possible(story));
-        let units =
-            units.map(|story| Unit { rules: known.rules(story.name()), ..rehearsal::unit(story) }).collect();
+        let units = units
+            .map(|story| Unit {
+                rules: Rules { settings: self.plan().setting_rules(), ..known.rules(story.name()) },
+                ..rehearsal::unit(story)
+            })
+            .collect();
         for outcome in self.state.untimed(|| pool.run_all(units))? {
             let tally = self.state.tallies.iter_mut().filter(|tally| tally.story == outcome.story);
             tally.for_each(|tally| tally.rehearsal = rehearsal::Rehearsed::of(&outcome));
@@ -283,9 +293,12 @@ impl Campaign {
         let plan = self.state.plan.clone();
         let stories = self.stories()?;
         let starts = Vec::from_iter(stories.iter().map(|it| it.starts));
-        let rules = Vec::from_iter(
-            plan.stories.iter().map(|story| Rules { strategy: plan.strategy, ..known.rules(story) }),
-        );
+        let coverage = plan.records_coverage.then(|| source_coverage::folder::of_state(&self.file));
+        let rules = Vec::from_iter(plan.stories.iter().map(|story| Rules {
+            strategy: plan.strategy,
+            settings: plan.setting_rules(),
+            ..known.rules(story)
+        }));
         let open = self.state.open_runs().map_while(|n| {
             let (story, seed) = plan.run(n)?;
             let unit = plan.schedule.unit(&stories[story], seed, plan.bug.as_deref());
@@ -293,6 +306,7 @@ impl Campaign {
                 tag: usize::try_from(n).ok()?,
                 may_branch: starts[story].is_some(),
                 rules: rules[story].clone(),
+                coverage: coverage.clone(),
                 ..unit
             })
         });
@@ -387,7 +401,7 @@ impl Campaign {
 
     /// Returns the result of all runs so far.
     pub(crate) fn result(&self) -> CampaignResult {
-        self.state.result()
+        self.state.result().with_coverage(&self.file)
     }
 
     /// Returns the stories of the plan.
@@ -408,7 +422,11 @@ impl Campaign {
     /// Removes the state: nothing is left to resume. Call it when the result has been printed, or if the
     /// campaign failed before its first run.
     pub(crate) fn remove_state(self) -> io::Result<()> {
-        fs::remove_file(&self.file)
+        fs::remove_file(&self.file)?;
+        if self.plan().records_coverage {
+            fs::remove_dir_all(source_coverage::folder::of_state(&self.file))?;
+        }
+        Ok(())
     }
 
     fn save(&self, finding: &Finding) -> Result<PathBuf, CommandError> {

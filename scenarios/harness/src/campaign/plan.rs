@@ -1,12 +1,13 @@
 //! The plan of a campaign: its stories, seeds and schedule, and the order of its runs.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::{Schedules, Shard, StoryTally};
 use crate::faults::Mix;
-use crate::outcome::is_default;
+use crate::outcome::{SettingRules, is_default};
 
 /// The plan of a campaign. Two campaigns with the same plan have the same result, on any machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,6 +45,12 @@ pub(crate) struct Plan {
     /// The fault strategies of the seeds.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) strategy: Mix,
+    /// The pinned values of settings.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) settings: BTreeMap<String, String>,
+    /// Whether executables record their source coverage.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) records_coverage: bool,
 }
 
 impl Plan {
@@ -59,6 +66,10 @@ impl Plan {
         let (round, story) = (n.checked_div(stories)?, n.checked_rem(stories)?);
         let seed = shard.nth(round).filter(|seed| *seed < self.seeds.unwrap_or(u64::MAX))?;
         Some((usize::try_from(story).ok()?, self.from.wrapping_add(seed)))
+    }
+
+    pub(super) fn setting_rules(&self) -> SettingRules {
+        SettingRules { pinned: self.settings.clone(), ..SettingRules::default() }
     }
 
     /// Returns whether the campaign runs on one machine.
@@ -101,7 +112,7 @@ pub(super) mod tests {
             shard: None,
             bug: None,
             schedule: Schedules::Portfolio,
-            strategy: Mix::default(),
+            ..Plan::default()
         }
     }
 

@@ -7,10 +7,13 @@ use serde_json::Value;
 use stormglass_sim::property::stated;
 
 use super::format::{FORMAT, ensure_known, first_format};
+use super::never_tested;
 use super::{Known, Plan, Shard, StoryTally, build};
 use crate::outcome::{Verdict, is_default};
+use crate::source_coverage::{self, Coverage};
 use crate::story::Story;
 use crate::support::error::CommandError;
+use crate::support::terminal::print_note;
 
 /// The result of a campaign, or of one shard of it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -53,6 +56,8 @@ pub(crate) struct CampaignResult {
     /// The findings of the corpus that are undecided or did not run: the reason for each file.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) corpus_skipped: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) coverage: Option<Coverage>,
 }
 
 impl CampaignResult {
@@ -84,6 +89,7 @@ impl CampaignResult {
             unseen_known: Vec::new(),
             coarse_known: Vec::new(),
             corpus_skipped: BTreeMap::new(),
+            coverage: None,
         }
     }
 
@@ -161,9 +167,29 @@ impl CampaignResult {
         self
     }
 
+    /// Adds the coverage that was recorded next to the campaign's state, if the plan asks for it.
+    pub(super) fn with_coverage(mut self, state: &std::path::Path) -> CampaignResult {
+        if self.plan.records_coverage && self.coverage.is_none() {
+            let folder = source_coverage::folder::of_state(state);
+            let warn = |error: &_| {
+                print_note(format!("warning: the coverage in {} is left out: {error}", folder.display()))
+            };
+            self.coverage =
+                Some(source_coverage::folder::read(&folder).inspect_err(warn).unwrap_or_default());
+        }
+        self
+    }
+
     /// Returns the content of its file.
     pub(crate) fn text(&self) -> Result<Vec<u8>, CommandError> {
-        let mut text = serde_json::to_vec_pretty(self)?;
+        #[derive(Serialize)]
+        struct Stored<'a> {
+            #[serde(flatten)]
+            result: &'a CampaignResult,
+            never_tested: Vec<never_tested::Item>,
+        }
+        let mut text =
+            serde_json::to_vec_pretty(&Stored { result: self, never_tested: self.never_tested() })?;
         text.push(b'\n');
         Ok(text)
     }
@@ -210,7 +236,7 @@ mod tests {
             shard,
             bug: None,
             schedule: Schedules::Portfolio,
-            strategy: Default::default(),
+            ..Plan::default()
         };
         CampaignResult::new(plan, tallies.collect(), 0)
     }

@@ -119,8 +119,12 @@ fn work(
             // If the parent is gone, the reading thread ends the process.
             _ = send(&format!("{TIMEOUT}{}", timeout.as_millis()));
         }
-        let unit = Unit { timeout: Some(timeout), memory: Some(limits.memory), ..unit };
-
+        let unit = Unit {
+            timeout: Some(timeout),
+            memory: Some(limits.memory),
+            line_reader: stories.line_reader(),
+            ..unit
+        };
         if unit.fork.is_none() {
             // The code under test may have closed stderr.
             _ = io::stderr().write_all(format!("{RUN_BEGINS}\n").as_bytes());

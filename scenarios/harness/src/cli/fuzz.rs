@@ -16,7 +16,7 @@ use crate::campaign::{
     Campaign, CampaignResult, Event, Known, Plan, Schedules, Shard, Workers, build, shard_of_environment,
 };
 use crate::faults::Mix;
-use crate::outcome::{RunResult, names_story_file};
+use crate::outcome::{Pins, RunResult, names_story_file};
 use crate::recording::changes::hash_of_variables;
 use crate::report::{self, Counts, Overview};
 use crate::run::catalog::Catalog;
@@ -70,7 +70,7 @@ pub struct Fuzz {
         value_name = "STATE",
         num_args = 0..=1,
         require_equals = true,
-        conflicts_with_all = ["stories", "seeds", "time", "cpu", "from", "bug", "schedule", "strategy", "shard", "corpus"]
+        conflicts_with_all = ["stories", "seeds", "time", "cpu", "from", "bug", "schedule", "strategy", "setting", "shard", "corpus"]
     )]
     resume: Option<Option<PathBuf>>,
     /// Order of events: random, fifo, pos or pctcp3. With portfolio, the seed chooses
@@ -80,6 +80,8 @@ pub struct Fuzz {
     /// one weight of the default mix instead
     #[arg(long, value_name = "NAMES", default_value = "mixed", help_heading = SEARCH, hide_short_help = true)]
     strategy: Mix,
+    #[command(flatten)]
+    pins: Pins,
     /// Folder in which failed runs are saved
     ///
     /// It also holds the campaign's progress. Campaigns and shards can share it.
@@ -229,6 +231,7 @@ impl Fuzz {
             Some(plan) => Campaign::start(&self.findings, plan, self.corpus.clone(), stories)?,
             None => Campaign::resume(&self.findings, self.resume.clone().flatten().as_deref(), stories)?,
         };
+        self.publish.check_coverage(campaign.plan())?;
         let mut opening = report::opening(campaign.plan(), "stories");
         if campaign.is_resumed() {
             opening += &format!("; continues after {}", counted(campaign.done(), "run"));
@@ -245,6 +248,11 @@ impl Fuzz {
     fn plan(&self, stories: &Catalog) -> Result<Plan, CommandError> {
         let chosen = select::stories(stories, &self.stories)?;
         let chosen = select::with_bug(stories, chosen, self.bug.as_deref())?;
+        if self.publish.coverage.is_some() && !stormglass_sim::process::probes::ARE_SUPPORTED {
+            return Err(CommandError::usage(
+                "--coverage needs Linux on x86-64; for Rust tests, use `cargo llvm-cov`",
+            ));
+        }
         let shard = self.shard()?;
         if shard.is_some_and(|shard| shard.of > 1) && self.from.is_none() {
             return Err(CommandError::usage(
@@ -268,6 +276,8 @@ impl Fuzz {
             bug: self.bug.clone(),
             schedule: self.schedule,
             strategy: self.strategy,
+            settings: self.pins.values(),
+            records_coverage: self.publish.coverage.is_some(),
         })
     }
 

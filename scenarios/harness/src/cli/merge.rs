@@ -34,6 +34,7 @@ impl Merge {
         if let Some(known) = self.publish.reports.known()? {
             result = result.accepting(&known);
         }
+        self.publish.check_coverage(&result.plan)?;
         let earlier = self.publish.earlier()?;
         let mut overview = Overview::new(&result, stories, None);
         earlier.add_to(&mut overview);

@@ -8,9 +8,10 @@ use clap::Args;
 
 use super::campaign_pages::write_pages;
 use super::{CommandResult, first_night};
-use crate::campaign::{CampaignResult, Known, Part, Workers};
+use crate::campaign::{CampaignResult, Known, Part, Plan, Workers};
 use crate::cli::output::{html_folder, input_file, output_file, write_output};
 use crate::report::{self, Detail, Overview};
+use crate::source_coverage::LCOV_HEADER;
 use crate::story::Story;
 use crate::support::claims::resolve;
 use crate::support::error::CommandError;
@@ -59,6 +60,11 @@ pub(crate) struct Publish {
     /// gets a report of its own.
     #[arg(long, value_name = "DIR", value_parser = html_folder(), help_heading = OUTPUT)]
     html: Option<PathBuf>,
+    /// Write the source coverage of executables to FILE as LCOV
+    ///
+    /// Programs need debug information (-g), but no special build. For Rust tests, use `cargo llvm-cov`.
+    #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Prefixed(LCOV_HEADER)), help_heading = OUTPUT)]
+    pub(super) coverage: Option<PathBuf>,
     #[command(flatten)]
     pub(super) reports: Reports,
     /// Mark failures as new, ongoing or no longer seen, compared with this earlier --json result
@@ -155,6 +161,16 @@ impl From<Reports> for Publish {
 }
 
 impl Publish {
+    /// Fails if `--coverage` asks for what a campaign has not recorded.
+    pub(super) fn check_coverage(&self, plan: &Plan) -> Result<(), CommandError> {
+        if self.coverage.is_some() && !plan.records_coverage {
+            return Err(CommandError::usage(
+                "--coverage: the campaign was started without it, so it has recorded none",
+            ));
+        }
+        Ok(())
+    }
+
     /// Reads the result that `--compare` names.
     pub(super) fn earlier(&self) -> Result<Earlier, CommandError> {
         let Some(path) = &self.compare else { return Ok(Earlier::NotAsked) };
@@ -172,8 +188,12 @@ impl Publish {
 
     /// Returns the options as words of a printed command.
     pub(super) fn arguments(&self) -> Vec<String> {
-        let files =
-            [argument("json", &self.json), argument("html", &self.html), argument("compare", &self.compare)];
+        let files = [
+            argument("json", &self.json),
+            argument("html", &self.html),
+            argument("coverage", &self.coverage),
+            argument("compare", &self.compare),
+        ];
         let exit_zero = self.exit_zero.then(|| "--exit-zero".to_owned());
         files.into_iter().flatten().chain(self.reports.arguments()).chain(exit_zero).collect()
     }
@@ -187,9 +207,14 @@ impl Publish {
     ) -> CommandResult {
         let result = overview.result;
         let json = self.json.iter().try_for_each(|path| write("--json", path, &result.text()?));
+        let lcov = self
+            .coverage
+            .iter()
+            .zip(&result.coverage)
+            .try_for_each(|(path, it)| write("--coverage", path, it.lcov().as_bytes()));
         let pages =
             || self.html.iter().try_for_each(|folder| write_pages(folder, overview, stories, workers));
-        json.and(self.reports.publish(overview, pages))?;
+        json.and(lcov).and(self.reports.publish(overview, pages))?;
         Ok(if self.exit_zero && !result.is_nondeterministic { 0 } else { result.verdict.exit_code() })
     }
 }

@@ -35,6 +35,8 @@ pub struct Named {
     /// Fault strategies from which the seed chooses, as for `fuzz` [default: mixed]
     #[arg(long, value_name = "NAMES", help_heading = "Variants", hide_short_help = true)]
     pub(super) strategy: Option<Mix>,
+    #[command(flatten)]
+    pub(super) pins: crate::outcome::Pins,
     /// Use the programs and files recorded with a finding, or those now on the host [default: recorded, unless you
     /// have changed the story or your programs]
     #[arg(long, value_name = "WHICH", help_heading = "Variants", hide_short_help = true)]
@@ -134,7 +136,11 @@ impl Named {
                 subject.unit =
                     schedules.unwrap_or_default().unit(story, subject.unit.seed, subject.unit.bug.as_deref());
                 subject.unit.rules.strategy = self.strategy.unwrap_or_default();
+                subject.unit.rules.settings.pinned = self.pins.values();
                 Ok(subject)
+            }
+            (Some(_), _) if !self.pins.values().is_empty() => {
+                Err(CommandError::usage(format!("{what} names its own settings; leave out --setting")))
             }
             (Some(_), _) if self.strategy.is_some() => {
                 Err(CommandError::usage(format!("{what} names its own faults; leave out --strategy")))

@@ -25,6 +25,9 @@ pub(crate) struct Record {
     pub(crate) scripts: Vec<Script>,
     pub(crate) entries: Vec<Entry>,
     pub(crate) missed: Vec<Missed>,
+    /// The kinds that the story has asked for, and the kind of each fault that was injected.
+    pub(crate) enabled: Vec<Kind>,
+    pub(crate) struck: Vec<Kind>,
 }
 
 /// The reason why a fault in a fixed sequence was skipped.

@@ -35,6 +35,13 @@ pub enum Identity {
         #[serde(flatten)]
         origin: Origin,
     },
+    /// A sanitizer or a race detector reported an error. The message is its kind.
+    Sanitizer {
+        role: String,
+        detector: String,
+        #[serde(flatten)]
+        origin: Origin,
+    },
     /// A node did not complete its initialisation handshake.
     NotInitialized,
     /// A test runner reported a failed test.
@@ -136,6 +143,9 @@ impl Identity {
             }
             Identity::Test { role, name, cause, .. } => {
                 format!("test: {role}: {name}{}", cause.key(without_operands))
+            }
+            Identity::Sanitizer { role, detector, origin } => {
+                format!("{detector}: {role}{}", origin.key(without_values))
             }
             Identity::Unexplained { role } => format!("unexplained: {role}"),
             Identity::Assertion { message } => format!("claim: {message}"),

@@ -3,8 +3,10 @@
 mod clue;
 mod errors;
 mod examination;
+mod exercised;
 mod failure;
 mod gap;
+mod setting_rules;
 
 mod identity;
 mod kind;
@@ -24,10 +26,12 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use crate::support::json::is_default;
 pub use clue::Clue;
+pub(crate) use exercised::Exercised;
 pub use failure::Failure;
 pub(crate) use failure::Tolerance;
 pub(crate) use gap::Weight;
 pub use gap::{Ability, Gap};
+pub(crate) use setting_rules::{Pins, SettingRules};
 
 pub(crate) use errors::excerpt;
 pub use errors::{Errors, Quote};

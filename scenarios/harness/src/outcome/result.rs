@@ -211,6 +211,6 @@ impl RunResult {
         if !is_default(&self.rules.strategy) {
             reference.push_str(&format!(" --strategy {}", self.rules.strategy));
         }
-        reference
+        reference + &crate::outcome::Pins::arguments(&self.rules.settings.pinned)
     }
 }

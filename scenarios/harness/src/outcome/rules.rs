@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Failure, is_default};
+use super::{Failure, SettingRules, is_default};
 use crate::faults::plan::repeat::Stretch;
 use crate::faults::{Applied, Mix, Script};
 
@@ -16,7 +16,8 @@ use crate::faults::{Applied, Mix, Script};
 /// - Up to 5: Python buffers its output even in a story with invariants, and threads do not stall at lock functions.
 ///   Copied Python files lose their bytecode, and programs cannot stop faults.
 /// - Up to 6: reading the clock is always fast, and every task of a `#[story]` without `native` has a thread.
-pub(crate) const FINDING_FORMAT: u32 = 7;
+/// - Up to 7: each seed draws its settings independently.
+pub(crate) const FINDING_FORMAT: u32 = 8;
 
 /// The switches of a run. Shrinking and verification keep them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -33,6 +34,9 @@ pub struct Rules {
     /// The fault strategies from which the seed chooses.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) strategy: Mix,
+    /// The values of settings that do not come from the seed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) settings: SettingRules,
     /// The scripts that replace the planners of the first storms.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) scripts: Vec<Script>,
@@ -51,6 +55,7 @@ impl Default for Rules {
             forces_ext4: false,
             known: BTreeSet::new(),
             strategy: Mix::default(),
+            settings: SettingRules::default(),
             scripts: Vec::new(),
             steps: None,
             stretch: None,

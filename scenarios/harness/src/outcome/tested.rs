@@ -74,6 +74,8 @@ pub struct Tested {
     /// strings because many JSON readers round large numbers.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub shared_starts: BTreeSet<String>,
+    #[serde(skip_serializing_if = "super::is_default")]
+    pub(crate) exercised: super::Exercised,
 }
 
 fn is_zero(count: &u64) -> bool {
@@ -129,6 +131,7 @@ impl Tested {
     /// Adds the counts of another run.
     pub fn add(&mut self, other: &Tested) {
         other.for_each(|group, name, count| self.count(group, name, count));
+        self.exercised.add(&other.exercised);
         for texts in [&mut self.exits, &mut self.unexplained_exits, &mut self.notes] {
             while texts.len() > Tested::MAX_TEXTS {
                 texts.pop_last();

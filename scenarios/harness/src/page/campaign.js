@@ -43,6 +43,12 @@ function eventRows(story) {
   return story.seen.map(([event, times]) => [story.name, event, times, perRun(times, story.runs)]);
 }
 
+function untestedRow({ kind, name, story, file, line, lines }) {
+  const why = { setting: 'no run had this value', fault: 'enabled, but never struck', action: 'never succeeded', operation: 'never answered', assertion: 'never reached, or never true' };
+  const place = file ? element('span', { title: file }, `${file.split('/').slice(-2).join('/')}:${line}`) : story || '';
+  return [kind, name, why[kind] || `${plural(lines, 'line')} that never ran`, place];
+}
+
 function fill(id, title, ...content) {
   if (content.length) $(id).append(element('h2', {}, title), ...content);
 }
@@ -58,8 +64,10 @@ fill('failures', 'Failures', ...data.stories.flatMap(story => story.failures.map
 fill('failures', 'Earlier failures', ...data.stories.flatMap(story => story.gone.map(failure => failureItem(story, failure, true))));
 fill('failures', 'Warnings', ...data.stories.flatMap(story => story.warnings.map(warning => element('p', {}, element('b', {}, story.name), ` ${warning}`))));
 fill('stories', 'Stories', table(['story', 'result', 'runs', 'passed', 'failed', 'failure rate', 'undecided', 'inconclusive'], data.stories.map(storyRow)));
+const untested = data.never_tested.length ? [table(['kind', 'name', 'why', 'where'], data.never_tested.map(untestedRow))] : [];
+if (data.source_coverage) untested.unshift(element('p', {}, `Coverage: ${data.source_coverage}. Only the largest functions are listed.`));
+fill('untested', 'Never tested', ...untested);
 fill('tested', 'What was tested', ...data.stories.filter(story => story.coverage.length).map(coverageItem));
 const events = data.stories.flatMap(eventRows);
 if (events.length) fill('events', 'Assertions and events', table(['story', 'event', 'times', 'per run'], events));
-fill('events', 'Reached by no run', ...data.unreached.map(place => element('p', {}, place)));
 document.documentElement.dataset.ready = 'yes';

@@ -7,9 +7,10 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::html;
-use crate::campaign::FailureReport;
+use crate::campaign::{FailureReport, never_tested};
 use crate::outcome::{ActionCounts, Identity, Operations};
 use crate::report::{self, Change, FailureOverview, Overview, StoryOverview};
+use crate::source_coverage::Coverage;
 use crate::support::units::real_time;
 
 /// The input for a campaign's HTML overview, which links to the reports of its failures.
@@ -29,7 +30,8 @@ struct Data<'a> {
     /// What keeps the campaign from passing, and the warnings about no particular story.
     open_parts: Vec<String>,
     stories: Vec<StoryData<'a>>,
-    unreached: &'a [String],
+    never_tested: Vec<never_tested::Item>,
+    source_coverage: Option<String>,
 }
 
 #[derive(Serialize)]
@@ -88,7 +90,8 @@ impl CampaignPage<'_> {
             about: about.join(" · "),
             open_parts: [overview.obstacles(), overview.warnings.clone()].concat(),
             stories: self.overview.stories.iter().map(|story| self.story(story)).collect(),
-            unreached: &result.unreached,
+            never_tested: result.never_tested(),
+            source_coverage: result.coverage.as_ref().map(Coverage::summary),
         };
         html::page("Stormglass campaign", &data, html::Kind::Campaign)
     }

@@ -23,6 +23,9 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
         Identity::Test { role, name, assertion: Some(assertion), cause, .. } => {
             format!("{role}: {name} failed: {assertion}{}{}", frames(cause), details(cause))
         }
+        Identity::Sanitizer { role, detector, origin } => {
+            format!("{role}: {detector}: {}{}", origin.message.as_deref().unwrap_or_default(), frames(origin))
+        }
         Identity::Unexplained { role } => {
             format!("{role}: the test runner has a failure that its output does not name")
         }

@@ -89,7 +89,7 @@ pub(crate) fn markdown(overview: &Overview<'_>, limit: usize) -> String {
             block(&story.details().join("\n"))
         ));
     }
-    sections.extend([schedules(result), events(result), unreached(result)]);
+    sections.extend([never_tested(result), schedules(result), events(result), unreached(result)]);
     let (mut text, mut left_out) = (String::new(), 0);
     for section in sections {
         if text.len() + section.len() + ROOM_FOR_NOTE <= limit {
@@ -185,8 +185,7 @@ fn events(result: &CampaignResult) -> String {
     text
 }
 
-/// Returns the events that each story did not reach although others of its system did, and those that no run
-/// reached.
+/// Returns the events that each story did not reach although others of its system did.
 fn unreached(result: &CampaignResult) -> String {
     let system = |tally: &StoryTally| tally.story.split('/').next().unwrap_or_default().to_owned();
     let mut seen: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
@@ -206,10 +205,16 @@ fn unreached(result: &CampaignResult) -> String {
         let title = "Events of other stories of the same system that a story did not reach:";
         _ = write!(text, "\n{title}\n\n{lines}");
     }
-    if !result.unreached.is_empty() {
-        text.push_str("\nNo run reached:\n\n");
-        result.unreached.iter().for_each(|place| _ = writeln!(text, "- {}", inline(place)));
-    }
+    text
+}
+
+fn never_tested(result: &CampaignResult) -> String {
+    let mut text = String::from_iter(
+        result.coverage.iter().map(|it| format!("\n## Coverage\n\n{}\n", inline(&it.summary()))),
+    );
+    let items = result.never_tested();
+    text.extend((!items.is_empty()).then_some("\n## Never tested\n\n"));
+    items.iter().for_each(|item| _ = writeln!(text, "- {}", inline(&item.to_string())));
     text
 }
 
@@ -307,7 +312,7 @@ pub(super) mod tests {
     fn a_page_names_events_that_never_occurred() {
         let page = markdown(&result(), usize::MAX);
         assert!(page.contains("| kv/x | a \\| retry | 0 | **never** |"), "{page}");
-        assert!(page.contains("\nNo run reached:\n\n- a line (mine::server)\n"), "{page}");
+        assert!(page.contains("\n- assertion a line (mine::server)\n"), "{page}");
         assert!(page.contains("## kv/x: `violated: x < 1 & stays`\n"), "{page}");
     }
 }

@@ -37,6 +37,7 @@ pub(crate) fn opening(plan: &Plan, plural: &str) -> String {
     text.extend(plan.time_ms.map(|time| format!(", for up to {}", millis(time))));
     text.extend(plan.cpu_budget_ms.map(|time| format!(", for up to {} of CPU time", millis(time))));
     text.extend(plan.bug.as_ref().map(|bug| format!(", bug {bug}")));
+    text.extend(plan.settings.iter().map(|(name, value)| format!(", {name} = {value}")));
     text.extend(plan.shard.map(|shard| format!(", shard {shard}")));
     printable(&text)
 }
@@ -52,9 +53,8 @@ impl Overview<'_> {
         if detail.suggests_known {
             text += &self.known_lines();
         }
-        text.extend(
-            self.result.unreached.iter().map(|place| warning(&format!("no run reached: {place}"), 0)),
-        );
+        text.extend(self.result.coverage.iter().map(|it| line(&format!("coverage: {}", it.summary()), 0)));
+        text += &self.never_tested(detail);
         text.extend(self.warnings.iter().chain(&self.obstacles()).map(|it| warning(it, 0)));
         text
     }
@@ -79,6 +79,29 @@ impl Overview<'_> {
             0 => self.counts().to_string(),
             distinct => format!("{}; {}", self.counts(), counted(distinct as u64, "distinct failure")),
         }
+    }
+
+    /// Names as much of what was never tested as fits on one line, or else all of it.
+    fn never_tested(&self, detail: Detail) -> String {
+        let items = self.result.never_tested();
+        if items.is_empty() {
+            return String::new();
+        }
+        if detail.is_verbose {
+            return items
+                .iter()
+                .fold("never tested:\n".to_owned(), |text, it| text + &line(&it.to_string(), 2));
+        }
+        let titles = Vec::from_iter(
+            items.iter().map(|it| if self.stories.len() > 1 { it.to_string() } else { it.title() }),
+        );
+        let first = |shown: usize| match titles.len() - shown {
+            0 => format!("never tested: {}", titles.join("; ")),
+            more => format!("never tested: {}; and {more} more (-v)", titles[..shown].join("; ")),
+        };
+        let fitting =
+            (2..=titles.len().min(WIDTH)).rev().map(first).find(|line| line.chars().count() <= WIDTH);
+        line(&fitting.unwrap_or_else(|| first(1)).replace('\n', " "), 0)
     }
 
     fn known_lines(&self) -> String {

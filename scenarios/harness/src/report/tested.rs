@@ -175,13 +175,19 @@ fn warning_lines(tested: &Tested, runs: u64) -> impl Iterator<Item = String> {
     warnings(tested, runs).into_iter().map(|text| format!("warning: {text}"))
 }
 
-/// Returns the lines about virtual time and boot snapshots.
+/// Returns the lines about virtual time, settings and boot snapshots.
 pub(super) fn campaign_lines(tally: &StoryTally) -> Vec<String> {
     let time = |nanos| span(Duration::from_nanos(nanos));
     let mut lines = vec![format!("simulated time: {}", time(tally.simulated_ns))];
     // A run that is undecided may not have recovered at all.
     if tally.slowest_convergence_ns > 0 && tally.undecided == 0 && !tally.tested.faults.is_empty() {
         lines.push(format!("slowest recovery after the faults: {}", time(tally.slowest_convergence_ns)));
+    }
+    for (name, values) in &tally.tested.exercised.settings {
+        let counts = Vec::from_iter(
+            values.iter().map(|(value, it)| format!("{value} ({} of {})", it.failed, it.runs)),
+        );
+        lines.push(format!("failed runs by {name}: {}", counts.join(", ")));
     }
     if let starts @ 1.. = tally.tested.shared_starts.len() {
         let bound = if starts == Tested::MAX_STARTS { "at least " } else { "" };

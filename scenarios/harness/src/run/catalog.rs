@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use super::Unit;
 use crate::outcome::{Profile, names_story_file};
 use crate::recording;
+use crate::source_coverage::LineReader;
 use crate::story::Story;
 use crate::support::inputs::{Hashes, hash_text};
 
@@ -25,6 +26,9 @@ pub trait FrontEnd: Sync {
 
     /// Unpacks a bundle into an empty folder, and returns the path of its finding.
     fn unpack(&self, bundle: &Path, folder: &Path) -> Result<PathBuf, String>;
+
+    /// Returns what reads the debug information of executables.
+    fn line_reader(&self) -> LineReader;
 
     /// Returns the story that a worker runs for a unit; `None` if it is one that is compiled in.
     fn story_of(&self, unit: &Unit) -> Option<Result<Story, String>>;
@@ -70,6 +74,10 @@ impl Catalog {
     /// Returns the front end, ready to read a story file.
     fn reader_of(&self, name: &str) -> Option<&'static dyn FrontEnd> {
         self.front_end.filter(|_| names_story_file(name)).inspect(|_| recording::read_for(name))
+    }
+
+    pub(crate) fn line_reader(&self) -> Option<LineReader> {
+        self.front_end.map(FrontEnd::line_reader)
     }
 
     pub(crate) fn advice(&self, name: &str) -> Option<String> {

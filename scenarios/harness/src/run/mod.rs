@@ -5,6 +5,7 @@ pub(crate) mod branch;
 
 pub(crate) mod catalog;
 pub(crate) mod costs;
+mod exercised;
 pub(crate) mod fork;
 mod held_output;
 mod limits;
@@ -151,6 +152,9 @@ fn prepare(
     unit.loops.iter().for_each(|endless| sim.pause_in(*endless));
     sim.output(Output::Labelled);
     unit.cores.as_deref().inspect(|folder| process::write_cores_to(folder));
+    if let Some((folder, reader)) = unit.coverage.clone().zip(unit.line_reader) {
+        crate::source_coverage::folder::record_in(folder, reader);
+    }
     sim
 }
 
@@ -164,6 +168,7 @@ fn perform(
     let own = Course::of(story, unit);
     let start = Course::shared(story, unit);
     let record = Rc::new(RefCell::new(Record::new(own, unit.rules.clone(), start.is_some())));
+    record.borrow_mut().starts = story.starts;
     record.borrow_mut().wants_history = unit.traces_history;
     record.borrow_mut().pass = unit.pass.clone();
     let mut sim = prepare(story, unit, mode, start.unwrap_or(own).schedule, new_sim);
@@ -197,13 +202,8 @@ fn perform(
     }
     let mut record = record.take();
     record.evidence.ended_at = ran.now;
-    let extent = match ran.value {
-        Some(()) if record.reported.ended_by.is_none() => Extent::Complete,
-        // The run was stopped on purpose: at `until_ns`, or by an exhaustive search that had
-        // already seen this order of events.
-        None if unit.until_ns.is_some() || unit.schedule == Schedule::Asynchronous => Extent::CutOff,
-        _ => Extent::Aborted,
-    };
+    let extent = extent_of(unit, &ran, &record);
+    let exercised = exercised::of(&record, &activity);
     let mut conclusion = verdict::conclude(RunRecord {
         extent,
         evidence: std::mem::take(&mut record.evidence),
@@ -213,6 +213,7 @@ fn perform(
         inconclusive: record.inconclusive.take(),
     });
     let tested = &mut conclusion.tested;
+    tested.exercised = exercised;
     tested.absent = executables.absent.into_iter().map(|absent| (absent.feature, 1)).collect_by_insert();
     tested.file_systems.extend(file_system.map(|model| (model.name().to_owned(), 1)));
     tested.notes.extend(executables.throttled.iter().map(|node| (limits::throttle_note(node), 1)));
@@ -232,6 +233,16 @@ fn perform(
         attempt: Attempt { costs: costs::Costs::of(&executables.usage), ..Attempt::new(outcome, mode) },
         trace: ran.trace,
         endless_loop: executables.endless_loop,
+    }
+}
+
+fn extent_of(unit: &Unit, ran: &stormglass_sim::Outcome<()>, record: &Record) -> Extent {
+    match ran.value {
+        Some(()) if record.reported.ended_by.is_none() => Extent::Complete,
+        // The run was stopped on purpose: at `until_ns`, or by an exhaustive search that had
+        // already seen this order of events.
+        None if unit.until_ns.is_some() || unit.schedule == Schedule::Asynchronous => Extent::CutOff,
+        _ => Extent::Aborted,
     }
 }
 
@@ -258,7 +269,13 @@ fn result_of<T>(
     mut record: Record,
     conclusion: Conclusion,
 ) -> RunResult {
-    let Conclusion { verdict, failures, gaps, inconclusive, tested } = conclusion;
+    let Conclusion { verdict, failures, gaps, inconclusive, mut tested } = conclusion;
+    if verdict.is_failure() {
+        tested.exercised.fail();
+    }
+    for name in unit.rules.settings.pinned.keys().filter(|name| !record.settings.contains_key(*name)) {
+        tested.notes.insert(format!("--setting had no effect, since the story drew no setting `{name}`"), 1);
+    }
     let mut injected = record.storm.take().record;
     injected.close(ran.now);
     let weather = take_weather(&mut record, &injected.entries);

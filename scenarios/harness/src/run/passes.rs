@@ -83,7 +83,7 @@ fn rehearsal(unit: &Unit, run: &RunResult, seed: u64, repeats: u64) -> Unit {
         memory: unit.memory,
         ..Unit::new(&unit.story, seed, unit.bug.as_deref())
     };
-    let _ = run; //PIN rehearsal.rules.settings.recalled.clone_from(&run.settings);
+    rehearsal.rules.settings.recalled.clone_from(&run.settings);
     rehearsal.rules.format = unit.rules.format;
     rehearsal.rules.known.clone_from(&unit.rules.known);
     rehearsal

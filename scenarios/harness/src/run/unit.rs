@@ -1,5 +1,6 @@
 //! The description of one run, which a worker receives.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -8,9 +9,10 @@ use stormglass_sim::chance::Overrides;
 use stormglass_sim::{Schedule, process};
 
 use crate::faults::{Applied, Script};
-use crate::outcome::{Lineage, Pass, Rules, RunResult, Verdict, Violation, is_default};
+use crate::outcome::{Lineage, Pass, Pins, Rules, RunResult, Verdict, Violation, is_default};
 use crate::support::fault_table::FaultName;
-use crate::support::streams::of_steps;
+use crate::support::inputs::hash_text;
+use crate::support::streams::{RandomStream, of_steps};
 
 /// One run that a worker is to do.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -53,6 +55,12 @@ pub struct Unit {
     /// The folder for the core files of executables.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cores: Option<PathBuf>,
+    /// The folder in which executables record their coverage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub coverage: Option<PathBuf>,
+    /// What reads their debug information, set by the worker.
+    #[serde(skip)]
+    pub line_reader: Option<crate::source_coverage::LineReader>,
     /// The number of events after which the run is a liveness violation; `MAX_EVENTS` by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_events: Option<u64>,
@@ -144,6 +152,23 @@ impl Unit {
         self
     }
 
+    /// Returns the unit that gives its settings these values, wherever they are in their lists.
+    pub(crate) fn with_settings(mut self, values: BTreeMap<String, String>) -> Unit {
+        // A redraw counts the decisions before it, so these must stay.
+        if !self.overrides.redraws.is_empty() {
+            self.rules.settings.kept.extend(values);
+            return self;
+        }
+        self.rules.settings.kept.clear();
+        for name in values.keys() {
+            let stream = RandomStream::Setting(name).to_string();
+            self.overrides.points.remove(&stream);
+            self.overrides.calm_streams.remove(&stream);
+        }
+        self.rules.settings.recalled.extend(values);
+        self
+    }
+
     /// Returns the unit with faults like these in place of those of its strategy.
     pub(crate) fn with_steps(mut self, steps: Vec<Applied>) -> Unit {
         self.restore_steps();
@@ -185,6 +210,12 @@ impl Unit {
         }
         if self.rules.strategy != Default::default() {
             name.push_str(&format!("-{}", self.rules.strategy).replace([',', '='], "-"));
+        }
+        if !self.rules.settings.pinned.is_empty() {
+            name.push_str(&format!(
+                "-{:.6}",
+                hash_text(Pins::arguments(&self.rules.settings.pinned).as_bytes())
+            ));
         }
         name
     }

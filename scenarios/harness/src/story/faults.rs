@@ -48,6 +48,7 @@ impl Stage {
             let checks_progress = self.shared(|it| it.progress.is_checked);
             let actions = &self.shared(|it| Vec::from_iter(it.actions.all.keys().cloned()));
             let context = Context { world, weather, topology, actions, has_workload, checks_progress };
+            self.shared(|storm| storm.record.enabled.extend(Kind::all().filter(|kind| weather.has(*kind))));
             let plan = self.plan(&context, dependencies);
             let context =
                 Context { topology: &topology.clone().sparing(world, &plan.script.spared), ..context };

@@ -53,6 +53,12 @@ impl Stage {
         ProcessLog { stage: self.clone(), index }
     }
 
+    /// Returns whether a fault has destroyed data of a node, or has made one of its disk operations fail.
+    #[doc(hidden)]
+    pub fn has_fault_that_explains_crash(&self, node: NodeId) -> bool {
+        self.is_damaged(node) || self.world().had_disk_fault(node)
+    }
+
     /// Returns whether some node has not recovered yet, but may do so with more time.
     #[doc(hidden)]
     pub fn is_recovering(&self) -> bool {

@@ -1,14 +1,16 @@
-//! Settings of the system under test that each seed draws.
+//! Settings of the system under test. Their values are dealt to the seeds in shuffled rounds, so that a short campaign
+//! tries each.
 
 use std::fmt::Debug;
 
 use super::stage::Stage;
+use super::starts::SharedStarts;
 use crate::outcome::{Verdict, Violation};
 use crate::support::streams::RandomStream;
 
 /// A setting that a run has drawn.
 pub(crate) struct Drawn {
-    values: Vec<String>,
+    pub(crate) values: Vec<String>,
     index: usize,
 }
 
@@ -18,9 +20,47 @@ impl Drawn {
     }
 }
 
+/// A place in the order in which values are dealt: a seed, or a boot snapshot.
+#[derive(Clone, Copy)]
+struct Turn {
+    number: u64,
+    /// The number of turns through which consecutive seeds cycle.
+    cycle: u64,
+}
+
+impl Turn {
+    fn of(seed: u64, starts: Option<SharedStarts>) -> Turn {
+        let starts = starts.unwrap_or(SharedStarts { seeds: 1, interleaved: 1 });
+        let cycle = starts.interleaved;
+        Turn { number: seed / starts.block() * cycle + seed % cycle, cycle }
+    }
+
+    /// Returns the position of the value that this turn gets of a setting with `count` values.
+    fn deal(self, name: &str, count: usize) -> usize {
+        // Each cycle begins a new round if one fits into it.
+        let place =
+            if count as u64 <= self.cycle { self.number % self.cycle } else { self.number } % count as u64;
+        let key = name.bytes().fold(mix(self.number - place), |key, byte| mix(key ^ u64::from(byte)));
+        let mut round = Vec::from_iter(0..count);
+        for last in 1..count {
+            round.swap(last, (mix(key ^ last as u64) % (last as u64 + 1)) as usize);
+        }
+        round[place as usize]
+    }
+}
+
+/// Scrambles a number, with one step of SplitMix64.
+fn mix(number: u64) -> u64 {
+    let z = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    let z = (z ^ z >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let z = (z ^ z >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+    z ^ z >> 31
+}
+
 impl Stage {
-    /// Draws one of `values` for this run, such as a snapshot threshold or the number of servers. A failure shows it,
-    /// and `shrink` moves it towards the first value. A further call with this name returns the same.
+    /// Draws one of `values` for this run, such as a snapshot threshold or the number of servers. Consecutive seeds
+    /// take turns with the values. A failure shows its value, and `shrink` moves it towards the first value.
+    /// A further call with this name returns the same.
     ///
     /// `let size = stage.setting("size", [3, 5]);`
     pub fn setting<T: Debug, const N: usize>(&self, name: &str, values: [T; N]) -> T {
@@ -44,11 +84,83 @@ impl Stage {
                 0
             });
         }
-        // Each step to the next value is a decision that `shrink` can take back. All values are equally likely.
-        let stream = self.world().stream(&RandomStream::Setting(name).to_string());
-        let index = (2..=values.len() as u64).rev().take_while(|left| stream.below(*left) > 0).count();
+        let dealt = self.dealt_index(name, values);
+        let index = self.pinned_index(name, values).unwrap_or(dealt);
         self.world().note(&format!("setting {name} = {}", values[index]));
         self.record.borrow_mut().settings.insert(name.to_owned(), Drawn { values: values.to_vec(), index });
         index
+    }
+
+    fn dealt_index(&self, name: &str, values: &[String]) -> usize {
+        let record = &mut *self.record.borrow_mut();
+        let rules = &record.rules.settings;
+        let turn = Turn::of(record.course.seed, record.starts.filter(|_| record.shares_start));
+        let dealt = (record.rules.format >= 8).then(|| turn.deal(name, values.len()));
+        let [recalled, kept] = [&rules.recalled, &rules.kept].map(|all| {
+            let value = all.get(name)?;
+            // A list may have a value several times.
+            let index = dealt.into_iter().chain(0..values.len()).find(|index| values[*index] == *value);
+            if index.is_none() {
+                record
+                    .evidence
+                    .note(format!("the finding has {name} = {value}, which the story no longer lists"));
+            }
+            index
+        });
+        // Each step to the next value is a decision that `shrink` can take back.
+        let stream = RandomStream::Setting(name).open(self.world());
+        let preset = recalled.or(dealt);
+        let moves_on = |index: &usize| {
+            let left = (values.len() - index) as u64;
+            preset.map_or_else(
+                || stream.below(left),
+                |preset| stream.preset_below(left, (*index < preset).into()),
+            ) > 0
+        };
+        let decided = (0..values.len() - 1).take_while(moves_on).count();
+        kept.unwrap_or(decided)
+    }
+
+    fn pinned_index(&self, name: &str, values: &[String]) -> Option<usize> {
+        let wanted = self.record.borrow().rules.settings.pinned.get(name)?.clone();
+        // A Rust test shows a text in quotes.
+        let index = [wanted.clone(), format!("{wanted:?}")]
+            .iter()
+            .find_map(|text| values.iter().position(|it| it == text));
+        if index.is_none() {
+            let witness =
+                format!("--setting: `{name}` has no value `{wanted}`, but only {}", values.join(", "));
+            self.end(
+                Verdict::Broken,
+                Violation::new("harness", "a pinned value is one of the story's", witness),
+            );
+        }
+        index
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn a_few_consecutive_seeds_get_every_value() {
+        let snapshots = Some(SharedStarts { seeds: 4, interleaved: 8 });
+        for count in 1..=8 {
+            for (starts, seeds) in [(None, 2 * count as u64 - 1), (snapshots, 15)] {
+                for from in (0..100).chain([u64::MAX - 99]) {
+                    let dealt = (from..from + seeds).map(|seed| Turn::of(seed, starts).deal("codec", count));
+                    assert_eq!(BTreeSet::from_iter(dealt).len(), count, "from {from}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn two_settings_meet_in_all_combinations() {
+        let pairs = (0..60).map(|seed| ["a", "b"].map(|name| Turn::of(seed, None).deal(name, 3)));
+        assert_eq!(BTreeSet::from_iter(pairs).len(), 9);
     }
 }

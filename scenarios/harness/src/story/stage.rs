@@ -46,6 +46,7 @@ pub(crate) struct Course {
 #[derive(Default)]
 pub(crate) struct Record {
     pub(crate) course: Course,
+    pub(crate) starts: Option<super::starts::SharedStarts>,
     /// Whether other seeds have had the same run so far.
     pub(crate) shares_start: bool,
     pub(crate) rules: Rules,

@@ -26,6 +26,8 @@ pub(crate) enum Extent {
 pub struct Evidence {
     pub(crate) processes: Vec<Process>,
     pub(crate) rust: RustStory,
+    /// What sanitizers have reported.
+    pub sanitizers: super::SanitizerReports,
     /// The virtual time at the end of the run.
     pub(crate) ended_at: Duration,
     /// For each check that the story has requested, whether it ran.
@@ -39,6 +41,8 @@ pub struct Evidence {
     /// The outcomes of the requests to each server, if the front end knows them.
     pub servers: BTreeMap<String, Operations>,
     pub(crate) actions: BTreeMap<String, ActionCounts>,
+    /// For each kind of operation of the workload, whether one was answered.
+    pub(crate) operations: BTreeMap<String, bool>,
     /// The errors of the operations and actions.
     pub errors: Errors,
     /// What the system has last answered to a request that no longer works.

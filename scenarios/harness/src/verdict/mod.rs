@@ -12,6 +12,7 @@ mod findings;
 mod process;
 mod recovery;
 mod rust_story;
+mod sanitizers;
 #[cfg(test)]
 mod tests;
 
@@ -25,6 +26,7 @@ pub(crate) use process::{ChildRecord, Start};
 pub use recovery::COMPANION_STAYS;
 pub(crate) use recovery::{has_failed_node, is_recovering, keeps_failing};
 pub(crate) use rust_story::{NodeRecord, Panic, State};
+pub use sanitizers::{SanitizerReport, SanitizerReports};
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -77,6 +79,7 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
         is_down = has_failed_node(&evidence);
     }
     failures.extend(evidence.processes.iter().flat_map(exits::crashes_of_children));
+    evidence.sanitizers.check(&mut failures);
     evidence.rust.check(extent, &activity, &mut failures, &mut gaps, &mut tested);
     match extent {
         // A failure that leaves a program down explains the evidence that is missing afterwards.

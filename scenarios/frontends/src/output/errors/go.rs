@@ -4,11 +4,7 @@ use stormglass_harness::internal::Origin;
 
 use super::MAX_ORIGINS;
 use crate::output::text::{contains_any, indentation, is_listed, starts_with_any};
-
-/// The top-level packages of the standard library.
-const STANDARD: &str = "archive bufio bytes cmp compress container context crypto database debug embed encoding errors \
-    expvar flag fmt go hash html image index internal io iter log maps math mime net os path reflect regexp runtime \
-    slices sort strconv strings sync syscall testing text time unicode unique weak";
+use crate::stack::GO_STANDARD;
 
 /// The prefixes of the functions that raise panics for others, and so never locate one.
 const RAISERS: [&str; 7] = ["panic", "runtime.", "testing.", "sync.", "log.", "zap", "logrus."];
@@ -54,7 +50,7 @@ impl Stack {
         self.innermost_function.get_or_insert_with(|| name.to_owned());
         let root = function.split(['/', '.']).next().unwrap_or_default();
         // With `-trimpath`, the standard library has relative paths.
-        let is_standard = is_listed(root, STANDARD)
+        let is_standard = is_listed(root, GO_STANDARD)
             && (contains_any(file, &[&format!("/src/{root}/"), "/src/runtime/"])
                 || starts_with_any(file, &[&format!("{root}/"), "runtime/"]));
         if !is_standard && !contains_any(file, &["@v", "/vendor/", "_testmain.go"]) {
@@ -127,8 +123,8 @@ impl Panic {
 
 /// The data races of a program. The detector lets it continue, and fails it at the end.
 #[derive(Default)]
-pub(super) struct Races {
-    pub(super) found: Vec<Origin>,
+pub(in crate::output) struct Races {
+    pub(in crate::output) found: Vec<Origin>,
     /// Whether the detector has printed its count, as it does if the program succeeds otherwise.
     pub(super) are_only_failure: bool,
     /// The stacks of the report that is being read. The first two are those of the accesses.
@@ -137,7 +133,7 @@ pub(super) struct Races {
 
 impl Races {
     /// Returns false if the line is not part of a race report.
-    pub(super) fn read(&mut self, line: &str) -> bool {
+    pub(in crate::output) fn read(&mut self, line: &str) -> bool {
         let Some(stacks) = &mut self.stacks else {
             self.are_only_failure |= line.ends_with(" data race(s)");
             self.stacks = (line == "WARNING: DATA RACE").then(Vec::new);

@@ -7,6 +7,7 @@ mod rust;
 mod stack_trace;
 pub(super) mod uncaught;
 
+pub(super) use go::Races;
 pub(super) use lines::{is_farewell, mentions_retry, names_obstacle};
 pub(super) use python::Traceback;
 pub(super) use stack_trace::StackTrace;

@@ -196,6 +196,7 @@ impl Run {
             program = program.env(UNBUFFERED, "1");
         }
         program = member.memory.or(self.memory).into_iter().fold(program, Program::memory);
+        program = output::sanitizers::watch(program, &self.stage, &member.host.name, &member.host.group);
         program = self.output.listen(&member.host.name, program);
         let listener = || Listener::new(&self.stage, &member.host.name);
         program =

@@ -308,8 +308,8 @@ impl Worker {
 impl Drop for Worker {
     fn drop(&mut self) {
         drop(self.stdin.take());
-        if !self.costs.is_empty() {
-            // It ends its snapshots.
+        if !self.costs.is_empty() || std::env::var_os("LLVM_PROFILE_FILE").is_some() {
+            // It ends its snapshots, or writes its coverage.
             let _ = self.wait();
         }
         let _ = self.child.kill();

@@ -111,6 +111,10 @@ impl Recipe {
         if let Keeps::Plan | Keeps::Nothing = keeps {
             rules.scripts.clear();
         }
+        if keeps == Keeps::Nothing {
+            rules.settings.recalled.clear();
+            rules.settings.kept.clear();
+        }
         let seed = self.draw("seed", index) % (1 << 32);
 
         Unit { overrides, rules, tag: index, ..Unit::new(story, seed, bug.as_deref()).under(*schedule) }

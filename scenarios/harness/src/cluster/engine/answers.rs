@@ -1,6 +1,8 @@
 //! Summarizes a history while it grows, for the checks of progress and for the evidence of a pass.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_sim::activity::Phase;
@@ -69,6 +71,17 @@ impl Answers {
             self.writes += 1;
             self.failed_writes = 0;
         }
+    }
+
+    /// Adds to the evidence which kinds of operations were answered, however the run ends.
+    pub(super) fn record_kinds_at_end(answers: Rc<RefCell<Answers>>, stage: &crate::Stage) {
+        let ended = stage.clone();
+        stage.add_final_check(move || {
+            let answers = answers.borrow();
+            let rare = answers.rare.iter().map(|name| ((*name).to_owned(), false));
+            ended.evidence(|evidence| evidence.operations.extend(rare.chain(answers.was_answered.clone())));
+            Vec::new()
+        });
     }
 
     /// Returns whether nothing has been answered yet, or no write although one was tried.

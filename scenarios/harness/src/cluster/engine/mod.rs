@@ -110,6 +110,7 @@ impl Phases {
             },
             false => plan,
         };
+        answers.clone().into_iter().for_each(|answers| Answers::record_kinds_at_end(answers, stage));
         let of_any_end = meter.clone();
         stage.add_final_check(move || {
             of_any_end.record_outcomes();

@@ -28,6 +28,12 @@ impl Injector {
         if !matches!(due.fault.kind, Kind::Commands | Kind::Membership) {
             self.shared.borrow_mut().actions.note_fault();
         }
+        let is_at_point = match &due.cause {
+            Some(Cause::Event { event, .. }) => matches!(event.action, Action::Changes { .. }),
+            cause => cause.is_some(),
+        };
+        let point = (is_at_point && due.fault.kind.restarts()).then_some(Kind::CrashPoints);
+        self.shared.borrow_mut().record.struck.extend(point.into_iter().chain([due.fault.kind]));
         let index = (due.fault.origin != Origin::Periodic).then(|| {
             let entry = self.entry(due, targets, text, parts);
             let mut shared = self.shared.borrow_mut();

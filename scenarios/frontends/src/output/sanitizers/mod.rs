@@ -1,0 +1,136 @@
+//! Records the reports of sanitizers in a program's output. Most sanitizers let the program continue, or turn its
+//! crash into an ordinary exit.
+
+mod report;
+
+use std::cell::RefCell;
+use std::fs::File;
+use std::rc::{Rc, Weak};
+use std::time::Duration;
+
+use memchr::memmem;
+use stormglass_harness::Stage;
+use stormglass_harness::internal::coverage::content_of;
+use stormglass_harness::internal::verdict::SanitizerReport;
+use stormglass_sim::process::{ProcessCode, Program, Stream, ThreadState};
+use stormglass_sim::{NodeId, guard};
+
+use self::report::{Body, Report};
+use super::{LINE_LENGTH, shown, without_colors};
+use crate::stack;
+
+/// The number of a report's lines in a witness.
+const SHOWN_LINES: usize = 40;
+
+/// The name of an option that the runtimes of all these detectors have. No report contains it.
+const RUNTIME_MARK: &[u8] = b"strip_path_prefix";
+
+struct Reader {
+    stage: Stage,
+    name: String,
+    role: String,
+    open: RefCell<Option<Open>>,
+}
+
+/// A report to which more lines may belong.
+struct Open {
+    report: Report,
+    stream: Stream,
+    at: Duration,
+}
+
+/// Records each report of `program` and of its descendants. `role` is the name that its node shares with its replicas.
+pub(crate) fn watch(program: Program, stage: &Stage, name: &str, role: &str) -> Program {
+    let reader = Rc::new(Reader {
+        stage: stage.clone(),
+        name: name.into(),
+        role: role.into(),
+        open: RefCell::default(),
+    });
+    let of_exit = reader.clone();
+    program.on_line(move |stream, line| reader.read(stream, line)).on_exit(move |_| of_exit.close())
+}
+
+impl Reader {
+    fn read(self: &Rc<Self>, stream: Stream, line: &[u8]) {
+        let line = String::from_utf8_lossy(line.trim_ascii_end());
+        let may_begin =
+            line.contains("Sanitizer: ") || line.contains("runtime error: ") || line.ends_with("DATA RACE");
+        if let Some(report) = may_begin.then(|| self.begin(&without_colors(&line))).flatten() {
+            self.close();
+            self.open.replace(Some(Open { report, stream, at: self.stage.world().now() }));
+            // The run may end in the middle of the report.
+            let reader = self.clone();
+            self.stage.add_final_check(move || {
+                reader.close();
+                Vec::new()
+            });
+        } else if let Some(open) = self.open.borrow_mut().as_mut().filter(|it| it.stream == stream) {
+            open.report.read(&without_colors(&line));
+        }
+        if self.open.borrow().as_ref().is_some_and(|it| it.report.is_complete()) {
+            self.close();
+        }
+    }
+
+    /// Returns the report that this line begins, unless it is a quotation or a crash that a fault explains.
+    fn begin(&self, line: &str) -> Option<Report> {
+        let mut report = Report::begin(line)?;
+        let world = self.stage.world();
+        let Some(node) = world.printing_node() else { return Some(report) };
+        if report.is_of_signal() && self.stage.has_fault_that_explains_crash(node) {
+            return None;
+        }
+        let threads = world.threads_of(node);
+        if !self.has_author(node, &threads, report.pid) {
+            return None;
+        }
+        if let Body::Line { place, function } = &mut report.body {
+            *function =
+                guard::suspend(|| threads.iter().find_map(|thread| stack::function_at(thread, place)));
+        }
+        Some(report)
+    }
+
+    /// Returns whether a process of the node has a sanitizer, and has the `pid` if a report names one.
+    fn has_author(&self, node: NodeId, threads: &[ThreadState], pid: Option<i32>) -> bool {
+        let mut processes = self.stage.world().exited_processes_of(node);
+        processes.extend(threads.iter().map(|it| ProcessCode { pid: it.pid, code: it.code.clone() }));
+        processes.retain(|it| pid.is_none_or(|pid| pid == it.pid));
+        guard::suspend(|| processes.iter().flat_map(|it| &it.code).any(|code| has_runtime(&code.file)))
+    }
+
+    fn close(&self) {
+        let Some(Open { report, at, .. }) = self.open.take() else { return };
+        let lines = report.lines.iter().filter(|line| !line.is_empty()).take(SHOWN_LINES);
+        let report = SanitizerReport {
+            name: self.name.clone(),
+            role: self.role.clone(),
+            at,
+            origin: report.origin(),
+            origin_of_exit: report.origin_of_exit(),
+            output: String::from_iter(
+                lines.map(|line| format!("\n| {:.LINE_LENGTH$}", shown(line.as_bytes()))),
+            ),
+            detector: report.detector,
+        };
+        self.stage.evidence(|evidence| evidence.sanitizers.add(report));
+    }
+}
+
+/// Returns whether a program or library contains the runtime of a sanitizer. It is read once in each run.
+fn has_runtime(file: &Rc<File>) -> bool {
+    struct Known {
+        file: Weak<File>,
+        has_runtime: bool,
+    }
+    thread_local!(static KNOWN: RefCell<Vec<Known>> = const { RefCell::new(Vec::new()) });
+    KNOWN.with_borrow_mut(|all| {
+        let known = all.iter().find(|it| it.file.as_ptr() == Rc::as_ptr(file)).map(|it| it.has_runtime);
+        known.unwrap_or_else(|| {
+            let has_runtime = content_of(file).is_ok_and(|it| memmem::find(&it, RUNTIME_MARK).is_some());
+            all.push(Known { file: Rc::downgrade(file), has_runtime });
+            has_runtime
+        })
+    })
+}

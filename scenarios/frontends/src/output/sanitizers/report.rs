@@ -1,0 +1,156 @@
+//! Parses the reports of ASan, LSan, MSan, TSan, UBSan and Go's race detector.
+
+use stormglass_harness::internal::Origin;
+
+use crate::output::errors::Races;
+use crate::output::text::{contains_any, file_and_column, is_number};
+use crate::stack::{Frame, top_names};
+
+/// A report without its last line ends after this many.
+const MAX_LINES: usize = 1000;
+
+/// The kinds under which sanitizers report a fatal signal.
+const SIGNALS: [&str; 6] = ["SEGV", "BUS", "ILL", "FPE", "ABRT", "TRAP"];
+
+pub(super) struct Report {
+    pub(super) detector: String,
+    /// The process that the report names as its author.
+    pub(super) pid: Option<i32>,
+    kind: String,
+    pub(super) lines: Vec<String>,
+    pub(super) body: Body,
+}
+
+pub(super) enum Body {
+    /// Numbered frames, up to a summary line.
+    Stacks {
+        stacks: Vec<Vec<Frame>>,
+        summary: Option<String>,
+    },
+    /// UBSan prints one line, which has `FILE:LINE:COLUMN` and no function.
+    Line {
+        place: String,
+        function: Option<String>,
+    },
+    Go(Races),
+}
+
+impl Report {
+    /// Returns a report if the whole line is the first of one.
+    pub(super) fn begin(line: &str) -> Option<Report> {
+        let report = |detector: &str, pid, text: &str, body| {
+            let details = [" on ", " (", ": ", " 0x"].iter().filter_map(|start| text.find(start)).min();
+            let kind = text[..details.unwrap_or(text.len())].to_owned();
+            Some(Report { detector: detector.to_owned(), pid, kind, lines: vec![line.to_owned()], body })
+        };
+        let mut races = Races::default();
+        if races.read(line) {
+            return report("Go's race detector", None, "data race", Body::Go(races));
+        }
+        if let Some((place, text)) = line.split_once(": runtime error: ").filter(|(place, _)| is_place(place))
+        {
+            return report(
+                "UndefinedBehaviorSanitizer",
+                None,
+                text,
+                Body::Line { place: place.to_owned(), function: None },
+            );
+        }
+        let (pid, rest) = match line.strip_prefix("WARNING: ") {
+            Some(rest) => (rest.strip_suffix(')')?.rsplit_once("(pid=")?.1, rest),
+            None => {
+                let (author, rest) =
+                    line.split_once("==ERROR: ").or_else(|| line.split_once("==WARNING: "))?;
+                (author.strip_prefix("==")?.rsplit('=').next()?, rest)
+            }
+        };
+        let (detector, text) = rest.split_once(": ").filter(|(name, _)| name.ends_with("Sanitizer"))?;
+        report(detector, Some(pid.parse().ok()?), text, Body::Stacks { stacks: Vec::new(), summary: None })
+    }
+
+    pub(super) fn read(&mut self, line: &str) {
+        self.lines.push(line.to_owned());
+        match &mut self.body {
+            Body::Go(races) if !line.is_empty() => _ = races.read(line),
+            Body::Stacks { stacks, summary } => {
+                *summary = line.strip_prefix("SUMMARY: ").map(str::to_owned);
+                let numbered = line.trim_start().strip_prefix('#').and_then(|it| it.split_once(' '));
+                if let Some((number, text)) = numbered.filter(|(number, _)| is_number(number)) {
+                    stacks.extend((number == "0").then(Vec::new));
+                    stacks.last_mut().into_iter().for_each(|stack| stack.extend(frame(text)));
+                }
+            }
+            Body::Go(_) | Body::Line { .. } => {}
+        }
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        match &self.body {
+            _ if self.lines.len() >= MAX_LINES => true,
+            Body::Stacks { summary, .. } => summary.is_some(),
+            Body::Line { .. } => true,
+            Body::Go(races) => !races.found.is_empty(),
+        }
+    }
+
+    pub(super) fn is_of_signal(&self) -> bool {
+        SIGNALS.contains(&self.kind.as_str())
+    }
+
+    /// Returns the kind and the frames, which identify the report.
+    pub(super) fn origin(&self) -> Origin {
+        let frames = match &self.body {
+            Body::Stacks { stacks, .. } if self.detector == "ThreadSanitizer" && stacks.len() > 1 => {
+                // The order of the two accesses depends on the schedule.
+                let mut tops =
+                    Vec::from_iter(stacks[..2].iter().filter_map(|it| top_names(it).into_iter().next()));
+                tops.sort();
+                tops.dedup();
+                tops
+            }
+            Body::Stacks { stacks, .. } => stacks.first().map(|it| top_names(it)).unwrap_or_default(),
+            Body::Line { place, function: Some(function) } => {
+                vec![format!("{function} ({})", file_and_column(place))]
+            }
+            Body::Line { place, function: None } => vec![file_and_column(place)],
+            Body::Go(races) => races.found.first().map(|it| it.frames.clone()).unwrap_or_default(),
+        };
+        Origin { frames, ..Origin::of(&self.kind) }
+    }
+
+    /// Returns the origin that an exit or a failed test has if this report is its reason.
+    pub(super) fn origin_of_exit(&self) -> Origin {
+        match &self.body {
+            Body::Stacks { summary: Some(summary), .. } => Origin::of(summary),
+            Body::Stacks { .. } | Body::Line { .. } => Origin::of(&self.lines[0]),
+            Body::Go(_) => self.origin(),
+        }
+    }
+}
+
+/// Returns whether a text is nothing but `FILE:LINE:COLUMN`.
+fn is_place(text: &str) -> bool {
+    let mut parts = text.rsplitn(3, ':');
+    let is_file =
+        |it: &str| !it.contains([':', '"', '\'', '=']) && (it.starts_with('/') || !it.contains(' '));
+    text == "<unknown>" || parts.by_ref().take(2).all(is_number) && parts.next().is_some_and(is_file)
+}
+
+/// Parses `ADDRESS in FUNCTION FILE:LINE (MODULE+OFFSET) (BuildId: …)`, of which any part may be missing.
+fn frame(text: &str) -> Option<Frame> {
+    let text = text.split(" (BuildId: ").next()?;
+    let (text, module) = text.rsplit_once(" (").filter(|(_, it)| it.contains("+0x")).unwrap_or((text, ""));
+    let module = module.trim_end_matches(')').rsplit('/').next()?;
+    if crate::stack::is_runtime_library(module) || contains_any(text, &["/compiler-rt/", "/csu/"]) {
+        return None;
+    }
+    let text =
+        if text.starts_with("0x") { text.split_once(" in ").map_or("", |(_, rest)| rest) } else { text };
+    let text = text.trim_end_matches(" <null>");
+    let located = text
+        .rsplit_once(' ')
+        .filter(|(_, it)| it.rsplit(':').next().is_some_and(is_number) || it.contains('/'));
+    let (function, source) = located.unzip();
+    let function = Some(function.unwrap_or(text)).filter(|it| !["", "<null>"].contains(it)).unwrap_or(module);
+    Some(Frame { function: function.to_owned(), source: source.map(str::to_owned) })
+}

@@ -1,0 +1,56 @@
+//! Counts the runs for each setting, fault, action and operation that a story offers, so that the unused ones show.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::outcome::is_default;
+
+/// Numbers of runs, which include zeros.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Exercised {
+    /// The runs with each value of each setting.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) settings: BTreeMap<String, BTreeMap<String, ValueCounts>>,
+    /// The runs in which each enabled kind of fault struck.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) faults: BTreeMap<String, u64>,
+    /// The runs in which each action succeeded.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) actions: BTreeMap<String, u64>,
+    /// The runs in which each kind of operation was answered.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) operations: BTreeMap<String, u64>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ValueCounts {
+    pub(crate) runs: u64,
+    pub(crate) failed: u64,
+}
+
+impl Exercised {
+    /// Counts the one run as failed.
+    pub(crate) fn fail(&mut self) {
+        self.settings.values_mut().flat_map(BTreeMap::values_mut).for_each(|it| it.failed = it.runs);
+    }
+
+    pub(crate) fn add(&mut self, other: &Exercised) {
+        for (name, values) in &other.settings {
+            let all = self.settings.entry(name.clone()).or_default();
+            for (value, ValueCounts { runs, failed }) in values {
+                let own = all.entry(value.clone()).or_default();
+                own.runs += runs;
+                own.failed += failed;
+            }
+        }
+        for (sums, counts) in [
+            (&mut self.faults, &other.faults),
+            (&mut self.actions, &other.actions),
+            (&mut self.operations, &other.operations),
+        ] {
+            counts.iter().for_each(|(name, count)| *sums.entry(name.clone()).or_default() += count);
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! The values of settings that do not come from the seed.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::is_default;
+use crate::support::shell::shell_word;
+
+/// The values that a run's settings get in place of those of its seed, by name.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct SettingRules {
+    /// The values that the user has chosen.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) pinned: BTreeMap<String, String>,
+    /// The values of a finding. One that the story no longer lists is dealt again.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) recalled: BTreeMap<String, String>,
+    /// The same, but these also win over overrides, so `shrink` cannot move them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) kept: BTreeMap<String, String>,
+}
+
+/// The option that pins settings.
+#[derive(clap::Args, Clone, Default)]
+pub(crate) struct Pins {
+    /// Give one of the story's settings this value, whatever the seed. May be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = pin, hide_short_help = true)]
+    setting: Vec<[String; 2]>,
+}
+
+fn pin(text: &str) -> Result<[String; 2], &'static str> {
+    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE, such as codec=zstd")?;
+    Ok([name.into(), value.into()])
+}
+
+impl Pins {
+    pub(crate) fn values(&self) -> BTreeMap<String, String> {
+        self.setting.iter().cloned().map(Into::into).collect()
+    }
+
+    /// Returns the options that pin these values, each after a space.
+    pub(crate) fn arguments(values: &BTreeMap<String, String>) -> String {
+        String::from_iter(
+            values
+                .iter()
+                .map(|(name, value)| format!(" --setting {}", shell_word(&format!("{name}={value}")))),
+        )
+    }
+}

@@ -1,0 +1,70 @@
+//! Turns the reports of sanitizers into failures.
+
+use std::time::Duration;
+
+use crate::outcome::{Failure, Identity, Origin, Verdict, Violation, without_values};
+use crate::support::units::span;
+
+/// A report that a sanitizer or a race detector has printed.
+#[derive(Debug)]
+pub struct SanitizerReport {
+    /// The name of the node or client.
+    pub name: String,
+    /// The name that it shares with its replicas.
+    pub role: String,
+    /// The virtual time of the first line.
+    pub at: Duration,
+    /// The name of the sanitizer.
+    pub detector: String,
+    /// The kind of error, and its frames.
+    pub origin: Origin,
+    /// The origin that an exit or a failed test has if this report is its reason.
+    pub origin_of_exit: Origin,
+    /// The first lines, each preceded by a newline.
+    pub output: String,
+}
+
+/// The distinct reports of a run.
+#[derive(Debug, Default)]
+pub struct SanitizerReports(Vec<SanitizerReport>);
+
+impl SanitizerReports {
+    /// Records a report. It fails the run, but does not end it.
+    pub fn add(&mut self, report: SanitizerReport) {
+        if !self.0.iter().any(|it| it.role == report.role && it.origin == report.origin) {
+            self.0.push(report);
+        }
+    }
+
+    /// Adds a failure for each report that is not already the reason of a failed exit or test.
+    pub(super) fn check(&self, failures: &mut Vec<Failure>) {
+        for report in &self.0 {
+            if !failures.iter().any(|failure| report.explains(&failure.identity)) {
+                failures.push(report.failure());
+            }
+        }
+    }
+}
+
+impl SanitizerReport {
+    fn explains(&self, identity: &Identity) -> bool {
+        let (Identity::Exit { origin, .. }
+        | Identity::Signal { origin, .. }
+        | Identity::Test { cause: origin, .. }) = identity
+        else {
+            return false;
+        };
+        let own = &self.origin_of_exit;
+        let message = |origin: &Origin| origin.message.as_deref().map(without_values);
+        message(origin) == message(own) && (own.frames.is_empty() || own.frames == origin.frames)
+    }
+
+    fn failure(&self) -> Failure {
+        let SanitizerReport { name, role, at, detector, origin, output, .. } = self;
+        let witness = format!("{name} printed this report at {}, and the run continued{output}", span(*at));
+        let violation = Violation::new("claim", format!("{detector} finds no error in {role}"), witness);
+        let identity =
+            Identity::Sanitizer { role: role.clone(), detector: detector.clone(), origin: origin.clone() };
+        Failure::new(Verdict::Safety, violation).identified_as(identity)
+    }
+}
