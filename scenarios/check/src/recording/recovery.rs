@@ -64,7 +64,7 @@ impl Recording {
             self.availability.add_request(&target.address(), &attempt, false);
         }
         if self.phase == Phase::Recovered {
-            // Whoever injects the faults may also have removed a member.
+            // The user may have removed a member.
             self.availability.may_have_shrunk = self.availability.has_lost_server();
         }
     }

@@ -130,9 +130,9 @@ fn failure_text() {
         .code(1)
         .stdout(headline)
         .stdout("events, schedule ");
-    alone("run rough/panics:7 --cpu-limit 5s --memory 2G")
+    alone("run rough/panics:7 --cpu-limit 50s --memory 2G")
         .code(1)
-        .stdout("replay rough/panics:7 --cpu-limit 5s --memory 2048M\n");
+        .stdout("replay rough/panics:7 --cpu-limit 50s --memory 2048M\n");
 }
 
 fn names_of_a_run() {

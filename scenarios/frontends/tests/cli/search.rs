@@ -210,7 +210,7 @@ fn a_story_adds_its_own_operations() {
         run(&toml, &script).map(|ran| ran.code(code));
     }
     let script = SET.replace("*add*)", "*compact*) echo '{\"error\":\"unknown\"}';; *add*)");
-    run(&toml, &script).map(|ran| ran.stdout("no `compact` was ever answered"));
+    run(&toml, &script).map(|ran| ran.stdout("no `compact` of the workload was answered"));
     // A campaign is undecided if a custom operation fails in every run, but passes if the operation
     // succeeds in some runs.
     for (test, code) in [("false", 3), ("[ $((luck % 2)) = 0 ]", 0)] {

@@ -263,7 +263,12 @@ impl Campaign {
     }
 
     /// Rehearses the stories that have no runs yet. The time budget does not count this.
-    pub(crate) fn rehearse(&mut self, pool: &mut Pool, known: &Known) -> Result<(), CommandError> {
+    pub(crate) fn rehearse(
+        &mut self,
+        pool: &mut Pool,
+        known: &Known,
+        titles: fn(&RunResult) -> String,
+    ) -> Result<(), CommandError> {
         if self.done() > 0 {
             return Ok(());
         }
@@ -277,7 +282,7 @@ impl Campaign {
             .collect();
         for outcome in self.state.untimed(|| pool.run_all(units))? {
             let tally = self.state.tallies.iter_mut().filter(|tally| tally.story == outcome.story);
-            tally.for_each(|tally| tally.rehearsal = rehearsal::Rehearsed::of(&outcome));
+            tally.for_each(|tally| tally.rehearsal = rehearsal::Rehearsed::of(&outcome, titles));
         }
         Ok(())
     }

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{Known, StoryTally, Unit};
 use crate::outcome::{Pass, Profile, RunResult, Verdict};
-use crate::report::titles;
 use crate::run::passes::REHEARSAL_SEED;
 use crate::story::Story;
 
@@ -39,7 +38,8 @@ pub(crate) fn unit(story: &Story) -> Unit {
 }
 
 impl Rehearsed {
-    pub(crate) fn of(run: &RunResult) -> Rehearsed {
+    /// `titles` puts the failures of a run into words.
+    pub(crate) fn of(run: &RunResult, titles: fn(&RunResult) -> String) -> Rehearsed {
         let examination = &run.examination;
         let has_failed = examination.has_begun && run.failures.iter().any(|it| !run.rules.knows(it));
         let is_stuck = match run.verdict {

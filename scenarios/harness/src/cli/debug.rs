@@ -63,14 +63,19 @@ impl Debug {
         let has_only_executables =
             stories.iter().all(|story| story.name() != unit.story) || !prefix().is_empty();
         match (&self.here, self.cores.as_deref().or(has_only_executables.then_some(Path::new("cores")))) {
-            (Some(how), _) => self.run_here(select::story(stories, &unit.story)?, unit, how == THREADS),
-            (None, Some(folder)) => self.write_cores(unit, &source, folder),
+            (Some(how), _) => {
+                self.run_here(stories, select::story(stories, &unit.story)?, unit, how == THREADS)
+            }
+            (None, Some(folder)) => self.write_cores(stories, unit, &source, folder),
             (None, None) => Err(self.start_gdb(&unit)?),
         }
     }
 
-    fn describe(&self, outcome: &RunResult) -> String {
-        describe(outcome, &self.run.reference(Path::new(&self.run.name.what).is_file(), outcome, self.limits))
+    fn describe(&self, stories: &Catalog, outcome: &RunResult) -> String {
+        describe(
+            outcome,
+            &self.run.reference(stories, Path::new(&self.run.name.what).is_file(), outcome, self.limits),
+        )
     }
 
     /// Replaces this process by gdb. Returns only on failure.
@@ -96,12 +101,12 @@ impl Debug {
     }
 
     /// Makes the run that gdb watches.
-    fn run_here(&self, story: &Story, unit: Unit, on_threads: bool) -> CommandResult {
+    fn run_here(&self, stories: &Catalog, story: &Story, unit: Unit, on_threads: bool) -> CommandResult {
         let has_threads = on_threads || matches!(mode::first_fork(story, &unit), Some(run::Fork::Threads));
         let mode = if has_threads { mode::ExecutionMode::Threads } else { mode::ExecutionMode::Tasks };
         let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, &unit, mode, None));
         let outcome = ran.map_err(|error| CommandError::Internal(error.to_string()))?.attempt.outcome;
-        print_line(&self.describe(&outcome))?;
+        print_line(&self.describe(stories, &outcome))?;
         // A history is checked after the run.
         if outcome.violation_kind() == Some(ViolationKind::Linearizable) {
             stormglass_sim::property::stormglass_failure();
@@ -109,7 +114,7 @@ impl Debug {
         Ok(outcome.verdict.exit_code())
     }
 
-    fn write_cores(&self, unit: Unit, source: &Source, folder: &Path) -> CommandResult {
+    fn write_cores(&self, stories: &Catalog, unit: Unit, source: &Source, folder: &Path) -> CommandResult {
         let unusable = |error| CommandError::usage(format!("--cores {}: {error}", folder.display()));
         std::fs::create_dir_all(folder).map_err(unusable)?;
         // A new folder, so that it has only the files of this run.
@@ -119,7 +124,7 @@ impl Debug {
             .map_err(unusable)?;
         let unit = Unit { cores: Some(std::path::absolute(own.path())?), ..unit };
         let outcome = self.limits.pool(1).run_all(vec![unit])?.remove(0);
-        print_line(&self.describe(&outcome))?;
+        print_line(&self.describe(stories, &outcome))?;
         let files = std::fs::read_dir(own.path())?.map(|entry| Ok(entry?.path()));
         let mut cores = files.collect::<std::io::Result<Vec<PathBuf>>>()?;
         cores.retain(|path| path.extension().is_some_and(|extension| extension == "core"));

@@ -91,7 +91,7 @@ impl Explain {
             write_output(path, &text)
                 .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))?;
         }
-        let replay = self.run.reference(subject.file.is_some(), outcome, self.workers.limits());
+        let replay = self.run.reference(stories, subject.file.is_some(), outcome, self.workers.limits());
         let limits = self.workers.limits();
         let comparison = Comparison::new(self.html.is_some())?;
         let (_, trace) = repeat_with_trace(comparison.recording(&unit), limits, None)?;

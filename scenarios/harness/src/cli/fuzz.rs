@@ -309,7 +309,7 @@ impl Fuzz {
             Event::Counted(..) => Ok(()),
         })?;
         corpus.map_or(Ok(()), |summary| print_line(&wrapped(&summary, 0)))?;
-        campaign.rehearse(pool, known)?;
+        campaign.rehearse(pool, known, report::titles)?;
         let plan = campaign.plan();
         let is_verbose = self.publish.reports.verbose;
         let mut awaits_estimate = plan.time_ms.or(plan.cpu_budget_ms).is_none();

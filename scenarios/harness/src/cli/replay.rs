@@ -89,7 +89,7 @@ impl Replay {
         if let Some(path) = &self.pcap {
             super::pcap::write(path, text.as_deref())?;
         }
-        let replay = self.run.reference(file.is_some(), &outcome, limits);
+        let replay = self.run.reference(stories, file.is_some(), &outcome, limits);
         let verification = match &file {
             Some((path, finding)) if self.search.is_wanted() && needs_search(finding, &source, &outcome) => {
                 Some(self.search.run(stories, path, finding, &source, self.workers)?)

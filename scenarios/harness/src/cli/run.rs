@@ -71,7 +71,7 @@ impl Run {
             (Some(path), _) => (run_traced(unit.clone(), self.limits, path)?, None),
             (None, _) => (run_one(unit.clone(), self.limits)?, None),
         };
-        let reference = self.run.reference(file.is_some(), &outcome, self.limits);
+        let reference = self.run.reference(stories, file.is_some(), &outcome, self.limits);
         if self.json {
             print_json(&outcome)?;
         } else {

@@ -12,7 +12,7 @@ use super::run_name::{Parts, RunName};
 use super::{args, guess, select};
 use crate::campaign::{Attachments, Finding, Limits, Schedules, Unit, story_near};
 use crate::faults::Mix;
-use crate::outcome::{Profile, RunResult};
+use crate::outcome::{Profile, RunResult, ViolationKind};
 use crate::recording::changes::{Changes, listed};
 use crate::recording::{self, FOLDER, Manifest, Store, Trust};
 use crate::run::catalog::Catalog;
@@ -168,7 +168,21 @@ impl Named {
     }
 
     /// Returns the arguments with which another command repeats the run that has this outcome.
-    pub(super) fn reference(&self, is_file: bool, outcome: &RunResult, limits: Limits) -> String {
+    pub(super) fn reference(
+        &self,
+        stories: &Catalog,
+        is_file: bool,
+        outcome: &RunResult,
+        mut limits: Limits,
+    ) -> String {
+        // A lowered limit only matters to a run that has reached it.
+        let usual = select::story(stories, &outcome.story)
+            .ok()
+            .and_then(|it| it.timeout)
+            .unwrap_or(Limits::default().timeout());
+        let has_ended_in_time =
+            outcome.digest.is_some() && outcome.violation_kind() != Some(ViolationKind::OutOfTime);
+        limits.timeout.take_if(|limit| has_ended_in_time && *limit <= usual);
         let mut words = if is_file { shell_word(&self.name.what) } else { outcome.reference() };
         let inputs = self.inputs.and_then(|inputs| inputs.to_possible_value());
         words.extend(inputs.map(|inputs| format!(" --inputs {}", inputs.get_name())));

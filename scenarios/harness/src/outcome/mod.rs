@@ -6,6 +6,7 @@ mod examination;
 mod exercised;
 mod failure;
 mod gap;
+mod gap_text;
 mod setting_rules;
 
 mod identity;

@@ -9,6 +9,7 @@ use super::overview::threshold;
 use super::standing::Standing;
 use super::{FailureOverview, Overview, StoryOverview};
 use crate::campaign::{Plan, Rate, StoryTally};
+use crate::outcome::Verdict;
 use crate::support::terminal::printable;
 use crate::support::units::{counted, real_time};
 use crate::support::wrap::{WIDTH, wrapped};
@@ -134,7 +135,11 @@ impl StoryOverview<'_> {
             text.extend(self.details().iter().map(|it| line(it, 2)));
         } else if names_checks {
             text.extend(self.checked().map(|it| format!("  {}\n", printable(&it))));
-            text.extend(super::tested::brief_error_lines(&self.tally.tested).iter().map(|it| line(it, 2)));
+            let mut errors = super::tested::brief_error_lines(&self.tally.tested);
+            if self.tally.verdict() == Verdict::Holds && !errors.is_empty() {
+                errors = vec![errors.join("; ")];
+            }
+            text.extend(errors.iter().map(|it| format!("  {}\n", printable(it))));
         }
         for failure in &self.failures {
             let label =

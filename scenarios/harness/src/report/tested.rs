@@ -16,7 +16,7 @@ use crate::support::wrap::wrapped;
 const MAX_LINES: usize = 30;
 
 /// The maximum number of errors that are quoted without `--verbose`.
-const MAX_BRIEF_ERRORS: usize = 5;
+const MAX_BRIEF_ERRORS: usize = 3;
 
 /// The maximum number of servers whose requests are printed.
 const MAX_SERVERS: usize = 7;
@@ -101,6 +101,8 @@ fn error_lines(tested: &Tested) -> Vec<String> {
             None => groups.push(vec![quote]),
         }
     }
+    // Faults cause the errors that several subjects share, so the others say more.
+    groups.order_by_key(Vec::len);
     let line = |group: &Vec<Quote<'_>>| {
         let subjects = Vec::from_iter(group.iter().map(|it| it.subject)).join(", ");
         format!(

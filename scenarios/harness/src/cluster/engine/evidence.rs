@@ -30,7 +30,7 @@ impl Phases {
     /// one run may time out.
     pub fn record_rare_operation(&self, name: &str, is_answered: bool) {
         let event = format!("the operation `{name}` is answered");
-        self.require_once(event, (!is_answered).then(|| format!("no `{name}` was ever answered")));
+        self.require_once(event, (!is_answered).then(|| format!("no `{name}` of the workload was answered")));
     }
 
     /// Records an event that some run of a campaign must have. If this run lacks it, `note` says so.

@@ -69,7 +69,7 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
     let mut tally = StoryTally::new(story);
     if rehearsal::is_possible(story) && !is_replay {
         let outcome = pool.run_all(vec![rehearsal::unit(story)])?.remove(0);
-        tally.rehearsal = Rehearsed::of(&outcome);
+        tally.rehearsal = Rehearsed::of(&outcome, crate::report::titles);
         if std::env::var_os(SHOW_REHEARSAL).is_some() || tally.needs_rehearsal() {
             print!("{}", anstream::adapter::strip_str(&crate::report::transcript(&outcome)));
         }
