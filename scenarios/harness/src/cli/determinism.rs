@@ -133,7 +133,7 @@ impl Determinism {
             0 => "twice, in two processes".to_owned(),
             others => format!("in each of {} builds", others + 1),
         };
-        Ok(print_line(&format!("{runs} {places}: {}, digest {digest}", "no difference".green()))?)
+        Ok(print_line(&format!("{runs} {places}: {}, combined digest {digest}", "no difference".green()))?)
     }
 
     /// Returns the runs to compare.

@@ -75,6 +75,15 @@ impl RunName {
         args::seed(first).ok().filter(|_| self.rest.len() == 1).map(Some).ok_or_else(|| {
             let is_kept = |word: &&String| !self.rest.contains(word);
             let words = Vec::from_iter(guess::typed().iter().filter(is_kept).cloned());
+            let follows_json = guess::typed().windows(2).any(|pair| pair[0] == "--json" && pair[1] == *first);
+            // An existing file may be a second finding, which the suggested command would overwrite.
+            if follows_json && !Path::new(first).exists() {
+                return CommandError::Usage(format!(
+                    "--json takes no file in this command{} > {}",
+                    guess::suggestion(&words),
+                    shell_word(first)
+                ));
+            }
             let text = format!("this command takes one run, but {} follows it", shell_word(first));
             CommandError::Usage(text + &guess::suggestion(&words))
         })
