@@ -17,13 +17,16 @@ pub(super) struct Replicas {
     pub(super) guesses: Vec<String>,
     /// The groups for which the story has only the names of their nodes.
     pub(super) guessed: Vec<String>,
+    /// Whether the story has `replicas = []`, as one with shards does.
+    pub(super) are_ruled_out: bool,
 }
 
 impl Replicas {
     pub(super) fn new(file: &File, nodes: &[Member], storm: Option<&Storm>) -> Result<Replicas, Mistake> {
         let groups = nodes.iter().map(|node| node.host.group.clone()).collect();
+        let are_ruled_out = file.replicas.as_ref().is_some_and(Vec::is_empty);
         let (mut replicas, mut listed) =
-            (Replicas { groups, guesses: Vec::new(), guessed: Vec::new() }, Vec::new());
+            (Replicas { groups, guesses: Vec::new(), guessed: Vec::new(), are_ruled_out }, Vec::new());
         for list in file.replicas.iter().flatten() {
             let members = positions_of(list, nodes)?;
             if let Some(twice) = members.iter().find(|at| listed.contains(*at)) {

@@ -106,10 +106,16 @@ impl Settings {
     }
 
     /// Returns the values as one node gets them, since they may have placeholders such as `{name}` themselves.
+    /// A value that does not fit this node stays as it is, because it may be meant for another.
     pub(super) fn with_placeholders_of(&self, host: &Host, nodes: &[Host]) -> Result<Values, String> {
         let mut own = self.values.clone();
         for value in own.values_mut().flatten() {
-            *value = fill(value, host, nodes)?;
+            let text = value.clone();
+            match fill(&text, host, nodes) {
+                Ok(filled) => *value = filled,
+                Err(_) if nodes.iter().any(|node| fill(&text, node, nodes).is_ok()) => {}
+                Err(why) => return Err(why),
+            }
         }
         Ok(own)
     }

@@ -13,6 +13,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("rehearsal::an_action_need_not_be_repeatable", an_action_need_not_be_repeatable),
     ("rehearsal::a_test_that_cannot_work_stops_early", a_test_that_cannot_work_stops_early),
     ("rehearsal::a_state_must_depend_on_the_data", a_state_must_depend_on_the_data),
+    ("rehearsal::a_command_may_be_safe_only_in_its_sequence", a_command_may_be_safe_only_in_its_sequence),
     ("rehearsal::an_action_moves_on_and_is_heard", an_action_moves_on_and_is_heard),
     ("rehearsal::commands_get_their_words_files_and_path", commands_get_their_words_files_and_path),
 ];
@@ -89,9 +90,17 @@ fn a_state_must_depend_on_the_data() {
     };
     let Some(ran) = with("state = 'echo ERR unknown command'", "") else { return };
     ran.code(3).stdout("ERR unknown command");
+    with(r#"state = ['echo', '{"error":"","members":2}']"#, "").unwrap().code(0);
     with("state = 'echo two members'", "").unwrap().code(0).stdout("`static-state = true`");
     with("state = 'echo two members'", "strict = true").unwrap().code(3).stdout("before and after writes");
     with("state = 'echo two members'\nstatic-state = true", "strict = true").unwrap().code(0);
+}
+
+fn a_command_may_be_safe_only_in_its_sequence() {
+    let toml = "[[node]]\nname = 'db'\ncount = 2\nrun = 'sh c.sh serve'\ncommands.promote = 'echo promoted'\n\
+                [[invariant]]\nname = 'one primary'\nline = 'promoted'\none = 'node'\n\
+                [faults]\nsequence = [{ at = '1s', kind = 'commands', nodes = 'db1' }]\n[check]\nstrict = true";
+    execute(toml, FUZZ).map(|ran| ran.code(0).stdout("in its rehearsal"));
 }
 
 fn an_action_moves_on_and_is_heard() {

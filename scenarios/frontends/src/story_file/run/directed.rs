@@ -58,6 +58,8 @@ pub(super) fn scope<'a>(run: &Run, adapters: impl Iterator<Item = &'a Member>, k
             let depth = match used.iter().filter(|other| are_alike(run, *server, **other)).count() {
                 _ if used.len() == 1 => Depth::Replies,
                 1 => continue,
+                // A shard may treat a request for the key of another as a bug.
+                _ if run.setup.replicas.are_ruled_out => continue,
                 _ if may_write => Depth::Writes,
                 _ => Depth::Reads,
             };

@@ -30,7 +30,7 @@ use std::time::Duration;
 
 use stormglass_harness::internal::cluster::{Cast, Meter, Phases, Plan, Server, Weights};
 use stormglass_harness::internal::{Profile, Unit};
-use stormglass_harness::weather::DEFAULT_STORM;
+use stormglass_harness::weather::{DEFAULT_STORM, Kind};
 use stormglass_harness::{Stage, Story};
 use stormglass_sim::World;
 use stormglass_sim::process::Program;
@@ -88,6 +88,10 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
         let answers = log.as_ref().map(|log| log.history.answers.clone());
         let phases =
             Phases::new(&stage, plan(setup), answers, meter, Box::new(move |names| quoted.last_lines(names)));
+        // A rehearsal repeats each command on each node, which a sequence may avoid for good reason.
+        if setup.storm.iter().any(|it| !it.sequence.is_empty() && it.kinds.contains(&Kind::Commands)) {
+            stage.begin_rehearsal(false);
+        }
         Rc::new(Run {
             world: stage.world(),
             diagnosis: Diagnosis::start(&stage, setup),

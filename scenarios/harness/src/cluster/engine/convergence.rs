@@ -117,7 +117,11 @@ pub(super) fn reads_like_error(output: &str) -> bool {
     let mut words = output.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty());
     let (Some(first), Some(second)) = (words.next(), words.next()) else { return false };
     let is_among = |word: &str, all: &[&str]| all.iter().any(|it| word.eq_ignore_ascii_case(it));
-    is_among(first, &["err", "error", "fatal", "usage", "noauth", "noperm"])
+    let rest = output.split_once(first).map_or("", |(_, rest)| rest);
+    let value = rest.trim_start_matches(['"', '\'']).trim_start_matches([':', '=', ' ']);
+    let is_empty_field = ["\"\"", "''", "[]", "{}"].into_iter().any(|empty| value.starts_with(empty));
+    !is_empty_field
+        && is_among(first, &["err", "error", "fatal", "usage", "noauth", "noperm"])
         && !is_among(second, &["0", "false", "nil", "none", "null"])
 }
 

@@ -26,6 +26,9 @@ const WORKLOAD: Duration = Duration::from_secs(2);
 /// The rounds of writes after which a state must have changed.
 const STATE_ROUNDS: usize = 6;
 
+/// The most keys of the workload that one of these rounds overwrites.
+const STATE_KEYS: usize = 16;
+
 const DOWNTIME: Duration = Duration::from_millis(100);
 
 impl Phases {
@@ -125,9 +128,17 @@ impl Phases {
         show(&before, "");
         let Some(driver) = driver.filter(|_| !group.iter().all(|it| it.has_static_state())) else { return };
         let mut after = before.clone();
-        for _ in 0..STATE_ROUNDS {
-            for client in driver.names() {
-                driver.probe(Probe { client, server: None, task: Task::Write }, Keep::InHistory).await;
+        for round in 0..STATE_ROUNDS {
+            let mut tasks = vec![Task::Write];
+            // A state may show only some keys, and a plain probe writes a new one.
+            if round == 1 {
+                let keys = self.meter.with(|availability| availability.written_keys());
+                tasks.extend(keys.into_iter().take(STATE_KEYS).map(Task::WriteKey));
+            }
+            for task in tasks {
+                for client in driver.names() {
+                    driver.probe(Probe { client, server: None, task: task.clone() }, Keep::InHistory).await;
+                }
             }
             sleep(RETRY).await;
             after = read().await;

@@ -183,6 +183,11 @@ impl Availability {
         if is_all { Share::All } else { Share::Only(working.len()) }
     }
 
+    /// Returns the keys that a client has tried to write.
+    pub(super) fn written_keys(&self) -> Vec<String> {
+        self.keys.keys().cloned().collect()
+    }
+
     /// Returns whether the latest write has succeeded.
     pub fn is_writable(&self) -> bool {
         self.writes.works()
