@@ -8,6 +8,7 @@ use crate::shell::{Finished, call};
 pub(crate) const TESTS: &[Test] = &[
     ("read_back::every_key_is_read_in_the_end", every_key_is_read_in_the_end),
     ("read_back::a_replica_gets_time_to_catch_up", a_replica_gets_time_to_catch_up),
+    ("read_back::former_ids_still_match", former_ids_still_match),
     ("read_back::lost_commits_fail_at_weak_levels", lost_commits_fail_at_weak_levels),
     ("read_back::only_a_certain_loss_fails", only_a_certain_loss_fails),
     ("read_back::a_bank_keeps_its_transfers", a_bank_keeps_its_transfers),
@@ -98,6 +99,32 @@ fn a_replica_gets_time_to_catch_up() {
     map("writes-follow-reads", &lags(5)).map(|ran| ran.code(0));
     map("writes-follow-reads", &lags(999))
         .map(|ran| ran.code(1).stdout("diverged: c2's final read of key 3"));
+}
+
+/// The second client never gets a message, and the first gets one whose send was refused.
+fn former_ids_still_match() {
+    let toml = "[[node]]\nname = 'db'\nrun = ['sleep', '999']\n\
+                [[client]]\nname = 'c'\ncount = 2\non = 'db'\nadapter = ['sh', 'c.sh', '{index}']\n\
+                [check]\nworkload = 'kafka'";
+    let script = r#"field() { rest=${line#*\"$1\":}; value=${rest%%[,\}]*}; }
+        while read -r line; do
+            field key; key=$value; : >>$key; next=0; found=
+            case $1$line in
+                2*poll*) echo '{"output":[]}';;
+                2*) echo '{"type":"fail"}';;
+                *send*) while read -r one; do next=$((next + 1)); done <$key
+                    field value; echo $value >>$key
+                    [ $next = 0 ] && echo '{"type":"fail"}' || echo "{\"output\":$next}";;
+                *) field offset
+                    while read -r one; do [ $next -ge $value ] && found="$found,[$next,$one]"; next=$((next + 1)); done <$key
+                    echo "{\"output\":[${found#,}]}";;
+            esac
+        done"#;
+    let Some(folder) = story(toml, script) else { return };
+    let fuzz = "fuzz s.toml --from 1 --seeds 1";
+    call(folder.path(), fuzz).code(1).stdout("aborted-read").stdout("diverged");
+    std::fs::write(folder.path().join("known"), "20b70a33b6 s.toml: the anomaly `unexpected`").unwrap();
+    call(folder.path(), &format!("{fuzz} --known known")).code(0);
 }
 
 fn lost_commits_fail_at_weak_levels() {

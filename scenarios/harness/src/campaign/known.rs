@@ -102,6 +102,12 @@ impl Known {
             }
         }
         Vec::from_iter(finer.into_iter().map(|([place, id], finer)| {
+            if tally.failure_reports().any(|it| it.failure.identity.id() == *id) {
+                return format!(
+                    "{place}: {id} also covers other failures; add their finer ids: {}",
+                    finer.join(", ")
+                );
+            }
             format!(
                 "{place}: {id} may also cover other bugs; replace it by the finer ids that you mean: {}",
                 finer.join(", ")

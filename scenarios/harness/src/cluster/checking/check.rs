@@ -130,7 +130,13 @@ impl CheckRules {
 
 impl Assessment {
     fn of(decision: Decision, rules: &CheckRules, final_from: Option<u64>) -> Assessment {
-        let failures = decision.failures(rules, final_from);
+        let mut failures = decision.failures(rules, final_from);
+        if rules.producer == Producer::StoryFile {
+            // Older findings and known failures have a read of a refused write as `unexpected`.
+            for failure in failures.iter_mut().filter(|it| it.identity == identity_of(Kind::AbortedRead)) {
+                failure.former = Some(identity_of(Kind::Unexpected));
+            }
+        }
         let Decision { allowed, remarks, .. } = decision;
         let is_decided = failures.iter().all(|it| it.verdict == Verdict::Safety);
         Assessment { failures, further: Vec::new(), allowed, remarks, is_decided, dispute: None }
@@ -152,8 +158,7 @@ impl Assessment {
         else {
             return;
         };
-        let [lost, found] =
-            [Kind::Lost, anomaly.kind].map(|kind| Identity::Anomaly { class: kind.to_string() });
+        let [lost, found] = [Kind::Lost, anomaly.kind].map(identity_of);
         // The checks of sets call an element lost if the last read lacks it, even if another replica has it.
         if let Some(coarse) = self.failures.iter_mut().find(|it| it.identity == lost && found != lost) {
             *coarse = coarse.clone().refined(found.clone());
@@ -170,7 +175,13 @@ impl Assessment {
         }
         self.allowed.retain(|other| other.kind != anomaly.kind);
         if self.failures.iter().chain(&self.further).all(|it| it.identity != found) {
-            self.further.push(rules.not_read_back(anomaly.kind, &anomaly.sentence).identified_as(found));
+            let mut failure = rules.not_read_back(anomaly.kind, &anomaly.sentence).identified_as(found);
+            if anomaly.kind == Kind::Diverged && rules.producer != Producer::RustTest {
+                // Earlier versions reported only the checker's violation, so files of known failures list only that.
+                let violation = self.failures.iter().find(|it| it.verdict == Verdict::Safety);
+                failure.former = violation.map(|it| it.former.as_ref().unwrap_or(&it.identity).clone());
+            }
+            self.further.push(failure);
             self.dispute.get_or_insert_with(|| {
                 Dispute::of_workload(history, Contradiction::among(anomaly.operations))
             });
@@ -194,6 +205,10 @@ impl Assessment {
         self.dispute.into_iter().for_each(|dispute| stage.keep_dispute(dispute));
         self.failures.into_iter().chain(self.further).collect()
     }
+}
+
+fn identity_of(kind: Kind) -> Identity {
+    Identity::Anomaly { class: kind.to_string() }
 }
 
 /// Returns the time from which reads show the final state. There is none while a client still waits
