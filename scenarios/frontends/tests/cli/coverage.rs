@@ -144,6 +144,7 @@ fn values_are_dealt_counted_and_pinned() {
         .stdout("3 failed")
         .stdout(" --setting mode=eager");
     (0..3).for_each(|seed| _ = call(folder, &format!("replay s.toml:{seed} --setting mode=eager")).code(1));
+    call(folder, "rehearse s.toml --setting mode=lazy").code(0).stdout("fuzz s.toml --setting mode=lazy");
     call(folder, "run s.toml --setting mode=egaer").code(70).stdout("only lazy, normal, eager");
     call(folder, "run s.toml --setting node=eager --setting mode=lazy").stdout("no setting `node`");
 }

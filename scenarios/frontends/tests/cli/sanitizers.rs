@@ -23,6 +23,7 @@ pub(crate) const TESTS: &[Test] = &[
         "sanitizers::equal_statements_of_two_functions_are_two_failures",
         equal_statements_of_two_functions_are_two_failures,
     ),
+    ("sanitizers::a_report_may_follow_an_unfinished_line", a_report_may_follow_an_unfinished_line),
     ("sanitizers::a_quotation_is_no_report", a_quotation_is_no_report),
     ("sanitizers::a_race_of_go_fails", a_race_of_go_fails),
 ];
@@ -87,6 +88,13 @@ fn equal_statements_of_two_functions_are_two_failures() {
         .stdout("signed integer overflow in tip");
 }
 
+fn a_report_may_follow_an_unfinished_line() {
+    let Some(folder) = server("undefined") else { return };
+    with_node(&folder, "run = './server quote overflow'\nenv.VALUE = 'request 7: paying...'", FUZZ)
+        .code(1)
+        .stdout("signed integer overflow in pay");
+}
+
 fn a_quotation_is_no_report() {
     let Some(folder) = server("undefined") else { return };
     let line = "a.c:3:5: runtime error: division by zero";
@@ -99,6 +107,10 @@ fn a_quotation_is_no_report() {
         .code(0)
         .stderr("db: SUMMARY")
         .stderr("reader: a.c");
+    let values = "elsewhere.c:3:5: runtime error: division by zero\n\
+                  stored server.c:12:5: runtime error: division by zero\n\
+                  WARNING: DATA RACE\nRead at 0x10 by goroutine 7:\n";
+    with_node(&folder, &format!("run = './server quote'\nenv.VALUE = '''{values}'''"), FUZZ).code(0);
 }
 
 fn a_race_of_go_fails() {

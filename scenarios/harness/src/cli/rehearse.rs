@@ -8,7 +8,7 @@ use super::CommandResult;
 use super::run::run_one;
 use super::subject::Named;
 use crate::campaign::{Limits, Unit};
-use crate::outcome::{Pass, RunResult, Verdict};
+use crate::outcome::{Pass, Pins, RunResult, Verdict};
 use crate::report;
 use crate::run::catalog::Catalog;
 use crate::run::passes::REHEARSAL_SEED;
@@ -76,8 +76,9 @@ impl Rehearse {
             ))?;
             return Ok(Verdict::Undecided.exit_code());
         }
+        let pins = Pins::arguments(&seed.rules.settings.pinned);
         print_line(&format!("  one seed with faults takes {} of CPU time", real_time(self.cost(seed)?)))?;
-        print_line(&report::command_line("next", &format!("fuzz {story} --time 1m")))?;
+        print_line(&report::command_line("next", &format!("fuzz {story}{pins} --time 1m")))?;
         print_line(&conclusion(&outcome))?;
         Ok(Verdict::Holds.exit_code())
     }

@@ -11,7 +11,7 @@ use super::comparison::Change;
 use super::standing::{Counts, Standing};
 use super::{command, tested, title};
 use crate::campaign::{CampaignResult, FailureReport, Plan, Rate, Rejection, Shard, StoryTally};
-use crate::outcome::Verdict;
+use crate::outcome::{Pins, Verdict};
 use crate::story::Story;
 use crate::support::shell::shell_word;
 use crate::support::units::counted;
@@ -72,7 +72,8 @@ impl<'a> Overview<'a> {
         };
         let stories = result.stories.iter().map(story).collect();
         let unready = result.stories.iter().find(|tally| tally.needs_rehearsal());
-        let rehearse = unready.map(|tally| command(&format!("rehearse {}", shell_word(&tally.story))));
+        let pins = Pins::arguments(&result.plan.settings);
+        let rehearse = unready.map(|tally| command(&format!("rehearse {}{pins}", shell_word(&tally.story))));
         Overview { result, stories, rehearse, took: None, warnings: result.notices().collect(), resume: None }
     }
 

@@ -61,7 +61,10 @@ impl SanitizerReport {
 
     fn failure(&self) -> Failure {
         let SanitizerReport { name, role, at, detector, origin, output, .. } = self;
-        let witness = format!("{name} printed this report at {}, and the run continued{output}", span(*at));
+        let witness = format!(
+            "{detector} reported an error in {name}\nit did so at {}, and the run continued{output}",
+            span(*at)
+        );
         let violation = Violation::new("claim", format!("{detector} finds no error in {role}"), witness);
         let identity =
             Identity::Sanitizer { role: role.clone(), detector: detector.clone(), origin: origin.clone() };

@@ -22,9 +22,6 @@ use crate::stack;
 /// The number of a report's lines in a witness.
 const SHOWN_LINES: usize = 40;
 
-/// The name of an option that the runtimes of all these detectors have. No report contains it.
-const RUNTIME_MARK: &[u8] = b"strip_path_prefix";
-
 struct Reader {
     stage: Stage,
     name: String,
@@ -75,33 +72,43 @@ impl Reader {
 
     /// Returns the report that this line begins, unless it is a quotation or a crash that a fault explains.
     fn begin(&self, line: &str) -> Option<Report> {
-        let mut report = Report::begin(line)?;
+        let whole = Report::begin(line);
+        let has_prefix = whole.is_none();
+        let mut report = whole.or_else(|| Report::begin_after_prefix(line))?;
         let world = self.stage.world();
-        let Some(node) = world.printing_node() else { return Some(report) };
+        let Some(node) = world.printing_node() else { return (!has_prefix).then_some(report) };
         if report.is_of_signal() && self.stage.has_fault_that_explains_crash(node) {
             return None;
         }
         let threads = world.threads_of(node);
-        if !self.has_author(node, &threads, report.pid) {
+        if !self.has_author(node, &threads, &report) {
             return None;
         }
         if let Body::Line { place, function } = &mut report.body {
             *function =
                 guard::suspend(|| threads.iter().find_map(|thread| stack::function_at(thread, place)));
+            // Only a thread at that line tells it from a log message that quotes a report.
+            if has_prefix && function.is_none() {
+                return None;
+            }
         }
         Some(report)
     }
 
-    /// Returns whether a process of the node has a sanitizer, and has the `pid` if a report names one.
-    fn has_author(&self, node: NodeId, threads: &[ThreadState], pid: Option<i32>) -> bool {
+    /// Returns whether a process of the node has the code to print a report, and the pid if it names one.
+    fn has_author(&self, node: NodeId, threads: &[ThreadState], report: &Report) -> bool {
         let mut processes = self.stage.world().exited_processes_of(node);
         processes.extend(threads.iter().map(|it| ProcessCode { pid: it.pid, code: it.code.clone() }));
-        processes.retain(|it| pid.is_none_or(|pid| pid == it.pid));
-        guard::suspend(|| processes.iter().flat_map(|it| &it.code).any(|code| has_runtime(&code.file)))
+        processes.retain(|it| report.pid.is_none_or(|pid| pid == it.pid));
+        let is_loaded =
+            |mark: &str| processes.iter().flat_map(|it| &it.code).any(|code| has_mark(&code.file, mark));
+        guard::suspend(|| report.marks().into_iter().all(is_loaded))
     }
 
     fn close(&self) {
-        let Some(Open { report, at, .. }) = self.open.take() else { return };
+        let Some(Open { report, at, .. }) = self.open.take().filter(|it| !it.report.is_only_heading()) else {
+            return;
+        };
         let lines = report.lines.iter().filter(|line| !line.is_empty()).take(SHOWN_LINES);
         let report = SanitizerReport {
             name: self.name.clone(),
@@ -118,19 +125,23 @@ impl Reader {
     }
 }
 
-/// Returns whether a program or library contains the runtime of a sanitizer. It is read once in each run.
-fn has_runtime(file: &Rc<File>) -> bool {
+/// Returns whether a program or library contains a text. Each text is searched for once in each run.
+fn has_mark(file: &Rc<File>, mark: &str) -> bool {
     struct Known {
         file: Weak<File>,
-        has_runtime: bool,
+        mark: String,
+        is_found: bool,
     }
     thread_local!(static KNOWN: RefCell<Vec<Known>> = const { RefCell::new(Vec::new()) });
     KNOWN.with_borrow_mut(|all| {
-        let known = all.iter().find(|it| it.file.as_ptr() == Rc::as_ptr(file)).map(|it| it.has_runtime);
+        let known = all
+            .iter()
+            .find(|it| it.file.as_ptr() == Rc::as_ptr(file) && it.mark == mark)
+            .map(|it| it.is_found);
         known.unwrap_or_else(|| {
-            let has_runtime = content_of(file).is_ok_and(|it| memmem::find(&it, RUNTIME_MARK).is_some());
-            all.push(Known { file: Rc::downgrade(file), has_runtime });
-            has_runtime
+            let is_found = content_of(file).is_ok_and(|it| memmem::find(&it, mark.as_bytes()).is_some());
+            all.push(Known { file: Rc::downgrade(file), mark: mark.to_owned(), is_found });
+            is_found
         })
     })
 }

@@ -3,7 +3,7 @@
 use stormglass_harness::internal::Origin;
 
 use crate::output::errors::Races;
-use crate::output::text::{contains_any, file_and_column, is_number};
+use crate::output::text::{contains_any, file_and_column, file_name, is_number};
 use crate::stack::{Frame, top_names};
 
 /// A report without its last line ends after this many.
@@ -11,6 +11,9 @@ const MAX_LINES: usize = 1000;
 
 /// The kinds under which sanitizers report a fatal signal.
 const SIGNALS: [&str; 6] = ["SEGV", "BUS", "ILL", "FPE", "ABRT", "TRAP"];
+
+/// The name of an option that the runtimes of all these detectors have. No report contains it.
+const RUNTIME_MARK: &str = "strip_path_prefix";
 
 pub(super) struct Report {
     pub(super) detector: String,
@@ -66,6 +69,29 @@ impl Report {
         };
         let (detector, text) = rest.split_once(": ").filter(|(name, _)| name.ends_with("Sanitizer"))?;
         report(detector, Some(pid.parse().ok()?), text, Body::Stacks { stacks: Vec::new(), summary: None })
+    }
+
+    /// Returns a report of UBSan that follows other text, since UBSan does not end the program's unfinished line.
+    pub(super) fn begin_after_prefix(line: &str) -> Option<Report> {
+        let (head, _) = line.split_once(": runtime error: ")?;
+        let place = head.rsplit([' ', '\r', '/']).next()?.trim_start_matches('.');
+        let mut report = Report::begin(&line[head.len() - place.len()..]).filter(|_| is_place(place))?;
+        report.lines = vec![line.to_owned()];
+        Some(report)
+    }
+
+    /// Returns the texts that the program and libraries of its author must contain.
+    pub(super) fn marks(&self) -> Vec<&str> {
+        match &self.body {
+            Body::Stacks { .. } => vec![RUNTIME_MARK, self.detector.as_str()],
+            Body::Line { place, .. } => vec![RUNTIME_MARK, "UBSAN_OPTIONS", file_name(place)],
+            Body::Go(_) => vec![RUNTIME_MARK, "GORACE"],
+        }
+    }
+
+    /// Returns whether no access has followed the heading of Go's detector.
+    pub(super) fn is_only_heading(&self) -> bool {
+        matches!(self.body, Body::Go(_)) && !self.lines.iter().any(|line| line.contains(" at 0x"))
     }
 
     pub(super) fn read(&mut self, line: &str) {

@@ -25,7 +25,7 @@ use stormglass_check::CheckSpec;
 use stormglass_harness::internal::cluster::availability::Attempt;
 use stormglass_harness::internal::cluster::{CatchUp, Meter, Purpose};
 use stormglass_harness::internal::history::{Checker, Conclusion, OpenCall, RunHistory};
-use stormglass_harness::internal::workloads::store::RARE;
+use stormglass_harness::internal::workloads::store::rare_operations;
 use stormglass_harness::internal::{Failure, printable};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::guard;
@@ -78,8 +78,8 @@ impl Log {
         });
         let decoder = Decoder::new(check);
         let history = RunHistory::open(stage, decoder.rules.clone(), Some(checker), Rc::default());
-        if weights.supports.is_some() {
-            history.answers.borrow_mut().rare = RARE;
+        if let Some(supports) = &weights.supports {
+            history.answers.borrow_mut().rare = rare_operations(supports);
         }
         Log {
             stage: stage.clone(),

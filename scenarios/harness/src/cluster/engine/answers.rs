@@ -38,7 +38,7 @@ pub struct Answers {
     /// For the name of each operation that was called, whether one was answered.
     pub(super) was_answered: BTreeMap<String, bool>,
     /// The operations that are so rare that they need an answer only in some run of a campaign.
-    pub rare: &'static [&'static str],
+    pub rare: Vec<&'static str>,
     /// The time at which the final reads began.
     pub(crate) final_from: Option<Duration>,
     pub(super) is_complete: bool,

@@ -25,8 +25,8 @@ pub(crate) trait Codec<Op, Reply> {
     fn describe(&self, op: &Op, reply: Option<&Reply>) -> String;
 
     /// Returns the names of the operations that need an answer only in some run of a campaign.
-    fn rare(&self) -> &'static [&'static str] {
-        &[]
+    fn rare(&self) -> Vec<&'static str> {
+        Vec::new()
     }
 
     /// Gets each operation of the history when it is called, and again with its reply.

@@ -26,8 +26,18 @@ const SCAN_RADIUS: u64 = 6;
 /// An unknown outcome counts this many times as much as on a register, since the order of appends multiplies the states.
 const UNKNOWN_FACTOR: usize = 3;
 
-/// The names of the operations besides get and put.
-pub const RARE: &[&str] = &["delete", "cas", "append", "scan", "clear"];
+/// Returns the names of the operations that these features add to get and put.
+pub fn rare_operations(supports: &[Feature]) -> Vec<&'static str> {
+    let name = |feature: &Feature| match feature {
+        Feature::Delete => Some("delete"),
+        Feature::Cas => Some("cas"),
+        Feature::Append => Some("append"),
+        Feature::Scan => Some("scan"),
+        Feature::Clear => Some("clear"),
+        Feature::LargeValues => None,
+    };
+    supports.iter().filter_map(name).collect()
+}
 
 /// What a key/value store supports besides get and put.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -142,8 +152,10 @@ impl Workload<StoreOp, StoreReply> {
     /// Each key must be linearizable. A clear need not be atomic across keys, and a scan only if
     /// [`scans`](Workload::scans) says so.
     pub fn store(supports: impl IntoIterator<Item = Feature>) -> Self {
-        let generator = Encoded::new(Store::new(Vec::from_iter(supports), Values::Distinctive), named);
-        Workload::untyped(generator, StoreCodec, BuiltIn::Model(ModelName::Kv), Level::Linearizable)
+        let supports = Vec::from_iter(supports);
+        let codec = StoreCodec { rare: rare_operations(&supports) };
+        let generator = Encoded::new(Store::new(supports, Values::Distinctive), named);
+        Workload::untyped(generator, codec, BuiltIn::Model(ModelName::Kv), Level::Linearizable)
     }
 
     /// Requires scans to be atomic, sorted, or both.
@@ -339,7 +351,9 @@ fn named(op: StoreOp<u64>) -> StoreOp {
     }
 }
 
-struct StoreCodec;
+struct StoreCodec {
+    rare: Vec<&'static str>,
+}
 
 fn short(value: Option<&String>) -> Value {
     value.map_or(Value::Nil, |value| Value::Text(abbreviate(value)))
@@ -402,7 +416,7 @@ impl Codec<StoreOp, StoreReply> for StoreCodec {
         }
     }
 
-    fn rare(&self) -> &'static [&'static str] {
-        RARE
+    fn rare(&self) -> Vec<&'static str> {
+        self.rare.clone()
     }
 }
