@@ -150,7 +150,7 @@ impl Check {
             Ok(spec) => spec,
             Err(error) => {
                 let opened = opened.filter(|_| matches!(error, SpecError::NoSubject) && !self.follow);
-                let remarks = Vec::from_iter(opened.and_then(|opened| self.spec.suggestion(opened)));
+                let remarks = Vec::from_iter(opened.and_then(|opened| self.spec.suggestion(name, opened)));
                 return FileResult {
                     remarks,
                     ..unreadable(format!("{name}: {}", error.message(Spelling::Flags)))
@@ -164,7 +164,8 @@ impl Check {
             Some(opened) => spec.check_file(name, opened, test).unwrap_or_else(|error| {
                 let may_fit_another =
                     matches!(error, CheckError::Invalid { .. }) && join::is_regular(&files[0]);
-                let suggestion = may_fit_another.then(|| spec.suggestion(Opened::of(file, false).ok()?));
+                let suggestion =
+                    may_fit_another.then(|| spec.suggestion(name, Opened::of(file, false).ok()?));
                 FileResult {
                     remarks: Vec::from_iter(suggestion.flatten()),
                     ..FileResult::unreadable(name, spec.level(), error.in_file(name))

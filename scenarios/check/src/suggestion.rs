@@ -3,6 +3,7 @@
 use std::io::Read;
 
 use stormglass_checker::workloads::Workload;
+use stormglass_harness::internal::shell_word;
 
 use super::recording::Opened;
 use super::{AnyModel, BuiltIn, CheckSpec, ModelName};
@@ -40,16 +41,17 @@ const WORKLOADS: [Workload; 5] =
 
 impl CheckSpec {
     /// Says what a file could be checked against, unless that is what was tried.
-    pub(super) fn suggestion(&self, opened: Opened) -> Option<String> {
+    pub(super) fn suggestion(&self, file: &str, opened: Opened) -> Option<String> {
         if self.has_program() {
             return None;
         }
         if let Some(stored) = opened.stored.as_ref().and_then(CheckSpec::built_in) {
-            let tried = self.built_in().filter(|tried| *tried != stored)?.option();
+            self.built_in().filter(|tried| *tried != stored)?;
             return Some(format!(
-                "The header names {} {}. Leave out --{tried}.",
+                "The header names {} {}. Try `stormglass check {}`.",
                 stored.option(),
-                stored.name()
+                stored.name(),
+                shell_word(file)
             ));
         }
         let mut sample = Vec::new();

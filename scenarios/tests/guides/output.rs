@@ -42,7 +42,7 @@ fn contains_in_order(output: &str, shown: &str) -> bool {
     let mut lines = output.lines().map(words);
     shown.lines().map(words).filter(|line| !line.is_empty() && line != "…").all(|line| {
         match ["tests/", "file://", "took …"].iter().find_map(|path| line.split_once(path)) {
-            Some((start, _)) => lines.any(|other| other.starts_with(start)),
+            Some((start, _)) => lines.any(|other| other.starts_with(start.trim_end())),
             None => lines.any(|other| other == line),
         }
     })

@@ -11,6 +11,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("rehearsal::each_step_is_shown", each_step_is_shown),
     ("rehearsal::what_works_without_faults_must_work_again", what_works_without_faults_must_work_again),
     ("rehearsal::an_action_need_not_be_repeatable", an_action_need_not_be_repeatable),
+    ("rehearsal::an_operation_may_use_something_up", an_operation_may_use_something_up),
     ("rehearsal::a_test_that_cannot_work_stops_early", a_test_that_cannot_work_stops_early),
     ("rehearsal::a_state_must_depend_on_the_data", a_state_must_depend_on_the_data),
     ("rehearsal::a_command_may_be_safe_only_in_its_sequence", a_command_may_be_safe_only_in_its_sequence),
@@ -72,6 +73,12 @@ fn an_action_need_not_be_repeatable() {
             STORY.replace("'sh c.sh compact'", &format!("['sh', '-c', '{command}']")) + "strict = true";
         execute(&toml, FUZZ).map(|ran| ran.code(0).stdout("errors of action compact"));
     }
+}
+
+fn an_operation_may_use_something_up() {
+    let toml = STORY.replace("list = 1", "lease = 1").replace("'5s'", "'40s'").replace("'20s'", "'2m'")
+        + "strict = true";
+    execute(&toml, FUZZ).map(|ran| ran.code(0).stdout("none left"));
 }
 
 fn a_test_that_cannot_work_stops_early() {

@@ -24,6 +24,7 @@ adapt)
             [ -e "$file" ] && while read -r value; do last=$value; done <"$file"
             echo "{\"output\":$last}"
             ;;
+        *lease*) echo >>leases && [ "$(wc -l <leases)" -le 12 ] && echo '{}' || echo '{"error":"none left"}' ;;
         *) is_broken list && echo '{"error":"no index"}' || echo '{}' ;;
         esac
     done

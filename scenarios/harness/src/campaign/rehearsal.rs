@@ -34,7 +34,7 @@ pub(crate) fn is_possible(story: &Story) -> bool {
 
 pub(crate) fn unit(story: &Story) -> Unit {
     let rules = Known::default().with_those_of(story).rules(story.name());
-    Unit { pass: Pass::Rehearsal { repeats: 0 }, rules, ..Unit::new(story.name(), REHEARSAL_SEED, None) }
+    Unit { pass: Pass::REHEARSAL, rules, ..Unit::new(story.name(), REHEARSAL_SEED, None) }
 }
 
 impl Rehearsed {

@@ -36,12 +36,7 @@ impl Rehearse {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let seed = self.run.subject_or(stories, Some(REHEARSAL_SEED))?.unit;
         let plain = Unit::new(&seed.story, seed.seed, seed.bug.as_deref());
-        let unit = Unit {
-            pass: Pass::Rehearsal { repeats: 0 },
-            shows_logs: self.logs,
-            rules: seed.rules.clone(),
-            ..plain
-        };
+        let unit = Unit { pass: Pass::REHEARSAL, shows_logs: self.logs, rules: seed.rules.clone(), ..plain };
         let outcome = run_one(unit, self.limits)?;
         let (examination, story) = (&outcome.examination, shell_word(&seed.story));
         if !examination.has_begun && outcome.violation().is_none() {

@@ -1,5 +1,7 @@
 //! What an examination of a system has found, and what a run knows about the rehearsal of its test.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// A kind of request.
@@ -88,7 +90,13 @@ pub enum Pass {
     Rehearsal {
         /// How often an action must succeed at least, to count as repeatable.
         repeats: u64,
+        /// How often these operations are performed first, because they may use something up.
+        operations: BTreeMap<String, u64>,
     },
+}
+
+impl Pass {
+    pub(crate) const REHEARSAL: Pass = Pass::Rehearsal { repeats: 0, operations: BTreeMap::new() };
 }
 
 /// What a run hands to its worker besides its result.
@@ -96,6 +104,10 @@ pub enum Pass {
 pub struct Examination {
     /// What a first pass has found not to work everywhere.
     pub(crate) shortfalls: Vec<Measurement>,
+    /// How often the operations among these have succeeded before.
+    pub(crate) successes: BTreeMap<String, u64>,
+    /// Whether it has sent a request to another server than its adapter would choose.
+    pub(crate) has_redirected: bool,
     /// The actions that it has repeated without knowing whether they can be.
     pub(crate) repeated: Vec<String>,
     /// Whether the run is a rehearsal. A story that scripts its own faults ignores the request for one.

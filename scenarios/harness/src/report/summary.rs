@@ -9,7 +9,7 @@ use super::overview::threshold;
 use super::standing::Standing;
 use super::{FailureOverview, Overview, StoryOverview};
 use crate::campaign::{Plan, Rate, StoryTally};
-use crate::outcome::Verdict;
+use crate::outcome::{Verdict, is_default};
 use crate::support::terminal::printable;
 use crate::support::units::{counted, real_time};
 use crate::support::wrap::{WIDTH, wrapped};
@@ -39,6 +39,7 @@ pub(crate) fn opening(plan: &Plan, plural: &str) -> String {
     text.extend(plan.cpu_budget_ms.map(|time| format!(", for up to {} of CPU time", millis(time))));
     text.extend(plan.bug.as_ref().map(|bug| format!(", bug {bug}")));
     text.extend(plan.settings.iter().map(|(name, value)| format!(", {name} = {value}")));
+    text.extend((!is_default(&plan.schedule)).then(|| format!(", schedule {}", plan.schedule)));
     text.extend(plan.shard.map(|shard| format!(", shard {shard}")));
     printable(&text)
 }
@@ -47,7 +48,20 @@ impl Overview<'_> {
     /// Returns the stories with their failures, and all warnings.
     pub(crate) fn summary(&self, detail: Detail) -> String {
         let names_checks = self.stories.len() <= MAX_DETAILED;
-        let mut text = String::from_iter(self.stories.iter().map(|it| it.summary(detail, names_checks)));
+        let never_tested = self.never_tested(detail);
+        let is_blank = |it: &&StoryOverview<'_>| {
+            !names_checks
+                && !detail.is_verbose
+                && it.tally.is_untried()
+                && it.gone.is_empty()
+                && it.warnings.is_empty()
+        };
+        let shown = self.stories.iter().filter(|it| !is_blank(it));
+        let mut text =
+            String::from_iter(shown.map(|it| it.summary(detail, names_checks, !never_tested.is_empty())));
+        if let count @ 1.. = self.stories.iter().filter(is_blank).count() {
+            text += &format!("not run: {count} of {} (-v lists them)\n", self.stories.len());
+        }
         if detail.is_verbose {
             text += &schedules(&self.result.stories);
         }
@@ -55,7 +69,7 @@ impl Overview<'_> {
             text += &self.known_lines();
         }
         text.extend(self.result.coverage.iter().map(|it| line(&format!("coverage: {}", it.summary()), 0)));
-        text += &self.never_tested(detail);
+        text += &never_tested;
         text.extend(self.warnings.iter().chain(&self.obstacles()).map(|it| warning(it, 0)));
         text
     }
@@ -128,18 +142,20 @@ impl Overview<'_> {
 }
 
 impl StoryOverview<'_> {
-    fn summary(&self, detail: Detail, names_checks: bool) -> String {
+    /// If it `is_crowded`, a pass has only one line for its checks and errors.
+    fn summary(&self, detail: Detail, names_checks: bool, is_crowded: bool) -> String {
         let mut text = verdict_line(self.name, self.standing(), &self.activity());
         if detail.is_verbose {
             text.extend(self.claim.map(|claim| line(&format!("claim: {claim}"), 2)));
             text.extend(self.details().iter().map(|it| line(it, 2)));
         } else if names_checks {
-            text.extend(self.checked().map(|it| format!("  {}\n", printable(&it))));
+            let mut lines = Vec::from_iter(self.checked());
             let mut errors = super::tested::brief_error_lines(&self.tally.tested);
             if self.tally.verdict() == Verdict::Holds && !errors.is_empty() {
-                errors = vec![errors.join("; ")];
+                let checked = lines.pop_if(|_| is_crowded);
+                errors = vec![Vec::from_iter(checked.into_iter().chain(errors)).join("; ")];
             }
-            text.extend(errors.iter().map(|it| format!("  {}\n", printable(it))));
+            text.extend(lines.iter().chain(&errors).map(|it| format!("  {}\n", printable(it))));
         }
         for failure in &self.failures {
             let label =

@@ -31,25 +31,28 @@ impl Rehearsals {
             return perform(unit);
         }
         let mut first = perform(&Unit { pass: Pass::First, ..unit.clone() });
-        let Examination { shortfalls, mut repeated, .. } = std::mem::take(&mut first.examination);
-        // The history is complete before the actions are repeated, so they cannot have caused its failures.
+        let Examination { shortfalls, mut repeated, successes, mut has_redirected, .. } =
+            std::mem::take(&mut first.examination);
+        // The history is complete before actions are repeated and requests redirected, so these cannot have caused its failures.
         let mut identities = first.failures.iter().map(|failure| &failure.identity);
         if identities.all(|it| matches!(it, Identity::History { .. } | Identity::Anomaly { .. })) {
             repeated.clear();
+            has_redirected = false;
         }
-        if shortfalls.is_empty() && repeated.is_empty() {
+        if shortfalls.is_empty() && repeated.is_empty() && !has_redirected {
             return first;
         }
         let confirms = |baseline: &Baseline| {
             !baseline.exceeds(&shortfalls) && repeated.iter().all(|action| baseline.is_repeatable(action))
         };
-        let shared = self.baseline(&rehearsal(unit, &first, REHEARSAL_SEED, 0), perform);
+        let shared = self.baseline(&rehearsal(unit, &first, REHEARSAL_SEED, Pass::REHEARSAL), perform);
         if shared.as_ref().is_some_and(confirms) {
             return first;
         }
         // A story may build another system for each seed, and an action may use something up.
         let most = first.tested.actions.values().map(|it| it.ok + it.unknown + 1).max().unwrap_or(0);
-        let pass = match self.baseline(&rehearsal(unit, &first, unit.seed, most), perform) {
+        let thorough = Pass::Rehearsal { repeats: most, operations: successes };
+        let pass = match self.baseline(&rehearsal(unit, &first, unit.seed, thorough), perform) {
             Some(baseline) if confirms(&baseline) => return first,
             Some(baseline) => Pass::Second(baseline),
             None => Pass::Only,
@@ -73,9 +76,9 @@ impl Rehearsals {
 }
 
 /// Returns the rehearsal of the system that a run has tested.
-fn rehearsal(unit: &Unit, run: &RunResult, seed: u64, repeats: u64) -> Unit {
+fn rehearsal(unit: &Unit, run: &RunResult, seed: u64, pass: Pass) -> Unit {
     let mut rehearsal = Unit {
-        pass: Pass::Rehearsal { repeats },
+        pass,
         command: unit.command.clone(),
         mutant: unit.mutant,
         cpu_limit: unit.cpu_limit,

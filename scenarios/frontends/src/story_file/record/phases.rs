@@ -23,6 +23,9 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 const SURVEYS: u32 = 3;
 const SURVEY_PAUSE: Duration = Duration::from_millis(400);
 
+/// The least time for which adapters may keep exiting, because their cluster is not up yet.
+const MIN_STARTUP: Duration = Duration::from_secs(10);
+
 /// The thread of an adapter. It lasts for the whole recording, because its process ends with it.
 struct Worker {
     jobs: Sender<Job>,
@@ -98,11 +101,15 @@ impl Phases<'_> {
     fn open(&self) -> bool {
         let session = self.session;
         let deadline = Deadline::after(session.times.time);
+        let startup = Deadline::after(session.times.final_timeout.max(MIN_STARTUP));
         // Nothing is written until a read has shown that there is no data to overwrite.
         loop {
             self.execute(&Job::Probe(Task::Read), |_| true);
             if session.state().answered > 0 {
                 break;
+            }
+            if startup.has_passed() {
+                session.end_if_never_started();
             }
             if !session.wait(RESTART, deadline) {
                 return false;

@@ -233,7 +233,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Ends the recording if no adapter of a group has started. Call it only when the time is over, because an adapter
+    /// Ends the recording if no adapter of a group has started. Call it only after a while, because an adapter
     /// may exit for as long as its server is down.
     pub(super) fn end_if_never_started(&self) {
         let state = self.state();

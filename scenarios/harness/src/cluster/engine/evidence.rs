@@ -29,6 +29,7 @@ impl Phases {
     /// Requires a rare operation to succeed once per campaign rather than once per run, because all of its few attempts in
     /// one run may time out.
     pub fn record_rare_operation(&self, name: &str, is_answered: bool) {
+        self.stage.evidence(|it| *it.operations.entry(name.to_owned()).or_default() |= is_answered);
         let event = format!("the operation `{name}` is answered");
         self.require_once(event, (!is_answered).then(|| format!("no `{name}` of the workload was answered")));
     }

@@ -84,6 +84,7 @@ impl Examiner<'_> {
             None if pass == Pass::First && may_pass => {
                 let is_new = |it: &Measurement| availability.baseline.share_of(&it.capability).is_none();
                 examination.shortfalls.extend(availability.shortfalls().into_iter().filter(is_new));
+                examination.successes.extend(availability.successes_of_failing_operations());
             }
             None => {}
         });

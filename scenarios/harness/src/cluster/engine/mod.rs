@@ -220,7 +220,7 @@ impl Phases {
             drop(task::spawn(progress::watch(self.clone(), cast.clone(), limit)));
         }
         match self.stage.pass() {
-            Pass::Rehearsal { repeats } => self.rehearse(cast, front_end, repeats).await,
+            Pass::Rehearsal { repeats, .. } => self.rehearse(cast, front_end, repeats).await,
             _ => front_end.inject_faults().await,
         }
         if self.stage.roster().initial_size() > 0 {

@@ -42,6 +42,10 @@ impl Phases {
     pub(super) fn scope(&self, front_end: &dyn FrontEnd, keep: Keep) -> Scope {
         let (mut scope, roster) = (front_end.scope(keep), self.stage.roster());
         scope.servers.retain(|it| self.world.id(&it.name).is_some_and(|node| roster.is_member(node)));
+        // Only a rehearsal shows that the servers tolerate requests that were meant for others.
+        if self.stage.pass() == Pass::Only {
+            scope.servers.retain(|server| !server.is_redirected());
+        }
         let may_fail = |name: &String| {
             self.world.id(name).is_some_and(|node| self.stage.is_damaged(node) || roster.was_spare(node))
         };
@@ -76,7 +80,11 @@ impl Phases {
             availability.may_have_shrunk = may_have_shrunk;
             availability.may_refuse = self.may_refuse_writes(cast);
         });
-        let examiner = self.examiner(driver, self.scope(front_end, keep), keep);
+        let scope = self.scope(front_end, keep);
+        if self.stage.pass() == Pass::First && scope.servers.iter().any(Participant::is_redirected) {
+            self.stage.examination(|examination| examination.has_redirected = true);
+        }
+        let examiner = self.examiner(driver, scope, keep);
         if !examiner.check_recovery(self.plan.strictness, PROBE_TIMEOUT + self.plan.recovery).await {
             return false;
         }

@@ -16,7 +16,7 @@ use stormglass_sim::time::sleep;
 use super::availability::{PROBE_TIMEOUT, Probe, Task};
 use super::convergence::reads_like_error;
 use super::{Cast, Driver, FrontEnd, Keep, Phases, RETRY, Server};
-use crate::outcome::{Baseline, Capability, Exchange, Gap, Request, Share, Verdict, excerpt};
+use crate::outcome::{Baseline, Capability, Exchange, Gap, Pass, Request, Share, Verdict, excerpt};
 use crate::verdict::failure_of_gap;
 use crate::weather::{Kind, Strike, Target};
 
@@ -96,6 +96,19 @@ impl Phases {
             sleep(RETRY).await;
         }
         driver.pause();
+        if let Pass::Rehearsal { operations, .. } = self.stage.pass() {
+            for (name, successes) in operations {
+                // Attempts with unknown outcomes may have taken effect too.
+                for client in driver.names().into_iter().cycle().take(2 * successes as usize) {
+                    driver
+                        .probe(
+                            Probe { client, server: None, task: Task::Operation(name.clone()) },
+                            Keep::InHistory,
+                        )
+                        .await;
+                }
+            }
+        }
         self.examiner(driver, self.scope(front_end, Keep::InHistory), Keep::InHistory).rehearse().await;
         for found in self.meter.with(|it| it.baseline.measurements.clone()) {
             match found.capability {

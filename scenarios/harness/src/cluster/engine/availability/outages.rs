@@ -1,5 +1,7 @@
 //! Compares what works after the faults with the baseline.
 
+use std::collections::BTreeMap;
+
 use stormglass_checker::Sort;
 
 use super::attempts::MIN_TRIES;
@@ -64,6 +66,17 @@ impl Availability {
             Measurement { capability, share }
         };
         failing.map(measure).collect()
+    }
+
+    /// Counts the earlier successes of each kind of operation at which a client keeps failing.
+    pub(crate) fn successes_of_failing_operations(&self) -> BTreeMap<String, u64> {
+        let mut counts = BTreeMap::new();
+        for row in self.rows.iter().filter(|row| !self.failing(&row.capability).is_empty()) {
+            if let Capability::Clients(Request::Operation(name)) = &row.capability {
+                counts.insert(name.clone(), row.participants.values().map(|it| it.successes).sum());
+            }
+        }
+        counts
     }
 
     /// Returns whether a server that replies without faults no longer does.

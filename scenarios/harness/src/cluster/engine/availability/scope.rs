@@ -64,6 +64,11 @@ pub enum Nature {
 }
 
 impl Participant {
+    /// Returns whether its client is made to ask it in place of other servers.
+    pub(crate) fn is_redirected(&self) -> bool {
+        matches!(self.depth, Depth::Reads | Depth::Writes)
+    }
+
     /// Describes one that is asked everything, through this client.
     pub fn new(name: &str, client: &str) -> Participant {
         Participant {
