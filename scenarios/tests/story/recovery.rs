@@ -144,7 +144,10 @@ async fn embedded(stage: Stage) {
     let call = async move |has_restarted: &AtomicBool, op| match op {
         _ if hangs && has_restarted.swap(false, Relaxed) => pending().await,
         StoreOp::Delete { .. } if fails && has_restarted.load(Relaxed) => Err("no tombstones".into()),
-        StoreOp::Delete { key } => Ok(fs::remove_file(key).await.unwrap_or_default().into()),
+        StoreOp::Delete { key } => {
+            _ = fs::remove_file(key).await;
+            Ok(().into())
+        }
         StoreOp::Get { key } => Ok(fs::read_to_string(key).await.ok().into()),
         StoreOp::Put { key, value } => {
             let temporary = format!("{key}.{value}");

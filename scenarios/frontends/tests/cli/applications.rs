@@ -82,7 +82,7 @@ fn services_are_excluded_exempt_or_workloads() {
       monitor: { image: 'oci:missing', privileged: true }";
     project.write("compose.yaml", compose);
     assert!(!project.run().code(0).stderr("audited").out.contains("went down"));
-    project.call("fuzz s.toml --from 1 --seeds 6 -j1").code(0).stdout("crashes");
+    project.call("fuzz s.toml --from 1 --seeds 6 -j1 -v").code(0).stdout("crashes");
     project.write("compose.yaml", compose.replace("sleep 12", "sleep 2"));
     project.run().code(1).stdout("load");
 }

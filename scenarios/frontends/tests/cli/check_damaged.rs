@@ -21,7 +21,7 @@ fn check(bytes: &[u8], flags: &str, code: i32, expected: &str) {
     fs::write(folder.path().join("h"), bytes).unwrap();
     let output = call(folder.path(), &format!("check h {flags}")).code(code);
     let text = format!("{}{}", output.out, output.err);
-    assert!(text.contains(expected) && text.len() < 4_000, "expected {expected:?}:\n{text:.4000}");
+    assert!(crate::shell::has(&text, expected) && text.len() < 4_000, "expected {expected:?}:\n{text:.4000}");
     assert!(!text.contains("panicked"), "{text}");
 }
 
@@ -116,7 +116,7 @@ fn unusual() {
     }
     // One client may have two operations open, since only times determine the order.
     let second = PUT.replace("\"1\"", "\"2\"");
-    check(format!("{PUT}\n{second}\n").as_bytes(), "--model kv", 0, "(2 operations, ");
+    check(format!("{PUT}\n{second}\n").as_bytes(), "--model kv", 0, "(2 operations)");
 }
 
 fn limits() {

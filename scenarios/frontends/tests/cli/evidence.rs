@@ -107,7 +107,7 @@ time.sleep(9999)"
     call(folder.path(), "shrink s.toml:1 --budget 2 --jobs 1")
         .code(3)
         .stdout("db2 has not listened")
-        .stdout("one crash");
+        .stdout("crashes 1 → 1");
 }
 
 fn an_invariant_needs_output_but_an_upper_limit_needs_no_match() {

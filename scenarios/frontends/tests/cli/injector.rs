@@ -95,12 +95,16 @@ fn replicas_may_have_their_own_tables() {
     let rest = "[[client]]\nname = 'c'\nadapter = ['sh', 'c.sh']\n[check]\nworkload = 'set'\nprogress = '3s'\n\
                 [faults]\nsequence = [{ at = '0s', kind = 'crashes', nodes = ['db1'], for = '8s' }]";
     let stuck = format!("[ $(date +%S) -ge 8 ] || exit\n{SET}");
-    let with = |top: &str, names: [&str; 3]| {
-        let tables = names.map(|name| format!("[[node]]\nname = '{name}'\nrun = ['sleep', '999']\n"));
-        run(&format!("{top}\n{}{rest}", tables.concat()), &stuck)
-    };
+    let table = |name: &str| format!("[[node]]\nname = '{name}'\nrun = ['sleep', '999']\n");
+    let with =
+        |top: &str, names: [&str; 3]| run(&format!("{top}\n{}{rest}", names.map(table).concat()), &stuck);
     let Some(numbered) = with("", ["db1", "db2", "db3"]) else { return };
-    numbered.code(2).stdout("db2, db3 have been up").stdout("set `replicas = []`");
+    numbered.code(0).stdout("these look like replicas").stdout("set `replicas = []`");
+    let tables = ["db1", "db2", "db3"].map(table).concat();
+    run(&(tables + &rest.replace("[check]", "[check]\nstrict = true")), &stuck)
+        .unwrap()
+        .code(2)
+        .stdout("db2, db3 have been up");
     with("", ["db1", "x", "y"]).unwrap().stdout("one of db1, x, y has a fault");
     with("replicas = [['db1', 'x', 'y']]", ["db1", "x", "y"]).unwrap().code(2).stdout("x, y have been up");
     assert!(!with("replicas = []", ["db1", "db2", "db3"]).unwrap().out.contains("have been up"));

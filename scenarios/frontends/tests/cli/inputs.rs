@@ -70,8 +70,8 @@ fn an_operation_that_keeps_failing_has_its_error_quoted() {
         case $op in *put*) echo '{"error": "db7 is warming up"}';; *) echo '{"output": null}';; esac
     done"#;
     let Some(ran) = run(toml, adapter) else { return };
-    let ran = ran.stdout("no `put` succeeded; the last error was \"# is warming up\"");
-    assert!(!ran.out.contains("no `get`"), "{}", ran.out);
+    let ran = ran.stdout("errors of put: ").stdout("\"db7 is warming up\"");
+    assert!(!ran.out.contains("errors of get"), "{}", ran.out);
 }
 
 fn replicas_must_come_to_agree() {
@@ -112,7 +112,6 @@ fn mistakes_are_named() {
         ("run = 'true'\n[settings]\na = [1]", "s.toml:5: nothing uses {setting a}"),
         ("run = 'true'\n[settings]\na = []", "a setting is a list"),
         ("run = ['{setting a}']\n[settings]\na = ['true']", "can only be in an argument"),
-        ("run = 'true {setting a}'\n[settings]\na = [1]", "with a setting as a list"),
         ("run = 'true'\ncount = '{setting a}'\n[settings]\na = [1, 0]", "s.toml:6: `count` must be from 1"),
         ("run = 'true'\nstate = 'true'", "it needs `count`"),
         (&format!("{adapter}[check]\nmodel = 'set'"), "needs model = \"kv\""),

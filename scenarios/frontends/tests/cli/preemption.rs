@@ -49,7 +49,8 @@ fn shrinks() {
     let files = fs::read_dir(folder.path().join("findings")).unwrap().map(|entry| entry.unwrap().file_name());
     let first = files.min().unwrap().into_string().unwrap();
     call(folder.path(), &format!("shrink findings/{first} --jobs 1 --output small.json"))
-        .stdout("one preemption");
+        .stdout("shrunk:  preemptions ")
+        .stdout(" → 1\n");
     call(folder.path(), "replay small.json --html page.html").code(1);
     let page = fs::read_to_string(folder.path().join("page.html")).unwrap();
     assert!(page.contains(" is preempted") && page.contains("; thread "), "both sides are on the page");

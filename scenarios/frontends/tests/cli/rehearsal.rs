@@ -32,9 +32,10 @@ on = 'db'
 adapter = 'sh c.sh adapt'
 env.BROKEN = 'none'
 [workload]
-operations = { list = 1 }
+operations = { list = 20 }
 [faults]
 kinds = ['crashes', 'commands']
+after = '2s'
 storm = '5s'
 [check]
 model = 'kv'
@@ -76,8 +77,7 @@ fn an_action_need_not_be_repeatable() {
 }
 
 fn an_operation_may_use_something_up() {
-    let toml = STORY.replace("list = 1", "lease = 1").replace("'5s'", "'40s'").replace("'20s'", "'2m'")
-        + "strict = true";
+    let toml = STORY.replace("list = 20", "lease = 40").replace("'5s'", "'15s'") + "strict = true";
     execute(&toml, FUZZ).map(|ran| ran.code(0).stdout("none left"));
 }
 

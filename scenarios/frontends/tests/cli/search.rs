@@ -76,7 +76,7 @@ fn a_longer_timeout_is_no_fix() {
     let seed = (1..20).find(fails).unwrap();
     call(folder, &format!("shrink s.toml:{seed} --strategy rotation -o min.json"))
         .code(1)
-        .stdout("one pause");
+        .stdout("pauses 1 → 1");
     std::fs::write(folder.join("c.sh"), script.replace("60", "300")).unwrap();
     call(folder, "fuzz s.toml --from 0 --seeds 4 --strategy rotation").code(0);
     call(folder, "replay min.json").code(1).stdout("still fails");

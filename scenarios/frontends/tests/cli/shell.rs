@@ -42,7 +42,7 @@ pub(crate) fn alone(line: &str) -> Finished {
 }
 
 /// Returns whether an output has a text, which may be wrapped.
-fn has(output: &str, text: &str) -> bool {
+pub(crate) fn has(output: &str, text: &str) -> bool {
     output.contains(text)
         || output.split("\n    ").map(str::trim_start).collect::<Vec<_>>().join(" ").contains(text)
 }

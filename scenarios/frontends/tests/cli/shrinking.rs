@@ -62,7 +62,7 @@ fn lineage() {
 }
 
 fn interrupted() {
-    for signal in [Signal::INT, Signal::KILL] {
+    for signal in [Signal::TERM, Signal::KILL] {
         let folder = tempfile::tempdir().unwrap();
         let mut shrink = command(folder.path(), &format!("shrink {FAILS} -j1 -o min.json"));
         let mut child = shrink.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
@@ -72,7 +72,7 @@ fn interrupted() {
         }
         kill_process(Pid::from_child(&child), signal).unwrap();
         let said = String::from_utf8(child.wait_with_output().unwrap().stderr).unwrap();
-        assert_eq!(said.contains(" shrink min.json"), signal == Signal::INT, "{said}");
+        assert_eq!(said.contains(" shrink min.json"), signal == Signal::TERM, "{said}");
         let replayed =
             call(folder.path(), "replay min.json").code(1).stdout("next:    rough shrink min.json");
         assert_eq!(replayed.err, "");

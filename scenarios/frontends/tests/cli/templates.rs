@@ -41,7 +41,10 @@ fn a_command_can_suspend_the_faults() {
     let script = "sleep 2; $ANTITHESIS_STOP_FAULTS 5; sleep 1; busybox nc api 80 </dev/null; test ! -O /";
     let Some(project) = project("[faults]", &[["singleton_driver_a", script]]) else { return };
     project.write("compose.yaml", COMPOSE.replace("command: sh", "user: '1234', command: sh"));
-    project.call("fuzz s.toml --from 1 --seeds 6 -j1").code(0).stdout("has suspended the faults (6 times)");
+    project
+        .call("fuzz s.toml --from 1 --seeds 6 -j1")
+        .code(0)
+        .stdout("has suspended the faults (in 6 of 6 runs)");
 }
 
 fn each_prefix_keeps_its_rules() {

@@ -50,6 +50,8 @@ pub struct Baseline {
     pub(crate) measurements: Vec<Measurement>,
     /// Whether as much works after the actions as before, so that none of them removes a server.
     pub(crate) survives_actions: bool,
+    /// Whether the rehearsal has ended in a failure, which a redirected request may have caused.
+    pub(crate) has_failed: bool,
 }
 
 impl Baseline {

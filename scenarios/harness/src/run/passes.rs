@@ -43,7 +43,8 @@ impl Rehearsals {
             return first;
         }
         let confirms = |baseline: &Baseline| {
-            !baseline.exceeds(&shortfalls) && repeated.iter().all(|action| baseline.is_repeatable(action))
+            !(baseline.exceeds(&shortfalls) || has_redirected && baseline.has_failed)
+                && repeated.iter().all(|action| baseline.is_repeatable(action))
         };
         let shared = self.baseline(&rehearsal(unit, &first, REHEARSAL_SEED, Pass::REHEARSAL), perform);
         if shared.as_ref().is_some_and(confirms) {
@@ -71,7 +72,12 @@ impl Rehearsals {
             self.0.clear();
         }
         let key = serde_json::to_string(unit).expect("a rehearsal has no paths");
-        self.0.entry(key).or_insert_with(|| perform(unit).examination.baseline).clone()
+        let rehearse = || {
+            let run = perform(unit);
+            let has_failed = run.failures.iter().any(|it| it.verdict.is_failure() && !run.rules.knows(it));
+            Some(Baseline { has_failed, ..run.examination.baseline? })
+        };
+        self.0.entry(key).or_insert_with(rehearse).clone()
     }
 }
 

@@ -47,8 +47,8 @@ fn are_alike(run: &Run, one: usize, other: usize) -> bool {
 /// Returns the adapters, and the servers that they can be made to ask.
 pub(super) fn scope<'a>(run: &Run, adapters: impl Iterator<Item = &'a Member>, keep: Keep) -> Scope {
     let name = |at: &usize| run.setup.nodes[*at].host.name.clone();
-    // A write to the wrong shard is only harmless if no read follows, and a strict test asks for it.
-    let may_write = keep == Keep::InTrace && run.setup.strictness.policy() == PartialOutages::Fail;
+    // A write to the wrong shard is only harmless if no read follows.
+    let may_write = keep == Keep::InTrace && run.setup.strictness.policy() != PartialOutages::Warn;
     let mut scope = Scope::default();
     for adapter in adapters {
         let (client, used) = (&adapter.host.name, servers_of(run, adapter));

@@ -56,7 +56,7 @@ pub(super) fn no_partial_outage_passes() {
     run(&bench, &bank, "one-key").code(3).stdout("writes of the key 2 keep failing");
     // These clients leave their server permanently when it fails.
     let with_failover = STORY.replace("{index}}'", "{index}}', '{address of db1}'").replace("'10ms'", "'2s'");
-    run(&bench, &with_failover, "one-server+closing").code(3).stdout("fewer servers answer");
+    run(&bench, &with_failover, "one-server+closing").code(3).stdout("fewer servers accept writes");
     run(&bench, &with_failover, "none").code(0);
     run(&bench, STORY, "read-only-after-restart").code(3).stdout("writes keep failing");
 }

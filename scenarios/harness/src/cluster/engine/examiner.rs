@@ -35,8 +35,7 @@ impl Examiner<'_> {
     /// Finds out what works in a rehearsal, and records that as its baseline.
     pub async fn rehearse(&self) {
         let mut transcript = Vec::new();
-        let baseline =
-            Baseline { measurements: self.measure(&mut transcript).await, survives_actions: false };
+        let baseline = Baseline { measurements: self.measure(&mut transcript).await, ..Baseline::default() };
         self.availability.borrow_mut().baseline.clone_from(&baseline);
         self.stage.examination(|examination| {
             examination.baseline = Some(baseline);

@@ -179,8 +179,10 @@ impl Phases {
             self.converge(cast).await;
         }
         self.settle(cast).await;
-        self.repeat_actions(cast, front_end).await;
-        self.settle(cast).await;
+        if self.stage.shared(|storm| !storm.actions.durations.is_empty()) {
+            self.repeat_actions(cast, front_end).await;
+            self.settle(cast).await;
+        }
         self.record_end(cast, front_end);
     }
 

@@ -8,7 +8,7 @@ use stormglass_sim::time::sleep;
 use super::availability::{Depth, Nature, Outage, PROBE_TIMEOUT, PartialOutages, Participant, Scope};
 use super::driver::Keep;
 use super::{Cast, Driver, Examiner, FrontEnd, Phases, Server};
-use crate::outcome::{Capability, Gap, Pass, Request, Share};
+use crate::outcome::{Baseline, Capability, Gap, Pass, Request, Share};
 
 const POLL: Duration = Duration::from_millis(250);
 
@@ -43,7 +43,7 @@ impl Phases {
         let (mut scope, roster) = (front_end.scope(keep), self.stage.roster());
         scope.servers.retain(|it| self.world.id(&it.name).is_some_and(|node| roster.is_member(node)));
         // Only a rehearsal shows that the servers tolerate requests that were meant for others.
-        if self.stage.pass() == Pass::Only {
+        if matches!(self.stage.pass(), Pass::Only | Pass::Second(Baseline { has_failed: true, .. })) {
             scope.servers.retain(|server| !server.is_redirected());
         }
         let may_fail = |name: &String| {
