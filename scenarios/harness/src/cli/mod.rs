@@ -70,7 +70,7 @@ enum Command {
     /// Run a story once
     Run(run::Run),
     /// Run many seeds on all cores, and save each failure as a finding
-    Fuzz(fuzz::Fuzz),
+    Fuzz(Box<fuzz::Fuzz>),
     /// Merge the results of a campaign that ran in shards
     Merge(merge::Merge),
     /// Repeat a seed or a finding; after a code change, verify the fix
