@@ -39,10 +39,12 @@ fn check_commands_print_what_the_guides_show() {
 /// compared up to its first path or time of the reader's machine.
 fn contains_in_order(output: &str, shown: &str) -> bool {
     let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
-    let mut lines = output.lines().map(words);
+    // Names are longer here than in the guide, so a line may be wrapped.
+    let pairs = output.lines().zip(output.lines().skip(1).chain([""]));
+    let mut lines = pairs.flat_map(|(line, next)| [words(line), words(&format!("{line} {next}"))]);
     shown.lines().map(words).filter(|line| !line.is_empty() && line != "…").all(|line| {
         match ["tests/", "file://", "took …"].iter().find_map(|path| line.split_once(path)) {
-            Some((start, _)) => lines.any(|other| other.starts_with(start.trim_end())),
+            Some((start, _)) => lines.any(|other| other.starts_with(start)),
             None => lines.any(|other| other == line),
         }
     })
