@@ -72,6 +72,7 @@ fn of_check(verdict: Verdict, violation: &Violation) -> String {
     use ViolationKind::*;
     let Violation { oracle, claim, witness, place, .. } = violation;
     match violation.kind() {
+        Untested if verdict == Verdict::Undecided => witness.lines().next().unwrap_or(claim).to_owned(),
         _ if verdict == Verdict::Undecided => format!("undecided ({oracle}) whether {claim}"),
         Linearizable => "the history is not linearizable".to_owned(),
         Panic => match place {
