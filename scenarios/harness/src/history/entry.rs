@@ -6,7 +6,7 @@ use stormglass_checker::{Answer, Model, Operation, Role, workloads};
 
 use super::access::{Access, Verb, accesses, canonical, is_refusal};
 
-/// An operation as the [index](super::index) sees it.
+/// An operation as the index sees it.
 pub struct Entry {
     pub(crate) span: Span,
     pub(super) effects: Vec<KeyEffect>,

@@ -94,7 +94,7 @@ impl Recorder {
         number
     }
 
-    /// Returns the number of the client or the session that [`name_in_file`] has named.
+    /// Returns the number of the client or the session that `name_in_file` has named.
     pub fn number_from_file(&mut self, name: &str) -> u64 {
         match name.split_once(SESSION_MARK).map(|(client, session)| (client, session.parse())) {
             Some((client, Ok(session))) if number_in_name(client).is_some_and(|it| it < 1 << 20) => {

@@ -6,7 +6,7 @@ pub(crate) const WIDTH: usize = 100;
 /// The additional indentation of a continued line.
 const HANG: usize = 4;
 
-/// Indents each line of a text without colours, and wraps it at [`WIDTH`]. The result has no final line break.
+/// Indents each line of a text without colours, and wraps it at `WIDTH`. The result has no final line break.
 ///
 /// Lines break between clauses where possible, and never inside quotes, so that a phrase can be searched for
 /// and a command can be copied.
