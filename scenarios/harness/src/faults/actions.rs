@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::LocalBoxFuture;
 use stormglass_sim::NodeId;
 
-use crate::outcome::{Errors, Quote};
+use crate::support::quotes::{Errors, Quote};
 
 /// How often an action has run, by its outcomes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

@@ -1,7 +1,6 @@
 //! The result of a run, and the exit code of each verdict.
 
 mod clue;
-mod errors;
 mod examination;
 mod exercised;
 mod failure;
@@ -34,8 +33,8 @@ pub(crate) use gap::Weight;
 pub use gap::{Ability, Gap};
 pub(crate) use setting_rules::{Pins, SettingRules};
 
-pub(crate) use errors::excerpt;
-pub use errors::{Errors, Quote};
+pub(crate) use crate::support::quotes::excerpt;
+pub use crate::support::quotes::{Errors, Quote};
 pub use examination::Exchange;
 pub(crate) use examination::{Baseline, Capability, Examination, Measurement, Pass, Request, Share};
 pub(crate) use identity::HistorySymptom;

@@ -14,6 +14,7 @@ pub(crate) mod link;
 pub(crate) mod log_line;
 pub mod os;
 pub(crate) mod prefix;
+pub(crate) mod quotes;
 pub(crate) mod shell;
 pub(crate) mod streams;
 pub(crate) mod terminal;

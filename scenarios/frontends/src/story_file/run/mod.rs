@@ -88,7 +88,7 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
         let answers = log.as_ref().map(|log| log.history.answers.clone());
         let phases =
             Phases::new(&stage, plan(setup), answers, meter, Box::new(move |names| quoted.last_lines(names)));
-        // A rehearsal repeats each command on each node, which a sequence may avoid for good reason.
+        // A rehearsal repeats each command on each node, which a sequence may avoid on purpose.
         if setup.storm.iter().any(|it| !it.sequence.is_empty() && it.kinds.contains(&Kind::Commands)) {
             stage.begin_rehearsal(false);
         }
