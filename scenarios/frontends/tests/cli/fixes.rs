@@ -34,7 +34,7 @@ fn script(remainder: u8, code: u8) -> String {
 /// Runs a campaign, and keeps only its best finding, as `findings/f.json`.
 fn find(folder: &Path, arguments: &str) {
     let ran = call(folder, &format!("fuzz {arguments} --from 1 --jobs 1 --fail-fast")).code(1);
-    let best = ran.out.split_once("best finding ").unwrap().1.lines().next().unwrap();
+    let best = ran.out.split_once("saved as ").unwrap().1.lines().next().unwrap();
     let finding = fs::read(folder.join(best)).unwrap();
     let all = fs::read_dir(folder.join("findings")).unwrap().map(|entry| entry.unwrap().path());
     all.filter(|path| path.is_file()).for_each(|path| fs::remove_file(path).unwrap());
@@ -162,7 +162,7 @@ fn measuring_runs_no_recorded_host_command() {
     let folder = folder.path();
     let ran = call(folder, "fuzz s.toml --from 1 --seeds 12 --jobs 1");
     let (_, rest) = ran.out.split_once("× c ended").unwrap();
-    let finding = rest.split_once("best finding ").unwrap().1.lines().next().unwrap();
+    let finding = rest.split_once("saved as ").unwrap().1.lines().next().unwrap();
     fs::remove_file(folder.join("ran")).unwrap();
     fs::write(folder.join("s.toml"), CLIENT).unwrap();
     fs::write(folder.join("c.sh"), "true").unwrap();

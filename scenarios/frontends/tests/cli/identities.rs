@@ -43,10 +43,10 @@ fn json(folder: &Path, file: &str) -> Value {
     serde_json::from_slice(&fs::read(folder.join(file)).unwrap()).unwrap()
 }
 
-/// Returns the path that a campaign printed as the "best finding" of the failure with `headline`.
+/// Returns the path that a campaign printed for the failure with `headline`.
 fn best_finding<'a>(ran: &'a Finished, headline: &str) -> &'a str {
     let (_, rest) = ran.out.split_once(&format!("× {headline}")).expect(&ran.out);
-    rest.split_once("best finding ").unwrap().1.lines().next().unwrap()
+    rest.split_once("saved as ").unwrap().1.lines().next().unwrap()
 }
 
 fn crashes_differ_by_cause_but_not_by_values() {

@@ -37,7 +37,7 @@ fn json(folder: &Path, line: &str) -> Value {
 /// Saves the finding of a seed as `f.json`, after `edit` has changed it.
 fn save(folder: &Path, options: &str, edit: impl FnOnce(&mut Value)) -> Value {
     let found = call(folder, &format!("fuzz s.toml --seeds 1 -j1 {options}")).code(1);
-    let path = found.out.split("best finding ").nth(1).unwrap().lines().next().unwrap();
+    let path = found.out.split("saved as ").nth(1).unwrap().lines().next().unwrap();
     let mut finding: Value = serde_json::from_slice(&fs::read(folder.join(path)).unwrap()).unwrap();
     edit(&mut finding);
     fs::write(folder.join("f.json"), finding.to_string()).unwrap();

@@ -44,7 +44,7 @@ fn a_crash_between_two_writes_is_found_and_verified() {
     let found = call(folder, "fuzz s.toml --from 0 --seeds 100 -j1 --fail-fast -v")
         .code(1)
         .stdout("fault strategies: events");
-    let finding = found.out.split("best finding ").nth(1).unwrap().lines().next().unwrap();
+    let finding = found.out.split("saved as ").nth(1).unwrap().lines().next().unwrap();
     call(folder, &format!("shrink {finding} -o min.json")).stdout("before db could write /story/state");
     for (write, code) in [("sleep 0.001; echo 2 >state", 1), ("echo 1 >new; mv new state", 0)] {
         std::fs::write(folder.join("c.sh"), script.replace("echo 1 >state", write)).unwrap();
@@ -151,7 +151,7 @@ fn a_thread_is_held_at_a_log_line() {
     let fuzz = "fuzz s.toml --from 0 --seeds 20 -j1 --fail-fast";
     with("kinds = ['stalls']", fuzz).code(0);
     let found = with("kinds = ['holds']", fuzz).code(1);
-    let finding = found.out.split("best finding ").nth(1).unwrap().lines().next().unwrap();
+    let finding = found.out.split("saved as ").nth(1).unwrap().lines().next().unwrap();
     let shrunk =
         call(folder.path(), &format!("shrink {finding} --sequence")).stdout("right after db printed");
     with(&shrunk.out[shrunk.out.find("\n#").unwrap()..], "run s.toml --seed 0").code(1);

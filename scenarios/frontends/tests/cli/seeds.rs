@@ -106,7 +106,7 @@ fn a_summary_leads_to_runs_with_its_options() {
     let options = "--schedule random --strategy episodes";
     let ran = call(folder.path(), &format!("fuzz s.toml --from 3 --seeds 1 {options}"));
     let ran = ran.code(1).stdout(&format!("replay s.toml:3 {options}"));
-    let best = ran.out.split_once("best finding ").unwrap().1.lines().next().unwrap();
+    let best = ran.out.split_once("saved as ").unwrap().1.lines().next().unwrap();
     assert!(folder.path().join(best).is_file(), "{best}");
 }
 

@@ -71,7 +71,7 @@ fn of_one_failure() {
             "  checked: \"The bug is caught by a claim\"",
             "  46 × violated: no node is bitten",
             "    id f1990c6555, in 46 of 100 runs (seeds 0, 3, 4, 5, 7, 9, 13, 15, 16, 17, 21, …)",
-            "    best finding findings/rough.bites-0-bites-often.json",
+            "    saved as findings/rough.bites-0-bites-often.json",
             "next: rough shrink findings/rough.bites-0-bites-often.json",
             "result: FAILED. 54 passed, 46 failed; 1 distinct failure; took …",
         ],
@@ -187,7 +187,7 @@ fn after_a_write_error() {
     fs::create_dir_all(&obstacle).unwrap();
     let line = "fuzz rough/panics --from 0 --seeds 20 -j1 --exit-zero --json /dev/full --junit r.xml";
     let ran = call(folder, line).code(70).stdout("incomplete after 8 of 20 runs").stderr("--json /dev/full");
-    assert!(read(folder, "r.xml").contains("replay rough/panics:7") && !ran.out.contains("best finding"));
+    assert!(read(folder, "r.xml").contains("replay rough/panics:7") && !ran.out.contains("saved as"));
     fs::remove_dir(&obstacle).unwrap();
     call(folder, "fuzz --resume").code(1).stdout("19 passed, 1 failed");
     assert!(obstacle.is_file());

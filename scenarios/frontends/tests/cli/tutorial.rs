@@ -69,7 +69,7 @@ impl Reader<'_> {
         if typed.contains("--fail-fast") {
             let between =
                 |start, end| ran.out.split_once(start).unwrap().1.split(end).next().unwrap().to_owned();
-            self.seed = between("best finding findings/story.toml-", ".json");
+            self.seed = between("saved as findings/story.toml-", ".json");
             self.id = between("  id ", ",");
         }
         for part in self.with_own_names(shown).split(['…', '\n']) {

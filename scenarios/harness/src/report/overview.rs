@@ -206,7 +206,7 @@ impl<'a> FailureOverview<'a> {
     }
 
     pub(super) fn finding_line(&self) -> Option<String> {
-        self.finding.as_ref().map(|path| format!("best finding {}", path.display()))
+        self.finding.as_ref().map(|path| format!("saved as {}", path.display()))
     }
 
     /// Returns the facts for a report that shows one run of the failure, with the settings of that run.
