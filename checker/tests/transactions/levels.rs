@@ -30,7 +30,7 @@ fn repeated_values_name_the_reads_that_have_no_order() {
     else {
         panic!("one state must not be enough")
     };
-    assert!(why.to_string().starts_with("T0 and T1 both wrote 2 to x, so orders had to be tried"), "{why}");
+    assert!(why.to_string().starts_with("T0 and T1 both wrote 2 to x, so a search was needed"), "{why}");
 }
 
 #[test]
