@@ -82,7 +82,9 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
     };
     if let Some(failure) = first_failure(&mut pool, units, &mut count)? {
         // Show warnings on failure too: one may report a caught panic that caused the failure.
-        print_summary(&conclude(tally, &known), story, began.elapsed());
+        if crate::run::unsupported::reason(&failure.outcome).is_none() {
+            print_summary(&conclude(tally, &known), story, began.elapsed());
+        }
         return Ok(End::Fails(failure));
     }
     // After a code change, a saved finding gives a different run, which may miss a bug that is still there.
