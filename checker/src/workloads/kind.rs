@@ -39,7 +39,7 @@ pub enum Kind {
     NonmonotonicPoll,
     /// A client's later message has an earlier offset.
     NonmonotonicSend,
-    /// Either of `PollSkip` and `NonmonotonicPoll`, with an empty poll in between, if polls name no offset.
+    /// After an empty poll, a client skipped messages or went back. This applies only to polls without a start offset.
     JumpAfterEmptyPoll,
     /// Something was acknowledged, and no read came far enough to see it.
     Unseen,

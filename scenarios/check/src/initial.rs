@@ -48,7 +48,7 @@ impl Initial {
         }
     }
 
-    /// Returns the argument of `--initial` for this state, which needs no file.
+    /// Formats this state as an inline value of `--initial`, even if it was read from a file.
     pub(super) fn to_argument(&self) -> String {
         match self {
             Initial::FirstRead => "first-read".to_owned(),

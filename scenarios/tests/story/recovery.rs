@@ -136,7 +136,7 @@ async fn strict(stage: Stage) {
     cluster(&stage).strict().idle("n3").run(Workload::kv(), client).await;
 }
 
-/// A library that works until its first restart, and then has the planted fault.
+/// An embedded store. With a planted bug, its deletes fail or one call hangs after a restart.
 #[story(edition = 2, seeds = 3, from = 1, catches = ["deletes-fail", "one-call-hangs"])]
 async fn embedded(stage: Stage) {
     let (fails, hangs) = (stage.bug() == Some("deletes-fail"), stage.bug() == Some("one-call-hangs"));

@@ -6,7 +6,8 @@
 //! [[:poll]]        ends as  [[:poll {"k" [[3 7] [5 8]]}]]
 //! ```
 //!
-//! A poll may name its log and its least offset, as `[[:poll "k" 3]]`. An operation may have several sends or polls.
+//! A poll may say where it starts: `[[:poll "k" 3]]` reads the log `k` from offset 3.
+//! An operation may have several sends or polls.
 //!
 //! This file compares all clients' views of a log; `order` follows each client.
 

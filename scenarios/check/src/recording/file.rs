@@ -38,7 +38,7 @@ pub(crate) fn ignored_evidence(name: &str, input: impl BufRead) -> Option<String
     ))
 }
 
-/// A file whose first lines have been examined.
+/// An open history file, with what its header says.
 pub(crate) struct Opened {
     /// The whole content.
     pub(crate) input: Box<dyn BufRead>,

@@ -44,7 +44,7 @@ impl Rehearsed {
         let has_failed = examination.has_begun && run.failures.iter().any(|it| !run.rules.knows(it));
         let is_stuck = match run.verdict {
             Verdict::Undecided | Verdict::Broken => true,
-            // A server that never starts is a mistake of the test. A later failure is a finding, as in any seed.
+            // A server that never starts is a mistake of the test. After a later failure, all seeds still run.
             _ => examination.transcript.is_empty(),
         };
         let max_runs = if run.settings.is_empty() { FIRST_RUNS } else { FIRST_RUNS_WITH_SETTINGS };

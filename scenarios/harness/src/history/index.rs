@@ -48,7 +48,7 @@ pub(crate) struct Write {
     pub(crate) span: Span,
     pub(crate) value: Text,
     pub(crate) is_put: bool,
-    /// The time at which it was acknowledged or first read.
+    /// The time at which the write became known to have taken effect, by its acknowledgement or by a read.
     pub(crate) visible_at: u64,
     /// The value that its transaction had read from the key.
     pub(super) observed: Option<Text>,

@@ -94,9 +94,9 @@ pub enum Gap {
     SilentSinceRestart { name: String },
     /// A server has neither sent nor received a message in the whole run.
     IdleServer { name: String },
-    /// A kind of operation works without faults, and fails after them for these servers or clients.
+    /// A kind of operation works without faults, but keeps failing for `names` after the faults have ended.
     OperationStaysBroken { name: String, names: Vec<String> },
-    /// An action can be repeated without faults, and fails after them.
+    /// An action succeeds repeatedly in the rehearsal, but keeps failing in this run after the faults have ended.
     ActionStaysBroken { name: String },
     /// A call of an embedded library still runs on this node, long after the faults.
     CallNeverReturns { name: String },

@@ -27,7 +27,7 @@ pub fn failure(outcome: &RunResult, replay: &str) -> String {
     }
 }
 
-/// Returns an indented line with a label and a command of this program.
+/// Formats a suggested command as an indented line, such as `next: stormglass shrink FILE`.
 pub(crate) fn command_line(label: &str, arguments: &str) -> String {
     format!("  {:<9}{}", format!("{label}:"), command(arguments).cyan())
 }

@@ -258,7 +258,7 @@ impl<'a> WorkerCandidates<'a> {
         }
     }
 
-    /// Saves a candidate that has the failure. One with redraws is another run, which need not be smaller.
+    /// Saves a candidate that still fails. Skips one whose random choices were drawn again, since it may be larger.
     fn save(&mut self, unit: Unit, outcome: &RunResult) -> Result<(), CommandError> {
         if !unit.overrides.redraws.is_empty() {
             return Ok(());

@@ -27,7 +27,7 @@ pub enum Syntax {
 }
 
 impl Strictness {
-    /// Returns the policy for outages.
+    /// Returns how partial outages are treated. In a strict test, `Auto` becomes `Fail`.
     pub fn policy(self) -> PartialOutages {
         match self.partial_outages {
             PartialOutages::Auto if self.is_strict => PartialOutages::Fail,
