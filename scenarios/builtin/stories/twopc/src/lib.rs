@@ -28,9 +28,10 @@ pub fn system() -> System {
 fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     let mut addresses = |count| (0..count).map(|_| cluster.address()).collect::<io::Result<Vec<_>>>();
     let (coordinators, participants) = (addresses(2)?, addresses(3)?);
+    // Servers are killed in this order. The participants come first, so that even a short run strikes the data.
     for (role, own, others, all) in [
-        ("coordinator", &coordinators, "participants", participants.join(",")),
         ("participant", &participants, "coordinators", coordinators.join(",")),
+        ("coordinator", &coordinators, "participants", participants.join(",")),
     ] {
         for (index, address) in own.iter().enumerate() {
             let index = if role == "coordinator" { format!(" --index {index}") } else { String::new() };
