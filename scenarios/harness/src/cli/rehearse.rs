@@ -35,7 +35,8 @@ pub(crate) struct Rehearse {
 impl Rehearse {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let seed = self.run.subject_or(stories, Some(REHEARSAL_SEED))?.unit;
-        let plain = Unit::new(&seed.story, seed.seed, seed.bug.as_deref());
+        let plain =
+            Unit { schedule: seed.schedule, ..Unit::new(&seed.story, seed.seed, seed.bug.as_deref()) };
         let unit = Unit { pass: Pass::REHEARSAL, shows_logs: self.logs, rules: seed.rules.clone(), ..plain };
         let outcome = run_one(unit, self.limits)?;
         let (examination, story) = (&outcome.examination, shell_word(&seed.story));
@@ -88,6 +89,10 @@ impl Rehearse {
 fn conclusion(outcome: &RunResult) -> String {
     let steps = &outcome.examination.transcript;
     match steps.iter().filter(|step| !step.ok).count() {
+        0 if steps.len() == 1 => {
+            "result: ok. The test passes without faults, and has no generated operation or action to try"
+                .to_owned()
+        }
         0 => "result: ok. Each step works".to_owned(),
         errors => format!(
             "result: ok, but {errors} of {} steps gave an error, so these need not work after faults",
