@@ -11,7 +11,7 @@ use omnipaxos::util::LogEntry;
 use omnipaxos::{ClusterConfig, OmniPaxos, ServerConfig};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream, UdpSocket};
+use tokio::net::{TcpListener, TcpStream, UdpSocket, lookup_host};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -90,6 +90,10 @@ impl Replica {
     pub async fn run(mut self, handle: fn(&mut Replica, Pending)) -> io::Result<()> {
         let peers = UdpSocket::bind("0.0.0.0:7000").await?;
         let clients = TcpListener::bind("0.0.0.0:8000").await?;
+        let mut addresses = Vec::new();
+        for id in 1..=3 {
+            addresses.extend(lookup_host(format!("n{id}:7000")).await?.next());
+        }
         let (queue, mut requests) = mpsc::unbounded_channel();
         let mut ticks = interval(Duration::from_millis(100));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -101,7 +105,7 @@ impl Replica {
                 Ok((stream, _)) = clients.accept() => drop(tokio::spawn(converse(stream, queue.clone()))),
                 Some(pending) = requests.recv() => handle(&mut self, pending),
             }
-            self.send_messages(&peers).await?;
+            self.send_messages(&peers, &addresses).await?;
             self.apply_decided();
         }
     }
@@ -116,12 +120,12 @@ impl Replica {
         Ok(())
     }
 
-    async fn send_messages(&mut self, socket: &UdpSocket) -> io::Result<()> {
+    async fn send_messages(&mut self, socket: &UdpSocket, addresses: &[SocketAddr]) -> io::Result<()> {
         let mut messages = Vec::new();
         self.paxos.take_outgoing_messages(&mut messages);
         for message in messages {
             self.number += 1;
-            let address = format!("n{}:7000", message.get_receiver());
+            let address = addresses[message.get_receiver() as usize - 1];
             let datagram = serde_json::to_vec(&Datagram { number: self.number, message })?;
             // omnipaxos repeats what is lost.
             _ = socket.send_to(&datagram, address).await;
