@@ -1,6 +1,40 @@
 //! Deterministic simulation tests of Rust code. Begin with the module [`cluster`].
 //!
 #![doc = include_str!("../README.md")]
+//!
+//! ## A library without a server
+//! [`embedded`](cluster::Cluster::embedded) runs the operations in the process of a node, so a storage engine needs no
+//! network code. An [`action`](cluster::Cluster::action) is maintenance that faults may interrupt, and
+//! [`membership`](cluster::Cluster::membership) lets the nodes of a replicated library leave and join.
+//!
+//! ```
+//! # use stormglass_harness as stormglass;
+//! # use std::io::Result;
+//! # struct Engine;
+//! # impl Engine {
+//! #     fn open(folder: &str) -> Result<Engine> { Ok(Engine) }
+//! #     fn get(&self, key: &str) -> Result<Option<String>> { Ok(None) }
+//! #     fn put(&self, key: &str, value: &str) -> Result<()> { Ok(()) }
+//! #     fn compact(&self) -> Result<()> { Ok(()) }
+//! #     async fn close(self) -> Result<()> { Ok(()) }
+//! # }
+//! use stormglass::Stage;
+//! use stormglass::cluster::{KvOp, Workload};
+//!
+//! async fn no_write_is_lost(stage: Stage) {
+//!     stage
+//!         .cluster()
+//!         .strict()
+//!         .embedded("n", 1, async |_| Ok(Engine::open("data")?))
+//!         .close(async |db| Ok(db.close().await?))
+//!         .action("compact", async |db| Ok(db.compact()?))
+//!         .run(Workload::kv(), async |db, op| match op {
+//!             KvOp::Get { key } => Ok(db.get(&key)?),
+//!             KvOp::Put { key, value } => Ok(db.put(&key, &value).map(|()| None)?),
+//!         })
+//!         .await;
+//! }
+//! ```
 
 mod campaign;
 mod cli;

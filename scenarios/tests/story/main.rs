@@ -5,6 +5,7 @@
 mod budgets;
 mod cluster_actions;
 mod cluster_inputs;
+mod cluster_load;
 mod cluster_sabotage;
 mod cluster_workloads;
 mod clusters;

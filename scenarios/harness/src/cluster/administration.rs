@@ -38,6 +38,13 @@ struct Members {
 
 impl<A> Cluster<A> {
     /// Sets how many actions may run at once. The default is 1. At most one of them is a change of members.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # async fn test(cluster: Cluster) {
+    /// let cluster = cluster.max_actions(2);
+    /// # }
+    /// ```
     pub fn max_actions(mut self, count: usize) -> Self {
         self.administration.limit = Some(count);
         self
@@ -75,6 +82,14 @@ impl Cluster {
     /// It may fail, as long as it succeeds in some run. After three seconds, or the [`timeout`](Cluster::timeout) if that
     /// is longer, it is cancelled. It is then repeated after the storm, and must end. If it can be repeated without
     /// faults, it must also succeed after them.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # async fn test(cluster: Cluster) {
+    /// # async fn ask(server: u64, request: &str) -> std::io::Result<String> { Ok(String::new()) }
+    /// let cluster = cluster.action("compact", async |server| Ok(ask(server, "COMPACT").await.map(drop)?));
+    /// # }
+    /// ```
     pub fn action(self, name: &str, action: impl AsyncFn(u64) -> Result<(), OpError> + 'static) -> Self {
         self.with_action(name, action)
     }
@@ -83,6 +98,20 @@ impl Cluster {
     ///
     /// It is repeated on one member after the other. It must return `Ok` only when the change is committed, and also if
     /// an earlier attempt has already made it. The servers that have left join again after the storm.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # async fn test(cluster: Cluster) {
+    /// # async fn ask(server: u64, request: &str) -> std::io::Result<String> { Ok(String::new()) }
+    /// let cluster = cluster.membership(Membership::default(), async |server, change| {
+    ///     match change {
+    ///         Change::Leave(member) => ask(server, &format!("REMOVE n{member}")).await?,
+    ///         Change::Join(member) => ask(server, &format!("ADD n{member}")).await?,
+    ///     };
+    ///     Ok(())
+    /// });
+    /// # }
+    /// ```
     pub fn membership(
         self,
         rules: Membership,

@@ -1,60 +1,37 @@
 //! Libraries without a server: the user's functions run in the process of a node, against its handle.
-#![expect(
-    clippy::disallowed_types,
-    reason = "the threads of processes take turns, so the lock is never contended"
-)]
 
-use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::mem::ManuallyDrop;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use stormglass_sim::time::timeout;
-use stormglass_sim::{NodeId, World, guard};
+use stormglass_sim::{NodeId, World};
 use tokio::runtime::Handle;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::oneshot;
 
-use super::{Change, Cluster, Membership, OpError, Remote, Workload};
-use crate::Stage;
+use super::library::{Inbox, Job, Library};
+use super::{Change, Cluster, Connections, Membership, OpError, Remote, Workload};
+use crate::weather::Kind;
+use crate::{Stage, Weather};
 
 /// The interval at which a caller looks whether the process has died.
 const POLL: Duration = Duration::from_millis(50);
 
-type Job<H> = Box<dyn FnOnce(&H) + Send>;
-
-/// The queue of a process whose handle is open.
-struct Inbox<H> {
-    /// The number of the node's start.
-    start: u64,
-    /// The number of operations that have begun in this process and have not returned.
-    operations: Arc<AtomicU64>,
-    /// It is never dropped, because that would wake the runtime of a process that may have crashed.
-    jobs: ManuallyDrop<mpsc::UnboundedSender<Job<H>>>,
-}
-
-/// The latest queue of each server, by its number.
-struct Inboxes<H>(Mutex<BTreeMap<u64, Arc<Inbox<H>>>>);
-
-impl<H> Inboxes<H> {
-    /// Calls `act` as code of the simulator, so that a thread is neither preempted nor crashed while it has the lock.
-    fn with<R>(&self, act: impl FnOnce(&mut BTreeMap<u64, Arc<Inbox<H>>>) -> R) -> R {
-        guard::unguarded(|| act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner)))
-    }
-}
+/// The faults that cannot affect a node without any peer.
+const NETWORK_FAULTS: [Kind; 4] = [Kind::Links, Kind::Partitions, Kind::Resets, Kind::Delays];
 
 /// Marks a [`Cluster`] whose functions get a handle of the type `H`. [`Cluster::embedded`] creates one.
 pub struct Embedded<H> {
     stage: Stage,
     nodes: Vec<NodeId>,
-    inboxes: Arc<Inboxes<H>>,
+    library: Arc<Library<H>>,
 }
 
 impl<H> Clone for Embedded<H> {
     fn clone(&self) -> Self {
-        Embedded { stage: self.stage.clone(), nodes: self.nodes.clone(), inboxes: self.inboxes.clone() }
+        Embedded { stage: self.stage.clone(), nodes: self.nodes.clone(), library: self.library.clone() }
     }
 }
 
@@ -63,7 +40,18 @@ impl Cluster {
     /// node and returns a handle, such as an open database. They become the first group.
     ///
     /// The functions of `run`, `setup`, `action` and so on then run in that process, and get the handle. Each call has a
-    /// thread of its own, so it may block. If the process dies during an operation, the outcome is unknown.
+    /// thread of its own, so it may block. If the process dies during an operation, the outcome is unknown. A
+    /// [graceful restart](Kind::Restarts) waits for the calls, and then drops or [closes](Cluster::close) the handle.
+    ///
+    /// All these functions return an [`OpError`], to which `?` converts any other error. So write `Ok(open()?)`.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # use std::fs::File;
+    /// # async fn test(cluster: Cluster) {
+    /// let cluster = cluster.embedded("n", 1, async |_| Ok(File::options().create(true).append(true).open("log")?));
+    /// # }
+    /// ```
     #[track_caller]
     pub fn embedded<H: Send + Sync + 'static>(
         self,
@@ -71,50 +59,61 @@ impl Cluster {
         count: u64,
         open: impl AsyncFn(u64) -> Result<H, OpError> + Send + Sync + 'static,
     ) -> Cluster<Embedded<H>> {
-        let (open, inboxes) = (Arc::new(open), Arc::new(Inboxes(Mutex::default())));
-        let (group, shared) = (name.to_owned(), inboxes.clone());
+        let (open, library) = (Arc::new(open), Arc::new(Library::new()));
+        let (group, shared) = (name.to_owned(), library.clone());
         let mut cluster = self.processes(name, count, move |number| {
-            let (open, inboxes, host) = (open.clone(), shared.clone(), format!("{group}{number}"));
-            async move {
-                let handle = open(number).await.map_err(|error| match error {
-                    OpError::Other(why) => why,
-                    other => format!("`open` returned {other:?}"),
-                })?;
-                serve(Arc::new(handle), &host, number, &inboxes).await;
-                Ok::<(), String>(())
-            }
+            let (open, library, host) = (open.clone(), shared.clone(), format!("{group}{number}"));
+            async move { library.serve(&host, number, open(number)).await }
         });
         cluster.groups.rotate_right(1);
         let access =
-            Embedded { stage: cluster.stage.clone(), nodes: cluster.groups[0].nodes.clone(), inboxes };
+            Embedded { stage: cluster.stage.clone(), nodes: cluster.groups[0].nodes.clone(), library };
+        cluster.stage.shared(|storm| storm.libraries.extend(&access.nodes));
         cluster.with_access(access)
     }
 }
 
-async fn serve<H: Send + Sync + 'static>(handle: Arc<H>, host: &str, number: u64, inboxes: &Inboxes<H>) {
-    let (jobs, mut queue) = mpsc::unbounded_channel::<Job<H>>();
-    inboxes.with(|inboxes| {
-        let world = World::of_this_thread();
-        let start = world.starts(world.id(host).expect("the node of this process exists"));
-        inboxes.insert(
-            number,
-            Arc::new(Inbox { start, operations: Arc::default(), jobs: ManuallyDrop::new(jobs) }),
-        );
-    });
-    while let Some(job) = queue.recv().await {
-        let handle = handle.clone();
-        drop(tokio::task::spawn_blocking(move || job(&handle)));
-    }
-}
-
 impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
+    /// Sets how a graceful stop closes the handle, and adds [`Kind::Restarts`] to the faults. An error fails the run.
+    /// The process is killed if its calls and `close` take more than ten seconds.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # use std::fs::File;
+    /// # async fn test(cluster: Cluster<Embedded<File>>) {
+    /// let cluster = cluster.close(async |log| Ok(log.sync_all()?));
+    /// # }
+    /// ```
+    #[track_caller]
+    pub fn close(self, close: impl AsyncFn(H) -> Result<(), OpError> + Send + Sync + 'static) -> Self {
+        let close = Box::new(move |handle| Handle::current().block_on(close(handle)));
+        assert!(self.access.library.close.set(close).is_ok(), "a cluster test has only one `close`");
+        self
+    }
+
     /// Prepares the system before the first operation. `step` is tried on one node after the other, until it succeeds.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # use std::fs::File;
+    /// # async fn test(cluster: Cluster<Embedded<File>>) {
+    /// let cluster = cluster.setup(async |log| Ok(log.set_len(0)?));
+    /// # }
+    /// ```
     pub fn setup(self, step: impl AsyncFn(&H) -> Result<(), OpError> + Send + Sync + 'static) -> Self {
         let step = self.access.clone().remote(async move |handle: &H, ()| step(handle).await);
         self.with_setup(async move |server| step(server, ()).await)
     }
 
     /// Adds work that an operator may start at any time, such as a compaction. It follows the rules for a remote action.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # use std::fs::File;
+    /// # async fn test(cluster: Cluster<Embedded<File>>) {
+    /// let cluster = cluster.action("sync", async |log| Ok(log.sync_data()?));
+    /// # }
+    /// ```
     pub fn action(
         self,
         name: &str,
@@ -126,6 +125,15 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
 
     /// Lets the nodes leave and join during the storm. `change` gets the handle of one member after the other. It must
     /// return `Ok` only when the change is committed, and also if an earlier attempt has already made it.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # use std::fs::File as Node;
+    /// # async fn test(cluster: Cluster<Embedded<Node>>) {
+    /// # async fn reconfigure(node: &Node, change: Change) -> Result<(), OpError> { Ok(()) }
+    /// let cluster = cluster.membership(Membership::default(), async |node, change| reconfigure(node, change).await);
+    /// # }
+    /// ```
     pub fn membership(
         self,
         rules: Membership,
@@ -136,6 +144,14 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
     }
 
     /// Adds a check that `state` comes to return the same on all nodes after the final reads.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # use std::fs::File;
+    /// # async fn test(cluster: Cluster<Embedded<File>>) {
+    /// let cluster = cluster.converges(async |log| Ok(log.metadata()?.len()));
+    /// # }
+    /// ```
     pub fn converges<T: PartialEq + Debug + Send + 'static>(
         self,
         state: impl AsyncFn(&H) -> Result<T, OpError> + Send + Sync + 'static,
@@ -145,6 +161,18 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
     }
 
     /// Runs the test. `call` performs one operation with the handle of a node.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # use std::{collections::BTreeMap, sync::Mutex};
+    /// # async fn test(cluster: Cluster<Embedded<Mutex<BTreeMap<String, String>>>>) {
+    /// let run = cluster.run(Workload::kv(), async |map, op| match op {
+    ///     KvOp::Get { key } => Ok(map.lock()?.get(&key).cloned()),
+    ///     KvOp::Put { key, value } => Ok(map.lock()?.insert(key, value)),
+    /// });
+    /// run.await;
+    /// # }
+    /// ```
     pub async fn run<Op: Clone + Send + 'static, Reply: Send + 'static>(
         self,
         workload: Workload<Op, Reply>,
@@ -162,8 +190,20 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
             access.call(link, call.clone(), Counted { op, operations: link.inbox.operations.clone() }).await
         };
         let pending_call = Rc::new(move || observer.pending_call());
-        let cluster = Cluster { keeps_sessions: false, pending_call, ..self.with_access(Remote) };
+        let has_peers = self.stage.world().all_nodes().count() > 1;
+        let connections = if has_peers { Connections::Stateless } else { Connections::LoneLibrary };
+        let weather = self.effective_weather(has_peers);
+        let cluster =
+            Cluster { connections, weather, keeps_sessions: false, pending_call, ..self.with_access(Remote) };
         cluster.run_with(workload, connect, call).await;
+    }
+
+    fn effective_weather(&self, has_peers: bool) -> Weather {
+        let closes = self.access.library.close.get().is_some();
+        let weather = if closes { self.weather.with(Kind::Restarts) } else { self.weather };
+        let local = NETWORK_FAULTS.into_iter().fold(weather, Weather::without);
+        // If only faults of the network were asked for, they stay, so that the result says that nothing was tested.
+        if has_peers || !local.has_faults() || self.stage.rules().format < 8 { weather } else { local }
     }
 }
 
@@ -217,7 +257,7 @@ impl<H: Send + Sync + 'static> Embedded<H> {
     }
 
     fn connect(&self, server: u64) -> Result<Link<H>, OpError> {
-        let inbox = self.inboxes.with(|inboxes| inboxes.get(&server).cloned());
+        let inbox = self.library.inboxes(|inboxes| inboxes.get(&server).cloned());
         let link = inbox.map(|inbox| Link { node: self.nodes[server as usize - 1], inbox });
         Ok(link
             .filter(|link| link.is_alive(self.stage.world()))

@@ -13,8 +13,10 @@ mod client;
 mod embedded;
 pub(crate) mod engine;
 mod invariant;
+mod library;
 mod member;
 mod run;
+mod settings;
 pub(crate) mod workload;
 pub(crate) mod workloads;
 
@@ -44,6 +46,7 @@ pub use crate::cluster::workloads::transactions::TxnOp;
 pub use crate::faults::roster::Membership;
 pub use crate::history::ScanRule;
 use crate::{Stage, Weather};
+pub use stormglass_checker::transactions::Level;
 pub use stormglass_checker::workloads::Kind as Anomaly;
 
 /// The default time between the storm and the final reads. It is shorter than in a story file, because Rust nodes start at once.
@@ -79,10 +82,22 @@ pub struct Cluster<A = Remote> {
     /// Returns a node on which a call of an embedded library still runs.
     pending_call: Rc<dyn Fn() -> Option<NodeId>>,
     idle: Vec<String>,
+    connections: Connections,
     keeps_sessions: bool,
     setup: Vec<OnServer<()>>,
     state: Option<OnServer<String>>,
     administration: Administration,
+}
+
+/// How the clients reach the servers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Connections {
+    /// Through objects of the user's, which may have a state such as a cache.
+    Sessions,
+    /// By a function that is the same for all clients.
+    Stateless,
+    /// By direct calls of an embedded library that has no other node to talk to.
+    LoneLibrary,
 }
 
 struct Group {
@@ -113,6 +128,7 @@ impl Stage {
             pending_call: Rc::new(|| None),
             idle: Vec::new(),
             access: Remote,
+            connections: Connections::Sessions,
             keeps_sessions: false,
             setup: Vec::new(),
             state: None,
@@ -124,6 +140,18 @@ impl Stage {
 impl<A> Cluster<A> {
     /// Starts `count` linked processes, which run unmodified Rust code. With the `name` `"n"`, their host names are `n1`, `n2`
     /// and so on. `main` gets that number at every start, and may be async or not.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # async fn test(cluster: Cluster) {
+    /// async fn serve(number: u64) -> std::io::Result<()> {
+    ///     let listener = tokio::net::TcpListener::bind("0.0.0.0:7000").await?;
+    ///     // Accept connections here.
+    /// #   Ok(())
+    /// }
+    /// let cluster = cluster.processes("n", 3, serve);
+    /// # }
+    /// ```
     #[track_caller]
     pub fn processes<T: 'static, Kind>(
         self,
@@ -143,6 +171,14 @@ impl<A> Cluster<A> {
     }
 
     /// Does the same as [`processes`](Cluster::processes) with native nodes, which are written for the simulator's API.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # async fn test(cluster: Cluster) {
+    /// # async fn serve(number: u64) {}
+    /// let cluster = cluster.nodes("n", 3, serve);
+    /// # }
+    /// ```
     #[track_caller]
     pub fn nodes<F>(self, name: &str, count: u64, main: impl Fn(u64) -> F + 'static) -> Self
     where
@@ -156,6 +192,14 @@ impl<A> Cluster<A> {
     }
 
     /// Does the same as [`processes`](Cluster::processes) with executables.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # use stormglass_harness::sim::process::Program;
+    /// # async fn test(cluster: Cluster) {
+    /// let cluster = cluster.executables("db", 3, |number| Program::new("./server").arg(number.to_string()));
+    /// # }
+    /// ```
     #[track_caller]
     pub fn executables(self, name: &str, count: u64, program: impl Fn(u64) -> Program) -> Self {
         let world = self.stage.world();
@@ -163,6 +207,16 @@ impl<A> Cluster<A> {
     }
 
     /// Adds a group of nodes that the story has started itself. They are numbered from 1 in this order.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # use stormglass_harness::sim::World;
+    /// # async fn test(cluster: Cluster) {
+    /// # let world = World::of_this_thread();
+    /// # async fn serve() {}
+    /// let cluster = cluster.servers("db", [world.process("primary", serve), world.process("standby", serve)]);
+    /// # }
+    /// ```
     pub fn servers(mut self, name: &str, nodes: impl IntoIterator<Item = NodeId>) -> Self {
         self.groups.push(Group { name: name.to_owned(), nodes: Vec::from_iter(nodes) });
         self
@@ -170,77 +224,6 @@ impl<A> Cluster<A> {
 
     fn numbered(self, name: &str, count: u64, start: &dyn Fn(&str, u64) -> NodeId) -> Self {
         self.servers(name, (1..=count).map(|number| start(&format!("{name}{number}"), number)))
-    }
-
-    /// Sets the faults. The [default](Weather::default) has message faults, partitions, crashes and power losses.
-    pub fn weather(self, weather: Weather) -> Self {
-        Cluster { weather, ..self }
-    }
-
-    /// Adds a rule for the lines that the servers print or log.
-    pub fn invariant(mut self, invariant: Invariant) -> Self {
-        self.invariants.push(invariant);
-        self
-    }
-
-    /// Sets the text that a server prints or logs when it becomes the leader, so that faults can strike it at that moment.
-    /// Without it, the server that sends the most counts as the leader.
-    pub fn leader_line(self, text: &'static str) -> Self {
-        Cluster { leader_line: Some(text), ..self }
-    }
-
-    /// Adds a liveness check: while a majority of each group is up and connected, a write must be acknowledged within `limit`.
-    pub fn progress(self, limit: Duration) -> Self {
-        Cluster { progress: Some(limit), ..self }
-    }
-
-    /// Sets what happens if a key, a server, a client, an operation or an action works without faults and not after them.
-    pub fn partial_outages(self, partial_outages: PartialOutages) -> Self {
-        Cluster { strictness: Strictness { partial_outages, ..self.strictness }, ..self }
-    }
-
-    /// Fails on behaviour that is otherwise a warning because a correct system could show it too, such as a server that
-    /// takes no part. Each warning names the method that declares such behaviour as intended.
-    pub fn strict(self) -> Self {
-        Cluster { strictness: Strictness { is_strict: true, ..self.strictness }, ..self }
-    }
-
-    /// Declares that writes need not change what `converges` returns, as with a list of members.
-    pub fn static_state(self) -> Self {
-        Cluster { has_static_state: true, ..self }
-    }
-
-    /// Declares that the server or the group with this name may exchange no message in a whole run, as a spare does.
-    pub fn idle(mut self, name: &str) -> Self {
-        self.idle.push(name.to_owned());
-        self
-    }
-
-    /// Sets the number of clients. By default there is one for each server of the first group, and at least three.
-    pub fn clients(self, count: u64) -> Self {
-        Cluster { clients: Some(count), ..self }
-    }
-
-    /// Sets the mean pause between two operations of a client. The default is 200 ms.
-    pub fn pause(self, pause: Duration) -> Self {
-        Cluster { pace: Pace { pause, ..self.pace }, ..self }
-    }
-
-    /// Sets the time after which an operation is cancelled, and its outcome is unknown. A call that blocks its
-    /// thread is abandoned then. The default is 2 s.
-    pub fn timeout(self, timeout: Duration) -> Self {
-        Cluster { pace: Pace { timeout, ..self.pace }, ..self }
-    }
-
-    /// Sets the time between the storm and the final reads. The default is 1 s.
-    pub fn recovery(self, recovery: Duration) -> Self {
-        Cluster { recovery, ..self }
-    }
-
-    /// Sets how long the cluster may take for its setup, its first answer, each final read, and to converge.
-    /// The default is two minutes.
-    pub fn deadline(self, deadline: Duration) -> Self {
-        Cluster { deadline, ..self }
     }
 
     fn with_access<B>(self, access: B) -> Cluster<B> {
@@ -259,6 +242,7 @@ impl<A> Cluster<A> {
             has_static_state,
             pending_call,
             idle,
+            connections,
             keeps_sessions,
             setup,
             state,
@@ -281,6 +265,7 @@ impl<A> Cluster<A> {
             has_static_state,
             pending_call,
             idle,
+            connections,
             keeps_sessions,
             setup,
             state,
@@ -321,12 +306,28 @@ impl<A> Cluster<A> {
 impl Cluster {
     /// Prepares the system before the first operation, for example by creating a table. `step` gets the number of one
     /// server after the other, until it succeeds. An attempt that has failed may still have had its effect.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # async fn test(cluster: Cluster) {
+    /// # async fn ask(server: u64, request: &str) -> std::io::Result<String> { Ok(String::new()) }
+    /// let cluster = cluster.setup(async |server| Ok(ask(server, "INIT").await.map(drop)?));
+    /// # }
+    /// ```
     pub fn setup(self, step: impl AsyncFn(u64) -> Result<(), OpError> + 'static) -> Self {
         self.with_setup(step)
     }
 
     /// Adds a check that `state` comes to return the same for all servers of the first group after the final reads. It gets
     /// the number of a server, and should return that server's own copy of the data, or a hash of it.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # async fn test(cluster: Cluster) {
+    /// # async fn ask(server: u64, request: &str) -> std::io::Result<String> { Ok(String::new()) }
+    /// let cluster = cluster.converges(async |server| Ok(ask(server, "CHECKSUM").await?));
+    /// # }
+    /// ```
     pub fn converges<T: PartialEq + Debug + 'static>(
         self,
         state: impl AsyncFn(u64) -> Result<T, OpError> + 'static,
@@ -336,6 +337,14 @@ impl Cluster {
 
     /// Keeps a connection after `call` has returned an error, which tests how a client library recovers. It is still
     /// dropped if a call is cancelled at the [`timeout`](Cluster::timeout).
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # use std::time::Duration;
+    /// # async fn test(cluster: Cluster) {
+    /// let cluster = cluster.keep_sessions().timeout(Duration::from_secs(30));
+    /// # }
+    /// ```
     pub fn keep_sessions(self) -> Self {
         Cluster { keeps_sessions: true, ..self }
     }
@@ -344,18 +353,48 @@ impl Cluster {
     ///
     /// Clients choose among the servers, and try the next one if an operation is refused. So `call` needs neither retries,
     /// nor a timeout, nor a search for the leader.
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # async fn test(cluster: Cluster) {
+    /// # async fn ask(server: u64, request: &str) -> std::io::Result<String> { Ok(String::new()) }
+    /// let call = async |server, op| {
+    ///     let reply = match op {
+    ///         KvOp::Get { key } => ask(server, &format!("GET {key}")).await?,
+    ///         KvOp::Put { key, value } => ask(server, &format!("PUT {key} {value}")).await?,
+    ///     };
+    ///     match reply.as_str() {
+    ///         "NOT LEADER" => Err(OpError::Refused),
+    ///         "MISSING" => Ok(None),
+    ///         _ => Ok(Some(reply)),
+    ///     }
+    /// };
+    /// cluster.run(Workload::kv(), call).await;
+    /// # }
+    /// ```
     pub async fn run<Op: Clone + 'static, Reply: 'static>(
         self,
         workload: Workload<Op, Reply>,
         call: impl AsyncFn(u64, Op) -> Result<Reply, OpError> + 'static,
     ) {
-        self.run_with(workload, async |server| Ok(server), async move |server, op| call(*server, op).await)
+        Cluster { connections: Connections::Stateless, ..self }
+            .run_with(workload, async |server| Ok(server), async move |server, op| call(*server, op).await)
             .await;
     }
 
     /// Does the same as [`run`](Cluster::run), for clients that keep a connection or a session. `connect` opens one to the
     /// server with the given number. A client has at most one for each server, and drops it after any error,
     /// unless you call [`keep_sessions`](Cluster::keep_sessions).
+    ///
+    /// ```
+    /// # use stormglass_harness::cluster::*;
+    /// # use tokio::net::TcpStream;
+    /// # async fn test(cluster: Cluster) {
+    /// # async fn call(stream: &mut TcpStream, op: KvOp) -> Result<Option<String>, OpError> { Ok(None) }
+    /// let connect = async |server| Ok(TcpStream::connect(format!("n{server}:7000")).await?);
+    /// cluster.run_with(Workload::kv(), connect, call).await;
+    /// # }
+    /// ```
     pub async fn run_with<C: 'static, Op: Clone + 'static, Reply: 'static>(
         self,
         workload: Workload<Op, Reply>,

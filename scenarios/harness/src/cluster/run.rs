@@ -11,22 +11,27 @@ use futures::future::{LocalBoxFuture, join_all};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World, activity, task};
 
-use super::Cluster;
 use super::caller::{Call, Functions, OnServer, Worker};
 use super::client::{Client, Shared};
 use super::engine::availability::{OperationKind, Participant, Scope};
 use super::engine::{
     self, Cast, CatchUp, Driver, FINAL_TIMEOUT, FrontEnd, Keep, Meter, Monitor, Pace, PendingCall, Phases,
-    Plan, RESTART, Server, Work,
+    Plan, RESTART, Server, SprintLimits, Work,
 };
 use super::member::members;
 use super::workload::{Tally, Workload};
+use super::{Cluster, Connections};
+use crate::history::Level;
 use crate::outcome::{Verdict, Violation};
 use crate::support::terminal::printable;
 use crate::weather::Kind;
 use crate::{Stage, Weather};
 
 const MIN_CLIENTS: u64 = 3;
+
+/// The operations of all sprints for a single embedded library. They are cheap without a network, and a storage engine
+/// needs many to flush and compact.
+const ENGINE_OPERATIONS: u64 = 1200;
 
 /// The interval at which servers that have ended after a disk error are started again.
 const SUPERVISOR_INTERVAL: Duration = Duration::from_secs(1);
@@ -37,7 +42,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     connect: OnServer<C>,
     call: Call<C, Op, Reply>,
 ) {
-    let mut test = or_end(&cluster.stage, Test::new(&cluster)).await;
+    let mut test = or_end(&cluster.stage, Test::new(&cluster, plan(&cluster, &workload))).await;
     test.may_block = workload.may_block;
     let workload =
         or_end(&cluster.stage, workload.start(&test.stage, test.tally.clone(), cluster.state.is_some()))
@@ -95,6 +100,31 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     shared.workload.journal.record_end();
 }
 
+fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> Plan {
+    let is_plain = !workload.may_block && workload.rules.own_claim.is_none();
+    let sprints = match cluster.connections {
+        // Each overlap of operations can multiply the states of a user's model, such as a queue.
+        _ if !is_plain => SprintLimits { clients: 1, ..SprintLimits::DEFAULT },
+        Connections::LoneLibrary => SprintLimits { operations: ENGINE_OPERATIONS, ..SprintLimits::DEFAULT },
+        _ => SprintLimits::DEFAULT,
+    };
+    Plan {
+        storm: cluster.weather.lasts.1,
+        expects_faults: cluster.weather.has_faults(),
+        recovery: cluster.recovery,
+        deadline: cluster.deadline,
+        progress: cluster.progress,
+        weights: engine::Weights::default(),
+        sprints,
+        // The weaker levels compare the final reads of the clients, and earlier findings replay with all reads.
+        reads_once_per_server: is_plain
+            && workload.rules.level == Level::Linearizable
+            && cluster.connections != Connections::Sessions
+            && cluster.stage.rules().format >= 8,
+        strictness: cluster.strictness,
+    }
+}
+
 /// Ends the run instead of returning if the test is set up wrongly.
 async fn or_end<T>(stage: &Stage, result: Result<T, String>) -> T {
     match result {
@@ -138,8 +168,8 @@ struct Test {
 }
 
 impl Test {
-    fn new(cluster: &Cluster) -> Result<Test, String> {
-        let Cluster { stage, groups, pace, recovery, deadline, progress, leader_line, .. } = cluster;
+    fn new(cluster: &Cluster, plan: Plan) -> Result<Test, String> {
+        let Cluster { stage, groups, pace, leader_line, .. } = cluster;
         if !stage.is_strict() {
             return Err(
                 "a cluster test needs `edition = 2`, without which panics and errors of servers pass".into(),
@@ -163,15 +193,7 @@ impl Test {
         if !monitors.is_empty() || leader_line.is_some() {
             watch_lines(stage, servers.iter().map(|it| it.id()).collect(), monitors.clone(), *leader_line);
         }
-        let plan = Plan {
-            storm: weather.lasts.1,
-            expects_faults: weather.has_faults(),
-            recovery: *recovery,
-            deadline: *deadline,
-            progress: *progress,
-            weights: engine::Weights::default(),
-            strictness: cluster.strictness,
-        };
+        let plan = Plan { expects_faults: weather.has_faults(), ..plan };
         let (tally, last_errors) = (Tally::default(), Rc::<RefCell<Vec<LastError>>>::default());
         let errors = last_errors.clone();
         let last_lines = Box::new(move |_: &[String]| describe_errors(&errors.borrow()));

@@ -29,6 +29,8 @@ pub(crate) struct Shared {
     pub(crate) losses: Losses,
     /// The servers that were killed because they outlasted a stop signal, until that is recorded.
     pub(crate) overdue: BTreeSet<NodeId>,
+    /// The nodes of embedded libraries, which get as much time to close as executables.
+    pub(crate) libraries: Vec<NodeId>,
     pub(crate) final_restart: Option<FinalRestart>,
     /// Whether clients perform generated operations, and so report their `progress`.
     pub(crate) has_workload: bool,

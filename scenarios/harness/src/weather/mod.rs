@@ -117,8 +117,16 @@ impl Weather {
         }
     }
 
-    pub(crate) fn without(self, kind: Kind) -> Weather {
-        Weather { kinds: self.kinds & !(1 << kind as u32), ..self }
+    /// Removes a kind of fault, as in `Weather::default().without(Kind::PowerLosses)`.
+    pub fn without(self, kind: Kind) -> Weather {
+        match kind {
+            Kind::Disks => Kind::that(Occurs::DiskRate).fold(self, Weather::without),
+            _ => Weather {
+                kinds: self.kinds & !(1 << kind as u32),
+                freezes: self.freezes && kind != Kind::Clocks,
+                ..self
+            },
+        }
     }
 
     pub(crate) fn has_faults(&self) -> bool {

@@ -86,6 +86,7 @@ pub(super) struct Member {
 pub(super) fn pace(group: &Group, default: Pace) -> Pace {
     Pace {
         pause: value(&group.rate).map_or(default.pause, |rate| Duration::from_secs_f64(1.0 / rate)),
+        is_binding: group.rate.is_some(),
         timeout: value(&group.timeout).map_or(default.timeout, |time| time.0),
     }
 }

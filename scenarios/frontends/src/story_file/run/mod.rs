@@ -28,7 +28,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_harness::internal::cluster::{Cast, Meter, Phases, Plan, Server, Weights};
+use stormglass_harness::internal::cluster::{Cast, Meter, Phases, Plan, Server, SprintLimits, Weights};
 use stormglass_harness::internal::{Profile, Unit};
 use stormglass_harness::weather::{DEFAULT_STORM, Kind};
 use stormglass_harness::{Stage, Story};
@@ -132,6 +132,8 @@ fn plan(setup: &Setup) -> Plan {
         progress: setup.progress,
         strictness: setup.strictness,
         weights: Weights { read_percent: setup.weights.read_percent, is_steady: setup.weights.is_steady },
+        sprints: SprintLimits::DEFAULT,
+        reads_once_per_server: false,
     }
 }
 

@@ -1,17 +1,18 @@
 //! Gives generated operations to clients: at a varying pace until the storm is over, and then final reads and probes.
 
-use std::cell::{Cell, OnceCell, RefCell};
-use std::collections::BTreeMap;
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
 use futures::StreamExt;
 use futures::channel::{mpsc, oneshot};
-use stormglass_sim::time::{sleep, timeout};
+use stormglass_sim::NodeId;
+use stormglass_sim::time::sleep;
 
 use super::availability::Probe;
-use super::load::{BURST, Load, Schedule};
-use super::{Answers, Ending, Phases, Plan};
+use super::pacer::{Pace, Pacer, RESTART, Waiting};
+use super::{Answers, Ending, Meter, Phases, Plan};
 use crate::Stage;
 use crate::cluster::workloads::generator::Bias;
 use crate::outcome::Exchange;
@@ -23,29 +24,12 @@ pub const FINAL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause before a final read is tried again.
 pub const RETRY: Duration = Duration::from_secs(1);
 
-/// The minimum delay before an adapter is restarted. It limits the CPU time spent on restarts.
-pub const RESTART: Duration = Duration::from_millis(300);
-
 /// How long to retry an unanswered final read under `Damage::HalfOrMore`. Servers with damaged data
 /// may refuse to run, so the answer may never come.
 const DAMAGED_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long to retry a final read that another adapter could make, unless all can read without faults.
 const FOLLOWER_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The speed of one client.
-#[derive(Clone, Copy, Debug)]
-pub struct Pace {
-    /// The mean pause between two operations.
-    pub pause: Duration,
-    /// The time after which the outcome of an operation is unknown.
-    pub timeout: Duration,
-}
-
-impl Pace {
-    /// Five operations in a second, with two seconds for each.
-    pub const DEFAULT: Pace = Pace { pause: Duration::from_millis(200), timeout: Duration::from_secs(2) };
-}
 
 /// Why an operation is performed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,9 +112,8 @@ pub struct Orders(mpsc::UnboundedReceiver<Order>);
 pub struct Driver {
     stage: Stage,
     plan: Plan,
-    /// How the load varies during this run. It is drawn on first use, after the startup that
-    /// several seeds share, so that each seed gets its own.
-    schedule: OnceCell<Option<Schedule>>,
+    pacer: Pacer,
+    meter: Rc<Meter>,
     is_paused: Cell<bool>,
     /// The number of adapters that have not paused yet.
     busy: Cell<usize>,
@@ -139,6 +122,8 @@ pub struct Driver {
     adapters: RefCell<BTreeMap<String, mpsc::UnboundedSender<Order>>>,
     /// The adapters that have not finished this round of final reads.
     reading: RefCell<Vec<String>>,
+    /// The servers from which some adapter reads in this round.
+    read_servers: RefCell<BTreeSet<NodeId>>,
     /// Whether all reads of this round were answered for some adapter.
     has_any_read: Cell<bool>,
     /// Whether each adapter must complete them, even if another has.
@@ -155,7 +140,9 @@ impl Driver {
         Rc::new(Driver {
             stage: phases.stage.clone(),
             plan: phases.plan,
-            schedule: OnceCell::new(),
+            pacer: Pacer::new(phases.stage.clone(), phases.plan),
+            meter: phases.meter.clone(),
+            read_servers: RefCell::default(),
             is_paused: Cell::default(),
             busy: Cell::default(),
             answers: phases.answers.clone(),
@@ -173,6 +160,7 @@ impl Driver {
         let stream = self.stage.world().stream(&format!("workload/{name}"));
         let step = format!("operations/{name}");
         let (sender, orders) = mpsc::unbounded();
+        let (client, mut was_answered) = (self.adapters.borrow().len(), false);
         self.adapters.borrow_mut().insert(name.to_owned(), sender);
         self.busy.update(|busy| busy + 1);
         while self.stage.shares_start() {
@@ -180,17 +168,20 @@ impl Driver {
         }
         loop {
             let pause = pace.pause.mul_f64(0.1 + stream.below(1_800_000) as f64 / 1e6);
-            let is_prompted = self.wait(pause, adapter.needs_restart()).await;
+            let waiting =
+                Waiting { client, pace, pause, was_answered, needs_restart: adapter.needs_restart() };
+            let bias = self.pacer.wait(waiting).await;
             if self.is_paused.get() {
                 break;
             }
-            let load = self.load();
-            if load.is_silent && !is_prompted {
-                continue;
-            }
-            let op = adapter.next(stream.next_u64(), load.bias);
-            if self.stage.step_enabled(&step) && adapter.perform(&op, pace.timeout).await == Ending::Unknown {
-                adapter.note_unknown(&op);
+            let Some(bias) = bias else { continue };
+            let op = adapter.next(stream.next_u64(), bias);
+            if self.stage.step_enabled(&step) {
+                let ending = adapter.perform(&op, pace.timeout).await;
+                was_answered = ending.is_answer();
+                if ending == Ending::Unknown {
+                    adapter.note_unknown(&op);
+                }
             }
             let writes = self.answers.as_ref().map_or(0, |answers| answers.borrow().writes);
             self.stage.shared(|storm| storm.progress.update(writes));
@@ -209,7 +200,7 @@ impl Driver {
         while let Some(order) = orders.0.next().await {
             match order {
                 Order::Read(damage) => {
-                    self.read(adapter, pace, damage).await;
+                    self.read(name, adapter, pace, damage).await;
                     self.reading.borrow_mut().retain(|other| other != name);
                 }
                 Order::Probe { probe, keep, done } => {
@@ -220,12 +211,16 @@ impl Driver {
     }
 
     /// Performs the reads of one round, each until it is answered.
-    async fn read(&self, adapter: &mut impl Adapter, pace: Pace, damage: Damage) {
+    async fn read(&self, name: &str, adapter: &mut impl Adapter, pace: Pace, damage: Damage) {
         let world = self.stage.world();
         if let Some(answers) = &self.answers {
             answers.borrow_mut().final_from.get_or_insert(world.now());
         }
-        for mut read in adapter.final_reads() {
+        for (index, mut read) in adapter.final_reads().into_iter().enumerate() {
+            // The first read has shown which server answers this adapter.
+            if index == 1 && damage == Damage::None && !self.claim_server(name) {
+                return;
+            }
             let give_up_at = world.now() + DAMAGED_TIMEOUT.min(self.plan.deadline / 4);
             let skip_at = world.now() + FOLLOWER_TIMEOUT.min(self.plan.deadline / 4);
             loop {
@@ -258,36 +253,11 @@ impl Driver {
         self.has_any_read.set(true);
     }
 
-    /// Waits before the next operation. Returns whether the wait ended early because a fault began
-    /// or ended.
-    async fn wait(&self, pause: Duration, needs_restart: bool) -> bool {
-        let load = self.load();
-        let pause = if load.is_burst { pause / BURST } else { pause };
-        if needs_restart || !load.follows_faults {
-            sleep(if needs_restart { pause.max(RESTART) } else { pause }).await;
-            return false;
-        }
-        timeout(pause, self.stage.next_fault_change()).await.is_ok()
-    }
-
-    fn load(&self) -> Load {
-        let (world, Plan { storm, weights, progress, .. }) = (self.stage.world(), self.plan);
-        let schedule = self.schedule.get_or_init(|| Schedule::draw(world, storm, weights));
-        let load = if self.stage.storm_wants_reads() && !weights.is_steady {
-            Load::for_stale_reads(weights)
-        } else {
-            schedule.as_ref().map(|schedule| schedule.at(world.now())).unwrap_or_default()
-        };
-        // The `progress` check needs clients that keep writing, so if it is enabled, replace a load
-        // that has few writes with the default load.
-        let lacks_writes = load.is_silent || load.bias.read_percent.is_some_and(|percent| percent > 50);
-        let mut load = if lacks_writes && progress.is_some() { Load::default() } else { load };
-        load.bias.read_percent = load.bias.read_percent.or(weights.read_percent);
-        if self.stage.shared(|storm| storm.progress.wants_writes) && !weights.is_steady {
-            let bias = Bias { read_percent: weights.read_percent.or(Some(0)), ..load.bias };
-            return Load { is_burst: true, is_silent: false, bias, ..load };
-        }
-        load
+    /// Returns `false` if another adapter already makes the same final reads on the server of this one.
+    fn claim_server(&self, name: &str) -> bool {
+        let host = self.stage.world().id(name).filter(|_| self.plan.reads_once_per_server);
+        let server = host.and_then(|host| self.meter.latest_server(host));
+        server.is_none_or(|server| self.read_servers.borrow_mut().insert(server))
     }
 
     /// Ends the ordinary operations.
@@ -302,6 +272,7 @@ impl Driver {
     /// Begins a round of final reads.
     pub(super) fn begin_reads(&self, damage: Damage) {
         self.has_any_read.set(false);
+        self.read_servers.take();
         self.reading.replace(self.names());
         self.adapters.borrow().values().for_each(|adapter| _ = adapter.unbounded_send(Order::Read(damage)));
     }

@@ -17,6 +17,8 @@ pub struct Meter {
     pub(super) servers: RefCell<Vec<NodeId>>,
     /// For a sender and a receiver, the messages with data until the end of the client's latest operation.
     counted: RefCell<BTreeMap<[NodeId; 2], u64>>,
+    /// For the node of each client, the server that it has asked last.
+    latest_servers: RefCell<BTreeMap<NodeId, NodeId>>,
 }
 
 impl Meter {
@@ -28,6 +30,7 @@ impl Meter {
             awaits_first_fault: Cell::default(),
             servers: RefCell::default(),
             counted: RefCell::default(),
+            latest_servers: RefCell::default(),
         }
     }
 
@@ -85,6 +88,7 @@ impl Meter {
 
     /// Adds a request that the client on `host` was told to send to this server.
     pub fn add_request(&self, host: NodeId, server: NodeId, request: &Attempt) {
+        self.latest_servers.borrow_mut().insert(host, server);
         self.has_sent(host, server);
         let has_replied = self.has_sent(server, host);
         self.with(|it| it.add_request(&self.stage.world().name(server), request, has_replied));
@@ -98,6 +102,10 @@ impl Meter {
         if request.ending.is_answer() && self.stage.world().data_messages(server, host) > replies {
             self.stage.note_ready(server, request.during.start);
         }
+    }
+
+    pub(super) fn latest_server(&self, host: NodeId) -> Option<NodeId> {
+        self.latest_servers.borrow().get(&host).copied()
     }
 
     /// Returns whether a node has sent data to another since the previous call for them.

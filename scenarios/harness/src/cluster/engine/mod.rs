@@ -17,7 +17,9 @@ mod examiner;
 mod idle;
 mod load;
 mod meter;
+mod pacer;
 mod parts;
+mod peaks;
 mod probing;
 mod progress;
 mod read_back;
@@ -39,11 +41,13 @@ use stormglass_sim::{World, activity, task};
 pub use self::answers::{Answers, Effect};
 pub use self::availability::Ending;
 pub use self::catch_up::CatchUp;
-pub use self::driver::{Adapter, Driver, FINAL_TIMEOUT, Keep, Orders, Pace, Purpose, RESTART, RETRY};
+pub use self::driver::{Adapter, Driver, FINAL_TIMEOUT, Keep, Orders, Purpose, RETRY};
 pub use self::examiner::Examiner;
 pub use self::load::Weights;
 pub use self::meter::Meter;
+pub use self::pacer::{Pace, RESTART};
 pub use self::parts::{Cast, Client, FrontEnd, PendingCall, Server, Work};
+pub use self::peaks::SprintLimits;
 pub use self::strictness::{Strictness, Syntax};
 pub use super::invariant::{CompiledInvariant, Flaw, Monitor};
 use crate::Stage;
@@ -70,6 +74,10 @@ pub struct Plan {
     pub progress: Option<Duration>,
     /// The mix of generated operations.
     pub weights: Weights,
+    /// How much load may be added to the clients' usual pace.
+    pub sprints: SprintLimits,
+    /// Whether one client's final reads are enough for each server, because clients have no state of their own.
+    pub reads_once_per_server: bool,
     /// How the test treats what may or may not be a bug.
     pub strictness: Strictness,
 }

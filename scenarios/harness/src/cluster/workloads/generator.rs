@@ -7,100 +7,10 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
+pub use super::shape::{Bias, Keys, Mix, Op, Shape};
 use super::values::{Values, distinctive};
 use crate::cluster::engine::availability::{Nature, OperationKind, Task};
 use crate::support::dice::Dice;
-
-/// An operation that a client is to perform.
-#[derive(Clone, Debug)]
-pub enum Op {
-    Echo(String),
-    Generate,
-    Broadcast(u64),
-    AddElement(u64),
-    AddDelta(i64),
-    /// Reads a whole set or counter.
-    Read,
-    Get {
-        key: u64,
-    },
-    Write {
-        key: u64,
-        value: u64,
-    },
-    Cas {
-        key: u64,
-        from: u64,
-        to: u64,
-    },
-    Transfer {
-        from: u64,
-        to: u64,
-        amount: u64,
-    },
-    Txn(Value),
-    Send {
-        key: String,
-        message: u64,
-    },
-    Poll,
-    Assign(Vec<String>),
-    /// Simulates a crash of a Kafka client, which forgets its offsets.
-    Crash,
-}
-
-/// Which operations are drawn.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Mix {
-    Bank,
-    Broadcast,
-    /// Reads, writes and compare-and-sets on registers, with values from a small range.
-    CasRegisters,
-    Echo,
-    GCounter,
-    Kafka,
-    ListAppend,
-    /// Only additions of unique elements. Nothing is read until the end of the run.
-    OnlyAdds,
-    PnCounter,
-    /// Reads and writes on registers. Each write has a unique value.
-    Registers,
-    RwRegister,
-    Set,
-    UniqueIds,
-}
-
-impl Mix {
-    pub fn has_keys(self) -> bool {
-        self.has_registers() || matches!(self, Mix::ListAppend | Mix::RwRegister | Mix::Kafka)
-    }
-
-    /// Returns whether the workload writes data that the final reads must return.
-    pub fn has_state(self) -> bool {
-        !matches!(self, Mix::Echo | Mix::UniqueIds)
-    }
-
-    fn has_registers(self) -> bool {
-        matches!(self, Mix::Registers | Mix::CasRegisters)
-    }
-}
-
-/// The settings of a generator, with Maelstrom's names.
-pub struct Shape {
-    pub mix: Mix,
-    pub nodes: usize,
-    pub clients: usize,
-    pub key_count: u64,
-    pub max_txn_length: u64,
-    pub max_writes_per_key: u64,
-}
-
-impl Shape {
-    /// Returns the settings for the clients of a cluster test, which all draw from one group of keys.
-    pub fn for_adapters(mix: Mix) -> Shape {
-        Shape { mix, nodes: 1, clients: 1, key_count: 4, max_txn_length: 4, max_writes_per_key: 16 }
-    }
-}
 
 /// The exclusive upper bound on register values in `lin-kv`.
 const VALUES: u64 = 5;
@@ -121,25 +31,6 @@ const ACCOUNTS: u64 = 5;
 
 /// The number of reads at the start of the bank workload, which observe the initial balances.
 const OPENING_READS: u64 = 3;
-
-/// How operations are spread over keys.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Keys {
-    #[default]
-    Few,
-    /// All operations compete for one key at a time.
-    Hot,
-    /// Each key is replaced after a few operations.
-    Many,
-}
-
-/// Adjusts a workload's default share of reads and its choice of keys.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Bias {
-    /// The percentage of operations that are read-only, or `None` for the workload's default.
-    pub read_percent: Option<u64>,
-    pub keys: Keys,
-}
 
 /// A key in use, and how much it has been used.
 #[derive(Clone, Copy)]
@@ -339,6 +230,9 @@ impl Generator {
     /// At first every third write gets such a key. Later fewer do, so that a long run does not have
     /// too many keys to read back at its end.
     fn single_write_key(&mut self) -> Option<u64> {
+        if self.bias.keys == Keys::One {
+            return None;
+        }
         self.register_writes += 1;
         if self.register_writes < self.next_single_write {
             return None;
@@ -412,7 +306,7 @@ impl Generator {
     }
 
     fn one_of(&self, slots: usize, dice: &mut Dice) -> usize {
-        if self.bias.keys == Keys::Hot { slots - 1 } else { dice.skewed(slots) }
+        if matches!(self.bias.keys, Keys::Hot | Keys::One) { slots - 1 } else { dice.skewed(slots) }
     }
 
     /// Randomly decides whether an operation is read-only, according to `bias.read_percent`.

@@ -11,6 +11,7 @@ pub mod large_values;
 pub(crate) mod list;
 pub mod logs;
 pub(crate) mod scans;
+mod shape;
 pub mod store;
 pub(crate) mod transactions;
 pub mod values;

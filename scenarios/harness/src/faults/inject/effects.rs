@@ -175,7 +175,8 @@ impl Injector {
         let mut is_overdue = false;
         if matches!(kind, Kind::Restarts | Kind::Upgrades) {
             active::terminate(world, node);
-            let deadline = world.now() + if world.is_executable(node) { GRACE_OF_EXECUTABLES } else { GRACE };
+            let may_be_slow = world.is_executable(node) || self.shared.borrow().libraries.contains(&node);
+            let deadline = world.now() + if may_be_slow { GRACE_OF_EXECUTABLES } else { GRACE };
             while world.is_up(node) && world.now() < deadline {
                 sleep(POLL).await;
             }

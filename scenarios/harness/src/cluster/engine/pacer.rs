@@ -1,0 +1,141 @@
+//! Decides when each client performs its next operation, and how that operation is drawn.
+
+use std::cell::OnceCell;
+use std::time::Duration;
+
+use stormglass_sim::activity::Phase;
+use stormglass_sim::time::{sleep, timeout};
+
+use super::Plan;
+use super::load::{BURST, Load, Schedule};
+use super::peaks::Peaks;
+use crate::Stage;
+use crate::cluster::workloads::generator::{Bias, Keys};
+
+/// The minimum delay before an adapter is restarted. It limits the CPU time spent on restarts.
+pub const RESTART: Duration = Duration::from_millis(300);
+
+/// A sprint divides pauses by this. What remains varies the order of the clients, and lets virtual time pass.
+const SPRINT: u32 = 1000;
+
+/// The percentage of reads in a volley. A race needs two writes, and a later read that shows their result.
+const VOLLEY_READS: u64 = 25;
+
+/// The speed of one client.
+#[derive(Clone, Copy, Debug)]
+pub struct Pace {
+    /// The mean pause between two operations.
+    pub pause: Duration,
+    /// Whether the user has chosen that pause, so that no sprint may skip it.
+    pub is_binding: bool,
+    /// The time after which the outcome of an operation is unknown.
+    pub timeout: Duration,
+}
+
+impl Pace {
+    /// Five operations in a second, with two seconds for each.
+    pub const DEFAULT: Pace =
+        Pace { pause: Duration::from_millis(200), is_binding: false, timeout: Duration::from_secs(2) };
+}
+
+/// A client between two operations.
+pub(super) struct Waiting {
+    /// Its number, from 0.
+    pub(super) client: usize,
+    pub(super) pace: Pace,
+    /// The pause that was drawn for it.
+    pub(super) pause: Duration,
+    /// Whether its latest operation was answered.
+    pub(super) was_answered: bool,
+    pub(super) needs_restart: bool,
+}
+
+/// How the load varies during a run.
+struct Variation {
+    schedule: Option<Schedule>,
+    peaks: Option<Peaks>,
+}
+
+pub(super) struct Pacer {
+    stage: Stage,
+    plan: Plan,
+    /// It is drawn on first use, after the startup that several seeds share, so that each seed gets its own.
+    variation: OnceCell<Variation>,
+}
+
+impl Pacer {
+    pub(super) fn new(stage: Stage, plan: Plan) -> Pacer {
+        Pacer { stage, plan, variation: OnceCell::new() }
+    }
+
+    /// Waits until a client's next operation is due. Returns how to draw it, or `None` during a period without requests.
+    pub(super) async fn wait(&self, waiting: Waiting) -> Option<Bias> {
+        let Waiting { client, pace, pause, was_answered, needs_restart } = waiting;
+        let (load, now) = (self.load(), self.stage.world().now());
+        let peaks = self.peaks().filter(|_| !load.is_silent && !needs_restart);
+        // A sprint must not flood a server that refuses, nor leave a backlog that `progress` would take for an outage.
+        let sprints = peaks.filter(|_| was_answered && !pace.is_binding && self.plan.progress.is_none());
+        if sprints.is_some_and(|it| it.take_sprint(client, now, self.wants_writes())) {
+            sleep(pause / SPRINT).await;
+            return Some(load.bias);
+        }
+        // While the system recovers, a burst would only add operations that fail.
+        let speed = if load.is_burst && (was_answered || peaks.is_none()) { BURST } else { 1 };
+        let volley = peaks.and_then(|it| it.until_volley(client, now, pace.pause / speed));
+        let pause = volley.unwrap_or(pause / speed);
+        let pause =
+            sprints.and_then(|it| it.until_sprint(client, now)).map_or(pause, |until| until.min(pause));
+        let mut is_prompted = false;
+        if needs_restart || !load.follows_faults {
+            sleep(if needs_restart { pause.max(RESTART) } else { pause }).await;
+        } else {
+            is_prompted = timeout(pause, self.stage.next_fault_change()).await.is_ok();
+        }
+        let Load { is_silent, bias, .. } = self.load();
+        match volley {
+            _ if is_prompted => Some(bias),
+            _ if is_silent => None,
+            Some(_) => Some(Bias { keys: Keys::One, read_percent: bias.read_percent.or(Some(VOLLEY_READS)) }),
+            None => Some(bias),
+        }
+    }
+
+    fn variation(&self) -> &Variation {
+        self.variation.get_or_init(|| {
+            let (world, Plan { storm, weights, sprints, .. }) = (self.stage.world(), self.plan);
+            let schedule = Schedule::draw(world, storm, weights);
+            // Findings of earlier formats replay with the load that they had.
+            let has_peaks = !weights.is_steady && self.stage.rules().format >= 8;
+            Variation { schedule, peaks: has_peaks.then(|| Peaks::draw(world, storm, sprints)).flatten() }
+        })
+    }
+
+    fn peaks(&self) -> Option<&Peaks> {
+        let is_over = self.stage.world().activity(|activity| activity.phase) == Phase::Calm;
+        self.variation().peaks.as_ref().filter(|_| !is_over)
+    }
+
+    /// Returns whether the next fault waits for many writes.
+    fn wants_writes(&self) -> bool {
+        self.stage.shared(|storm| storm.progress.wants_writes)
+    }
+
+    fn load(&self) -> Load {
+        let (Plan { weights, progress, .. }, schedule) = (self.plan, &self.variation().schedule);
+        let load = if self.stage.storm_wants_reads() && !weights.is_steady {
+            Load::for_stale_reads(weights)
+        } else {
+            schedule.as_ref().map(|schedule| schedule.at(self.stage.world().now())).unwrap_or_default()
+        };
+        // The `progress` check needs clients that keep writing, so if it is enabled, replace a load
+        // that has few writes with the default load.
+        let lacks_writes = load.is_silent || load.bias.read_percent.is_some_and(|percent| percent > 50);
+        let mut load = if lacks_writes && progress.is_some() { Load::default() } else { load };
+        load.bias.read_percent = load.bias.read_percent.or(weights.read_percent);
+        if self.wants_writes() && !weights.is_steady {
+            let bias = Bias { read_percent: weights.read_percent.or(Some(0)), ..load.bias };
+            return Load { is_burst: true, is_silent: false, bias, ..load };
+        }
+        load
+    }
+}

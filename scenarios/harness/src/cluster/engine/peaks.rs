@@ -1,0 +1,132 @@
+//! Adds short periods of heavy load to a storm.
+//!
+//! In a *sprint*, clients work without pauses, which fills logs and memtables, and keeps operations in flight when a
+//! fault strikes. In a *volley*, they use one key at the same instant, which exposes races.
+
+use std::cell::{Cell, RefCell};
+use std::time::Duration;
+
+use stormglass_sim::World;
+use stormglass_sim::chance::Ratio;
+
+use crate::support::dice::Dice;
+use crate::support::streams::WORKLOAD_PHASES;
+
+/// A storm is divided into this many periods, unless they would be shorter than `MIN_PERIOD`.
+const PERIODS: u32 = 16;
+const MIN_PERIOD: Duration = Duration::from_millis(400);
+
+/// The most clients that take part in a volley. The checker may have to try each order of their operations.
+const VOLLEY_CLIENTS: usize = 6;
+
+/// How much work the sprints of one run may add.
+#[derive(Clone, Copy, Debug)]
+pub struct SprintLimits {
+    /// The clients that take part in one sprint.
+    pub clients: usize,
+    /// The operations of all sprints together. It bounds the CPU time of a seed, however long its storm is.
+    pub operations: u64,
+}
+
+impl SprintLimits {
+    /// The limits for a built-in workload.
+    pub const DEFAULT: SprintLimits = SprintLimits { clients: 3, operations: 400 };
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Period {
+    Usual,
+    /// It begins with this many operations without pauses.
+    Sprint(u64),
+    Volleys,
+}
+
+/// The sprint of the current period.
+#[derive(Default)]
+struct Sprint {
+    period: u32,
+    operations: u64,
+    clients: Vec<usize>,
+}
+
+/// The sprints and volleys of one run.
+pub(super) struct Peaks {
+    start: Duration,
+    period: Duration,
+    salt: u64,
+    /// The shares of the periods, in percent.
+    sprint_percent: u64,
+    volley_percent: u64,
+    limits: SprintLimits,
+    operations_left: Cell<u64>,
+    sprint: RefCell<Sprint>,
+}
+
+impl Peaks {
+    /// Draws the peaks of a storm that starts now. Some seeds have none, so that servers are also tested while idle.
+    pub(super) fn draw(world: World, storm: Duration, limits: SprintLimits) -> Option<Peaks> {
+        let dice = &mut Dice(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(85), 1 << 52)?);
+        Some(Peaks {
+            start: world.now(),
+            period: (storm / PERIODS).max(MIN_PERIOD),
+            salt: dice.below(u64::MAX),
+            sprint_percent: dice.pick(&[15, 30, 50])?,
+            volley_percent: dice.pick(&[15, 30, 45])?,
+            limits,
+            operations_left: Cell::new(limits.operations),
+            sprint: RefCell::default(),
+        })
+    }
+
+    fn number_at(&self, now: Duration) -> u32 {
+        ((now - self.start).as_nanos() / self.period.as_nanos()) as u32
+    }
+
+    fn period(&self, number: u32) -> Period {
+        let dice = &mut Dice(self.salt ^ u64::from(number));
+        match dice.below(100) {
+            drawn if drawn < self.sprint_percent => {
+                Period::Sprint(self.limits.operations >> (2 + dice.below(3)))
+            }
+            drawn if drawn < self.sprint_percent + self.volley_percent => Period::Volleys,
+            _ => Period::Usual,
+        }
+    }
+
+    /// Returns whether a client skips its next pause, and counts that. `is_wanted` says that the next fault waits for
+    /// many writes, which allows a sprint in any period.
+    pub(super) fn take_sprint(&self, client: usize, now: Duration, is_wanted: bool) -> bool {
+        let (period, mut sprint) = (self.number_at(now), self.sprint.borrow_mut());
+        if sprint.period != period {
+            *sprint = Sprint { period, ..Sprint::default() };
+        }
+        let is_planned = matches!(self.period(period), Period::Sprint(length) if sprint.operations < length);
+        let is_new = !sprint.clients.contains(&client);
+        let is_full = is_new && sprint.clients.len() == self.limits.clients;
+        if !(is_planned || is_wanted) || is_full || self.operations_left.get() == 0 {
+            return false;
+        }
+        sprint.clients.extend(is_new.then_some(client));
+        sprint.operations += 1;
+        self.operations_left.update(|left| left - 1);
+        true
+    }
+
+    /// Returns the time until the next period, if that begins with a sprint which this client should not sleep through.
+    pub(super) fn until_sprint(&self, client: usize, now: Duration) -> Option<Duration> {
+        let next = self.number_at(now) + 1;
+        let joins = client < self.limits.clients && self.operations_left.get() > 0;
+        (joins && matches!(self.period(next), Period::Sprint(_)))
+            .then(|| self.start + self.period * next - now)
+    }
+
+    /// Returns the time until a client's next volley, if this period has volleys. They are one mean `pause` apart, so
+    /// they do not raise the rate of operations.
+    pub(super) fn until_volley(&self, client: usize, now: Duration, pause: Duration) -> Option<Duration> {
+        if client >= VOLLEY_CLIENTS || self.period(self.number_at(now)) != Period::Volleys {
+            return None;
+        }
+        let rest = pause - Duration::from_nanos(now.as_nanos().checked_rem(pause.as_nanos())? as u64);
+        Some(if rest < pause / 2 { rest + pause } else { rest })
+    }
+}

@@ -1,0 +1,115 @@
+//! The operations that the generator draws, and the settings that it follows.
+
+use serde_json::Value;
+
+/// An operation that a client is to perform.
+#[derive(Clone, Debug)]
+pub enum Op {
+    Echo(String),
+    Generate,
+    Broadcast(u64),
+    AddElement(u64),
+    AddDelta(i64),
+    /// Reads a whole set or counter.
+    Read,
+    Get {
+        key: u64,
+    },
+    Write {
+        key: u64,
+        value: u64,
+    },
+    Cas {
+        key: u64,
+        from: u64,
+        to: u64,
+    },
+    Transfer {
+        from: u64,
+        to: u64,
+        amount: u64,
+    },
+    Txn(Value),
+    Send {
+        key: String,
+        message: u64,
+    },
+    Poll,
+    Assign(Vec<String>),
+    /// Simulates a crash of a Kafka client, which forgets its offsets.
+    Crash,
+}
+
+/// Which operations are drawn.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Mix {
+    Bank,
+    Broadcast,
+    /// Reads, writes and compare-and-sets on registers, with values from a small range.
+    CasRegisters,
+    Echo,
+    GCounter,
+    Kafka,
+    ListAppend,
+    /// Only additions of unique elements. Nothing is read until the end of the run.
+    OnlyAdds,
+    PnCounter,
+    /// Reads and writes on registers. Each write has a unique value.
+    Registers,
+    RwRegister,
+    Set,
+    UniqueIds,
+}
+
+impl Mix {
+    pub fn has_keys(self) -> bool {
+        self.has_registers() || matches!(self, Mix::ListAppend | Mix::RwRegister | Mix::Kafka)
+    }
+
+    /// Returns whether the workload writes data that the final reads must return.
+    pub fn has_state(self) -> bool {
+        !matches!(self, Mix::Echo | Mix::UniqueIds)
+    }
+
+    pub(super) fn has_registers(self) -> bool {
+        matches!(self, Mix::Registers | Mix::CasRegisters)
+    }
+}
+
+/// The settings of a generator, with Maelstrom's names.
+pub struct Shape {
+    pub mix: Mix,
+    pub nodes: usize,
+    pub clients: usize,
+    pub key_count: u64,
+    pub max_txn_length: u64,
+    pub max_writes_per_key: u64,
+}
+
+impl Shape {
+    /// Returns the settings for the clients of a cluster test, which all draw from one group of keys.
+    pub fn for_adapters(mix: Mix) -> Shape {
+        Shape { mix, nodes: 1, clients: 1, key_count: 4, max_txn_length: 4, max_writes_per_key: 16 }
+    }
+}
+
+/// How operations are spread over keys.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Keys {
+    #[default]
+    Few,
+    /// Operations compete for one key at a time, apart from the writes that go to a fresh key.
+    Hot,
+    /// All operations use one key.
+    One,
+    /// Each key is replaced after a few operations.
+    Many,
+}
+
+/// Adjusts a workload's default share of reads and its choice of keys.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Bias {
+    /// The percentage of operations that are read-only, or `None` for the workload's default.
+    pub read_percent: Option<u64>,
+    pub keys: Keys,
+}
