@@ -1,4 +1,4 @@
-//! The search. Many of these stories fail: docs/evaluation/new-bugs.md says which, and why.
+//! The search. Many of these stories fail: this crate's README says which, and why.
 
 macro_rules! stores {
     ($($name:ident: $store:ident),*) => {$(

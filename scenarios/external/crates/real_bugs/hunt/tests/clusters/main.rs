@@ -1,4 +1,4 @@
-//! Short cluster tests of published libraries. Those of fjall, raft-engine and raft-rs fail: see docs/evaluation/new-bugs.md.
+//! Short cluster tests of published libraries. Those of fjall, raft-engine and raft-rs fail: see this crate's README.
 
 mod chitchat;
 mod fjall;
