@@ -99,7 +99,8 @@ impl Bugs {
         );
         if !hard.is_empty() {
             page.push_str(
-                "\n| bug | story | check | median | worst | caught |\n| --- | --- | --- | ---: | ---: | ---: |\n",
+                "The table shows how many seeds the other bugs needed, and how many campaigns caught them.\n\
+                 \n| bug | story | check | median | worst | caught |\n| --- | --- | --- | ---: | ---: | ---: |\n",
             );
         }
         for row in hard {
