@@ -17,6 +17,7 @@ mod settings;
 pub(crate) mod stage;
 mod stalls;
 pub(crate) mod starts;
+mod waiting;
 
 use std::fmt;
 use std::future::Future;

@@ -10,7 +10,8 @@ use stormglass_sim::{NodeId, time};
 
 use super::edition::Rules;
 use super::history::History;
-use super::stage::{POLL_INTERVAL, Stage};
+use super::stage::Stage;
+use super::waiting::POLL_INTERVAL;
 use crate::outcome::{Verdict, Violation};
 use crate::verdict::{Answers, End, Expectation, NodeRecord, Panic, Process, Start, State, Subject, Touch};
 
@@ -221,8 +222,17 @@ impl Stage {
         self.run_while(DEADLINE, limit, &is_recovering).await;
         let needs_grace = |node| !self.is_native(node) || self.expectation(node) == Expectation::Workload;
         if self.world().all_nodes().any(needs_grace) {
-            self.run_while(GRACE, limit, &|| true).await;
+            self.run_for(GRACE, limit).await;
         }
+    }
+
+    /// Waits as [`run_while`](Stage::run_while) does for a condition that stays true.
+    async fn run_for(&self, duration: Duration, limit: Duration) {
+        if !self.skips_polls() || self.world().now() + duration > limit {
+            return self.run_while(duration, limit, &|| true).await;
+        }
+        self.use_fair_schedule();
+        time::sleep(duration - POLL_INTERVAL).await;
     }
 
     /// Waits while a condition is true, but at most for `timeout`, and never beyond the run's limit.

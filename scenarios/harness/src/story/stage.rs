@@ -3,7 +3,9 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::future::{Future, pending};
+use std::pin::Pin;
 use std::rc::Rc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
@@ -28,9 +30,6 @@ pub(crate) type FinalCheck = Box<dyn FnOnce() -> Vec<Failure>>;
 
 /// Describes what a client is waiting for, if it knows the client.
 type DescribeWait = Box<dyn Fn(&str) -> Option<String>>;
-
-/// Virtual time between two evaluations of a condition that a story waits for.
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The number of lies that the outcome of a run lists.
 const MAX_LISTED_LIES: usize = 20;
@@ -75,7 +74,7 @@ pub(crate) struct Record {
     pub(crate) history: Option<String>,
     pub(crate) converged: Option<Duration>,
     /// When a schedule that was not fair was replaced by the default; zero if none was.
-    fair_from: Duration,
+    pub(super) fair_from: Duration,
     clients: Vec<Client>,
     describe_wait: Vec<DescribeWait>,
 }
@@ -83,6 +82,17 @@ pub(crate) struct Record {
 impl Record {
     pub(crate) fn new(course: Course, rules: Rules, shares_start: bool) -> Record {
         Record { course, rules, shares_start, ..Record::default() }
+    }
+
+    pub(super) fn have_clients_returned(&self) -> bool {
+        self.unfinished_clients().next().is_none()
+    }
+
+    /// Has the end of an unfinished client wake the caller. Is ready if there is none.
+    pub(super) fn poll_clients(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let node = self.unfinished_clients().next().map(|client| client.node);
+        let client = self.clients.iter_mut().find(|client| Some(client.node) == node);
+        client.map_or(Poll::Ready(()), |client| Pin::new(&mut client.task).poll(cx).map(drop))
     }
 
     fn unfinished_clients(&self) -> impl Iterator<Item = &Client> {
@@ -318,65 +328,8 @@ impl Stage {
         replaced
     }
 
-    /// Waits until every client has finished. If that takes longer than `within`, the run fails
-    /// with a liveness violation that lists the unfinished clients and their pending operations.
-    /// From [edition](crate::Story::edition) 2 on, it also waits for clients that are processes.
-    pub async fn clients_finish(&self, within: Duration) {
-        let finished = || {
-            let have_returned = self.record.borrow().unfinished_clients().next().is_none();
-            have_returned && self.unfinished_programs().is_empty()
-        };
-        self.converges(within, "every client finishes", finished, || self.unfinished()).await;
-    }
-
-    /// Waits until `condition` holds; after `within` the run is a liveness violation whose witness is what
-    /// `describe` returns. The timeout counts only under a fair schedule: an unfair one is replaced first,
-    /// and the timeout restarts.
-    pub async fn converges(
-        &self,
-        within: Duration,
-        claim: &str,
-        condition: impl Fn() -> bool,
-        describe: impl Fn() -> String,
-    ) {
-        self.wait_until(within, claim, &condition, &describe, &Vec::new).await;
-    }
-
-    /// The non-generic body of [`converges`](Stage::converges), so that it is compiled once. `stuck`
-    /// names the processes that keep `condition` from holding.
-    #[doc(hidden)]
-    pub async fn wait_until(
-        &self,
-        within: Duration,
-        claim: &str,
-        condition: &dyn Fn() -> bool,
-        describe: &dyn Fn() -> String,
-        stuck: &dyn Fn() -> Vec<String>,
-    ) {
-        let start = self.world.now();
-        // Another wait may have replaced the schedule that was not fair.
-        let waited = || self.world.now().saturating_sub(start.max(self.record.borrow().fair_from));
-        while !condition() {
-            if waited() >= within && !self.use_fair_schedule() {
-                let mut parts = vec![describe()];
-                parts.extend(self.world.errors());
-                let delay = if waited().is_zero() {
-                    String::new()
-                } else {
-                    format!("after waiting {}: ", span(waited()))
-                };
-                let witness = delay + &parts.join("; ");
-                self.stall(claim, witness, &stuck()).await;
-            }
-            stormglass_sim::time::sleep(POLL_INTERVAL).await;
-        }
-        let took = waited();
-        let mut record = self.record.borrow_mut();
-        record.converged = Some(record.converged.unwrap_or_default().max(took));
-    }
-
     /// Describes the clients that have not finished, with what each waits for.
-    fn unfinished(&self) -> String {
+    pub(super) fn unfinished(&self) -> String {
         let programs = self.unfinished_programs();
         let mut names =
             Vec::from_iter(self.record.borrow().unfinished_clients().map(|client| client.name.clone()));
