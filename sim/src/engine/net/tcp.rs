@@ -215,13 +215,10 @@ impl WorldState {
         let now = self.now;
         loop {
             let net = &mut self.net;
-            let mut payload = net.messages.buffer();
             let Some(endpoint) = net.streams.endpoints.get(index) else { return };
             let connection = &mut endpoint.connection;
-            let Some(outgoing) = connection.next(now) else {
-                net.messages.recycle(payload);
-                break;
-            };
+            let Some(outgoing) = connection.next(now) else { break };
+            let mut payload = net.messages.buffer();
             let length = outgoing.bytes.len() as u64;
             let header = Header {
                 source: endpoint.ends.port,

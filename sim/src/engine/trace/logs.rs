@@ -44,6 +44,14 @@ pub(crate) fn begin_on_world_thread() {
     }
 }
 
+/// Lowers the level of the world's thread to that of the threads on which all tasks run from now on. `tracing` then skips
+/// statements of the level `TRACE` without asking a subscriber.
+pub(crate) fn leave_tasks_to_threads() {
+    if INSTALLED.take().is_some() && has_no_subscriber() {
+        install(&dispatch(LevelFilter::DEBUG, Arc::default()));
+    }
+}
+
 pub(crate) fn end_on_world_thread() {
     drop(INSTALLED.take());
 }

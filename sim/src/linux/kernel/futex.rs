@@ -1,9 +1,7 @@
 //! Futexes, on which locks, condition variables and channels are built.
 
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, VecDeque};
 use std::ffi::c_int;
-use std::rc::Rc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
@@ -31,57 +29,57 @@ pub(crate) struct Key {
     pub(crate) address: u64,
 }
 
-/// The waiting threads, first come first served.
+/// The waiting threads, first come first served. There are few, so one list is faster than a queue for each word.
 #[derive(Default)]
-pub(crate) struct Futexes(RefCell<BTreeMap<Key, VecDeque<Rc<Sleeper>>>>);
+pub(crate) struct Futexes {
+    sleepers: RefCell<Vec<Sleeper>>,
+    tickets: Cell<u64>,
+    /// The sleepers that have been woken, until their threads continue.
+    woken: RefCell<Vec<Sleeper>>,
+}
 
 struct Sleeper {
+    key: Key,
+    /// The number by which its thread finds it.
+    ticket: u64,
     pid: pid_t,
     /// Only a wake-up with one of these bits counts.
     bits: u32,
     waker: Waker,
-    /// Where the thread waits; `None` once it is woken.
-    key: Cell<Option<Key>>,
 }
 
 impl Futexes {
-    /// Removes at most `count` of the threads that wait at a word.
-    fn take(&self, key: Key, count: usize, matches: impl Fn(&Rc<Sleeper>) -> bool) -> Vec<Rc<Sleeper>> {
-        let mut taken = Vec::new();
-        let mut queues = self.0.borrow_mut();
-        let Some(queue) = queues.get_mut(&key) else { return taken };
-        while taken.len() < count
-            && let Some(index) = queue.iter().position(&matches)
-        {
-            taken.extend(queue.remove(index));
-        }
-        if queue.is_empty() {
-            queues.remove(&key);
-        }
-        taken
-    }
-
-    fn add(&self, key: Key, sleeper: Rc<Sleeper>) {
-        sleeper.key.set(Some(key));
-        self.0.borrow_mut().entry(key).or_default().push_back(sleeper);
+    /// Removes the first sleeper that matches.
+    fn take(&self, matches: impl Fn(&Sleeper) -> bool) -> Option<Sleeper> {
+        let mut sleepers = self.sleepers.borrow_mut();
+        sleepers.iter().position(matches).map(|index| sleepers.remove(index))
     }
 
     /// Wakes at most `count` threads, and returns their number.
     pub(crate) fn wake(&self, key: Key, count: usize, bits: u32) -> i64 {
-        let woken = self.take(key, count, |sleeper| sleeper.bits & bits != 0);
-        for sleeper in &woken {
-            sleeper.key.set(None);
+        let mut woken = 0;
+        while woken < count
+            && let Some(sleeper) = self.take(|it| it.key == key && it.bits & bits != 0)
+        {
             sleeper.waker.wake_by_ref();
+            self.woken.borrow_mut().push(sleeper);
+            woken += 1;
         }
-        woken.len() as i64
+        woken as i64
+    }
+
+    /// Moves at most `count` threads behind those that wait at another word, and returns their number.
+    fn requeue(&self, from: Key, to: Key, count: usize) -> i64 {
+        let moved = Vec::from_iter(std::iter::from_fn(|| self.take(|it| it.key == from)).take(count));
+        let count = moved.len() as i64;
+        self.sleepers.borrow_mut().extend(moved.into_iter().map(|sleeper| Sleeper { key: to, ..sleeper }));
+        count
     }
 
     /// Forgets the threads of a process that has ended.
     pub(super) fn forget(&self, pid: pid_t) {
-        self.0.borrow_mut().retain(|_, queue| {
-            queue.retain(|sleeper| sleeper.pid != pid);
-            !queue.is_empty()
-        });
+        self.sleepers.borrow_mut().retain(|sleeper| sleeper.pid != pid);
+        self.woken.borrow_mut().retain(|sleeper| sleeper.pid != pid);
     }
 }
 
@@ -153,9 +151,7 @@ impl Caller<'_> {
                 ensure(command == libc::FUTEX_REQUEUE || self.memory.get(word)? == last, libc::EAGAIN)?;
                 let target = self.key(second)?;
                 let woken = futexes.wake(key, value as usize, bits);
-                let moved = futexes.take(key, second_count as usize, |_| true);
-                moved.iter().for_each(|sleeper| futexes.add(target, sleeper.clone()));
-                Ok(woken + moved.len() as i64)
+                Ok(woken + futexes.requeue(key, target, second_count as usize))
             }
             // Its libc writes the tids of real threads into locks.
             _ if self.process.is_linked() => refuse(PRIORITIES),
@@ -213,23 +209,26 @@ impl Caller<'_> {
 
     async fn sleep_at(&self, key: Key, bits: u32, timeout: Timeout) -> Result {
         let futexes = &self.kernel.futexes;
-        let mut own: Option<Rc<Sleeper>> = None;
+        let ticket = futexes.tickets.replace(futexes.tickets.get() + 1);
+        let mut is_listed = false;
         let waited = self.wait_until(timeout, |cx| {
-            let sleeper = own.get_or_insert_with(|| {
-                let sleeper =
-                    Sleeper { pid: self.process.pid, bits, waker: cx.waker().clone(), key: Cell::new(None) };
-                let sleeper = Rc::new(sleeper);
-                futexes.add(key, sleeper.clone());
-                sleeper
-            });
             CONTEXT.with(|context| context.wait.set(Wait::Futex));
-            if sleeper.key.get().is_none() { Poll::Ready(Ok(0)) } else { Poll::Pending }
+            if is_listed {
+                let mut woken = futexes.woken.borrow_mut();
+                if let Some(index) = woken.iter().position(|it| it.ticket == ticket) {
+                    woken.swap_remove(index);
+                    is_listed = false;
+                }
+            } else {
+                let sleeper = Sleeper { key, ticket, pid: self.process.pid, bits, waker: cx.waker().clone() };
+                futexes.sleepers.borrow_mut().push(sleeper);
+                is_listed = true;
+            }
+            if is_listed { Poll::Pending } else { Poll::Ready(Ok(0)) }
         });
         let waited = waited.await;
-        if let Some(own) = own
-            && let Some(key) = own.key.get()
-        {
-            futexes.take(key, 1, |sleeper| Rc::ptr_eq(sleeper, &own));
+        if is_listed {
+            futexes.take(|it| it.ticket == ticket);
         }
         waited?.map_or(errno(libc::ETIMEDOUT), Ok)
     }

@@ -61,7 +61,7 @@ pub(crate) use programs::{Boot, OuterEnd, Started};
 pub(crate) use shared::Shared;
 pub(crate) use signal::{Action, Delivery, Signal};
 pub(crate) use socket::address::encode as encode_address;
-pub(crate) use table::argument_count;
+pub(crate) use table::{Blocking, argument_count};
 pub(crate) use usage::MemoryUse;
 
 use crate::NodeId;

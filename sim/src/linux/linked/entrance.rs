@@ -166,8 +166,7 @@ fn make(caller: &Caller<'_>, call: &Call) -> Result {
         // These belong to earlier lines.
         events::take_line_holds();
     }
-    // Pinned here, since the future is large and would be copied.
-    let result = wait(pin!(caller.call(call)));
+    let result = caller.call_blocking::<Thread>(call);
     if may_be_held {
         events::take_line_holds().into_iter().for_each(|released| _ = wait(released));
     }

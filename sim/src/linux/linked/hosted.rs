@@ -54,6 +54,7 @@ where
     F: Future<Output: 'static> + 'static,
 {
     super::install();
+    guard::unguarded(crate::engine::trace::logs::leave_tasks_to_threads);
     CONTEXT.with(|context| context.host.set(Some(host)));
     let mut main = host(NodeId::WORLD, Box::pin(maybe_done(main)));
     async move {

@@ -4,12 +4,13 @@ use std::any::Any;
 use std::future::Future;
 use std::mem::ManuallyDrop;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
 
 use super::{life, thread};
 use crate::engine::{CONTEXT, executor};
 use crate::guard;
+use crate::linux::kernel::{self, Blocking};
 
 /// Waits for a future of the simulator on the running thread of a process.
 #[inline]
@@ -22,6 +23,13 @@ pub(super) fn wait<F: Future>(future: F) -> F::Output {
             return output;
         }
         thread::pause();
+    }
+}
+
+impl Blocking for thread::Thread {
+    #[inline(always)]
+    fn wait(future: Pin<&mut impl Future<Output = kernel::Result>>) -> kernel::Result {
+        wait(future)
     }
 }
 

@@ -122,18 +122,6 @@ impl Messages {
         slot.map_or_else(Vec::new, |slot| std::mem::take(&mut *slot.message.payload))
     }
 
-    /// Gives the next free slot a buffer that is not used any more.
-    #[inline]
-    pub(crate) fn recycle(&mut self, mut buffer: Vec<u8>) {
-        if let Some(slot) = self.slots.get_mut(self.free as usize)
-            && slot.message.payload.capacity() == 0
-            && buffer.capacity() <= POOLED_BYTES
-        {
-            buffer.clear();
-            *slot.message.payload = buffer;
-        }
-    }
-
     /// Appends a message to an inbox.
     #[inline]
     pub(crate) fn enqueue(&mut self, inbox: &mut Inbox, index: u32) {

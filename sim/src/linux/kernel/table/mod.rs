@@ -3,6 +3,7 @@
 
 mod absent;
 mod files;
+mod frequent;
 mod processes;
 #[cfg(test)]
 mod reference;
@@ -12,6 +13,7 @@ mod waiting;
 
 use super::failure::{Failure, Result, absent, errno, refuse};
 use super::{Call, Caller};
+pub(crate) use frequent::Blocking;
 use row::{Row, Support};
 
 /// The number of calls of the simulated version of Linux. Programs do without later ones.

@@ -32,14 +32,14 @@ impl Header {
     /// Appends the segment to an empty buffer.
     pub(crate) fn encode<'a>(&self, buffer: &mut Vec<u8>, data: impl IntoIterator<Item = &'a [u8]>) {
         debug_assert!(buffer.is_empty());
-        buffer.extend_from_slice(&[0; 8]);
-        buffer.extend_from_slice(&self.source.to_le_bytes());
-        buffer.extend_from_slice(&self.target.to_le_bytes());
-        buffer.push(self.flags);
-        buffer.extend_from_slice(&self.window.to_le_bytes());
-        buffer.extend_from_slice(&self.seq.to_le_bytes());
-        buffer.extend_from_slice(&self.ack.to_le_bytes());
-        data.into_iter().for_each(|slice| buffer.extend_from_slice(slice));
+        buffer.extend_from_slice(&[0; HEADER]);
+        buffer[8..10].copy_from_slice(&self.source.to_le_bytes());
+        buffer[10..12].copy_from_slice(&self.target.to_le_bytes());
+        buffer[12] = self.flags;
+        buffer[13..17].copy_from_slice(&self.window.to_le_bytes());
+        buffer[17..25].copy_from_slice(&self.seq.to_le_bytes());
+        buffer[25..HEADER].copy_from_slice(&self.ack.to_le_bytes());
+        data.into_iter().filter(|slice| !slice.is_empty()).for_each(|slice| buffer.extend_from_slice(slice));
         let sum = checksum(&buffer[8..]);
         buffer[..8].copy_from_slice(&sum.to_le_bytes());
     }
@@ -87,8 +87,7 @@ fn checksum(bytes: &[u8]) -> u64 {
         |sum: u64, word| (sum ^ u64::from_le_bytes(word)).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29);
     let (words, rest) = bytes.as_chunks();
     let sum = words.iter().fold(bytes.len() as u64, |sum, word| add(sum, *word));
-    let mut last = [0; 8];
-    last[..rest.len()].copy_from_slice(rest);
+    let last = rest.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte)).to_le_bytes();
     if rest.is_empty() { sum } else { add(sum, last) }
 }
 
