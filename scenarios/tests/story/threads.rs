@@ -36,6 +36,14 @@ async fn only_odd_seeds_block(stage: Stage) {
     });
 }
 
+#[story(seeds = 4, from = 1)]
+async fn no_seed_has_a_trial_if_seed_0_begins_with_a_process(stage: Stage) {
+    if stage.seed().0 == 0 {
+        stage.world().process("node", || ());
+    }
+    assert!(has_threads().await);
+}
+
 #[test]
 fn output_appears_once_in_either_mode() {
     let folder = tempfile::tempdir().unwrap();

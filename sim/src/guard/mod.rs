@@ -75,9 +75,9 @@ mod watcher;
 use std::cell::Cell;
 use std::sync::OnceLock;
 
-pub use crate::linux::fork::{in_fork, is_fork, on_watched_thread, with_fixed_addresses};
 #[doc(hidden)]
-pub use crate::linux::fork::{in_place_of_fork, processor_time_of_children, static_variables};
+pub use crate::linux::fork::{ForkServer, in_place_of_fork, processor_time_of_children, static_variables};
+pub use crate::linux::fork::{in_fork, is_fork, on_watched_thread, with_fixed_addresses};
 pub(crate) use crate::linux::fork::{may_have_logger, progress, trial};
 pub(crate) use backtraces::{Hook, exclude_forks_in_panics, without_forks, wrap_panic_hook};
 pub use fork_error::ForkError;
@@ -90,7 +90,7 @@ pub(crate) use remains::{Owner, as_owner, dropped, end_world, is_guarded};
 use role::{Restored, ThreadRole};
 pub use role::{enter, inside, is_inside, leave, suspend, unguarded};
 #[doc(hidden)]
-pub use trial::as_trial;
+pub use trial::{as_trial, end_trial};
 pub(crate) use watcher::{as_watcher, running_watcher};
 pub(crate) use {remains::join_guarded_world, role::Carrier};
 

@@ -1,5 +1,6 @@
 //! Platforms without processes in worlds, which need no forks.
 
+use std::io;
 use std::time::Duration;
 
 use crate::guard::{ForkError, on_fresh_thread};
@@ -23,6 +24,36 @@ pub fn in_fork(_: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, Fork
 /// None on this platform.
 pub fn in_place_of_fork<R>(f: impl FnOnce() -> R) -> Result<R, ForkError> {
     Ok(f())
+}
+
+/// A fork server, which cannot exist on this platform.
+pub enum ForkServer {}
+
+#[doc(hidden)]
+impl ForkServer {
+    pub fn start(_: usize, _: &dyn Fn(&[u8]) -> Vec<u8>) -> io::Result<ForkServer> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    pub fn in_new_fork(&self, _: Duration, _: &[u8]) -> Result<Vec<u8>, ForkError> {
+        match *self {}
+    }
+
+    pub fn in_reused_fork(&self, _: Duration, _: &[u8]) -> Result<Vec<u8>, ForkError> {
+        match *self {}
+    }
+
+    pub fn has_waiting_fork(&self) -> bool {
+        match *self {}
+    }
+
+    pub fn cpu_time(&self) -> Duration {
+        match *self {}
+    }
+
+    pub fn stop(&self) {
+        match *self {}
+    }
 }
 
 /// Returns zero: this platform has no forks.
@@ -78,6 +109,9 @@ pub(crate) mod trial {
     pub fn as_trial<R>(run: impl FnOnce(Box<dyn Fn()>) -> R) -> R {
         run(Box::new(|| ()))
     }
+
+    /// Does nothing.
+    pub fn end_trial() {}
 
     pub(crate) fn abandon() {}
 

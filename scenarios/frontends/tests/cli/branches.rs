@@ -35,6 +35,8 @@ const DICE: &str = "while :; do echo ready $(od -An -N4 -tu4 /dev/urandom); slee
 struct Worker {
     child: Child,
     answers: BufReader<ChildStdout>,
+    /// The children that it had before its first run.
+    helpers: Vec<String>,
 }
 
 struct Ran {
@@ -48,7 +50,11 @@ impl Worker {
         let mut command = command(folder, "worker");
         let mut child =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-        Worker { answers: BufReader::new(child.stdout.take().unwrap()), child }
+        let mut answers = BufReader::new(child.stdout.take().unwrap());
+        assert!((&mut answers).lines().any(|line| line.unwrap().ends_with("ready")));
+        let mut worker = Worker { child, answers, helpers: Vec::new() };
+        worker.helpers = worker.children();
+        worker
     }
 
     fn run(&mut self, mut unit: Value, may_branch: bool) -> Ran {
@@ -74,10 +80,11 @@ impl Worker {
         branch
     }
 
-    /// Returns the pids of its children, also of those that have ended.
+    /// Returns the pids of its children, also of those that have ended, but not that of its fork server.
     fn children(&self) -> Vec<String> {
         let pids =
             fs::read_dir("/proc").unwrap().flatten().filter_map(|it| it.file_name().into_string().ok());
+        let pids = pids.filter(|pid| !self.helpers.contains(pid));
         pids.filter(|pid| status(pid).contains(&format!("PPid:\t{}\n", self.child.id()))).collect()
     }
 }

@@ -15,7 +15,7 @@
 //! | `campaign/plan.rs`, `campaign/schedules.rs` | determine its story, its seed and its schedule |
 //! | `campaign/pool.rs`, `campaign/process/mod.rs` | give it to a worker process |
 //! | **in the worker** | |
-//! | `campaign/worker.rs` | receives it; `campaign/relay.rs` passes it on if it needs a fork |
+//! | `campaign/worker.rs` | receives it; `campaign/forks.rs` passes it on if it needs a fork |
 //! | `run/mod.rs` | creates the world, and in the end the outcome |
 //! | `story/mod.rs`, the story's own file, `story/stage.rs` | run the system and its clients |
 //! | `weather/fault_plan.rs`, `weather/storm.rs` | draw the faults from the seed, and inject them |
@@ -32,6 +32,7 @@ mod corpus;
 mod environment;
 mod exit_status;
 mod finding;
+mod forks;
 mod format;
 mod job_array;
 mod known;
@@ -46,7 +47,6 @@ mod program;
 mod protocol;
 mod rate;
 pub(crate) mod rehearsal;
-mod relay;
 mod result;
 mod schedules;
 mod shard;

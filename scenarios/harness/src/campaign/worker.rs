@@ -7,15 +7,15 @@ use std::io::{self, BufRead, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, channel};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use stormglass_sim::chance::DecisionListener;
 use stormglass_sim::{guard, mutant};
 
+use super::forks::WorkerForks;
 use super::limits::Limits;
 use super::protocol::{COSTS, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
-use super::relay::Relay;
 use crate::outcome::{RunResult, Verdict, Violation};
 use crate::run::branch::Trunks;
 use crate::run::catalog::Catalog;
@@ -34,6 +34,10 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// which the run counts as hanging.
 type InProgress = Mutex<Option<(u64, Duration)>>;
 
+/// The original stdout. If the code under test closed the only handle, the parent would wait in vain, since the fork
+/// server keeps the pipe open.
+static TO_PARENT: OnceLock<File> = OnceLock::new();
+
 /// Runs the units from stdin until it ends, within these limits.
 ///
 /// Reading, running and checking the time have a thread each: when the parent is gone, the process ends at
@@ -41,6 +45,9 @@ type InProgress = Mutex<Option<(u64, Duration)>>;
 pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandError> {
     limit_memory(limits.memory)?;
     crate::recording::join()?;
+    _ = TO_PARENT.set(os::duplicate_stdout()?);
+    let forks = (!limits.any_addresses).then(|| WorkerForks::start(stories, attempt));
+    let server = forks.as_ref().and_then(WorkerForks::server);
     if send(READY).is_err() {
         return Ok(0);
     }
@@ -48,10 +55,11 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
     let stories = stories.clone();
     let begun = Arc::new(InProgress::default());
     let checked = begun.clone();
+    let updated = begun.clone();
     let trunks = Arc::new(Mutex::new(Trunks::default()));
     let used = trunks.clone();
     let thread = |name: &str| std::thread::Builder::new().name(name.into());
-    // The threads get their arenas of malloc in a fixed order, because the heap addresses of a fork depend on it.
+    // The threads get their arenas of malloc in a fixed order, because the heap addresses of a mutant's fork depend on it.
     let (has_allocated, first_allocation) = channel();
     let started = thread("timeout")
         .spawn(move || {
@@ -60,7 +68,7 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
         })
         .and_then(|_| {
             _ = first_allocation.recv();
-            thread("runner").spawn(move || work(&stories, &queue, &begun, &used, limits))
+            thread("runner").spawn(move || work(&stories, &queue, &updated, &used, forks, limits))
         });
     if let Err(error) = started {
         return Err(CommandError::Internal(format!("a worker could not start its thread: {error}")));
@@ -81,6 +89,9 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
     }
     // Their processes would end anyway, but their time would count for no parent.
     drop(trunks.try_lock().map(|mut trunks| std::mem::take(&mut *trunks)));
+    // The lock keeps the runner from reporting the end of its fork as a result.
+    let _no_answer = begun.lock();
+    server.inspect(|server| server.stop());
     std::process::exit(0)
 }
 
@@ -105,14 +116,19 @@ fn work(
     queue: &Receiver<Unit>,
     in_progress: &InProgress,
     trunks: &Mutex<Trunks>,
+    mut forks: Option<WorkerForks>,
     limits: Limits,
 ) {
     let set = |progress| *in_progress.lock().unwrap_or_else(PoisonError::into_inner) = progress;
-    let mut state = State { limits, has_run_worlds: false, relay: None, relayed_seconds: 0.0 };
+    let server = forks.as_ref().and_then(WorkerForks::server);
+    let used = |trunks: &Trunks| {
+        let of_forks = server.as_ref().map(|server| server.cpu_time()).unwrap_or_default();
+        cpu_time() + guard::processor_time_of_children() + trunks.held_time() + of_forks
+    };
     let mut rehearsals = Rehearsals::default();
     for (nth, unit) in (0..).zip(queue) {
         let mut trunks = trunks.lock().unwrap_or_else(PoisonError::into_inner);
-        let (before, of_children) = (cpu_time(), guard::processor_time_of_children() + trunks.held_time());
+        let before = used(&trunks);
         let timeout =
             limits.timeout.or_else(|| stories.story_of(&unit).ok()?.timeout).unwrap_or(limits.timeout());
         if timeout != limits.timeout() {
@@ -125,19 +141,16 @@ fn work(
             line_reader: stories.line_reader(),
             ..unit
         };
-        if unit.fork.is_none() {
-            // The code under test may have closed stderr.
-            _ = io::stderr().write_all(format!("{RUN_BEGINS}\n").as_bytes());
-        }
+        // The code under test may have closed stderr.
+        _ = io::stderr().write_all(format!("{RUN_BEGINS}\n").as_bytes());
         let mut perform = |unit: &Unit| {
             // A run that is only slow ends by itself at the timeout, and needs time to write its trace.
             set(Some((nth, cpu_time().saturating_add(timeout).saturating_add(timeout / 2))));
             let story = unit.may_branch.then(|| stories.story_of(unit).ok()).flatten();
             if let Some(attempt) = story.and_then(|story| trunks.run(&story, unit)) {
-                state.has_run_worlds = true;
                 return send_costs(unit, attempt).outcome;
             }
-            run(stories, unit, Some(&mut state).filter(|_| !limits.any_addresses))
+            run(stories, unit, forks.as_mut())
         };
         let answer =
             catch_unwind(AssertUnwindSafe(|| rehearsals.run(&unit, &mut perform))).unwrap_or_else(|panic| {
@@ -145,10 +158,8 @@ fn work(
                 unit.lost(Verdict::Broken, Violation::new("harness", "Stormglass panicked", message))
             });
         set(None);
-        let after = cpu_time() + guard::processor_time_of_children() + trunks.held_time();
+        let seconds = used(&trunks).saturating_sub(before).as_secs_f64();
         drop(trunks);
-        let seconds = after.saturating_sub(before + of_children).as_secs_f64()
-            + std::mem::take(&mut state.relayed_seconds);
         let text = serde_json::to_string(&(seconds, answer))
             .unwrap_or_else(|error| format!("{{\"unwritable\":\"{error}\"}}"));
         if send(&text).is_err() {
@@ -157,51 +168,13 @@ fn work(
     }
 }
 
-/// What a worker that may fork keeps between its runs.
-struct State {
-    limits: Limits,
-    has_run_worlds: bool,
-    relay: Option<Relay>,
-    /// The CPU time, in seconds, that the current run used in the `relay` worker process.
-    relayed_seconds: f64,
-}
-
-impl State {
-    /// Makes a run in a fork of a process in which no world has run.
-    fn fork(&mut self, unit: &Unit, fork: Fork, forks: Forks<'_>) -> RunResult {
-        if !self.has_run_worlds {
-            return match fork {
-                Fork::Tasks if unit.is_first_attempt => forks.on_tasks(),
-                Fork::Tasks => forks.as_needed(&mut false),
-                Fork::Trial => match forks.as_trial() {
-                    outcome if mode::needs_threads(&outcome) && !unit.is_first_attempt => forks.on_threads(),
-                    outcome => outcome,
-                },
-                Fork::Threads => forks.on_threads(),
-            };
-        }
-        let relayed =
-            self.relay.take().map_or_else(|| Relay::start(self.limits), Ok).and_then(|mut relay| {
-                let answer = relay.run(&Unit { fork: Some(fork), ..unit.clone() })?;
-                self.relay = Some(relay);
-                Ok(answer)
-            });
-        let (seconds, outcome) = relayed.unwrap_or_else(|error| {
-            let violation = Violation::new("harness", "a second worker makes the fork", error.to_string());
-            (0.0, unit.lost(Verdict::Broken, violation))
-        });
-        self.relayed_seconds += seconds;
-        outcome
-    }
-}
-
-/// Runs one unit; a world with processes in a fork. Without a state this process may not fork.
-fn run(stories: &Catalog, unit: &Unit, state: Option<&mut State>) -> RunResult {
+/// Runs one unit; a world with processes in one of `forks`, or in this process if it is a fork itself.
+fn run(stories: &Catalog, unit: &Unit, forks: Option<&mut WorkerForks>) -> RunResult {
     let broken =
         |claim: &str, witness: String| unit.lost(Verdict::Broken, Violation::new("harness", claim, witness));
     // Fork, so that one mutant's static variables do not leak into the next.
     let is_alone = unit.mutant.is_some() || unit.reached.is_some();
-    if is_alone && state.is_some() && guard::COVERED && !guard::is_fork() {
+    if is_alone && forks.is_some() && guard::COVERED && !guard::is_fork() {
         let lost = |verdict, violation| unit.lost(verdict, violation);
         return fork::run_alone(unit.cpu_limit, || run(stories, unit, None), lost);
     }
@@ -210,26 +183,27 @@ fn run(stories: &Catalog, unit: &Unit, state: Option<&mut State>) -> RunResult {
         Err(why) => return broken("the worker knows the story", why),
     };
     let attempt = |mode| attempt(story, unit, mode);
-    let forks = Forks { run: &attempt, lost: &|verdict, violation| unit.lost(verdict, violation) };
-    let known = unit.fork.or(mode::first_fork(story, unit));
-    let state = match (state, known) {
-        (Some(state), Some(fork)) => return state.fork(unit, fork, forks),
+    let forks = match (forks, mode::first_fork(story, unit)) {
+        (Some(forks), Some(fork)) => return forks.run(unit, fork),
         (None, Some(_)) if !guard::is_fork() => return unit.lost(Verdict::Broken, mode::request_for_fork()),
         (None, Some(_)) => return attempt(ExecutionMode::Threads).outcome,
         (_, None) if is_alone => return attempt(ExecutionMode::Tasks).outcome,
-        (None, None) => return forks.examine(attempt(ExecutionMode::Tasks)),
-        (Some(state), None) => state,
+        (None, None) => {
+            let lost = &|verdict, violation| unit.lost(verdict, violation);
+            return Forks { launch: &|fork| fork.launch(&attempt), lost }
+                .examine(attempt(ExecutionMode::Tasks));
+        }
+        (Some(forks), None) => forks,
     };
-    state.has_run_worlds = true;
-    let outcome = forks.examine(attempt(ExecutionMode::Tasks));
+    let outcome = forks.examine(unit, attempt(ExecutionMode::Tasks));
     if !mode::needs_fork(&outcome) || story.threads() == Threads::Never {
         return outcome;
     }
     // The fork writes the files again.
     match mode::needs_threads(&outcome) {
         true if unit.is_first_attempt => outcome,
-        true => state.fork(unit, Fork::Threads, forks),
-        false => state.fork(unit, Fork::Tasks, forks),
+        true => forks.run(unit, Fork::Threads),
+        false => forks.run(unit, Fork::Tasks),
     }
 }
 
@@ -237,7 +211,7 @@ fn run(stories: &Catalog, unit: &Unit, state: Option<&mut State>) -> RunResult {
 fn attempt(story: &Story, unit: &Unit, mode: ExecutionMode) -> Attempt {
     let unit = &match mode {
         ExecutionMode::Probe { .. } => Unit { trace: None, decisions: None, cores: None, ..unit.clone() },
-        ExecutionMode::Tasks | ExecutionMode::Trial | ExecutionMode::Threads => unit.clone(),
+        _ => unit.clone(),
     };
     let cannot_write = |claim: &str, path: &Path, error: &io::Error| {
         let witness = format!("{}: {error}", path.display());
@@ -311,8 +285,8 @@ fn record_decisions(file: File, failed: Arc<Mutex<Option<io::Error>>>) -> Decisi
 /// Sends a message to the parent.
 fn send(message: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
-    out.write_all(format!("{MARK}{message}\n").as_bytes())?;
-    out.flush()
+    _ = out.flush();
+    TO_PARENT.get().ok_or(io::ErrorKind::NotConnected)?.write_all(format!("{MARK}{message}\n").as_bytes())
 }
 
 /// Limits the memory of this process, so that a run that exceeds it aborts only its own worker.

@@ -16,7 +16,7 @@ use crate::faults::{Applied, Mix, Script};
 /// - Up to 5: Python buffers its output even in a story with invariants, and threads do not stall at lock functions.
 ///   Copied Python files lose their bytecode, and programs cannot stop faults.
 /// - Up to 6: reading the clock is always fast, and every task of a `#[story]` without `native` has a thread.
-/// - Up to 7: each seed draws its settings independently.
+/// - Up to 7: each seed draws its settings independently, has its own trial, and polls for the end of its clients.
 pub(crate) const FINDING_FORMAT: u32 = 8;
 
 /// The switches of a run. Shrinking and verification keep them.

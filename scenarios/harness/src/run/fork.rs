@@ -6,19 +6,46 @@ use std::time::Duration;
 use stormglass_sim::guard::{self, ForkError};
 
 use crate::outcome::{RunResult, Verdict, Violation, ViolationKind};
-use crate::run::held_output::HeldOutput;
-use crate::run::mode::{self, Attempt, ExecutionMode};
+use crate::run::mode::{self, Attempt, ExecutionMode, Fork};
 use crate::support::json::from_bytes;
 use crate::support::os;
 
 /// How long code may run without blocking or yielding.
 pub(crate) const STEP: Duration = Duration::from_secs(20);
 
+impl Fork {
+    /// Makes the run in this fork, and returns its [`Attempt`] as JSON.
+    pub(crate) fn perform(self, run: &dyn Fn(ExecutionMode) -> Attempt) -> Vec<u8> {
+        let mode = match self {
+            Fork::Tasks => ExecutionMode::Tasks,
+            Fork::Trial => ExecutionMode::Trial,
+            Fork::Threads => ExecutionMode::Threads,
+            Fork::FirstStep => {
+                silence();
+                ExecutionMode::FirstStep
+            }
+            Fork::Probe { events, has_runtime } => {
+                silence();
+                // Also where it is not used: it changes static variables, which processes inherit.
+                let built = tokio::runtime::Builder::new_current_thread().enable_all().build();
+                let runtime = built.ok().map(|runtime| Box::leak(Box::new(runtime)).handle().clone());
+                ExecutionMode::Probe { events, runtime: runtime.filter(|_| has_runtime) }
+            }
+        };
+        serde_json::to_vec(&run(mode)).expect("an outcome can be written as JSON")
+    }
+
+    /// Does the same in a new fork of this process.
+    pub(crate) fn launch(self, run: &dyn Fn(ExecutionMode) -> Attempt) -> Result<Vec<u8>, ForkError> {
+        guard::in_fork(STEP, || self.perform(run))
+    }
+}
+
 /// The runs of one seed, each in a fork.
 #[derive(Clone, Copy)]
 pub(crate) struct Forks<'a> {
-    /// Makes a run in the calling process.
-    pub(crate) run: &'a dyn Fn(ExecutionMode) -> Attempt,
+    /// Has a fork [perform](Fork::perform) a run.
+    pub(crate) launch: &'a dyn Fn(Fork) -> Result<Vec<u8>, ForkError>,
     /// Returns the outcome of a run that does not end.
     pub(crate) lost: &'a dyn Fn(Verdict, Violation) -> RunResult,
 }
@@ -33,29 +60,11 @@ impl Forks<'_> {
             }
             *on_threads = true;
         }
-        self.on_threads()
+        self.once(Fork::Threads).outcome
     }
 
     pub(crate) fn on_tasks(self) -> RunResult {
-        self.examine(self.once(&|| (self.run)(ExecutionMode::Tasks)))
-    }
-
-    /// Makes a [trial](ExecutionMode::Trial). Its output is dropped if it needs threads, since the next run repeats it.
-    pub(crate) fn as_trial(self) -> RunResult {
-        let output = HeldOutput::new().ok();
-        let outcome = self.examine(self.once(&|| {
-            output.iter().for_each(HeldOutput::capture);
-            (self.run)(ExecutionMode::Trial)
-        }));
-        if let Some(output) = output.filter(|_| !mode::needs_threads(&outcome)) {
-            // The streams may be closed.
-            _ = output.release();
-        }
-        outcome
-    }
-
-    pub(crate) fn on_threads(self) -> RunResult {
-        self.once(&|| (self.run)(ExecutionMode::Threads)).outcome
+        self.examine(self.once(Fork::Tasks))
     }
 
     /// Returns the outcome of an attempt: a refusal if it has panicked for want of a tokio runtime.
@@ -78,26 +87,14 @@ impl Forks<'_> {
 
     /// Repeats a run silently, until well after its panic.
     fn probe(self, first: &RunResult, has_runtime: bool) -> Option<Panic> {
-        let run = || {
-            silence();
-            // Also where it is not used: it changes static variables, which processes inherit.
-            let built = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            let runtime = built.ok().map(|runtime| Box::leak(Box::new(runtime)).handle().clone());
-            (self.run)(ExecutionMode::Probe {
-                events: 2 * first.events + 1000,
-                runtime: runtime.filter(|_| has_runtime),
-            })
-        };
-        Panic::of(&self.once(&run).outcome)
+        Panic::of(&self.once(Fork::Probe { events: 2 * first.events + 1000, has_runtime }).outcome)
     }
 
-    fn once(self, run: &dyn Fn() -> Attempt) -> Attempt {
+    pub(crate) fn once(self, fork: Fork) -> Attempt {
         let failed = |verdict, oracle, error: &dyn std::fmt::Display| {
             (self.lost)(verdict, Violation::new(oracle, "the world runs to its end", error.to_string()))
         };
-        let sent =
-            guard::in_fork(STEP, || serde_json::to_vec(&run()).expect("an outcome can be written as JSON"));
-        Attempt::from(match sent {
+        Attempt::from(match (self.launch)(fork) {
             Ok(json) => match from_bytes(&json) {
                 Ok(attempt) => return attempt,
                 Err(error) => failed(Verdict::Broken, "process", &error),

@@ -6,26 +6,31 @@ use std::io::{self, Seek};
 use crate::support::os;
 
 /// Files in place of the standard streams. Unlike buffers, they outlast a fork that crashes or hangs.
-pub(super) struct HeldOutput {
+pub(crate) struct HeldOutput {
     stdout: File,
     stderr: File,
 }
 
 impl HeldOutput {
-    pub(super) fn new() -> io::Result<HeldOutput> {
+    pub(crate) fn new() -> io::Result<HeldOutput> {
         Ok(HeldOutput { stdout: tempfile::tempfile()?, stderr: tempfile::tempfile()? })
     }
 
     /// Redirects the streams of this fork. On error, the inherited ones stay in use.
-    pub(super) fn capture(&self) {
+    pub(crate) fn capture(&self) {
         _ = os::redirect_stdout(&self.stdout).and(os::redirect_stderr(&self.stderr));
     }
 
-    /// Prints what the fork has written.
-    pub(super) fn release(mut self) -> io::Result<()> {
-        self.stdout.rewind()?;
-        self.stderr.rewind()?;
-        io::copy(&mut self.stdout, &mut io::stdout())?;
-        io::copy(&mut self.stderr, &mut io::stderr()).map(drop)
+    /// Prints or drops what the fork has written, and empties the files for the next one.
+    pub(crate) fn end(&self, is_shown: bool) -> io::Result<()> {
+        let drain = |mut file: &File, stream: &mut dyn io::Write| {
+            if file.stream_position()? == 0 {
+                return Ok(());
+            }
+            file.rewind()?;
+            let copied = if is_shown { io::copy(&mut file, stream).map(drop) } else { Ok(()) };
+            file.set_len(0).and(file.rewind()).and(copied)
+        };
+        drain(&self.stdout, &mut io::stdout()).and(drain(&self.stderr, &mut io::stderr()))
     }
 }

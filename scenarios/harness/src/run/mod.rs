@@ -7,7 +7,7 @@ pub(crate) mod catalog;
 pub(crate) mod costs;
 mod exercised;
 pub(crate) mod fork;
-mod held_output;
+pub(crate) mod held_output;
 mod limits;
 pub(crate) mod mode;
 pub(crate) mod passes;
@@ -32,14 +32,15 @@ use stormglass_sim::schedule::search::Run;
 use stormglass_sim::trace::Output;
 use stormglass_sim::{Config, Finding, FindingKind, Schedule, Seed, Sim, guard, process};
 
+pub(crate) use self::mode::Fork;
 use self::mode::{Attempt, ExecutionMode};
 use self::start::Course;
-pub(crate) use self::unit::Fork;
 pub use self::unit::Unit;
 use crate::faults::record::Entry;
 use crate::outcome::{EventCounts, Failure, Profile, RunResult, Verdict, Violation};
 use crate::story::Story;
 use crate::story::stage::{FinalCheck, Record, Stage};
+use crate::support::units::counted;
 use crate::verdict::{self, Conclusion, Extent, RunRecord};
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
@@ -249,10 +250,9 @@ fn extent_of(unit: &Unit, ran: &stormglass_sim::Outcome<()>, record: &Record) ->
 /// Takes the descriptions of the injected faults out of `record`, for `RunResult::weather`.
 fn take_weather(record: &mut Record, struck: &[Entry]) -> Vec<String> {
     let mut lines = std::mem::take(&mut record.weather);
-    lines.extend(struck.iter().take(MAX_LISTED_FAULTS).map(ToString::to_string));
-    if struck.len() > MAX_LISTED_FAULTS {
-        lines.push(format!("{} more faults", struck.len() - MAX_LISTED_FAULTS));
-    }
+    let (earlier, latest) = struck.split_at(struck.len().saturating_sub(MAX_LISTED_FAULTS));
+    lines.extend((!earlier.is_empty()).then(|| counted(earlier.len() as u64, "earlier fault")));
+    lines.extend(latest.iter().map(ToString::to_string));
     let (lies, number) = std::mem::take(&mut record.lies);
     let others = number - lies.len();
     lines.extend(lies);

@@ -2,7 +2,7 @@
 //! be retried in a forked process.
 //!
 //! `#[stormglass::story]` begins each run with a trial in a fork, and repeats it on threads if that is abandoned.
-//! So the mode follows from the run itself, and never from earlier ones.
+//! A story that needs threads in its first step has no trials. So the mode never follows from earlier runs.
 //!
 //! `check` and a plain `Story` first run all
 //! tasks on the world's thread, sharing memory with the caller. If that is not enough, the attempt
@@ -16,7 +16,7 @@ use stormglass_sim::{Sim, World, process};
 use tokio::runtime::Handle;
 
 use crate::outcome::{Failure, RunResult, Verdict, Violation, ViolationKind};
-use crate::run::{Fork, Unit};
+use crate::run::Unit;
 use crate::story::{Story, Threads};
 
 /// Where tasks execute.
@@ -29,7 +29,19 @@ pub(crate) enum ExecutionMode {
     Probe { events: u64, runtime: Option<Handle> },
     /// The same, in a fork that ends as soon as a task does something for which it needs a thread.
     Trial,
+    /// A trial that ends its fork after one step.
+    FirstStep,
     /// Each on a thread of its own: see [`process::on_threads`].
+    Threads,
+}
+
+/// The mode of a run in a fork, in the form in which it is sent there.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) enum Fork {
+    Tasks,
+    Probe { events: u64, has_runtime: bool },
+    Trial,
+    FirstStep,
     Threads,
 }
 
@@ -38,7 +50,7 @@ impl ExecutionMode {
     pub(crate) fn max_events(&self) -> Option<u64> {
         match self {
             ExecutionMode::Probe { events, .. } => Some(*events),
-            ExecutionMode::Tasks | ExecutionMode::Trial | ExecutionMode::Threads => None,
+            _ => None,
         }
     }
 
@@ -49,11 +61,15 @@ impl ExecutionMode {
     {
         let _entered = match self {
             ExecutionMode::Threads => return sim.run(|world| process::on_threads(test(world))),
-            ExecutionMode::Trial => {
+            ExecutionMode::Trial | ExecutionMode::FirstStep => {
+                let has_one_step = matches!(self, ExecutionMode::FirstStep);
                 return guard::as_trial(|check| {
                     sim.run(|world| {
                         world.watch("tasks can share a thread", move || {
                             check();
+                            if has_one_step {
+                                guard::end_trial();
+                            }
                             Ok(())
                         });
                         test(world)

@@ -26,8 +26,7 @@ pub(crate) struct Rehearsals(BTreeMap<String, Option<Baseline>>);
 impl Rehearsals {
     /// Returns the result of a unit. `perform` makes one run.
     pub(crate) fn run(&mut self, unit: &Unit, perform: &mut dyn FnMut(&Unit) -> RunResult) -> RunResult {
-        // A unit with a fork is one of the runs below, which another worker has passed on.
-        if unit.pass != Pass::Only || unit.fork.is_some() {
+        if unit.pass != Pass::Only {
             return perform(unit);
         }
         let mut first = perform(&Unit { pass: Pass::First, ..unit.clone() });

@@ -77,9 +77,6 @@ pub struct Unit {
     /// Whether similar units follow, so that a snapshot pays.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_branch: bool,
-    /// The fork that the run needs, if another worker has found that out and passes it on.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fork: Option<Fork>,
     /// The CPU time, in seconds, after which a run with a mutant counts as hanging.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu_limit: Option<u64>,
@@ -111,14 +108,6 @@ pub struct Unit {
     /// A number by which the sender recognizes the unit. It is not sent.
     #[serde(skip)]
     pub tag: usize,
-}
-
-/// Where the tasks of a run in a fork begin.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub enum Fork {
-    Tasks,
-    Trial,
-    Threads,
 }
 
 impl Unit {

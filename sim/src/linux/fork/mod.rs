@@ -10,12 +10,14 @@ pub(crate) mod llvm_profile;
 mod locks;
 mod meter;
 pub(crate) mod notes;
+pub(crate) mod page_map;
 pub(crate) mod progress;
+mod server;
 pub(crate) mod trial;
 mod watch;
 
 use std::io::{self, Read, Write};
-use std::os::fd::AsRawFd;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -24,6 +26,7 @@ pub(crate) use executable::may_have_logger;
 pub use executable::static_variables;
 use meter::Meter;
 use progress::{Page, State};
+pub use server::ForkServer;
 pub use watch::on_watched_thread;
 
 use crate::guard::{ForkError, backtraces};
@@ -47,7 +50,8 @@ pub fn is_fork() -> bool {
 /// # Errors
 /// If the fork cannot be created, ends early, or exceeds `limit`.
 pub fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, ForkError> {
-    let page = prepare()?;
+    prepare();
+    let page = Page::new()?;
     let mut attempt = 0;
     loop {
         attempt += 1;
@@ -58,21 +62,26 @@ pub fn in_fork(limit: Duration, f: impl FnOnce() -> Vec<u8>) -> Result<Vec<u8>, 
                 run(writer, attempt, f)
             }
         };
-        let sent = collect(&mut reader, child, page.state(), limit);
+        page.state().set_fork(Some(child));
+        let sent = collect(&mut reader, page.state(), limit);
         let is_complete =
             sent.as_ref().is_ok_and(|bytes| matches!(bytes[..], [.., RESULT | PANIC] | [RETRY]));
         let status = end(child, is_complete || page.state().has_exited());
-        let mut sent = sent?;
-        return match sent.pop() {
-            Some(RETRY) if sent.is_empty() => continue,
-            Some(RESULT) => Ok(sent),
-            Some(PANIC) => Err(ForkError::Ended(String::from_utf8_lossy(&sent).into_owned())),
-            _ if page.state().is_blocked() => {
-                Err(ForkError::Hangs(page.state().description(), Duration::ZERO))
-            }
-            _ if page.state().has_exited() => Err(ForkError::Ended(crate::guard::EXIT.to_owned())),
-            _ => Err(ForkError::Ended(describe(status))),
-        };
+        let sent = sent?;
+        if sent != [RETRY] {
+            return interpret(sent, page.state(), status);
+        }
+    }
+}
+
+/// Returns the result in what a fork has sent, or why there is none.
+fn interpret(mut sent: Vec<u8>, state: &State, status: i32) -> Result<Vec<u8>, ForkError> {
+    match sent.pop() {
+        Some(RESULT) => Ok(sent),
+        Some(PANIC) => Err(ForkError::Ended(String::from_utf8_lossy(&sent).into_owned())),
+        _ if state.is_blocked() => Err(ForkError::Hangs(state.description(), Duration::ZERO)),
+        _ if state.has_exited() => Err(ForkError::Ended(crate::guard::EXIT.to_owned())),
+        _ => Err(ForkError::Ended(describe(status))),
     }
 }
 
@@ -106,7 +115,8 @@ fn fork() -> io::Result<Side> {
 /// # Errors
 /// If there is no memory.
 pub fn in_place_of_fork<R>(f: impl FnOnce() -> R) -> Result<R, ForkError> {
-    progress::use_page(prepare()?);
+    prepare();
+    progress::use_page(Page::new()?);
     IS_FORK.store(true, Ordering::Relaxed);
     stay_on_one_processor();
     // Called only for its allocations, so that a debugged run has the same addresses as a forked one.
@@ -116,14 +126,13 @@ pub fn in_place_of_fork<R>(f: impl FnOnce() -> R) -> Result<R, ForkError> {
 }
 
 /// Does the work that all forks share.
-fn prepare() -> Result<Page, ForkError> {
+fn prepare() {
     backtraces::exclude_forks_in_panics();
     // Before the fork, so that a missing trap is reported once.
     crate::linux::interpose::trap::is_available();
     notes::given();
     executable::variables();
     may_have_logger();
-    Ok(Page::new()?)
 }
 
 /// Returns the total CPU time of this process's children, including forks, that have exited.
@@ -175,11 +184,11 @@ fn end(child: libc::pid_t, is_complete: bool) -> i32 {
         }
     };
     if !is_complete {
-        for _ in 0..100 {
+        for _ in 0..1000 {
             if let Some(status) = ended(libc::WNOHANG) {
                 return status;
             }
-            crate::guard::unguarded(|| std::thread::park_timeout(Duration::from_millis(10)));
+            crate::guard::unguarded(|| std::thread::park_timeout(Duration::from_millis(1)));
         }
         // SAFETY: the child has not ended, so the number is its own.
         unsafe { libc::kill(child, libc::SIGKILL) };
@@ -194,14 +203,28 @@ fn end(child: libc::pid_t, is_complete: bool) -> i32 {
 
 /// Runs `f` in the fork, and ends the fork.
 fn run(writer: io::PipeWriter, attempt: u32, f: impl FnOnce() -> Vec<u8>) -> ! {
-    IS_FORK.store(true, Ordering::Relaxed);
     stay_on_one_processor();
-    // SAFETY: the fork ends with its parent.
-    unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
-    // SAFETY: a new fork has one thread.
-    if attempt <= ATTEMPTS && unsafe { locks::are_held(LOCK_TIMEOUT * (1 + attempt / 25)) } {
+    if !begin(attempt) {
         send_and_exit(writer, &[RETRY]);
     }
+    send_and_exit(writer, &encode(f))
+}
+
+/// Sets up a process that [`fork`] has just created. Returns false if it has inherited a lock, and so must exit.
+fn begin(attempt: u32) -> bool {
+    IS_FORK.store(true, Ordering::Relaxed);
+    end_with_parent();
+    // SAFETY: a new fork has one thread.
+    attempt > ATTEMPTS || !unsafe { locks::are_held(LOCK_TIMEOUT * (1 + attempt / 25)) }
+}
+
+fn end_with_parent() {
+    // SAFETY: takes only numbers.
+    unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
+}
+
+/// Runs `f`, and returns its result or its panic for [`interpret`].
+fn encode(f: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
     llvm_profile::reset();
     let (mut bytes, last) = match catch_unwind(AssertUnwindSafe(f)) {
         Ok(bytes) => (bytes, RESULT),
@@ -213,7 +236,7 @@ fn run(writer: io::PipeWriter, attempt: u32, f: impl FnOnce() -> Vec<u8>) -> ! {
     };
     bytes.push(last);
     llvm_profile::write();
-    send_and_exit(writer, &bytes)
+    bytes
 }
 
 fn send_and_exit(mut writer: io::PipeWriter, bytes: &[u8]) -> ! {
@@ -224,28 +247,33 @@ fn send_and_exit(mut writer: io::PipeWriter, bytes: &[u8]) -> ! {
 }
 
 /// Reads the result until the fork closes the pipe.
-fn collect(
-    reader: &mut io::PipeReader,
-    child: libc::pid_t,
-    state: &State,
-    limit: Duration,
-) -> Result<Vec<u8>, ForkError> {
-    const INTERVAL: Duration = Duration::from_millis(100);
+fn collect(reader: &mut io::PipeReader, state: &State, limit: Duration) -> Result<Vec<u8>, ForkError> {
     let (mut result, mut buffer) = (Vec::new(), vec![0; 1 << 16]);
-    let (mut last, mut events, mut repeats) = (0, None, 0);
-    // `(!child << 3) | 2` is how Linux encodes the id of the child's CPU-time clock.
-    let mut meter = Meter::new((!child << 3) | 2, super::host_proc::folder_of(child).ok(), limit);
     loop {
-        let mut ready = libc::pollfd { fd: reader.as_raw_fd(), events: libc::POLLIN, revents: 0 };
-        // SAFETY: one valid element.
-        let count = unsafe { libc::poll(&raw mut ready, 1, INTERVAL.as_millis() as i32) };
-        if count > 0 {
-            match reader.read(&mut buffer)? {
-                0 => return Ok(result),
-                count => result.extend_from_slice(&buffer[..count]),
-            }
-            continue;
+        watch_until_readable(reader.as_fd(), state, limit)?;
+        match reader.read(&mut buffer)? {
+            0 => return Ok(result),
+            count => result.extend_from_slice(&buffer[..count]),
         }
+    }
+}
+
+/// Waits until `source` can be read. Fails if the fork that writes `state` hangs before that.
+fn watch_until_readable(source: BorrowedFd<'_>, state: &State, limit: Duration) -> Result<(), ForkError> {
+    const INTERVAL: Duration = Duration::from_millis(100);
+    let (mut last, mut events, mut repeats) = (0, None, 0);
+    let mut meter = None;
+    loop {
+        let mut ready = libc::pollfd { fd: source.as_raw_fd(), events: libc::POLLIN, revents: 0 };
+        // SAFETY: one valid element.
+        if unsafe { libc::poll(&raw mut ready, 1, INTERVAL.as_millis() as i32) } > 0 {
+            return Ok(());
+        }
+        let Some(child) = state.fork() else { continue };
+        // `(!child << 3) | 2` is how Linux encodes the id of the child's CPU-time clock.
+        let meter = meter.get_or_insert_with(|| {
+            Meter::new((!child << 3) | 2, super::host_proc::folder_of(child).ok(), limit)
+        });
         let turn = state.turn();
         if turn != last {
             meter.reset();
@@ -271,17 +299,15 @@ fn collect(
     }
 }
 
-/// Pins this process to its current CPU. Its threads take turns, and a hand-over to another CPU
-/// is several times slower.
-fn stay_on_one_processor() {
+/// Pins this process to its current CPU, and returns whether that has worked. Its threads take turns, and a hand-over to
+/// another CPU is several times slower.
+fn stay_on_one_processor() -> bool {
     // SAFETY: a zeroed set is empty, and the number of the CPU is checked by the functions of libc.
     unsafe {
         let mut set: libc::cpu_set_t = std::mem::zeroed();
-        if let Ok(processor @ 0..1024) = usize::try_from(libc::sched_getcpu()) {
-            libc::CPU_SET(processor, &mut set);
-            // If this fails, the world only runs more slowly.
-            libc::sched_setaffinity(0, size_of_val(&set), &raw const set);
-        }
+        let Ok(processor @ 0..1024) = usize::try_from(libc::sched_getcpu()) else { return false };
+        libc::CPU_SET(processor, &mut set);
+        libc::sched_setaffinity(0, size_of_val(&set), &raw const set) == 0
     }
 }
 

@@ -35,6 +35,8 @@ pub(super) struct State {
     turn: AtomicU32,
     length: AtomicU32,
     text: [AtomicU8; TEXT],
+    /// The pid of the fork, which its parent sets; 0 if there is none.
+    fork: AtomicI32,
     /// The kernel's thread id of the world's thread.
     thread: AtomicI32,
     /// How often the thread has answered.
@@ -52,6 +54,11 @@ pub(super) struct State {
 #[derive(Debug)]
 pub(super) struct Page(ptr::NonNull<State>);
 
+// SAFETY: the memory belongs to no thread.
+unsafe impl Send for Page {}
+// SAFETY: the memory has atomic parts only.
+unsafe impl Sync for Page {}
+
 /// The memory of this fork; null elsewhere.
 static CURRENT: AtomicPtr<State> = AtomicPtr::new(null_mut());
 
@@ -66,6 +73,7 @@ impl Default for State {
             turn: AtomicU32::new(0),
             length: AtomicU32::new(0),
             text: [const { AtomicU8::new(0) }; TEXT],
+            fork: AtomicI32::new(0),
             thread: AtomicI32::new(0),
             answers: AtomicU32::new(0),
             events: AtomicU64::new(0),
@@ -117,6 +125,23 @@ impl Step {
 }
 
 impl State {
+    /// Forgets the previous run.
+    pub(super) fn reset(&self) {
+        self.turn.store(0, Ordering::Relaxed);
+        self.length.store(0, Ordering::Relaxed);
+        self.thread.store(0, Ordering::Relaxed);
+        self.has_exited.store(false, Ordering::Relaxed);
+        self.is_blocked.store(false, Ordering::Relaxed);
+    }
+
+    pub(super) fn fork(&self) -> Option<libc::pid_t> {
+        Some(self.fork.load(Ordering::Relaxed)).filter(|pid| *pid > 0)
+    }
+
+    pub(super) fn set_fork(&self, pid: Option<libc::pid_t>) {
+        self.fork.store(pid.unwrap_or(0), Ordering::Relaxed);
+    }
+
     pub(super) fn turn(&self) -> u32 {
         self.turn.load(Ordering::Relaxed)
     }
@@ -224,6 +249,14 @@ fn thread_id() -> c_int {
 pub(super) fn use_page(page: Page) {
     CURRENT.store(page.0.as_ptr(), Ordering::Relaxed);
     std::mem::forget(page);
+}
+
+/// Does the same with a page that the caller keeps.
+///
+/// # Safety
+/// The page must not be dropped in this process.
+pub(super) unsafe fn use_state(state: &State) {
+    CURRENT.store(ptr::from_ref(state).cast_mut(), Ordering::Relaxed);
 }
 
 /// Sets the functions that describe the running step, and one that blocks. Only the first call has an effect.

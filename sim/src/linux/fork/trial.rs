@@ -74,6 +74,14 @@ impl Snapshot {
     }
 }
 
+/// Ends this fork without a result, but not as one that needs threads, if this thread runs a trial.
+pub fn end_trial() {
+    if IS_TRIAL.get() {
+        // SAFETY: ends this fork without destructors.
+        unguarded(|| unsafe { libc::_exit(0) })
+    }
+}
+
 /// Ends this fork if this thread runs a trial.
 pub(crate) fn abandon() {
     abandon_if(|| true);

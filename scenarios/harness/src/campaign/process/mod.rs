@@ -308,10 +308,8 @@ impl Worker {
 impl Drop for Worker {
     fn drop(&mut self) {
         drop(self.stdin.take());
-        if !self.costs.is_empty() || std::env::var_os("LLVM_PROFILE_FILE").is_some() {
-            // It ends its snapshots, or writes its coverage.
-            let _ = self.wait();
-        }
+        // It writes its coverage, and waits for its own processes, whose CPU time would otherwise count for no parent.
+        let _ = self.wait();
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

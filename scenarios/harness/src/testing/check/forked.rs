@@ -96,5 +96,5 @@ fn repeat(outcome: &RunResult, mut on_threads: bool, run: Run<'_>) -> String {
 
 fn in_forks(seed: Seed, run: Run<'_>, f: impl FnOnce(Forks<'_>) -> RunResult) -> RunResult {
     let lost = |verdict, violation| RunResult::lost("", seed.0, None, verdict, violation);
-    f(Forks { run: &|mode| run(seed, mode), lost: &lost })
+    f(Forks { launch: &|fork| fork.launch(&|mode| run(seed, mode)), lost: &lost })
 }
