@@ -52,7 +52,13 @@ fn exceeded(profile: Profile, resource: Resource, message: &str) -> (Verdict, Vi
     } else {
         (ViolationKind::OutOfMemory, "memory")
     };
-    let verdict = if profile.fails_at_resource_limit() { Verdict::Liveness } else { Verdict::Undecided };
+    // Without executables, only the memory that the simulator retains of crashed processes is reported here.
+    let is_retained = profile == Profile::Linked && resource == Resource::Memory;
+    let verdict = if profile.fails_at_resource_limit() && !is_retained {
+        Verdict::Liveness
+    } else {
+        Verdict::Undecided
+    };
     let advice = match profile {
         Profile::Cluster => format!("--{option}, or with `{option}` in the story file"),
         _ => format!("--{option}"),

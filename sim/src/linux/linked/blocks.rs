@@ -3,13 +3,14 @@
 //! They cannot be freed: the process may have sent one to the test or to another process. So their content moves to a temporary
 //! file without a name, which is mapped in their place. Nothing changes for code that still uses one.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::ffi::{c_int, c_long};
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 
+use crate::linux::fork::page_map::PageMap;
 use crate::linux::kernel::Call;
 
 const SMALLEST: usize = 1 << 20;
@@ -22,14 +23,41 @@ const FILE_LENGTH: u64 = 1 << 40;
 struct Block {
     start: usize,
     length: usize,
+    /// Whether the process has only resized it.
+    is_foreign: bool,
 }
 
-/// It never grows, since `malloc` holds a lock while it maps memory.
-pub(super) struct Blocks(RefCell<Vec<Block>>);
+pub(super) struct Blocks {
+    /// It never grows, since `malloc` holds a lock while it maps memory.
+    large: RefCell<Vec<Block>>,
+    /// The bytes by which the process has enlarged the address space, until it ends.
+    total: Cell<Option<u64>>,
+}
 
 impl Blocks {
     pub(super) fn new() -> Blocks {
-        Blocks(RefCell::new(Vec::with_capacity(MOST)))
+        Blocks { large: RefCell::new(Vec::with_capacity(MOST)), total: Cell::new(Some(0)) }
+    }
+
+    /// Counts the address space of a call that has succeeded, or that Linux is about to make, as it does `brk`.
+    pub(super) fn count(&self, call: &Call) {
+        let [address, length, new_length, flags, ..] = call.arguments.map(u64::cast_signed);
+        let growth = match call.number {
+            libc::SYS_mmap if flags as c_int & libc::MAP_FIXED == 0 => length,
+            libc::SYS_mremap => new_length.wrapping_sub(length),
+            libc::SYS_munmap => length.wrapping_neg(),
+            libc::SYS_brk if address != 0 => {
+                // SAFETY: only returns the end of the heap.
+                address.wrapping_sub(unsafe { libc::syscall(libc::SYS_brk, 0_u64) })
+            }
+            _ => 0,
+        };
+        self.total.update(|total| total.map(|bytes| bytes.saturating_add_signed(growth)));
+    }
+
+    /// Returns the address space that the process has mapped, at the first call after its end.
+    pub(super) fn take_total(&self) -> Option<u64> {
+        self.total.take()
     }
 
     /// Makes a call that is left to Linux and notes its result, if it may concern a block.
@@ -51,10 +79,13 @@ impl Blocks {
         if result == -1 {
             return Some(-c_long::from(io::Error::last_os_error().raw_os_error().unwrap_or(libc::ENOMEM)));
         }
-        let mut blocks = self.0.borrow_mut();
+        let mut blocks = self.large.borrow_mut();
+        // Another process's block may have been evicted, and then has content in pages that look untouched.
+        let is_foreign = number == libc::SYS_mremap
+            && blocks.iter().all(|block| block.start as u64 != a || block.is_foreign);
         blocks.retain(|block| block.start as u64 != a);
         if length >= SMALLEST && blocks.len() < MOST {
-            blocks.push(Block { start: result as usize, length });
+            blocks.push(Block { start: result as usize, length, is_foreign });
         }
         Some(result)
     }
@@ -65,7 +96,8 @@ impl Blocks {
         let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
         // SAFETY: writes a limit. A longer file would end this program with a signal.
         unsafe { libc::getrlimit(libc::RLIMIT_FSIZE, &raw mut limit) };
-        for block in self.0.take().iter().filter(|block| limit.rlim_cur >= FILE_LENGTH && block.is_of_glibc())
+        for block in
+            self.large.take().iter().filter(|block| limit.rlim_cur >= FILE_LENGTH && block.is_of_glibc())
         {
             _ = block.evict();
         }
@@ -96,10 +128,18 @@ impl Block {
         // SAFETY: the block is allocated, and no other thread runs. The bytes are only compared and copied.
         let content = unsafe { std::slice::from_raw_parts(self.start as *const u8, self.length) };
         let zeros = vec![0; PIECE];
-        for (index, piece) in
-            content.chunks(PIECE).enumerate().filter(|(_, piece)| **piece != zeros[..piece.len()])
-        {
-            file.write_all_at(piece, (index * PIECE) as u64)?;
+        // Reading a large reservation that was never touched would take longer than the run.
+        let mut is_touched = vec![false; self.length.div_ceil(PIECE)];
+        let mut mark = |page| is_touched[(page - self.start) / PIECE] = true;
+        let marked =
+            PageMap::open().and_then(|map| map.touched(self.start..self.start + self.length, &mut mark));
+        if marked.is_err() || self.is_foreign {
+            is_touched.fill(true);
+        }
+        for (index, piece) in content.chunks(PIECE).enumerate() {
+            if is_touched[index] && *piece != zeros[..piece.len()] {
+                file.write_all_at(piece, (index * PIECE) as u64)?;
+            }
         }
         let (access, flags) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_FIXED);
         // SAFETY: the new memory has the same address and content.

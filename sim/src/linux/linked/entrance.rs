@@ -151,8 +151,16 @@ unsafe fn enter_kernel(call: &Call) -> Option<c_long> {
         // SAFETY: the pointers in the call are valid for it, as this function requires.
         unsafe { as_caller(own, |caller| make(caller, call)) }
     }));
+    if !FOR_MEMORY.contains(&call.number) {
+        return answered;
+    }
+    let blocks = &thread::current().running.blocks;
     // SAFETY: the process has asked for this change of its own memory.
-    answered.or_else(|| unguarded(|| unsafe { thread::current().running.blocks.change(*call) }))
+    let result = answered.or_else(|| unguarded(|| unsafe { blocks.change(*call) }));
+    if result.is_none_or(|number| number >= 0) {
+        unguarded(|| blocks.count(call));
+    }
+    result
 }
 
 /// Makes a call once, and blocks the running thread until it has a result.

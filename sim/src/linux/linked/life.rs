@@ -49,6 +49,7 @@ impl Running {
             earlier.release();
             guard::unguarded(|| earlier.blocks.evict());
         }
+        guard::unguarded(|| LINKED.retained.make_room());
         let process = guard::unguarded(|| LINKED.kernel.start_process(node, command_line));
         // As the runtime of Rust does before `main`.
         process.signals.ignore(libc::SIGPIPE);
@@ -76,6 +77,12 @@ impl Running {
     pub(super) fn release(&self) {
         points::run_on(|thread| std::ptr::eq(&*thread.running, self));
         LINKED.parked.forget(self);
+        if let Some(mapped) = self.blocks.take_total() {
+            let threads = LINKED.threads.borrow();
+            let suspended = threads.values().filter(|it| std::ptr::eq(&*it.running, self) && !it.has_ended());
+            // Few threads have a larger stack than the main one.
+            LINKED.retained.add(mapped + (suspended.count() * STACK) as u64);
+        }
         let _ = CONTEXT.try_with(|context| {
             // The host closes the connections of a process that has crashed. After a power loss nothing does.
             let node = self.process.node;

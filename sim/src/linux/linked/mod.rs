@@ -21,6 +21,7 @@ mod names;
 mod parked;
 mod place;
 mod points;
+mod retained;
 pub(crate) mod space;
 mod statics;
 mod swap;
@@ -54,6 +55,7 @@ struct Linked {
     /// The threads that wait at a preemption point.
     preempted: RefCell<Vec<&'static Thread>>,
     parked: parked::Parked,
+    retained: retained::Retained,
     /// Whether the program was built with preemption points.
     has_points: Cell<bool>,
     /// Why the last look-up of a name failed.
@@ -75,6 +77,7 @@ static LINKED: LazyLock<&'static Shared<Linked>> = LazyLock::new(|| {
         threads: RefCell::default(),
         preempted: RefCell::default(),
         parked: parked::Parked::default(),
+        retained: retained::Retained::new(),
         has_points: Cell::new(false),
         unknown_name: RefCell::default(),
         initial_statics: OnceCell::new(),
