@@ -1,4 +1,4 @@
-"""Measures the CPU time of the first build and of a seed, with and without the profile of the tutorials."""
+"""Compares the CPU time of a seed on several simulators. It also prints that of their common build."""
 
 import argparse
 import json
@@ -7,17 +7,29 @@ import resource
 import statistics
 import subprocess
 from pathlib import Path
+from typing import NamedTuple
 
 HERE = Path(__file__).resolve().parent
 PROFILE = HERE.parents[2] / "scenarios/harness/src/testing/story_test/profile.toml"
 PROFILES = {"default": [], "tutorial": ["--config", str(PROFILE)]}
-# The test programs of each tool, with their tests.
-TESTS = {
-    "stormglass": {"linked": ["passes"], "native": ["passes", "declared"]},
-    "madsim": {"madsim": ["passes"]},
-    "turmoil": {"turmoil": ["passes"]},
-}
-ROUNDS = 3
+
+
+class Row(NamedTuple):
+    program: str
+    runs_as: str
+    target: str
+    test: str = "passes"
+
+
+ROWS = [
+    Row("HTTP/2", "madsim", "madsim_http2"),
+    Row("HTTP/2", "linked processes", "linked_http2"),
+    Row("TCP", "madsim", "madsim"),
+    Row("TCP", "linked processes", "linked"),
+    Row("TCP", "native nodes", "native"),
+    Row("TCP", "native nodes, with `native = true`", "native", "declared"),
+    Row("TCP", "turmoil", "turmoil"),
+]
 
 
 def run(command, variables):
@@ -28,41 +40,45 @@ def run(command, variables):
     return output, after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
 
-def build(tool, profile, folder):
-    """Builds the tests of a tool, and returns their programs by name."""
-    command = ["cargo", "test", "-q", "--no-run", "--message-format=json-render-diagnostics", "--features", tool]
-    command += ["--target-dir", folder / f"{tool}-{profile}", *PROFILES[profile]]
-    output, seconds = run(command, {"RUSTFLAGS": "--cfg madsim" if tool == "madsim" else ""})
-    print(f"{profile} {tool}: built in {seconds:.0f} s", flush=True)
+def build(tools, profile, folder):
+    """Builds the tests of these tools, and returns their executables by target."""
+    command = ["cargo", "test", "-q", "--no-run", "--message-format=json-render-diagnostics"]
+    command += ["--features", ",".join(["http2", *tools]), "--target-dir", folder / profile, *PROFILES[profile]]
+    output, seconds = run(command, {"RUSTFLAGS": "--cfg madsim"})
+    print(f"\nprofile {profile}: built in {seconds:.0f} s\n", flush=True)
     messages = map(json.loads, output.splitlines())
     return {it["target"]["name"]: it["executable"] for it in messages if it.get("executable")}
 
 
-def compare(commands, seeds):
+def compare(executables, seeds, rounds):
     """Prints the median time of a seed, including the start. The tests take turns, so that load affects all."""
     variables = dict.fromkeys(["STORMGLASS_SEEDS", "MADSIM_TEST_NUM", "SEEDS"], str(seeds))
-    times = {name: [] for name in commands}
-    for _ in range(ROUNDS):
-        for name, command in commands.items():
-            _, seconds = run(command, variables)
-            times[name].append(1000 * seconds / seeds)
-    for name, samples in times.items():
-        print(f"{name}: {statistics.median(samples):.1f} ms per seed ({min(samples):.1f} to {max(samples):.1f})")
+    times = {row: [] for row in ROWS if row.target in executables}
+    # madsim uses one core, whereas Stormglass would start a worker on each.
+    on_one_core = ["taskset", "-c", str(max(os.sched_getaffinity(0)))]
+    for _ in range(rounds):
+        for row, samples in times.items():
+            _, seconds = run([*on_one_core, executables[row.target], row.test], variables)
+            samples.append(1000 * seconds / seeds)
+    peers = {row.program: statistics.median(times[row]) for row in times if row.runs_as == "madsim"}
+    print("| program | runs on | ms per seed | range | times madsim |\n| --- | --- | ---: | ---: | ---: |")
+    for row, samples in times.items():
+        median = statistics.median(samples)
+        ratio = f"{median / peers[row.program]:.2f}" if peers else ""
+        print(f"| {row.program} | {row.runs_as} | {median:.1f} | {min(samples):.1f} to {max(samples):.1f} | {ratio} |")
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("folder", type=Path, help="an empty folder for the builds")
-    parser.add_argument("--tools", nargs="+", choices=TESTS, default=TESTS)
-    parser.add_argument("--profiles", nargs="+", choices=PROFILES, default=PROFILES)
+    parser.add_argument("folder", type=Path, help="a folder for the builds")
+    tools = ["stormglass", "madsim"]
+    parser.add_argument("--tools", nargs="+", choices=[*tools, "turmoil"], default=tools)
+    parser.add_argument("--profiles", nargs="+", choices=PROFILES, default=["tutorial"])
     parser.add_argument("--seeds", type=int, default=100)
+    parser.add_argument("--rounds", type=int, default=5)
     options = parser.parse_args()
-    commands = {}
     for profile in options.profiles:
-        for tool in options.tools:
-            for name, program in build(tool, profile, options.folder.resolve()).items():
-                commands |= {f"{profile} {name} {test}": [program, test] for test in TESTS[tool][name]}
-    compare(commands, options.seeds)
+        compare(build(options.tools, profile, options.folder.resolve()), options.seeds, options.rounds)
 
 
 if __name__ == "__main__":
