@@ -18,6 +18,7 @@ pub(crate) mod executor;
 mod file_systems;
 pub(crate) mod libc_hooks;
 pub(crate) mod lifecycle;
+pub(crate) mod moment;
 pub(crate) mod net;
 pub(crate) mod node_disk;
 pub(crate) mod observed;

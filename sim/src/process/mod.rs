@@ -25,6 +25,8 @@
 
 #[doc(hidden)]
 pub mod branch;
+#[doc(hidden)]
+pub mod debugger;
 pub(crate) mod exec;
 pub(crate) mod options;
 mod parker;

@@ -81,7 +81,7 @@ where
 pub(crate) fn hosted(node: NodeId, task: Pin<Box<dyn Runnable>>) -> Pin<Box<dyn Runnable>> {
     match CONTEXT.with(|context| context.host.get()) {
         Some(host) => host(node, task),
-        None => task,
+        None => crate::engine::moment::watched(node, task),
     }
 }
 

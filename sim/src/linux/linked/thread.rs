@@ -26,7 +26,7 @@ use super::{LINKED, parked};
 use crate::NodeId;
 use crate::engine::executor::{self, JoinError, Runnable, TaskKey};
 use crate::engine::waits::Stack;
-use crate::engine::{CONTEXT, ContextOfWorld, is_simulated, statics};
+use crate::engine::{CONTEXT, ContextOfWorld, is_simulated, moment, statics};
 use crate::guard::{self, Carrier, progress};
 use crate::linux::interpose::process::{CreateThread, ThreadMain, any_process, enter};
 use crate::linux::interpose::trap;
@@ -142,6 +142,8 @@ impl Shared<Thread> {
             unsafe { self.carrier.enter() };
             trap::dispatch_on_carrier();
         } else {
+            moment::name_thread(self.running.process.node);
+            moment::stop_if_due(self.running.process.node);
             trap::dispatch();
         }
         guard::join_guarded_world();
@@ -196,6 +198,10 @@ pub(super) fn pause() {
         thread.turn.pause();
     }
     thread.paused.set(None);
+    // Under a debugger, each thread runs on its own kernel thread.
+    if !thread.turn.switches() {
+        moment::stop_if_due(thread.running.process.node);
+    }
     thread.running.logs.continue_thread();
     thread.note_continuation();
 }

@@ -1,15 +1,15 @@
 //! Core files of the processes of a node. Linux cannot write them: a real process has only one of the simulated threads.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io;
 use std::ops::Range;
+use std::os::fd::AsRawFd;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, symlink};
 use std::path::{Path, PathBuf};
-use std::rc::Rc;
 
 use libc::pid_t;
 
@@ -17,27 +17,20 @@ use super::layout;
 use super::loader::{HEADER as ELF_HEADER, SEGMENT_HEADER};
 use super::space::Space;
 use super::stack::bytes_of;
+use super::stops::{Stopped, View};
 use crate::engine::with_world;
-use crate::linux::kernel::Process;
 use crate::linux::syscall::{Registers, page_size};
-use crate::model::collect::CollectByInsert;
+use crate::process::debugger::Debuggee;
 use crate::process::exec::CORES;
 
 /// The most bytes that are copied at once.
 const CHUNK: u64 = 64 << 10;
 
-/// The threads of a node as they have last stopped, if the world writes core files.
+/// The core files of one start of a node, if the world writes any.
 pub(super) struct Cores {
     folder: Option<PathBuf>,
-    threads: RefCell<BTreeMap<pid_t, Stopped>>,
     /// The processes that have a file. The first one is of their failure.
     written: RefCell<BTreeSet<pid_t>>,
-}
-
-pub(super) struct Stopped {
-    pub(super) process: Rc<Process>,
-    pub(super) space: Rc<Space>,
-    pub(super) registers: Registers,
 }
 
 /// A readable mapping.
@@ -48,43 +41,18 @@ struct Segment {
 
 impl Cores {
     pub(super) fn new() -> Cores {
-        Cores {
-            folder: CORES.with_borrow(Clone::clone),
-            threads: RefCell::default(),
-            written: RefCell::default(),
-        }
+        Cores { folder: CORES.with_borrow(Clone::clone), written: RefCell::default() }
     }
 
-    /// Records where a thread has stopped.
-    pub(super) fn record_stop(&self, tid: pid_t, stopped: impl FnOnce() -> Stopped) {
-        if self.folder.is_some() {
-            self.threads.borrow_mut().insert(tid, stopped());
-        }
-    }
-
-    pub(super) fn forget(&self, tid: pid_t) {
-        self.threads.borrow_mut().remove(&tid);
-    }
-
-    /// Writes a core file of each process.
-    pub(super) fn write_all(&self) {
-        let threads = self.threads.borrow();
-        let firsts: BTreeMap<pid_t, pid_t> =
-            threads.iter().rev().map(|(tid, it)| (it.process.pid, *tid)).collect_by_insert();
-        firsts.into_values().for_each(|tid| self.write(tid, 0));
-    }
-
-    /// Writes a core file of the process of a thread, which has got a signal unless that is 0.
-    pub(super) fn write(&self, tid: pid_t, signal: i32) {
-        let threads = self.threads.borrow();
-        let (Some(folder), Some(first)) = (&self.folder, threads.get(&tid)) else { return };
-        let Stopped { process, space, .. } = first;
+    /// Writes a core file of a process, whose current thread has got a signal unless that is 0.
+    pub(super) fn write(&self, view: &View<'_>, signal: i32) {
+        let Some(folder) = &self.folder else { return };
+        let Stopped { process, space, .. } = &view.current;
         if !self.written.borrow_mut().insert(process.pid) {
             return;
         }
-        let others = threads.iter().filter(|(other, it)| **other != tid && Rc::ptr_eq(&it.process, process));
         let statuses =
-            [(&tid, first)].into_iter().chain(others).map(|(tid, it)| status(*tid, signal, it.registers));
+            view.stopped_threads().into_iter().map(|it| status(it.thread.tid, signal, it.registers));
         let mut notes: Vec<u8> = statuses.flat_map(|status| note(libc::NT_PRSTATUS, &status)).collect();
         notes.extend(note(libc::NT_AUXV, &space.auxiliary.borrow()));
 
@@ -92,10 +60,22 @@ impl Cores {
         let path = folder.join(format!("{node}-{}.core", process.pid));
         let link = path.with_extension("program");
         _ = fs::remove_file(&link);
-        let linked = symlink(OsStr::from_bytes(&process.program()), link);
+        let linked = program_on_host(view, &path).and_then(|program| symlink(program, link));
         if let Err(error) = linked.and_then(|()| write_file(&path, space, &notes)) {
             eprintln!("stormglass: {}: {error}", path.display());
         }
+    }
+}
+
+/// Returns the path of a process's program. One from an image or from the node's disk is copied next to the core file.
+fn program_on_host(view: &View<'_>, core: &Path) -> io::Result<PathBuf> {
+    let program = PathBuf::from(OsStr::from_bytes(&view.current.process.program()));
+    match view.code().first() {
+        Some(code) if view.describe().is_in_container || !program.exists() => {
+            let copy = std::path::absolute(core.with_extension("elf"))?;
+            fs::write(&copy, fs::read(format!("/proc/self/fd/{}", code.file.as_raw_fd()))?).map(|()| copy)
+        }
+        _ => Ok(program),
     }
 }
 
@@ -156,7 +136,10 @@ fn copy(space: &Space, addresses: Range<u64>, file: &File, offset: u64) -> io::R
         bytes.clear();
         match space.tracee.read(address, step.min(addresses.end - address) as usize, &mut bytes) {
             Ok(()) if zeros.starts_with(&bytes) => {}
-            Ok(()) => file.write_all_at(&bytes, offset + address - addresses.start)?,
+            Ok(()) => {
+                space.code.borrow().hide_breakpoints(address, &mut bytes);
+                file.write_all_at(&bytes, offset + address - addresses.start)?;
+            }
             // A mapping may be longer than its file.
             Err(_) if step > page_size() => step = page_size(),
             Err(_) => break,

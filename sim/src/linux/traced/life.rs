@@ -19,6 +19,7 @@ use crate::linux::kernel::{
     self, Failure, Memory, Process, Result, absent, ensure, errno, known_flags, refuse,
 };
 use crate::linux::syscall::Registers;
+use crate::process::debugger::Ending;
 use crate::rand;
 
 /// What the threads of a process share.
@@ -165,6 +166,7 @@ impl Thread {
 
     /// Replaces the program of this process. A failure ends the run, since the old program is gone.
     pub(super) async fn execute(&mut self, plan: Plan, space: Rc<Space>) -> Result {
+        self.view().inspect(|view| view.report_end(Ending::Exec));
         self.machine.end_other_threads(&self.process);
         self.release();
         // The caller of `vfork` continues before the descriptors are closed.
@@ -191,7 +193,7 @@ impl Thread {
 
     /// Wakes the threads that wait for this one to leave its address space.
     fn release(&mut self) {
-        self.machine.cores.forget(self.kernel.tid);
+        self.machine.stops.forget(self.kernel.tid);
         let Leftovers { tid_address, robust_list, .. } = std::mem::take(&mut self.leftovers);
         let caller = self.caller(&*self.space);
         // Linux ignores bad addresses.
@@ -209,7 +211,7 @@ impl Drop for Thread {
         if !self.machine.is_down() {
             self.release();
         }
-        self.machine.cores.forget(self.kernel.tid);
+        self.machine.stops.forget(self.kernel.tid);
         self.process.end_thread(&self.kernel);
     }
 }

@@ -19,6 +19,7 @@ use super::load::Load;
 use super::loader::{Command, plan};
 use super::preemption::{Sightings, Stalls};
 use super::space::Space;
+use super::stops::Stops;
 use super::streams::Streams;
 use super::thread::{End, Thread};
 use crate::engine::executor::{self, Runnable, Wait};
@@ -29,6 +30,7 @@ use crate::linux::kernel::{Boot, Kernel, Process, Result, Signal};
 use crate::linux::quirks::go::Naps;
 use crate::outcome::FindingKind;
 use crate::process::ProcessCode;
+use crate::process::debugger::Ending;
 use crate::process::exec::Handle;
 use crate::process::{AbsentFeature, Exit};
 use crate::{NodeId, guard};
@@ -40,6 +42,7 @@ pub(super) struct Machine {
     pub(super) launcher: Rc<Launcher>,
     pub(super) clock: Clock,
     pub(super) cores: Cores,
+    pub(super) stops: Stops,
     /// The vector registers with which programs and handlers start.
     pub(super) initial_vectors: RefCell<Vec<u8>>,
     pub(super) load: Load,
@@ -117,8 +120,8 @@ impl Drop for Main {
     fn drop(&mut self) {
         _ = CONTEXT.try_with(|context| {
             let life = context.world.borrow().nodes[self.node.index()].life;
-            if let Some(machine) = self.machine.as_ref().filter(|_| life == NodeStatus::Up) {
-                guard::unguarded(|| machine.cores.write_all());
+            if let Some(machine) = &self.machine {
+                guard::unguarded(|| machine.show_end(life));
             }
             if life == NodeStatus::Off {
                 self.handle.is_booted.set(false);
@@ -164,6 +167,7 @@ impl Machine {
             launcher,
             clock,
             cores: Cores::new(),
+            stops: Stops::new(node),
             initial_vectors: RefCell::default(),
             streams: Streams::new(&first, handle.clone()),
             load: Load::new(),
@@ -212,8 +216,10 @@ impl Machine {
 
     pub(super) fn add_space(&self, space: Space) -> Rc<Space> {
         let program = &self.handle.program;
-        space.code.borrow_mut().is_tracked =
-            self.stalls.is_some() || program.max_stall.is_some() || !program.on_fatal_signal.is_empty();
+        space.code.borrow_mut().is_tracked = self.stalls.is_some()
+            || self.stops.is_recorded
+            || program.max_stall.is_some()
+            || !program.on_fatal_signal.is_empty();
         let (space, mut all) = (Rc::new(space), self.spaces.borrow_mut());
         all.retain(|other| other.strong_count() > 0);
         all.push(Rc::downgrade(&space));
@@ -302,6 +308,11 @@ impl Machine {
     }
 
     pub(super) fn end_process(&self, process: &Rc<Process>, exit: Exit) {
+        for view in self.stops.processes() {
+            if self.is_first(process) || view.current.process.pid == process.pid {
+                view.report_end(Ending::Exit(Exit::Signal(libc::SIGKILL)));
+            }
+        }
         let absent = self.absent.borrow_mut().remove(&process.pid).filter(|_| !exit.is_success());
         let note = absent.clone().map(|features| {
             format!("{}{}", crate::process::UNSUPPORTED_NOTE, Vec::from_iter(features).join("; "))
@@ -344,6 +355,20 @@ impl Machine {
             context.fenced.set(fenced);
             context.node.set(node);
         });
+    }
+
+    /// Tells the debugger that all processes end. At the end of the run, also writes their core files.
+    fn show_end(&self, life: NodeStatus) {
+        for view in self.stops.processes() {
+            if life == NodeStatus::Up {
+                self.cores.write(&view, 0);
+            }
+            view.report_end(match life {
+                NodeStatus::Up => Ending::EndOfRun,
+                NodeStatus::Down => Ending::Crash,
+                NodeStatus::Off => Ending::PowerLoss,
+            });
+        }
     }
 
     /// Ends all processes. Returns whether they were running.

@@ -91,6 +91,7 @@ impl Meter {
             self.counted_at.set(now);
             // Unlike the counters in `status`, these are exact.
             let size = sizes(tracee, "smaps_rollup", &["Anonymous:", "Swap:"]).unwrap_or(MEBIBYTE);
+            let size = size.saturating_sub(tracee.trap_pages.borrow().copied_bytes());
             if self.resident.replace(size.next_multiple_of(MEBIBYTE)) != self.resident.get() {
                 self.changed_at.set(now);
             }

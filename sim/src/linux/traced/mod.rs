@@ -9,7 +9,8 @@
 //! | [`preemption`] | stalls of threads, between instructions and at calls |
 //! | [`patches`] | the instructions whose results depend on the host |
 //! | [`arch`] | registers, signal frames, instructions and the simulated CPU of one architecture |
-//! | [`machine`], [`streams`], [`cores`] | one start of a node |
+//! | [`machine`], [`streams`] | one start of a node |
+//! | [`stops`], [`cores`], [`turn`] | core files and debuggers |
 //! | [`snapshot`], [`maps`] | copies of a running world |
 
 #[cfg_attr(target_arch = "aarch64", path = "../arch/aarch64/traced/mod.rs")]
@@ -38,9 +39,11 @@ mod snapshot;
 mod space;
 mod spin;
 mod stack;
+mod stops;
 mod streams;
 mod thread;
 mod tracee;
+mod turn;
 mod workarounds;
 
 pub(crate) use machine::start;

@@ -113,6 +113,15 @@ impl Space {
         }
     }
 
+    /// Returns the current vector registers of a thread.
+    pub(super) fn copy_vectors(&self, vectors: &Vectors) -> Result<Vec<u8>> {
+        let mut copy = vectors.borrow().clone();
+        if self.loaded.borrow().as_ref().is_some_and(|loaded| Rc::ptr_eq(loaded, vectors)) {
+            self.tracee.get_vectors(&mut copy)?;
+        }
+        Ok(copy)
+    }
+
     fn mmap(&self, [hint, length, access, flags, file, offset]: Arguments) -> Result {
         const KEPT: c_int = libc::MAP_SHARED | libc::MAP_PRIVATE | libc::MAP_ANONYMOUS;
         const PLACING: c_int = libc::MAP_FIXED | libc::MAP_FIXED_NOREPLACE | arch::MAP_32BIT;
@@ -159,6 +168,7 @@ impl Space {
 
     fn forget_code(&self, range: &Range<u64>) {
         self.code.borrow_mut().forget(&self.tracee, range);
+        self.tracee.trap_pages.borrow_mut().forget(range);
     }
 
     /// Chooses the addresses of a new mapping.
@@ -300,6 +310,7 @@ impl Memory for Space {
             libc::SYS_mprotect => {
                 arch::note_generated(&self.tracee, c);
                 let range = pages(a, b)?;
+                self.tracee.trap_pages.borrow_mut().forget_rights();
                 if c as c_int & libc::PROT_WRITE != 0 {
                     self.forget_code(&range);
                 }

@@ -15,6 +15,7 @@ use rustc_hash::FxHasher;
 
 use super::LARGEST_READ;
 use super::tracee::{Stop, Tracee};
+use super::turn::Turn;
 use crate::linux::kernel::Result;
 use crate::linux::syscall::{Registers, page_size};
 use crate::model::collect::CollectByInsert;
@@ -46,23 +47,23 @@ pub(super) enum Halt {
 /// Runs a program. `last_loop` is the length of the loop in which it was last parked. `measure` is called at each tick, and
 /// describes a limit that is exceeded.
 pub(super) fn run(
-    tracee: &Tracee,
+    turn: &Turn<'_>,
     last_loop: usize,
     is_parked: bool,
     measure: impl Fn() -> Option<String>,
 ) -> Result<Halt> {
     // Neither this state nor this length depends on real time, so parking it again needs no proof.
     if is_parked {
-        let before = state(tracee)?;
-        match steps(tracee, last_loop)? {
+        let before = state(turn.tracee)?;
+        match steps(turn, last_loop)? {
             Some(stop) => return Ok(Halt::Stopped(stop)),
-            None if state(tracee)? == before => return Ok(Halt::StillSpins),
+            None if state(turn.tracee)? == before => return Ok(Halt::StillSpins),
             None => {}
         }
     }
     let mut stack = 0;
     for ticks in 1..(LIMIT.as_millis() / TICK.as_millis()) as usize {
-        let stop = tracee.run()?;
+        let stop = turn.run()?;
         if stop != Stop::Tick {
             return Ok(Halt::Stopped(stop));
         }
@@ -70,30 +71,30 @@ pub(super) fn run(
             return Ok(Halt::Exceeds(excess));
         }
         // A thread whose stack pointer moves probably computes. The last search is complete in any case.
-        let has_moved = std::mem::replace(&mut stack, tracee.registers()?.sp) != stack;
+        let has_moved = std::mem::replace(&mut stack, turn.tracee.registers()?.sp) != stack;
         let most = ticks * STEPS_PER_TICK;
         let count = if has_moved && most <= MAX_STEPS { most / 8 } else { most };
         // The first tick may come at once.
         if ticks > 1
             && ticks.is_power_of_two()
-            && let Some(halt) = search(tracee, count.max(2 * last_loop).min(MAX_STEPS))?
+            && let Some(halt) = search(turn, count.max(2 * last_loop).min(MAX_STEPS))?
         {
             return Ok(halt);
         }
     }
-    locate_loop(tracee)
+    locate_loop(turn)
 }
 
 /// Runs a number of instructions.
-pub(super) fn walk(tracee: &Tracee, count: usize) -> Result<Halt> {
-    Ok(steps(tracee, count)?.map_or(Halt::Walked, Halt::Stopped))
+pub(super) fn walk(turn: &Turn<'_>, count: usize) -> Result<Halt> {
+    Ok(steps(turn, count)?.map_or(Halt::Walked, Halt::Stopped))
 }
 
 /// Finds the least address that the program reaches in each of several stretches. Rare branches of a loop are left out
 /// in this way, so the moment of the search hardly matters.
-fn locate_loop(tracee: &Tracee) -> Result<Halt> {
+fn locate_loop(turn: &Turn<'_>) -> Result<Halt> {
     let mut addresses = Vec::new();
-    if let Some(stop) = observe(tracee, MAX_STEPS, |registers| addresses.push(registers.pc))? {
+    if let Some(stop) = observe(turn, MAX_STEPS, |registers| addresses.push(registers.pc))? {
         return Ok(Halt::Stopped(stop));
     }
     let stretches = addresses
@@ -118,45 +119,45 @@ fn state_of(registers: &Registers) -> u64 {
     hash(registers.state())
 }
 
-fn steps(tracee: &Tracee, count: usize) -> Result<Option<Stop>> {
-    observe(tracee, count, |_| {})
+fn steps(turn: &Turn<'_>, count: usize) -> Result<Option<Stop>> {
+    observe(turn, count, |_| {})
 }
 
 /// Makes steps, and calls `each` after every one. Returns the stop that ends them early.
-fn observe(tracee: &Tracee, count: usize, mut each: impl FnMut(&Registers)) -> Result<Option<Stop>> {
-    let mut registers = tracee.registers()?;
+fn observe(turn: &Turn<'_>, count: usize, mut each: impl FnMut(&Registers)) -> Result<Option<Stop>> {
+    let mut registers = turn.tracee.registers()?;
     for _ in 0..count {
-        if let Some(stop) = tracee.step(&mut registers)? {
+        if let Some(stop) = turn.step(&mut registers)? {
             return Ok(Some(stop));
         }
         each(&registers);
     }
     // After a step over `popf`, Linux takes the trap flag for the program's own, and leaves it set.
-    tracee.set_registers(&registers).map(|()| None)
+    turn.tracee.set_registers(&registers).map(|()| None)
 }
 
 /// Searches for a loop within `count` steps. Returns `None` if the program should just continue.
-fn search(tracee: &Tracee, count: usize) -> Result<Option<Halt>> {
+fn search(turn: &Turn<'_>, count: usize) -> Result<Option<Halt>> {
     let mut states = Vec::with_capacity(count);
-    if let Some(stop) = observe(tracee, count, |registers| states.push(state_of(registers)))? {
+    if let Some(stop) = observe(turn, count, |registers| states.push(state_of(registers)))? {
         return Ok(Some(Halt::Stopped(stop)));
     }
     let length = period(&states);
     if 2 * length > count {
         return Ok(None);
     }
-    let Some(before) = whole_state(tracee) else { return Ok(None) };
-    if let Some(stop) = steps(tracee, length)? {
+    let Some(before) = whole_state(turn.tracee) else { return Ok(None) };
+    if let Some(stop) = steps(turn, length)? {
         return Ok(Some(Halt::Stopped(stop)));
     }
-    if whole_state(tracee) != Some(before) {
+    if whole_state(turn.tracee) != Some(before) {
         return Ok(None);
     }
     // The program is at the first of these states.
     let cycle = &states[count - 1 - length..count - 1];
     let from = |start: &usize| cycle[*start..].iter().chain(&cycle[..*start]);
     let least = (0..length).min_by(|one, other| from(one).cmp(from(other))).unwrap_or(0);
-    Ok(Some(steps(tracee, least)?.map_or(Halt::Spins(length), Halt::Stopped)))
+    Ok(Some(steps(turn, least)?.map_or(Halt::Spins(length), Halt::Stopped)))
 }
 
 /// Returns the least distance at which all elements repeat, by the failure function of Knuth, Morris and Pratt.

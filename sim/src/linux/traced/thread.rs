@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use futures::channel::oneshot;
 
-use super::cores::Stopped;
 use super::describe;
 use super::machine::Machine;
 use super::pace::Pace;
@@ -15,11 +14,13 @@ use super::preemption::Preemption;
 use super::space::{Space, Vectors};
 use super::spin::{self, Halt};
 use super::tracee::{BREAKPOINTS, Stop};
+use super::turn::Turn;
 use crate::engine::executables::EndlessLoop;
 use crate::engine::with_world;
 use crate::linux::kernel::{self, Caller, Delivery, Failure, Memory, Process, Result};
 use crate::linux::syscall::Registers;
 use crate::process::Exit;
+use crate::process::debugger::Ending;
 
 /// The stops of a node between two samples of what it costs.
 const SAMPLE: u64 = 256;
@@ -78,18 +79,11 @@ impl Thread {
         self.set_breakpoints();
         loop {
             let Err(end) = self.run_once().await else { continue };
-            let (cores, tid) = (&self.machine.cores, self.kernel.tid);
-            match end {
-                End::Process(Exit::Signal(signal)) => {
-                    cores.write(tid, signal);
-                    for observer in &self.machine.handle.program.on_fatal_signal {
-                        observer(signal, &self.space.state_of(&self.process, &self.kernel, self.registers));
-                    }
+            self.show_end(&end);
+            if let End::Process(Exit::Signal(signal)) = end {
+                for observer in &self.machine.handle.program.on_fatal_signal {
+                    observer(signal, &self.space.state_of(&self.process, &self.kernel, self.registers));
                 }
-                // Commands of a script may fail as a matter of course.
-                End::Process(Exit::Code(1..)) if self.machine.is_first(&self.process) => cores.write(tid, 0),
-                End::Refused(_) | End::Computes(_) => cores.write(tid, 0),
-                _ => {}
             }
             return match end {
                 End::Process(_) => {
@@ -100,6 +94,25 @@ impl Thread {
                 _ => end,
             };
         }
+    }
+
+    /// Writes a core file of a failure, and tells the debugger if the process ends.
+    fn show_end(&self, end: &End) {
+        let Some(view) = self.view() else { return };
+        let cores = &self.machine.cores;
+        match *end {
+            End::Process(Exit::Signal(signal)) => cores.write(&view, signal),
+            // Commands of a script may fail as a matter of course.
+            End::Process(Exit::Code(1..)) if self.machine.is_first(&self.process) => cores.write(&view, 0),
+            End::Refused(_) | End::Computes(_) => cores.write(&view, 0),
+            _ => {}
+        }
+        view.report_end(match *end {
+            End::Thread(_) if self.process.has_several_threads() => return,
+            End::Thread(code) => Ending::Exit(Exit::Code(code)),
+            End::Process(exit) => Ending::Exit(exit),
+            End::Refused(_) | End::Computes(_) | End::Exceeds(_) => Ending::EndOfRun,
+        });
     }
 
     /// Returns the addresses of the endless loops in which this process pauses.
@@ -124,19 +137,16 @@ impl Thread {
         space.tracee.set_registers(&self.registers)?;
         let page = machine.launcher.page();
         page.processor.store(self.kernel.processor().into(), Relaxed);
+        let turn = Turn::of(self);
         let run = || match steps {
-            0 => spin::run(&space.tracee, self.pace.last_loop, is_parked, || self.measure()),
-            _ => spin::walk(&space.tracee, steps),
+            0 => spin::run(&turn, self.pace.last_loop, is_parked, || self.measure()),
+            _ => spin::walk(&turn, steps),
         };
         let run = || self.past_tracepoints(is_parked || steps > 0 || !loops.is_empty(), run);
         let halt = machine.clock.during(page, self.pace.tick(&machine.load), run)?;
         self.registers = space.tracee.registers()?;
         self.kernel.inspection.registers.set(self.registers);
-        machine.cores.record_stop(self.kernel.tid, || Stopped {
-            process: self.process.clone(),
-            space: space.clone(),
-            registers: self.registers,
-        });
+        self.record_stop(&self.registers);
         let changes = &machine.load.changes;
         let is_sampled =
             matches!(halt, Halt::StillSpins) || changes.replace(changes.get() + 1).is_multiple_of(SAMPLE);

@@ -140,7 +140,7 @@ impl Code {
         self.remove_tracepoints(tracee, range.clone());
     }
 
-    pub(super) fn mappings(&self) -> Vec<MappedCode> {
+    pub(crate) fn mappings(&self) -> Vec<MappedCode> {
         let mapping = |it: &Region| MappedCode {
             addresses: it.addresses.clone(),
             offset: it.offset,
@@ -165,7 +165,15 @@ impl Code {
         self.region(address).is_some_and(|region| region.sites().has_global_lock)
     }
 
-    pub(super) fn has_breakpoint(&self, address: u64) -> bool {
+    /// Takes the breakpoints out of bytes that were read from an address.
+    pub(crate) fn hide_breakpoints(&self, start: u64, bytes: &mut [u8]) {
+        for (address, breakpoint) in self.breakpoints.range(start..start + bytes.len() as u64) {
+            let patched = bytes[(address - start) as usize..].iter_mut();
+            patched.zip(breakpoint.replaced).for_each(|(byte, original)| *byte = original);
+        }
+    }
+
+    pub(crate) fn has_breakpoint(&self, address: u64) -> bool {
         self.breakpoints.contains_key(&address)
     }
 

@@ -28,6 +28,7 @@ use self::stalls::{Interest, Place, Visit};
 use super::arch::{self, Instruction};
 use super::image;
 use super::thread::Thread;
+use super::turn::Turn;
 use super::workarounds::is_compiler;
 use crate::engine::{CONTEXT, with_world};
 use crate::linux::kernel::{Result, Switch};
@@ -139,6 +140,7 @@ impl Thread {
 
     pub(super) async fn reach_breakpoint(&mut self) -> Result<()> {
         self.registers.pc -= arch::PAST_BREAKPOINT;
+        self.record_stop(&self.registers);
         let (space, address) = (self.space.clone(), self.registers.pc);
         let Some(owner) = space.code.borrow_mut().remove(&space.tracee, address) else { return Ok(()) };
         if self.before_lock().await? {
@@ -274,6 +276,10 @@ impl Thread {
         self.space.code.borrow_mut().remove(tracee, self.registers.pc);
         self.space.load(&self.vectors)?;
         tracee.set_registers(&self.registers)?;
-        tracee.step(&mut self.registers).map(drop)
+        let mut registers = self.registers;
+        Turn::of(self).step(&mut registers)?;
+        self.registers = registers;
+        self.record_stop(&registers);
+        Ok(())
     }
 }

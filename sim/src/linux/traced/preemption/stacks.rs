@@ -12,7 +12,7 @@ const STACK: usize = 64 << 10;
 
 impl Space {
     /// Returns as many of `length` bytes as can be read.
-    pub(super) fn readable(&self, address: u64, length: usize) -> Vec<u8> {
+    pub(in crate::linux::traced) fn readable(&self, address: u64, length: usize) -> Vec<u8> {
         let mut bytes = Vec::new();
         while bytes.len() < length {
             let at = address.wrapping_add(bytes.len() as u64);

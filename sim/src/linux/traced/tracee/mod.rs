@@ -6,6 +6,7 @@
 mod handover;
 mod patches;
 mod probes;
+mod traps;
 
 pub(crate) use probes::check_executable;
 
@@ -39,6 +40,7 @@ pub(super) struct Tracee {
     breakpoints: Cell<[u64; BREAKPOINTS]>,
     pub(super) cpu: arch::Cpu,
     probes: RefCell<probes::Probes>,
+    pub(super) trap_pages: RefCell<traps::TrapPages>,
 }
 
 /// Why a real process has stopped.
@@ -86,6 +88,7 @@ impl Tracee {
             breakpoints: Cell::default(),
             cpu: arch::Cpu::default(),
             probes: RefCell::default(),
+            trap_pages: RefCell::default(),
         };
         tracee.next_stop()?;
         tracee.initial = tracee.registers()?;
@@ -213,6 +216,7 @@ impl Tracee {
     pub(super) fn fork(&self) -> Result<Tracee> {
         let copy = self.copy()?;
         copy.probes.replace(self.probes.borrow().clone());
+        copy.trap_pages.replace(self.trap_pages.borrow().clone());
         self.launcher.start_ticks(&copy).map(|()| copy)
     }
 

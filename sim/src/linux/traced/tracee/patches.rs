@@ -15,6 +15,11 @@ const MIN_BATCH: usize = 64;
 impl Tracee {
     /// Replaces code in a private mapping, even a read-only one. Returns the old code.
     pub(in super::super) fn patch(&self, address: u64, patch: Patch) -> Result<Patch> {
+        self.trap_pages.borrow_mut().note_patch(address);
+        self.swap_code(address, patch)
+    }
+
+    pub(super) fn swap_code(&self, address: u64, patch: Patch) -> Result<Patch> {
         let mut word = self.peek(address)?;
         let old = self.probes.borrow_mut().replace(address, &mut word[address as usize % 8..], patch);
         self.poke(address, word).map(|()| old)
@@ -64,6 +69,7 @@ impl Tracee {
         let mut new = old.clone();
         addresses.iter().for_each(|&address| new[index(address)..][..patch.len()].copy_from_slice(&patch));
         memory.write_all_at(&new, start).ok()?;
+        self.trap_pages.borrow_mut().note_patch(start);
         let mut probes = self.probes.borrow_mut();
         Some(
             addresses

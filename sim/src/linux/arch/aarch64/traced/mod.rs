@@ -44,6 +44,11 @@ pub(super) fn note_generated(_: &Tracee, _access: u64) {}
 
 pub(super) fn note_stop(_: &Tracee) {}
 
+/// Returns false, because hardware watchpoints are not supported here.
+pub(super) fn set_watchpoints(_: &Tracee, _: &[std::ops::Range<u64>]) -> bool {
+    false
+}
+
 impl Thread {
     /// Sets the registers in which a new thread differs from its creator.
     pub(super) fn return_from_clone(&mut self, thread_pointer: Option<u64>) {

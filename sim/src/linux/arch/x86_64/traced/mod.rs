@@ -18,7 +18,7 @@ pub(super) use self::frame::MAX_SIGNAL_FRAME;
 pub(super) use self::image::{CALL_LENGTH, VERSION_HASH, launcher_code, vdso_code};
 pub(super) use self::processor::{note_generated, note_stop};
 pub(super) use self::sites::host_instructions;
-pub(super) use self::tracee::{CALL_SIGNAL, Cpu};
+pub(super) use self::tracee::{CALL_SIGNAL, Cpu, set_watchpoints};
 use super::thread::Thread;
 use crate::linux::kernel::{Memory, Result, errno};
 

@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::ffi::c_int;
 use std::mem::offset_of;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 use crate::linux::kernel::{Failure, Result, refuse};
 use crate::linux::syscall::Registers;
@@ -43,6 +43,25 @@ impl Cpu {
     pub(crate) fn inherit(&self, original: &Cpu) {
         self.cpuid_faults_for.set(original.cpuid_faults_for.get());
     }
+}
+
+/// Makes a process stop after each write to the aligned words that cover these ranges, with the debug registers that
+/// its breakpoints leave free. Returns false if these do not suffice.
+pub(in crate::linux::traced) fn set_watchpoints(tracee: &Tracee, ranges: &[Range<u64>]) -> bool {
+    const WRITE_OF_EIGHT_BYTES: u64 = 0b1001;
+    let mut words = ranges.iter().flat_map(|range| (range.start & !7..range.end).step_by(8));
+    let mut control = 0;
+    for (index, breakpoint) in tracee.breakpoints().into_iter().enumerate() {
+        if breakpoint == 0 {
+            let Some(word) = words.next() else { continue };
+            if tracee.set_debug_register(index, word).is_err() {
+                return false;
+            }
+            control |= WRITE_OF_EIGHT_BYTES << (16 + 4 * index);
+        }
+        control |= 1 << (2 * index);
+    }
+    words.next().is_none() && tracee.set_debug_register(CONTROL, control).is_ok()
 }
 
 impl Tracee {
