@@ -99,7 +99,8 @@ pub fn command_line() -> clap::Command {
 
 /// Runs the subcommand that clap has parsed.
 pub fn execute(matches: &ArgMatches, stories: Vec<Story>) -> CommandResult {
-    let result = dispatch(matches, &Catalog::new(stories).with(&Executables));
+    let result =
+        dispatch(matches, &Catalog::new(stories).with(&Executables).with_debug_server(crate::debug::serve));
     recording::end();
     result
 }

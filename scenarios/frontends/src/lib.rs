@@ -9,6 +9,8 @@ mod command;
 mod confirm;
 #[cfg_attr(not(feature = "containers"), path = "containers/absent.rs")]
 mod containers;
+#[cfg_attr(not(target_os = "linux"), path = "debug/unsupported.rs")]
+mod debug;
 mod exec;
 mod generate;
 mod init;

@@ -2,8 +2,10 @@
 
 use std::io::Write;
 use std::process::Command;
+use std::time::Duration;
 
 use serde_json::Value;
+use stormglass::{Stage, sim};
 
 use super::run;
 
@@ -60,6 +62,45 @@ fn gdb_stops_at_breakpoints_and_at_the_failure() {
     let ran = run(folder.path(), &words).has(0, &["rust_panic", "stormglass_failure"]);
     let frames = ran.text.lines().filter(|line| line.starts_with('#') && line.contains("parse_reply"));
     assert!(frames.count() >= 2 && !ran.text.contains("can change the host"), "{}", ran.text);
+}
+
+#[test]
+fn gdb_stops_on_a_node_at_a_time() {
+    if !has_gdb() {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let debug = |story: &str, options: &str| {
+        let line = format!("stormglass debug story/commands/{story}:1 {options} -- -batch -ex");
+        run(folder.path(), &Vec::from_iter(line.split(' ').chain(["echo stopped"])))
+    };
+    for story in ["processes_tick", "tasks_tick"] {
+        let ran =
+            debug(story, "--node db2 --at 2.5s").has(0, &["\"db2\" hit Temporary breakpoint", "db2 ticks 2"]);
+        assert!(!ran.text.contains("db2 ticks 3"), "{}", ran.text);
+    }
+    debug("tasks_tick", "--node db3").has(0, &["no Rust code of a node called 'db3'"]);
+}
+
+async fn tick() {
+    for second in 1..5 {
+        sim::time::sleep(Duration::from_secs(1)).await;
+        let line = format!("{} ticks {second}\n", sim::node::name());
+        sim::guard::suspend(|| std::io::stderr().write_all(line.as_bytes())).unwrap();
+    }
+}
+
+#[stormglass::story(seeds = 1)]
+#[ignore = "part of other tests"]
+async fn processes_tick(stage: Stage) {
+    _ = ["db1", "db2"].map(|name| stage.world().process(name, tick));
+    sim::time::sleep(Duration::from_secs(5)).await;
+}
+
+#[stormglass::story(seeds = 1, native = true)]
+#[ignore = "part of other tests"]
+async fn tasks_tick(stage: Stage) {
+    ["db1", "db2"].into_iter().for_each(|name| _ = stage.client(name, tick()));
 }
 
 #[test]

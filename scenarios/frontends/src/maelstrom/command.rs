@@ -150,7 +150,10 @@ fn enter(store: Store) -> Story {
 fn harness(story: &Story, words: Vec<OsString>) -> CommandResult {
     let command = Harness::command().mut_subcommands(|command| command.mut_args(with_long_timeout));
     match command.no_binary_name(true).try_get_matches_from(words) {
-        Ok(matches) => Harness::execute(&matches, &Catalog::new(vec![story.clone()])),
+        Ok(matches) => Harness::execute(
+            &matches,
+            &Catalog::new(vec![story.clone()]).with_debug_server(crate::debug::serve),
+        ),
         Err(error) if error.use_stderr() => Err(CommandError::usage(error.to_string())),
         Err(help) => Ok(help.print().map(|()| 0)?),
     }

@@ -1,32 +1,36 @@
-//! `stormglass debug`: a run under gdb, or core files of its executables.
+//! `stormglass debug`: a run under a debugger, or core files of its executables.
 
 use std::ffi::OsString;
-use std::io::ErrorKind;
+use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use clap::Args;
 use stormglass_sim::guard;
+use stormglass_sim::process::debugger;
 
 use super::CommandResult;
 use super::debug_files::Copies;
 use super::run_text::describe;
 use super::select;
-use super::subject::{Named, Source, Subject};
+use super::subject::{Named, Subject};
 use crate::campaign::{Limits, Unit};
-use crate::outcome::{RunResult, ViolationKind};
+use crate::outcome::{Profile, RunResult, Verdict, ViolationKind};
 use crate::run::catalog::Catalog;
+use crate::run::visit::{DebugRequest, ObservedRun};
 use crate::run::{self, mode};
-use crate::story::Story;
+use crate::story::{Story, Threads};
 use crate::support::error::CommandError;
 use crate::support::os;
 use crate::support::prefix::prefix;
 use crate::support::shell::shell_word;
 use crate::support::terminal::{print_line, printable};
 use crate::support::test_program::pass_arguments;
+use crate::support::units::{duration, span};
 
 /// What gdb does before the run. It passes on the signals with which the simulator traps system calls and `rdtsc`.
-const SETUP: [&str; 11] = [
+const SETUP: [&str; 10] = [
     "set breakpoint pending on",
     "set print thread-events off",
     "handle SIGSYS nostop noprint pass",
@@ -37,14 +41,27 @@ const SETUP: [&str; 11] = [
     "set language auto",
     "set environment STORMGLASS_DEBUGGER_PASSES_SIGNALS 1",
     "break stormglass_failure",
-    "break rust_panic",
 ];
 
 #[derive(Args)]
 pub(crate) struct Debug {
     #[command(flatten)]
     run: Named,
-    /// Write core files of the executables to DIR, and print the backtraces of their threads [default for a story file: cores]
+    /// Stop on this node
+    #[arg(long, value_name = "NAME")]
+    node: Option<String>,
+    /// Stop when the node first runs at or after this virtual time, such as 9.3s
+    #[arg(long, value_name = "TIME", value_parser = moment)]
+    at: Option<Duration>,
+    /// The process of an executable, by its program or its pid [default: the most active one]
+    #[arg(long, value_name = "NAME", conflicts_with = "cores")]
+    process: Option<String>,
+    /// Start no gdb for an executable, but wait for lldb or an editor on a local port, or at HOST:PORT
+    #[arg(long, value_name = "PORT", value_parser = address, conflicts_with_all = ["cores", "gdb"])]
+    #[arg(num_args = 0..=1, default_missing_value = "2345")]
+    listen: Option<SocketAddr>,
+    /// Write core files of the executables to DIR, and print the backtraces of their threads [default for a story file
+    /// without the options above: cores]
     #[arg(long, value_name = "DIR")]
     cores: Option<PathBuf>,
     /// Arguments for gdb, such as: -ex 'break src/wal.rs:40'
@@ -59,16 +76,80 @@ pub(crate) struct Debug {
 
 impl Debug {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let Subject { unit, source, .. } = self.run.subject(stories)?;
+        let subject = self.run.subject(stories)?;
+        let unit = &subject.unit;
         let has_only_executables =
             stories.iter().all(|story| story.name() != unit.story) || !prefix().is_empty();
-        match (&self.here, self.cores.as_deref().or(has_only_executables.then_some(Path::new("cores")))) {
-            (Some(how), _) => {
-                self.run_here(stories, select::story(stories, &unit.story)?, unit, how == THREADS)
-            }
-            (None, Some(folder)) => self.write_cores(stories, unit, &source, folder),
-            (None, None) => Err(self.start_gdb(&unit)?),
+        if let Some(how) = &self.here {
+            return self.run_here(
+                stories,
+                select::story(stories, &unit.story)?,
+                subject.unit,
+                how == THREADS,
+            );
         }
+        if let Some(folder) = &self.cores {
+            return self.write_cores(stories, subject, folder);
+        }
+        if self.listen.is_some() || self.process.is_some() || has_only_executables && self.has_moment() {
+            return self.follow_executable(stories, subject);
+        }
+        if has_only_executables {
+            return self.write_cores(stories, subject, Path::new("cores"));
+        }
+        let first =
+            self.limits.pool(1).run_all(vec![Unit { is_first_attempt: true, ..unit.clone() }])?.remove(0);
+        if self.has_moment() && first.profile == Profile::Executables {
+            return self.follow_executable(stories, subject);
+        }
+        Err(self.start_gdb(mode::needs_threads(&first))?)
+    }
+
+    fn has_moment(&self) -> bool {
+        self.node.is_some() || self.at.is_some()
+    }
+
+    /// Lets the front end serve a debugger, and then prints how the run has ended.
+    fn follow_executable(&self, stories: &Catalog, subject: Subject) -> CommandResult {
+        let Subject { unit, source, file } = subject;
+        let unit = Unit { memory: Some(self.limits.memory), ..unit };
+        let refuse =
+            |why| CommandError::usage(format!("{why}; `--cores DIR --at TIME` writes core files instead"));
+        if !debugger::IS_SUPPORTED {
+            stormglass_sim::process::check_tracing().map_err(CommandError::Usage)?;
+            return Err(refuse("stepping through an executable needs Linux on x86-64"));
+        }
+        let story = stories.story_of(&unit).map_err(CommandError::Usage)?;
+        if story.threads() == Threads::AfterTrial {
+            return Err(CommandError::usage(
+                "--listen and --process are for story files; without them, `debug` runs this test under gdb",
+            ));
+        }
+        let serve = stories
+            .debug_server
+            .ok_or_else(|| refuse("stepping through an executable needs the package `stormglass`"))?;
+        let timeout = self.limits.timeout.or(story.timeout).or(Some(self.limits.timeout()));
+        let folder = tempfile::tempdir()?;
+        let outcome = serve(DebugRequest {
+            run: ObservedRun { story, unit: Unit { timeout, ..unit } },
+            story_of: &|unit| stories.story_of(unit).ok(),
+            node: self.node.clone(),
+            at: self.at.unwrap_or_default(),
+            process: self.process.clone(),
+            listen: self.listen,
+            gdb_arguments: &self.gdb,
+            libraries: Copies::provide(&source, folder.path())?.map(|copies| copies.folder),
+        })?;
+        print_line(self.describe(stories, &outcome).trim_end())?;
+        if let Some(digest) = outcome.digest {
+            let remark = match file.and_then(|(_, finding)| finding.expected?.digest) {
+                Some(recorded) if recorded == digest => ", as recorded",
+                Some(_) => ", which differs from the finding's; `replay` compares the runs",
+                None => "",
+            };
+            print_line(&format!("  digest:  {digest:#018x}{remark}"))?;
+        }
+        Ok(outcome.verdict.exit_code())
     }
 
     fn describe(&self, stories: &Catalog, outcome: &RunResult) -> String {
@@ -79,11 +160,11 @@ impl Debug {
     }
 
     /// Replaces this process by gdb. Returns only on failure.
-    fn start_gdb(&self, unit: &Unit) -> Result<CommandError, CommandError> {
-        let on_threads =
-            self.limits.pool(1).run_all(vec![Unit { is_first_attempt: true, ..unit.clone() }])?;
-        let how = if mode::needs_threads(&on_threads[0]) { THREADS } else { "tasks" };
+    fn start_gdb(&self, on_threads: bool) -> Result<CommandError, CommandError> {
+        let how = if on_threads { THREADS } else { "tasks" };
         let mut arguments = vec!["debug".into(), format!("--here={how}").into()];
+        arguments.extend(self.node.as_ref().map(|node| format!("--node={node}").into()));
+        arguments.extend(self.at.map(|at| format!("--at={}s", at.as_secs_f64()).into()));
         arguments.extend(self.run.schedule.map(|schedule| format!("--schedule={schedule}").into()));
         arguments.extend(self.run.strategy.map(|strategy| format!("--strategy={strategy}").into()));
         arguments.extend(self.run.name.seed.map(|seed| format!("--seed={seed}").into()));
@@ -91,22 +172,37 @@ impl Debug {
         arguments.extend([&self.run.name.what].into_iter().chain(&self.run.name.rest).map(OsString::from));
         let mut gdb = Command::new("gdb");
         // Each thread of a process is then one that gdb lists.
-        gdb.env("STORMGLASS_KERNEL_THREADS", "1").arg("-q").args(SETUP.iter().flat_map(|line| ["-ex", line]));
-        gdb.args(&self.gdb);
-        if !self.gdb.iter().any(|argument| argument == "run") {
+        gdb.env("STORMGLASS_KERNEL_THREADS", "1").arg("-q");
+        // Earlier panics, and the user's breakpoints, must not stop the run before its moment.
+        let to_moment = ["tbreak stormglass_moment", "run"].into_iter().filter(|_| self.has_moment());
+        let lines = SETUP.into_iter().chain(to_moment).chain(["break rust_panic"]);
+        gdb.args(lines.flat_map(|line| ["-ex", line])).args(&self.gdb);
+        if !self.has_moment() && !self.gdb.iter().any(|argument| argument == "run") {
             gdb.args(["-ex", "run"]);
         }
         pass_arguments(gdb.arg("--args").arg(std::env::current_exe()?), &arguments);
-        Ok(no_gdb(&os::exec(&mut gdb)))
+        Ok(CommandError::no_gdb(&os::exec(&mut gdb)))
     }
 
     /// Makes the run that gdb watches.
     fn run_here(&self, stories: &Catalog, story: &Story, unit: Unit, on_threads: bool) -> CommandResult {
         let has_threads = on_threads || matches!(mode::first_fork(story, &unit), Some(run::Fork::Threads));
         let mode = if has_threads { mode::ExecutionMode::Threads } else { mode::ExecutionMode::Tasks };
+        let at = self.at.unwrap_or_default();
+        if self.has_moment() {
+            debugger::stop_at(self.node.clone(), at);
+        }
         let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, &unit, mode, None));
         let outcome = ran.map_err(|error| CommandError::Internal(error.to_string()))?.attempt.outcome;
         print_line(&self.describe(stories, &outcome))?;
+        if self.has_moment() && !debugger::has_stopped() {
+            let node =
+                self.node.as_ref().map_or("a node".to_owned(), |name| format!("a node called '{name}'"));
+            return Err(CommandError::usage(printable(&format!(
+                "no Rust code of {node} runs at or after {}; for an executable of this test, add `--cores DIR`",
+                span(at)
+            ))));
+        }
         // A history is checked after the run.
         if outcome.violation_kind() == Some(ViolationKind::Linearizable) {
             stormglass_sim::property::stormglass_failure();
@@ -114,7 +210,8 @@ impl Debug {
         Ok(outcome.verdict.exit_code())
     }
 
-    fn write_cores(&self, stories: &Catalog, unit: Unit, source: &Source, folder: &Path) -> CommandResult {
+    fn write_cores(&self, stories: &Catalog, subject: Subject, folder: &Path) -> CommandResult {
+        let Subject { unit, source, .. } = subject;
         let unusable = |error| CommandError::usage(format!("--cores {}: {error}", folder.display()));
         std::fs::create_dir_all(folder).map_err(unusable)?;
         // A new folder, so that it has only the files of this run.
@@ -122,18 +219,25 @@ impl Debug {
             .prefix(&format!("{}-", unit.name()))
             .tempdir_in(folder)
             .map_err(unusable)?;
-        let unit = Unit { cores: Some(std::path::absolute(own.path())?), ..unit };
-        let outcome = self.limits.pool(1).run_all(vec![unit])?.remove(0);
-        print_line(&self.describe(stories, &outcome))?;
+        let code =
+            self.run_for_cores(stories, Unit { cores: Some(std::path::absolute(own.path())?), ..unit })?;
         let files = std::fs::read_dir(own.path())?.map(|entry| Ok(entry?.path()));
         let mut cores = files.collect::<std::io::Result<Vec<PathBuf>>>()?;
+        for other in
+            cores.extract_if(.., |core| self.node.as_ref().is_some_and(|node| !is_of_node(core, node)))
+        {
+            std::fs::remove_file(other)?;
+        }
         cores.retain(|path| path.extension().is_some_and(|extension| extension == "core"));
         if cores.is_empty() {
-            print_line("no core files: no executable has failed, or was running at the end")?;
-            return Ok(outcome.verdict.exit_code());
+            let node =
+                self.node.as_ref().map(|node| format!(" on '{}'", printable(node))).unwrap_or_default();
+            let time = self.at.map_or("the end".to_owned(), span);
+            print_line(&format!("no core files: no executable{node} has failed, or was running at {time}"))?;
+            return Ok(code);
         }
         cores.sort();
-        let copies = Copies::provide(source, own.path())?;
+        let copies = Copies::provide(&source, own.path())?;
         print_line(&format!("  cores:   {}", own.keep().display()))?;
         for core in cores {
             let link = core.with_extension("program");
@@ -147,21 +251,60 @@ impl Debug {
             print_line(&printable(&format!("\n$ gdb {options}{} {}", program.display(), core.display())))?;
             let mut gdb = Command::new("gdb");
             gdb.args(["-q", "-batch", "-ex", "thread apply all -ascending backtrace"]).args(&self.gdb);
-            let output = gdb.args(words).arg(link).arg(&core).output().map_err(|error| no_gdb(&error))?;
+            let output = gdb
+                .args(words)
+                .arg(link)
+                .arg(&core)
+                .output()
+                .map_err(|error| CommandError::no_gdb(&error))?;
             let text = String::from_utf8_lossy(&output.stdout);
             let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with("[New LWP")).collect();
             print_line(&printable(&lines.join("\n")))?;
         }
-        Ok(outcome.verdict.exit_code())
+        Ok(code)
     }
+
+    /// Makes the run until `--at`, or to its end. Returns the exit code.
+    fn run_for_cores(&self, stories: &Catalog, unit: Unit) -> CommandResult {
+        let at_ns = self.at.map(|at| u64::try_from(at.as_nanos()).unwrap_or(u64::MAX));
+        let until_ns = unit.until_ns.into_iter().chain(at_ns).min();
+        let outcome = self.limits.pool(1).run_all(vec![Unit { until_ns, ..unit }])?.remove(0);
+        if at_ns.is_none() || outcome.verdict == Verdict::Broken {
+            print_line(&self.describe(stories, &outcome))?;
+            return Ok(outcome.verdict.exit_code());
+        }
+        let end = span(Duration::from_nanos(outcome.at_ns));
+        if Some(outcome.at_ns) < at_ns {
+            return Err(CommandError::usage(format!("--at: the run ends earlier, at {end}")));
+        }
+        print_line(&format!("the run was stopped at {end}"))?;
+        Ok(0)
+    }
+}
+
+/// Returns whether a file is called `NODE-PID`, with any extension.
+fn is_of_node(core: &Path, node: &str) -> bool {
+    let stem = core.file_stem().unwrap_or_default().to_string_lossy();
+    stem.rsplit_once('-').is_some_and(|(name, _)| name == node.replace('/', "_"))
+}
+
+/// Parses a virtual time, which unlike a duration may be zero.
+fn moment(text: &str) -> Result<Duration, String> {
+    if text.trim_end_matches(['m', 's', ' ']).parse() == Ok(0.0) {
+        Ok(Duration::ZERO)
+    } else {
+        duration(text)
+    }
+}
+
+/// Parses `PORT`, `:PORT` or `HOST:PORT`.
+fn address(text: &str) -> Result<SocketAddr, String> {
+    let local =
+        text.trim_start_matches(':').parse::<u16>().ok().map(|port| (Ipv4Addr::LOCALHOST, port).into());
+    local
+        .or_else(|| text.to_socket_addrs().ok()?.min())
+        .ok_or_else(|| "write 2345 or 127.0.0.1:2345".to_owned())
 }
 
 /// The value of `--here` for a story whose tasks need threads.
 const THREADS: &str = "threads";
-
-fn no_gdb(error: &std::io::Error) -> CommandError {
-    match error.kind() {
-        ErrorKind::NotFound => CommandError::usage("this command needs gdb, which is not on the path"),
-        _ => CommandError::Internal(format!("gdb does not start: {error}")),
-    }
-}

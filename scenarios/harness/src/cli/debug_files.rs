@@ -1,4 +1,4 @@
-//! Gives gdb the recorded programs and libraries for a core file when the host's versions differ.
+//! Gives gdb the recorded programs and libraries when the host's versions differ.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -13,7 +13,7 @@ use crate::support::os;
 /// One folder with each file under its hash and its last name. So no recorded path decides where a file is written.
 pub(super) struct Copies<'a> {
     manifest: &'a Manifest,
-    folder: PathBuf,
+    pub(super) folder: PathBuf,
 }
 
 fn is_elf(path: &Path) -> bool {
@@ -22,15 +22,15 @@ fn is_elf(path: &Path) -> bool {
 }
 
 impl<'a> Copies<'a> {
-    /// Makes the copies next to the core files, unless the machine's own files serve.
-    pub(super) fn provide(source: &'a Source, cores: &Path) -> io::Result<Option<Copies<'a>>> {
+    /// Makes the copies in a new folder within `parent`, unless the machine's own files serve.
+    pub(super) fn provide(source: &'a Source, parent: &Path) -> io::Result<Option<Copies<'a>>> {
         let Source { manifest: Some(manifest), changes, .. } = source else { return Ok(None) };
         let files = Vec::from_iter(manifest.contents().filter(|it| is_elf(&manifest.store.path(it.hash))));
         let differs = |path: PathBuf| changes.edited.contains(&path) || changes.missing.contains(&path);
         if !files.iter().any(|file| differs(file.query.path())) {
             return Ok(None);
         }
-        let folder = std::path::absolute(cores.join("recorded"))?;
+        let folder = std::path::absolute(parent.join("recorded"))?;
         fs::create_dir(&folder)?;
         for file in &files {
             fs::copy(manifest.store.path(file.hash), folder.join(file.hash))?;
@@ -52,9 +52,17 @@ impl<'a> Copies<'a> {
     /// Points the link to a program at its copy.
     pub(super) fn redirect(&self, link: &Path) -> io::Result<()> {
         let program = fs::read_link(link)?;
-        let Some(file) = self.manifest.contents().find(|it| it.query.path() == program) else {
-            return Ok(());
-        };
+        // The simulator has saved a program that the host lacks. One copy is enough.
+        let saved = link.with_extension("elf");
+        let content = fs::read(&saved).ok();
+        let found = self.manifest.contents().find(|it| match &content {
+            Some(content) => fs::read(self.folder.join(it.hash)).is_ok_and(|copy| copy == *content),
+            None => it.query.path() == program,
+        });
+        let Some(file) = found else { return Ok(()) };
+        if content.is_some() {
+            fs::remove_file(saved)?;
+        }
         fs::remove_file(link)?;
         os::symlink(&self.folder.join(file.hash), link)
     }

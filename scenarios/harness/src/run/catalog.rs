@@ -4,10 +4,12 @@ use std::ops::Deref;
 use std::path::{Path, PathBuf};
 
 use super::Unit;
-use crate::outcome::{Profile, names_story_file};
+use super::visit::DebugRequest;
+use crate::outcome::{Profile, RunResult, names_story_file};
 use crate::recording;
 use crate::source_coverage::LineReader;
 use crate::story::Story;
+use crate::support::error::CommandError;
 use crate::support::inputs::{Hashes, hash_text};
 
 /// Makes stories that are not compiled in.
@@ -34,22 +36,31 @@ pub trait FrontEnd: Sync {
     fn story_of(&self, unit: &Unit) -> Option<Result<Story, String>>;
 }
 
+/// Lets a debugger follow an executable, and returns the result of the run.
+type DebugServer = fn(DebugRequest<'_>) -> Result<RunResult, CommandError>;
+
 /// The stories of a program. Dereferences to those that are compiled in.
 #[derive(Clone)]
 pub struct Catalog {
     stories: Vec<Story>,
     front_end: Option<&'static dyn FrontEnd>,
+    pub(crate) debug_server: Option<DebugServer>,
 }
 
 impl Catalog {
     /// Creates a catalog without story files.
     pub fn new(stories: Vec<Story>) -> Catalog {
-        Catalog { stories, front_end: None }
+        Catalog { stories, front_end: None, debug_server: None }
     }
 
     /// Adds the stories of a front end.
     pub fn with(self, front_end: &'static dyn FrontEnd) -> Catalog {
         Catalog { front_end: Some(front_end), ..self }
+    }
+
+    /// Lets `debug` step through executables.
+    pub fn with_debug_server(self, server: DebugServer) -> Catalog {
+        Catalog { debug_server: Some(server), ..self }
     }
 
     pub(crate) fn file(&self, path: &str) -> Result<&'static Story, String> {

@@ -1,35 +1,96 @@
-//! A run that stops at a moment, so that a command can look into its world.
+//! Runs in this process, so that a command can look into their worlds.
 
+use std::ffi::OsString;
+use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::time::Duration;
 
+use stormglass_sim::process::debugger::{Observer, observe_with};
 use stormglass_sim::{Seed, Sim, World, guard};
 
 use super::mode::ExecutionMode;
+use super::passes::Rehearsals;
 use super::start::Course;
-use super::{STACK, Unit, perform};
-use crate::outcome::RunResult;
+use super::{Completed, STACK, Unit, perform};
+use crate::outcome::{Pass, RunResult};
 use crate::story::Story;
 
-/// Runs a unit in this process until a time, or to its end, and then runs `visitor`.
+/// Runs a unit until a time, or to its end, and then runs `visitor`.
 pub(crate) fn visit(
     story: &Story,
     mut unit: Unit,
     time: Duration,
     visitor: impl AsyncFnOnce(World) + Clone + Send + 'static,
 ) -> RunResult {
-    let seed = Course::shared(story, &unit).map_or(unit.seed, |start| start.seed);
+    past_loops(story, &mut unit, move |sim| sim.visit_at(time, visitor))
+}
+
+/// Repeats a run until the unit knows all its endless loops.
+fn past_loops(story: &Story, unit: &mut Unit, prepare: impl FnOnce(&mut Sim) + Clone + Send) -> RunResult {
     loop {
-        let (story, attempt, visitor) = (story.clone(), unit.clone(), visitor.clone());
-        let ran = guard::on_fresh_thread(seed, STACK, move || {
-            perform(&story, &attempt, &ExecutionMode::Tasks, |config| {
-                let mut sim = Sim::with(Seed(seed), config);
-                sim.visit_at(time, visitor);
-                sim
-            })
-        });
-        match ran.endless_loop.filter(|_| unit.loops.len() < super::MAX_LOOPS) {
-            Some(endless) => unit.loops.push(endless),
+        let ran = once(story, unit, prepare.clone());
+        match ran.retry_with(&unit.loops) {
+            Some(loops) => unit.loops = loops,
             None => return ran.attempt.outcome,
         }
+    }
+}
+
+fn once(story: &Story, unit: &Unit, prepare: impl FnOnce(&mut Sim) + Send) -> Completed {
+    let seed = Course::shared(story, unit).map_or(unit.seed, |start| start.seed);
+    let (story, unit) = (story.clone(), unit.clone());
+    guard::on_fresh_thread(seed, STACK, move || {
+        perform(&story, &unit, &ExecutionMode::Tasks, |config| {
+            let mut sim = Sim::with(Seed(seed), config);
+            prepare(&mut sim);
+            sim
+        })
+    })
+}
+
+/// What `debug` asks of the front end that serves debuggers. Most fields are the options of that command.
+#[doc(hidden)]
+pub struct DebugRequest<'a> {
+    pub run: ObservedRun,
+    /// Returns the story for a rehearsal of the run.
+    pub story_of: &'a dyn Fn(&Unit) -> Option<Story>,
+    pub node: Option<String>,
+    pub at: Duration,
+    pub process: Option<String>,
+    pub listen: Option<SocketAddr>,
+    pub gdb_arguments: &'a [OsString],
+    /// The folder with the recorded libraries, if those of the host differ.
+    pub libraries: Option<PathBuf>,
+}
+
+/// A run whose executables a debugger follows.
+#[derive(Clone)]
+pub struct ObservedRun {
+    pub(crate) story: Story,
+    pub(crate) unit: Unit,
+}
+
+impl ObservedRun {
+    /// Makes all the attempts and passes that a worker would, each with a new observer, and becomes the last of them.
+    pub fn settle(
+        &mut self,
+        story_of: &dyn Fn(&Unit) -> Option<Story>,
+        new_observer: &(dyn Fn() -> Box<dyn Observer> + Sync),
+    ) -> RunResult {
+        let outcome = Rehearsals::default().run(&self.unit.clone(), &mut |unit| {
+            if let Pass::Rehearsal { .. } = unit.pass {
+                return past_loops(story_of(unit).as_ref().unwrap_or(&self.story), &mut unit.clone(), |_| {});
+            }
+            self.unit = unit.clone();
+            past_loops(&self.story, &mut self.unit, |_| observe_with(new_observer()))
+        });
+        // Breakpoints and steps take any amount of CPU time.
+        self.unit.timeout = None;
+        outcome
+    }
+
+    /// Makes the run once more.
+    pub fn repeat(&self, observer: impl Observer + Send + 'static) -> RunResult {
+        once(&self.story, &self.unit, |_| observe_with(Box::new(observer))).attempt.outcome
     }
 }

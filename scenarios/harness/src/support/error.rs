@@ -28,6 +28,17 @@ impl CommandError {
     pub fn usage(text: impl Into<String>) -> CommandError {
         CommandError::Usage(text.into())
     }
+
+    /// The error for a gdb that has not started.
+    #[doc(hidden)]
+    pub fn no_gdb(error: &io::Error) -> CommandError {
+        match error.kind() {
+            io::ErrorKind::NotFound => {
+                CommandError::usage("this command needs gdb, which is not on the path")
+            }
+            _ => CommandError::Internal(format!("gdb does not start: {error}")),
+        }
+    }
 }
 
 impl fmt::Display for CommandError {
