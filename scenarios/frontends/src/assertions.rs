@@ -10,9 +10,11 @@ use memchr::memmem;
 use serde::Deserialize;
 use serde_json::Value;
 use stormglass_harness::internal::printable;
-use stormglass_harness::internal::{Failure, Identity};
+use stormglass_harness::internal::{Failure, Identity, LogLine};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::process::{Program, REPORTS};
+
+use crate::output::failing_stack::trace_writers;
 
 /// The environment variable that names the program with which a test requests a period without faults.
 pub(crate) const STOP_FAULTS: &str = "ANTITHESIS_STOP_FAULTS";
@@ -71,9 +73,7 @@ pub(crate) struct Listener {
 
 /// Returns whether a line of a standard stream is a message.
 pub(crate) fn is_message(line: &[u8]) -> bool {
-    line.trim_ascii_start()
-        .strip_prefix(b"{")
-        .is_some_and(|rest| rest.trim_ascii_start().starts_with(b"\"antithesis_"))
+    LogLine::is_sdk_message(line)
 }
 
 /// Returns whether a program or script has the words with which it would report that the setup is complete.
@@ -172,6 +172,10 @@ impl Listener {
             self.stage.sometimes(&name);
         }
         if !holds && assertion.assert_type != Kind::Sometimes {
+            let world = self.stage.world();
+            if let Some(node) = world.printing_node().or_else(|| world.id(self.name)) {
+                trace_writers(world, node);
+            }
             let violation = Violation::new("claim", &name, assertion.witness(&name, self.name, line));
             self.stage.report(vec![
                 Failure::new(Verdict::Safety, violation).identified_as(Identity::Assertion { message: name }),

@@ -120,7 +120,7 @@ impl Confirmation {
         let mut steps = stored.unwrap_or(&outcome).steps.clone();
         let has_steps =
             !steps.is_empty() || !outcome.tested.strategies.is_empty() && outcome.verdict.is_failure();
-        steps.retain(|step| can_inject(step.kind.name()));
+        steps.retain(|step| can_inject(step.kind.name()) && !step.is_at_crash_point);
         let taken = Vec::from_iter(decisions.into_iter().filter(|it| it.value != it.calm));
         let has_jitter = taken.iter().any(|it| it.decision_kind() == Some(DecisionKind::Latency));
         let mut missing = missing_faults(finding.expected.as_ref().unwrap_or(&outcome), &taken);

@@ -3,6 +3,7 @@
 mod children;
 mod dead_threads;
 mod errors;
+pub(crate) mod failing_stack;
 #[cfg(test)]
 mod identity_tests;
 mod last_words;
@@ -21,8 +22,8 @@ use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::rc::Rc;
 
-use stormglass_harness::internal::printable;
 use stormglass_harness::internal::verdict::{End, ProcessLog};
+use stormglass_harness::internal::{LogLine, printable};
 use stormglass_sim::process::{Exit, Program, Stream};
 use stormglass_sim::{World, guard};
 
@@ -81,7 +82,9 @@ pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(End) 
     let last_words = Rc::<RefCell<LastWords>>::default();
     let heard = last_words.clone();
     let program = SymptomReader::attach(&reader, program, log.clone()).on_line(move |_, line| {
-        filled.borrow_mut().push(line);
+        if !LogLine::is_sdk_message(line) {
+            filled.borrow_mut().push(line);
+        }
         heard.borrow_mut().read(world.now(), line);
     });
     program.on_exit(move |exit| {
@@ -115,7 +118,7 @@ impl Recent {
             doubts_certificate.update(|known| known || is_about_validity(&String::from_utf8_lossy(line)));
             let (line, mut lines) =
                 (line[..line.len().min(LINE_LENGTH)].trim_ascii_end(), lines.borrow_mut());
-            if !line.is_empty() {
+            if !line.is_empty() && !LogLine::is_sdk_message(line) {
                 lines.retain(|other| other != line);
                 lines.push_back(line.to_vec());
             }

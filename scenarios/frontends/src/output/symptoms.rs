@@ -56,6 +56,7 @@ impl SymptomReader {
         };
         program.on_line(read).on_fatal_signal(move |signal, thread| {
             if CRASHES.contains(&signal) {
+                super::failing_stack::trace_stack(thread);
                 of_signals.borrow_mut().crash = Some(Crash { signal, frames: top_functions(thread) });
             }
         })

@@ -1,10 +1,12 @@
 //! The assertions of programs, as the lines that the Antithesis SDKs write.
 
+use std::process::Command;
+
 use serde_json::json;
 
 use crate::Test;
 use crate::executables::{run, story};
-use crate::shell::call;
+use crate::shell::{call, finish};
 
 pub(crate) const TESTS: &[Test] = &[
     ("assertions::details_may_be_any_json", details_may_be_any_json),
@@ -16,6 +18,10 @@ pub(crate) const TESTS: &[Test] = &[
     ("assertions::the_story_waits_for_the_setup", the_story_waits_for_the_setup),
     ("assertions::a_line_that_a_signal_cuts_is_no_error", a_line_that_a_signal_cuts_is_no_error),
     ("assertions::exec_hears_them", exec_hears_them),
+    (
+        "assertions::the_report_shows_what_led_to_an_assertion_or_a_crash",
+        the_report_shows_what_led_to_an_assertion_or_a_crash,
+    ),
 ];
 
 const CLIENT: &str = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']\n";
@@ -159,4 +165,31 @@ fn stdio_is_heard_without_a_flush() {
     );
     let Some(folder) = crate::flaky::compiled(&source) else { return };
     call(folder.path(), "exec --seed 1 -- ./a.out").code(1).stderr("it is so");
+}
+
+fn the_report_shows_what_led_to_an_assertion_or_a_crash() {
+    let pause = |n| format!("{{ at = '{n}00ms', kind = 'pauses', nodes = ['n1'], for = '{n}ms' }},");
+    let pauses = String::from_iter((1..=9).map(pause));
+    for how in ["stderr", "file", "crash"] {
+        let toml = format!(
+            "[[node]]\nname = 'n'\ncount = 2\nrun = ['./server', '{how}']\n[faults]\n\
+         sequence = [{pauses} {{ at = '1100ms', kind = 'power-losses', nodes = ['n2'], for = '1s' }}]"
+        );
+        let Some(folder) = story(&toml, include_str!("unsynced.c")) else { return };
+        finish(Command::new("cc").args(["-g", "-o", "server", "-xc", "c.sh"]).current_dir(&folder)).code(0);
+        let mut runs = (1..40).map(|seed| call(folder.path(), &format!("run s.toml --seed {seed}")));
+        let ran = runs
+            .find(|ran| ran.code == Some(1))
+            .unwrap()
+            .stdout("n1] is paused for 9 ms")
+            .stdout("n1] logs: saved the state")
+            .stdout("write next \"value\"; rename next to state")
+            .stdout("n2] power loss: state ")
+            .stdout("n2] fails in verify (c.sh:1")
+            .stdout("from main (c.sh:21)")
+            .stdout(" --node n2 --at 2.");
+        for unwanted in ["antithesis", "paused for 1 ms", "power loss: unread"] {
+            assert!(!ran.out.contains(unwanted), "{unwanted}: {}", ran.out);
+        }
+    }
 }

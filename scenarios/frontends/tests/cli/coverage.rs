@@ -28,6 +28,10 @@ pub(crate) const TESTS: &[Test] = &[
         "coverage::forks_and_linked_processes_add_to_the_profile_of_llvm",
         forks_and_linked_processes_add_to_the_profile_of_llvm,
     ),
+    (
+        "coverage::a_pass_has_five_lines_with_corpus_and_coverage",
+        a_pass_has_five_lines_with_corpus_and_coverage,
+    ),
 ];
 
 const SERVER: &str = "[settings]\nside = ['left', 'right']\n\
@@ -223,4 +227,18 @@ fn forks_and_linked_processes_add_to_the_profile_of_llvm() {
     assert_eq!(ran.code(0).err, "");
     let profile = fs::read(fs::read_dir(profiles).unwrap().next().unwrap().unwrap().path()).unwrap();
     assert!(profile.as_chunks().0.contains(&12345_u64.to_ne_bytes()), "each call counts once");
+}
+
+fn a_pass_has_five_lines_with_corpus_and_coverage() {
+    let Some(folder) = server("-g").filter(|_| probes::ARE_SUPPORTED) else { return };
+    let folder = folder.path();
+    fs::write(folder.join("c.sh"), "sleep 2; false").unwrap();
+    call(folder, "shrink s.toml:1 --budget 30 -j1 -o corpus/f.json").code(1);
+    fs::write(folder.join("c.sh"), "sleep 2").unwrap();
+    let ran = call(folder, "fuzz s.toml --from 0 --seeds 2 -j1 --corpus corpus --coverage c.info").code(0);
+    assert_eq!(ran.out.lines().chain(ran.err.lines()).count(), 5, "{}{}", ran.out, ran.err);
+    ran.stdout("checked: ")
+        .stdout("functions ran")
+        .stdout("never tested: ")
+        .stdout("1 finding run, 0 still failing");
 }

@@ -38,13 +38,15 @@ def serve(how):
     if os.path.exists("log"):
         forget(how)
     log = os.open("log", os.O_WRONLY | os.O_CREAT)
+    if how == "unlinks":
+        forget("replaces")
     os.fsync(os.open(".", os.O_RDONLY))
 
     def append(key, value):
         lists.setdefault(key, []).append(value)
         stored = value ^ 0x55555555 if how == "encrypts" else value
         # Each value lies across the boundary of two blocks.
-        os.pwrite(log, stored.to_bytes(4, "little"), (os.path.getsize("log") // 4096 + 1) * 4096 - 2)
+        os.pwrite(log, stored.to_bytes(4, "little"), (os.fstat(log).st_size // 4096 + 1) * 4096 - 2)
         if how != "skips-syncs":
             os.fsync(log)
 
@@ -55,7 +57,8 @@ def serve(how):
             if op["op"] == "read":
                 answer["output"] = lists.get(0, [])
             elif op["op"] != "txn":
-                append(0, op["value"])
+                for _ in range(2 if how == "repeats" else 1):
+                    append(0, op["value"])
             else:
                 for step in answer.setdefault("txn", op["txn"]):
                     if step[0] == "append":

@@ -21,6 +21,11 @@ pub(crate) const TESTS: &[Test] = &[
     ("disputes::long_values_show_their_difference", long_values_show_their_difference),
     ("disputes::a_rust_story_exports_its_history", a_rust_story_exports_its_history),
     ("disputes::campaigns_are_compared", campaigns_are_compared),
+    ("disputes::the_trail_names_the_rename_of_an_open_file", the_trail_names_the_rename_of_an_open_file),
+    (
+        "disputes::the_trail_shows_the_step_that_made_a_duplicate",
+        the_trail_shows_the_step_that_made_a_duplicate,
+    ),
 ];
 
 const CRASH: &str = "{ at = '2s', kind = 'crashes', nodes = ['db'], for = '900ms' }";
@@ -220,4 +225,21 @@ fn campaigns_are_compared() {
         merged.err
     );
     assert_eq!(page(&folder, "merged/index.html")["stories"][0]["failures"][0]["status"], "new");
+}
+
+fn the_trail_names_the_rename_of_an_open_file() {
+    let Some(folder) = store("unlinks", CRASH, SET) else { return };
+    let ran = call(folder.path(), "run s.toml --seed 1")
+        .code(1)
+        .stdout("db] replaces log by a rename, but keeps the old file open")
+        .stdout("is lost with the unlinked log")
+        .stdout("debug s.toml:1 --node db --at ");
+    assert!(!ran.out.contains("directory entry"), "{}", ran.out);
+}
+
+fn the_trail_shows_the_step_that_made_a_duplicate() {
+    let Some(folder) = store("repeats", &CRASH.replace("crashes", "pauses"), "model = 'append-list'") else {
+        return;
+    };
+    call(folder.path(), "run s.toml --seed 1").code(1).stdout(" to log a second time");
 }

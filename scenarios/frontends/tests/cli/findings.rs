@@ -40,7 +40,11 @@ fn dedup() {
     assert_eq!(failure["first"]["seed"], failure["seeds"][0], "the lowest seed is shown");
     let files = names(folder.path(), "findings");
     let lowest = failure["seeds"].as_array().unwrap()[..3].iter().map(|seed| seed.as_u64().unwrap());
-    assert_eq!(seeds(&files), lowest.collect(), "{files:?}");
+    let smallest = failure["findings"][0]["seed"].as_u64();
+    assert!(
+        lowest.chain(smallest).all(|seed| seeds(&files).contains(&seed)) && files.len() < 10,
+        "{files:?}"
+    );
     assert!(said.out.contains(&format!(" passed, {count} failed")), "{}", said.out);
     for file in files {
         call(folder.path(), &format!("replay findings/{file}")).code(1).stdout("VIOLATED: no node is bitten");

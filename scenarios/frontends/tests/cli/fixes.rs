@@ -106,13 +106,13 @@ fn a_pass_needs_a_rate_and_enough_tries() {
         .stdout(" runs; it failed in 8 of ")
         .stdout("300 passed, which excludes a failure rate above 1 %");
     fs::remove_dir_all(folder.join("findings/stormglass-inputs")).unwrap();
-    call(folder, REPLAY).code(3).stdout("undecided: 60 runs have passed");
+    call(folder, REPLAY).code(3).stdout("undecided: 60 similar runs passed");
     call(folder, &format!("{REPLAY} --tries 5")).code(0).stdout("not seen in 5 runs");
 
     let with = |rate| edit_finding(folder, |finding| finding["reproduction"] = rate);
     with(json!({"failed": 8, "tries": 8}));
     call(folder, REPLAY).code(0).stdout("not seen in 18 runs; it failed in 8 of 8 before");
-    call(folder, &format!("{REPLAY} --time 1ms")).code(3).stdout("of the necessary 18");
+    call(folder, &format!("{REPLAY} --time 1ms")).code(3).stdout("and 18 are needed");
     with(json!({"failed": 9, "tries": 8}));
     call(folder, REPLAY).code(64).stderr("f.json: its `reproduction` is damaged");
     with(json!({"failed": 1}));

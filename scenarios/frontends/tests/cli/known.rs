@@ -225,7 +225,7 @@ fn a_finding_stands_for_its_failures_that_are_not_known() {
     call(folder, "shrink s.toml:1 --budget 20 --jobs 1 -o corpus/bug.json").code(1);
     fs::write(folder.join("c.sh"), open).unwrap();
     accept_all(folder, FUZZ);
-    call(folder, &format!("{FUZZ} --corpus corpus --known known")).code(0).stderr("not seen in");
+    call(folder, &format!("{FUZZ} --corpus corpus --known known -v")).code(0).stderr("not seen in");
 }
 
 fn a_last_warning_tells_exits_apart() {

@@ -11,8 +11,12 @@ use crate::Test;
 use crate::shell::call;
 
 pub(crate) const TESTS: &[Test] = &[
-    ("real_runs::shrink_first_cuts_what_follows_the_violation", cut),
+    ("real_runs::shrink_first_tries_a_run_without_faults", cut),
     ("real_runs::a_capture_has_the_packets_and_changes_nothing", capture),
+    (
+        "real_runs::a_smaller_run_with_another_failure_is_saved_separately",
+        a_smaller_run_with_another_failure_is_saved_separately,
+    ),
 ];
 
 const STORY: &str = r#"
@@ -69,4 +73,27 @@ fn capture() {
     };
     assert_eq!(&to(17, 53).unwrap()[28..], b"ping\n");
     assert_eq!(to(6, 80).unwrap()[33], 2, "a SYN");
+}
+
+fn a_smaller_run_with_another_failure_is_saved_separately() {
+    let toml = "node = [{ name = 'db', run = 'sh c.sh' }]\nclient = [{ name = 'c', run = 'sleep 50' }]\n\
+            faults = { kinds = ['crashes'], after = '1s', storm = '20s' }";
+    // The fourth crash is fatal at once, and any other in the end.
+    let script = "for n in 0 1 2 3 4; do [ -e $n ] || break; done; : >$n\n\
+              case $n in 0) exec sleep 999;; 4) exit 3;; esac; sleep 25; exit 4";
+    let Some(folder) = crate::executables::story(toml, script) else { return };
+    let call = |line: &str| call(folder.path(), line);
+    let seed = (1..60).find(|seed| call(&format!("run s.toml:{seed}")).out.contains("exit code 3")).unwrap();
+    let shrink =
+        |jobs| call(&format!("shrink s.toml:{seed} --budget 80 --json -o min.json -j{jobs}")).code(1).out;
+    let report = shrink(1);
+    assert_eq!(report, shrink(3));
+    let report: Value = serde_json::from_str(&report).unwrap();
+    assert!(report["faults"] == 4 && report["other"]["faults"] == 1, "{report}");
+    call("replay min.json").code(1).stdout("exit code 3").stdout("the failure of the finding was reproduced");
+    let other = call(&format!("replay {} -v", report["other"]["file"].as_str().unwrap()))
+        .code(1)
+        .stdout("saved run")
+        .stdout("exit code 4");
+    assert!(other.out.contains("storm of ") && !other.out.contains("storm of 20 s"), "{}", other.out);
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::{Answer, Attachments, Finding, Known, Pool, Shard, TimeBudget, verify};
+use super::{Answer, Attachments, Campaign, Finding, Known, Pool, Shard, TimeBudget, verify};
 use crate::outcome::{Failure, names_story_file};
 use crate::run::catalog::Catalog;
 use crate::story::Story;
@@ -29,6 +29,17 @@ pub(super) struct Corpus {
     pub(super) is_orphaned: bool,
     /// The findings that did not run or are undecided: the reason for each file.
     pub(super) skipped: BTreeMap<String, String>,
+    /// Whether a finding that is shown to be fixed gets a note too.
+    is_verbose: bool,
+}
+
+impl Campaign {
+    /// Sets how much the corpus prints. Returns its folder, if it has yet to run.
+    pub(crate) fn prepare_corpus(&mut self, is_verbose: bool) -> Option<PathBuf> {
+        let corpus = self.corpus.as_mut()?;
+        corpus.is_verbose = is_verbose;
+        Some(corpus.folder.clone())
+    }
 }
 
 impl Corpus {
@@ -57,6 +68,7 @@ impl Corpus {
             findings: Vec::new(),
             without_story: 0,
             planted: 0,
+            is_verbose: false,
             is_orphaned: false,
             skipped: BTreeMap::new(),
         };
@@ -139,7 +151,9 @@ impl Corpus {
             }
             if may_be_stale(finding) {
                 let answer = search_around(finding, path, stories, pool)?;
-                print_wrapped_note(format!("{}: {answer}", path.display()));
+                if self.is_verbose || !matches!(answer, Answer::NotSeen { .. }) {
+                    print_wrapped_note(format!("{}: {answer}", path.display()));
+                }
                 if let Answer::Undecided { .. } | Answer::Unchanged { .. } = answer {
                     undecided += 1;
                     self.skipped.insert(path.display().to_string(), answer.to_string());
@@ -160,12 +174,8 @@ impl Corpus {
                 ));
             }
         }
-        let mut summary = format!(
-            "--corpus {}: {} run, {} still failing",
-            self.folder.display(),
-            counted(findings.len() as u64, "finding"),
-            failures.len()
-        );
+        let mut summary =
+            format!("{} run, {} still failing", counted(findings.len() as u64, "finding"), failures.len());
         if undecided > 0 {
             summary.push_str(&format!("; {undecided} pass, but are not shown to be fixed"));
         }

@@ -100,7 +100,7 @@ impl Explain {
             print_json(&report)?;
         } else {
             let verdict = report::verdict(outcome, self.verbosity.verbose);
-            print_line(&format!("{verdict}\n{}", cause(outcome, summary, trace.as_deref())?))?;
+            print_line(&format!("{verdict}\n{}", cause(outcome, summary, trace.as_deref())?.text))?;
             print_curve(&found, self.verbosity)?;
             print_line(&report::command_line("replay", &format!("replay {replay}")))?;
         }

@@ -159,9 +159,11 @@ impl Verification {
             };
         }
         match answer {
-            Answer::Undecided { needed: None, .. } => format!("{answer}; --tries N accepts N passing runs"),
+            Answer::Undecided { needed: None, .. } => {
+                format!("{answer};\n  --tries N accepts N passing runs")
+            }
             Answer::Undecided { .. } => {
-                format!("{answer}; the others had no verdict or other failures, or --time was too short")
+                format!("{answer};\n  the others had no verdict or other failures, or --time was too short")
             }
             _ => answer.to_string(),
         }

@@ -25,7 +25,7 @@ use crate::support::interrupt;
 use crate::support::shell::shell_word;
 use crate::support::terminal::{print_line, print_note};
 use crate::support::units::{counted, duration, real_time};
-use crate::support::wrap::wrapped;
+use crate::support::wrap::{WIDTH, wrapped};
 
 /// The number of seeds per story without `--seeds` and `--time`.
 const SEEDS: u64 = 1000;
@@ -141,8 +141,9 @@ impl Fuzz {
         let _signals = interrupt::catch();
         let mut campaign = self.open(plan, stories)?;
 
+        let mut corpus = None;
         let repeats = self
-            .run(&mut campaign, &known)
+            .run(&mut campaign, &known, &mut corpus)
             .and_then(|()| story_files_repeat(stories, self.workers, campaign.plan()));
         let result = self.result(&campaign, &known, &repeats).with_unreached(stories);
         let is_empty = result.stories.iter().all(|tally| tally.is_untried()) && interrupt::signal().is_none();
@@ -156,6 +157,7 @@ impl Fuzz {
 
         let chosen = campaign.stories()?;
         let mut overview = Overview::new(&result, &chosen, Some(campaign.folder()));
+        overview.corpus = corpus;
         overview.took = Some(campaign.elapsed());
         overview.resume = ending.is_err().then(|| self.resume_command(&campaign));
         overview.warnings.extend(no_corpus);
@@ -294,8 +296,14 @@ impl Fuzz {
         Ok(Some(shard))
     }
 
-    /// Runs the corpus and the seeds, and prints new failures and the progress.
-    fn run(&self, campaign: &mut Campaign, known: &Known) -> Result<(), CommandError> {
+    /// Runs the corpus and the seeds, and prints new failures and the progress. If the corpus passes, its counts go to
+    /// `clean_corpus`, for the last line.
+    fn run(
+        &self,
+        campaign: &mut Campaign,
+        known: &Known,
+        clean_corpus: &mut Option<String>,
+    ) -> Result<(), CommandError> {
         let pool = &mut self.workers.pool();
         let stop = Cell::new(false);
         let print = |outcome: &RunResult, replay: &str| {
@@ -304,14 +312,24 @@ impl Fuzz {
             }
             print_line(&report::failure(outcome, replay))
         };
-        let corpus = campaign.run_corpus(pool, known, &mut |event| match event {
-            Event::Failure(outcome, replay) => print(outcome, replay),
+        let is_verbose = self.publish.reports.verbose;
+        let folder = campaign.prepare_corpus(is_verbose);
+        let mut has_failed = false;
+        let counts = campaign.run_corpus(pool, known, &mut |event| match event {
+            Event::Failure(outcome, replay) => {
+                has_failed = true;
+                print(outcome, replay)
+            }
             Event::Counted(..) => Ok(()),
         })?;
-        corpus.map_or(Ok(()), |summary| print_line(&wrapped(&summary, 0)))?;
+        match folder.zip(counts) {
+            Some((folder, counts)) if has_failed || is_verbose || counts.len() > WIDTH / 2 => {
+                print_line(&wrapped(&format!("--corpus {}: {counts}", folder.display()), 0))?;
+            }
+            corpus => *clean_corpus = corpus.map(|(_, counts)| counts),
+        }
         campaign.rehearse(pool, known, report::titles)?;
         let plan = campaign.plan();
-        let is_verbose = self.publish.reports.verbose;
         let mut awaits_estimate = plan.time_ms.or(plan.cpu_budget_ms).is_none();
         let progress = Progress::of_campaign(plan.total().filter(|_| awaits_estimate), is_verbose);
         progress.skip(campaign.done());

@@ -10,8 +10,8 @@ use super::run::run_one;
 use crate::campaign::batch::read_decisions;
 use crate::campaign::{Limits, Unit};
 use crate::cli::output::{is_stdout, write_output};
-use crate::outcome::{Profile, RunResult, Verdict};
-use crate::page::Page;
+use crate::outcome::{Identity, Profile, RunResult, Verdict};
+use crate::page::{Excerpt, Page};
 use crate::report;
 use crate::shrink::without_faults;
 use crate::story::Story;
@@ -72,31 +72,38 @@ pub(super) fn cause(
     outcome: &RunResult,
     summary: Option<&str>,
     trace: Option<&str>,
-) -> Result<String, CommandError> {
-    let Some(trace) = trace.filter(|_| outcome.verdict.is_failure()) else { return Ok(String::new()) };
-    let cause = Page { trace, outcome: Some(outcome), summary, ..Page::default() }.cause();
-    Ok(cause.map_err(CommandError::Internal)?.lines().map(|line| wrapped(line, 4) + "\n").collect())
+) -> Result<Excerpt, CommandError> {
+    let Some(trace) = trace.filter(|_| outcome.verdict.is_failure()) else { return Ok(Excerpt::default()) };
+    let page = Page { trace, outcome: Some(outcome), summary, ..Page::default() };
+    let mut excerpt = page.cause().map_err(CommandError::Internal)?;
+    excerpt.text = excerpt.text.lines().map(|line| wrapped(line, 4) + "\n").collect();
+    Ok(excerpt)
 }
 
-/// Returns the excerpt that `run` and `replay` print. Only for a violated history does it repeat the run to get a trace.
+/// Returns the excerpt that `run` and `replay` print. It repeats the run to get a trace only for a violated history, an
+/// assertion or a crash, whose witnesses say little about the cause.
 pub(super) fn excerpt(
     unit: &Unit,
     limits: Limits,
     outcome: &RunResult,
     summary: Option<&str>,
     trace: Option<&str>,
-) -> Result<String, CommandError> {
+) -> Result<Excerpt, CommandError> {
     if let Some(needs) = summary.filter(|_| outcome.violation().is_some()) {
         let needs = wrapped(&printable(&format!("shrunk to: {needs}")), 2);
-        return Ok(format!("{needs}\n{}", cause(outcome, summary, trace)?));
+        let mut excerpt = cause(outcome, summary, trace)?;
+        excerpt.text.insert_str(0, &format!("{needs}\n"));
+        return Ok(excerpt);
     }
     let is_disputed =
         outcome.failures.iter().any(|it| it.verdict == Verdict::Safety && it.violation.is_of_history());
     if trace.is_some() && (is_disputed || outcome.profile == Profile::Cluster) {
         return cause(outcome, None, trace);
     }
-    if !is_disputed || outcome.is_cut_short() {
-        return Ok(String::new());
+    let is_abrupt = outcome.profile == Profile::Cluster
+        && matches!(outcome.identities()[..], [Identity::Assertion { .. } | Identity::Signal { .. }, ..]);
+    if !(is_disputed || is_abrupt) || outcome.is_cut_short() {
+        return Ok(Excerpt::default());
     }
     let unit = Unit { follows: outcome.disputed_value.clone(), ..unit.clone() };
     let (again, trace) = repeat_with_trace(unit, limits, None)?;
@@ -114,7 +121,11 @@ fn with_trace(
     let mut file = folder.path().join("trace.jsonl");
     let outcome = run(Unit { trace: Some(file.clone()), ..unit.clone() }, limits)?;
     // Only the end of a run shows which value to search for.
-    if outcome.disputed_value != unit.follows && !unit.traces_history && !outcome.is_cut_short() {
+    if outcome.disputed_value.is_some()
+        && outcome.disputed_value != unit.follows
+        && !unit.traces_history
+        && !outcome.is_cut_short()
+    {
         let (searched, follows) = (folder.path().join("searched.jsonl"), outcome.disputed_value.clone());
         let unit =
             Unit { trace: Some(searched.clone()), follows, shows_logs: false, decisions: None, ..unit };
@@ -211,8 +222,9 @@ pub(super) fn page_html(
 ) -> Result<String, CommandError> {
     let name = page.outcome.map(|outcome| outcome.story.as_str());
     let claim = stories.iter().find(|story| Some(story.name()) == name).map(Story::claim);
+    let reference = Some(replay);
     let replay = report::command(&format!("replay {replay}"));
-    Page { trace, claim, replay: Some(&replay), ..page }.html().map_err(CommandError::Internal)
+    Page { trace, claim, reference, replay: Some(&replay), ..page }.html().map_err(CommandError::Internal)
 }
 
 /// Writes an HTML report from a trace file alone, without a story or an outcome.

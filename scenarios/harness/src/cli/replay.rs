@@ -70,22 +70,11 @@ impl Replay {
         let Subject { unit, file, source } = self.run.subject(stories)?;
         let limits = self.workers.limits();
         let unit = Unit { traces_packets: self.pcap.is_some(), ..unit };
-        let trace = trace_file(self.trace, file.as_ref().map(|(path, _)| &**path), &unit)?;
+        let trace = trace_file(self.trace.clone(), file.as_ref().map(|(path, _)| &**path), &unit)?;
         let summary = file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
         let comparison = Comparison::new(self.html.is_some())?;
-        let recording = comparison.recording(&unit);
-        let (outcome, text) =
-            match (self.logs, self.html.is_some() || self.pcap.is_some() || summary.is_some()) {
-                (true, _) => run_with_logs(
-                    recording,
-                    stories.profile(&unit.story),
-                    self.verbosity.verbose,
-                    limits,
-                    Some(&trace),
-                )?,
-                (false, true) => run_with_trace(recording, limits, Some(&trace))?,
-                (false, false) => (run_traced(recording, limits, &trace)?, None),
-            };
+        let finding = file.as_ref().map(|(_, finding)| finding);
+        let (outcome, text) = self.repeat(comparison.recording(&unit), finding, stories, &trace)?;
         if let Some(path) = &self.pcap {
             super::pcap::write(path, text.as_deref())?;
         }
@@ -105,11 +94,15 @@ impl Replay {
             print_line(&verification.text())?;
         } else {
             let excerpt = excerpt(&unit, limits, &outcome, summary, text.as_deref())?;
-            print_line(&run_text::body(&outcome, &excerpt, stories, self.verbosity))?;
+            print_line(&run_text::body(&outcome, &excerpt.text, stories, self.verbosity))?;
+            if finding.is_some_and(|it| it.is_of_bug() && it.is_repeated_by(&outcome)) {
+                print_line("  the failure of the finding was reproduced")?;
+            }
             if let Some(manifest) = &source.manifest {
                 print_line(&format!("  inputs:  as recorded, {} files", manifest.contents().count()))?;
             }
             print_line(&trace_line(&outcome, &trace))?;
+            excerpt.debug_line(&replay).map_or(Ok(()), |line| print_line(&line))?;
         }
         self.history.write(&unit, limits)?;
         if let Some(path) = &self.html {
@@ -132,6 +125,29 @@ impl Replay {
             }
             (None, Some((path, finding))) => compare(&path, &finding, &source, &unit, &outcome, limits),
             (_, None) => Ok(outcome.verdict.exit_code()),
+        }
+    }
+
+    /// Runs the unit and writes its trace. Returns the trace too if a report needs it.
+    fn repeat(
+        &self,
+        unit: Unit,
+        finding: Option<&Finding>,
+        stories: &Catalog,
+        trace: &Path,
+    ) -> Result<(RunResult, Option<String>), CommandError> {
+        let (profile, limits) = (stories.profile(&unit.story), self.workers.limits());
+        let has_excerpt =
+            finding.is_some_and(|it| it.summary.is_some()) || profile == Profile::Cluster && !self.json;
+        if !(self.logs || self.html.is_some() || self.pcap.is_some() || has_excerpt) {
+            return Ok((run_traced(unit, limits, trace)?, None));
+        }
+        // With the value to search for, one traced run is enough.
+        let unit =
+            Unit { follows: finding.and_then(|it| it.expected.as_ref()?.disputed_value.clone()), ..unit };
+        match self.logs {
+            true => run_with_logs(unit, profile, self.verbosity.verbose, limits, Some(trace)),
+            false => run_with_trace(unit, limits, Some(trace)),
         }
     }
 }

@@ -72,11 +72,13 @@ impl Run {
             (None, _) => (run_one(unit.clone(), self.limits)?, None),
         };
         let reference = self.run.reference(stories, file.is_some(), &outcome, self.limits);
+        let mut debug = None;
         if self.json {
             print_json(&outcome)?;
         } else {
             let excerpt = excerpt(&unit, self.limits, &outcome, summary, trace.as_deref())?;
-            print_line(&run_text::body(&outcome, &excerpt, stories, self.verbosity))?;
+            debug = excerpt.debug_line(&reference);
+            print_line(&run_text::body(&outcome, &excerpt.text, stories, self.verbosity))?;
         }
         self.history.write(&unit, self.limits)?;
         if let Some(path) = &self.html {
@@ -89,7 +91,7 @@ impl Run {
             let replay =
                 outcome.violation().map(|_| report::command_line("replay", &format!("replay {reference}")));
             let next = run_text::next(&outcome, &reference, summary.is_some(), stories);
-            replay.into_iter().chain(next).try_for_each(|line| print_line(&line))?;
+            replay.into_iter().chain(debug).chain(next).try_for_each(|line| print_line(&line))?;
         }
         if file.is_some_and(|(_, finding)| finding.is_of_bug() && !finding.is_repeated_by(&outcome)) {
             print_note("this run lacks the failure of its finding; `replay` checks whether it is fixed");

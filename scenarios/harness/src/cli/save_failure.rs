@@ -84,7 +84,7 @@ pub fn save_failure(
         Page { trace, outcome: Some(&outcome), summary: finding.summary.as_deref(), ..Page::default() };
     let rest = if is_minimal { "" } else { "; `shrink` may remove more" };
     let mut text = wrapped(&format!("shrunk to: {}{rest}", shrunk.after), 2) + "\n";
-    text += &cause(&outcome, finding.summary.as_deref(), Some(trace))?;
+    text += &cause(&outcome, finding.summary.as_deref(), Some(trace))?.text;
     let replay = shell_word(&path.display().to_string());
     write_atomically(&html, page_html(stories, &replay, trace, page)?.as_bytes())?;
     text += &format!("  report:  {}", link(&html)?);

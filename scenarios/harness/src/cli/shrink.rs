@@ -11,12 +11,13 @@ use super::html::{Comparison, WITHOUT_FAULTS, cause, repeat_with_trace, write_pa
 use super::progress::Progress;
 use super::run_text::Verbosity;
 use super::subject::{Named, Subject};
-use crate::campaign::{Finding, OnExt4, TimeBudget, Workers, build};
+use crate::campaign::{Finding, OnExt4, TimeBudget, Unit, Workers, build};
 use crate::cli::output::{descriptor, output_file, output_or, write_output};
 use crate::outcome::{Failure, Profile, RunResult, Tolerance};
 use crate::page::Page;
+use crate::report;
 use crate::run::catalog::Catalog;
-use crate::shrink::{Effort, Limit, Minimal, Shrunk, shrink_and_save};
+use crate::shrink::{Effort, Limit, Minimal, OtherFailure, Shrunk, shrink_and_save};
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
 use crate::support::interrupt;
@@ -24,7 +25,6 @@ use crate::support::shell::shell_word;
 use crate::support::terminal::{print_json, print_line, print_note, printable};
 use crate::support::units::{counted, duration};
 use crate::support::wrap::wrapped;
-use crate::{page, report};
 
 #[derive(Args)]
 pub(crate) struct Shrink {
@@ -74,6 +74,45 @@ struct Report<'a> {
     ended_by: Option<Limit>,
     #[serde(skip_serializing_if = "Option::is_none")]
     on_ext4: Option<&'a OnExt4>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    other: Option<&'a SavedOther>,
+}
+
+/// A much smaller run with another failure, which has a file of its own.
+#[derive(Serialize)]
+struct SavedOther {
+    file: PathBuf,
+    failure: String,
+    after: String,
+    faults: usize,
+    operations: usize,
+}
+
+impl SavedOther {
+    /// Saves the run among the findings. The result may go to a corpus, where an open bug must not appear unasked.
+    fn save(
+        OtherFailure { finding, size }: &OtherFailure,
+        stories: &Catalog,
+    ) -> Result<SavedOther, CommandError> {
+        let file = Path::new("findings").join(finding.file_name()).with_extension("other.json");
+        let file = output_or(None, file, FileKind::Finding)?;
+        write(&file, &finding.text_with_inputs(stories, &file)?)?;
+        Ok(SavedOther {
+            file,
+            failure: finding.expected.as_ref().map(report::titles).unwrap_or_default(),
+            after: size.to_string(),
+            faults: size.faults(),
+            operations: size.operations,
+        })
+    }
+
+    fn text(&self, reference: &str) -> String {
+        let details = wrapped(&printable(&format!("failure: {}\nneeds:   {}", self.failure, self.after)), 2);
+        let replay = report::command_line("replay", &format!("replay {reference}"));
+        format!(
+            "A much smaller run fails in another way. It may show the same bug, or another one:\n{details}\n{replay}"
+        )
+    }
 }
 
 /// Returns the default effort for a story. A run of a story file takes seconds.
@@ -84,7 +123,6 @@ pub(super) fn effort(profile: Profile, workers: Workers) -> Effort {
         time: TimeBudget::UNLIMITED,
         is_costly: false,
         keeps_many_delays: false,
-        locate: page::locate,
     };
     let time = TimeBudget::Cpu(Duration::from_secs(60));
     match profile {
@@ -190,6 +228,12 @@ impl Shrink {
         let finding = Finding { summary: shrunk.summary(), ..shrunk.finding.clone() };
         write(&path, &finding.text_with_baseline(stories, &path, shrunk.baseline.clone())?)?;
         let on_ext4 = OnExt4::of(&finding, &shrunk.baseline, self.workers, effort.time)?;
+        let other = shrunk.other.as_ref().and_then(|other| {
+            let warn = |why: &_| {
+                print_note(format!("warning: a smaller run with another failure is not saved: {why}"))
+            };
+            SavedOther::save(other, stories).inspect_err(warn).ok()
+        });
         if self.json {
             print_json(&Report {
                 file: &path,
@@ -203,6 +247,7 @@ impl Shrink {
                 signature: finding.signature.as_deref(),
                 ended_by: shrunk.ended_by,
                 on_ext4: on_ext4.as_ref(),
+                other: other.as_ref(),
             })?;
         }
         if !self.json || self.html.is_some() {
@@ -211,6 +256,9 @@ impl Shrink {
         }
         if !self.json && shrunk.minimal < Minimal::Operations {
             print_line(&report::command_line("next", &format!("shrink {}", self.reference(&path))))?;
+        }
+        if let Some(other) = other.filter(|_| !self.json) {
+            print_line(&other.text(&self.reference(&other.file)))?;
         }
         if self.sequence {
             print_line(&sequence(&outcome))?;
@@ -280,13 +328,16 @@ impl Shrink {
         let limits = self.workers.limits();
         let summary = finding.summary.as_deref();
         let comparison = Comparison::new(self.html.is_some())?;
-        let (traced, trace) = repeat_with_trace(comparison.recording(&unit), limits, None)?;
+        let recording = Unit { follows: outcome.disputed_value.clone(), ..comparison.recording(&unit) };
+        let (traced, trace) = repeat_with_trace(recording, limits, None)?;
         if !self.json {
             let verdict = report::verdict(outcome, self.verbosity.verbose);
             let lists_faults = self.verbosity.verbose || outcome.profile == Profile::Cluster;
             let faults = if lists_faults { report::weather(outcome) } else { String::new() };
-            print_line(&format!("{verdict}\n{}{faults}{lines}", cause(outcome, summary, trace.as_deref())?))?;
+            let excerpt = cause(outcome, summary, trace.as_deref())?;
+            print_line(&format!("{verdict}\n{}{faults}{lines}", excerpt.text))?;
             print_line(&report::command_line("replay", &format!("replay {}", self.reference(path))))?;
+            excerpt.debug_line(&self.reference(path)).map_or(Ok(()), |line| print_line(&line))?;
         }
         let Some(html) = &self.html else { return Ok(()) };
         let other = comparison.run_if_needed(&unit, limits, &traced, trace.as_deref())?;

@@ -180,6 +180,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
             let error = match result {
                 Ok(reply) => {
                     self.last_error.replace(None);
+                    shared.stage.show_answer_of(shared.servers[server]);
                     if purpose != Purpose::Probe(Keep::InTrace) {
                         shared.workload.generator.borrow_mut().note_reply(&self.name, op, &reply);
                     }

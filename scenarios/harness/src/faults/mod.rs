@@ -25,6 +25,7 @@ pub(crate) mod record;
 mod replay_tests;
 pub(crate) mod roster;
 pub(crate) mod shared;
+pub(crate) mod shorten;
 mod step;
 #[cfg(test)]
 mod tests;

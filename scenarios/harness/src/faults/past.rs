@@ -24,7 +24,9 @@ pub(super) struct Past {
     /// The total size of these messages.
     bytes: usize,
     /// The number of events with each shape.
-    counts: BTreeMap<u64, u64>,
+    pub(super) counts: BTreeMap<u64, u64>,
+    /// The shape of each server's latest disk change.
+    pub(super) last_changes: BTreeMap<NodeId, u64>,
 }
 
 impl Past {
@@ -33,6 +35,9 @@ impl Past {
             return;
         }
         *self.counts.entry(event.shape).or_default() += 1;
+        if let Action::Changes { .. } = event.action {
+            self.last_changes.insert(event.node, event.shape);
+        }
         if !matches!(event.action, Action::Printed(_)) {
             self.at_spared_file.retain(|node| *node != event.node);
             self.at_spared_file.extend(self.spares(event).then_some(event.node));

@@ -47,7 +47,7 @@ pub(crate) struct Entry {
     pub(super) text: String,
     /// Its nodes, or each of its cuts.
     pub(crate) parts: Vec<Injected>,
-    /// Its circumstances, if a strategy has drawn it.
+    /// Its circumstances, if a strategy or a crash point has caused it.
     pub(crate) applied: Option<Applied>,
 }
 
@@ -63,13 +63,13 @@ pub struct Applied {
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) after: Option<Waited>,
     #[serde(rename = "at_ns", with = "nanos")]
-    pub(super) at: Duration,
+    pub(crate) at: Duration,
     /// What its end waited for, other than its time.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) until: Option<Waited>,
     #[serde(rename = "end_ns", with = "nanos")]
-    pub(super) end: Duration,
-    pub(super) targets: Vec<usize>,
+    pub(crate) end: Duration,
+    pub(crate) targets: Vec<usize>,
     pub(super) ranking: Vec<usize>,
     /// The leader at that time, which gives the other indices their roles.
     pub(super) leader: Option<usize>,
@@ -82,6 +82,9 @@ pub struct Applied {
     pub(super) divides_clients: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) command: Option<String>,
+    /// Whether the rate of a crash point has caused it. It is repeated only in a storm without such rates.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) is_at_crash_point: bool,
 }
 
 /// A wait that has ended.
@@ -189,6 +192,17 @@ impl Applied {
     /// Returns whether its planner followed the progress of the workload.
     pub(crate) fn follows_progress(&self) -> bool {
         self.after.as_ref().is_some_and(|wait| wait.to.writes.is_some())
+    }
+
+    /// Returns whether it began at a log line, a disk change or a message.
+    pub(crate) fn is_triggered(&self) -> bool {
+        self.after.as_ref().is_some_and(|wait| wait.event.is_some())
+    }
+
+    /// Returns the times of its beginning, its end and its waits.
+    pub(super) fn times_mut(&mut self) -> impl Iterator<Item = &mut Duration> {
+        let waits = self.after.iter_mut().chain(&mut self.until);
+        [&mut self.at, &mut self.end].into_iter().chain(waits.flat_map(|it| [&mut it.from.at, &mut it.to.at]))
     }
 
     /// Replaces its waits for acknowledged writes by their times.

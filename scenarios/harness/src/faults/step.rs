@@ -19,6 +19,9 @@ pub struct Script {
     pub(crate) lasts: Duration,
     /// Whether it ends with its last fault, however long the story's storm is.
     pub(crate) has_own_length: bool,
+    /// Its length before `shrink` changed it. The verification of a fix needs that room for longer faults.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) shortened_from: Option<Length>,
     pub(super) rates: Rates,
     /// Whether the workload should favour reads, to detect stale answers from an outdated server.
     pub(super) wants_reads: bool,
@@ -28,6 +31,14 @@ pub struct Script {
     pub(crate) final_restart: Option<usize>,
     /// The steps of each planner. The injector follows all tracks at once.
     pub(super) tracks: Vec<Vec<Step>>,
+}
+
+/// The fields `lasts` and `has_own_length` of a [`Script`].
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Length {
+    #[serde(rename = "lasts_ns", with = "nanos")]
+    pub(super) lasts: Duration,
+    pub(super) is_own: bool,
 }
 
 /// One instruction for the injector. Durations are stored in nanoseconds.

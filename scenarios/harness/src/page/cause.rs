@@ -2,9 +2,10 @@
 
 use stormglass_checker::Sort;
 
+use super::cluster::Cluster;
 use super::steps::{Look, Run, Step};
 use super::trace::{Kind, Trace};
-use super::trail::{Row, Trail};
+use super::trail::{Row, Subject, Trail};
 use super::words::time;
 use crate::report::values::cut;
 use crate::support::terminal::printable;
@@ -26,7 +27,7 @@ const ROW: usize = crate::support::wrap::WIDTH - 4;
 const WAITS: usize = 8;
 
 /// Returns the most important steps before the failure in the order of time, and then `waits`.
-pub(super) fn cause(run: &Run<'_, '_>, steps: &[Step], waits: &[String]) -> String {
+fn cause(run: &Run<'_, '_>, steps: &[Step], waits: &[String]) -> String {
     let mut chosen: Vec<&Step> =
         steps.iter().filter(|step| step.look != Look::Violation && step.score >= LEAST_SCORE).collect();
     chosen.dedup_by(|a, b| (a.first, &a.text) == (b.first, &b.text));
@@ -48,15 +49,27 @@ pub(super) fn of_linked_run(
 ) -> String {
     let steps = cause(run, steps, waits);
     match trail {
-        Some(trail) if !run.is_reduced && run.past.explained.is_some() => dispute(run.trace, trail),
-        Some(trail) if trail.has_copies => format!("{steps}\n{}", dispute(run.trace, trail)),
+        Some(trail) if !run.is_reduced && run.past.explained.is_some() => titled_trail(run.trace, trail),
+        Some(trail) if trail.has_copies => format!("{steps}\n{}", titled_trail(run.trace, trail)),
         Some(Trail { note: Some(note), .. }) => format!("{steps}\n{}", one_line(note)),
         _ => steps,
     }
 }
 
-/// Formats the trail of a violated history.
-pub(super) fn dispute(trace: &Trace<'_>, trail: &Trail) -> String {
+/// Returns the text for a run of executables.
+pub(super) fn of_cluster(run: &Run<'_, '_>, steps: &[Step], cluster: &Cluster) -> String {
+    let titled = |subject| cluster.trail(subject).map(|trail| titled_trail(run.trace, trail));
+    let first = match titled(Subject::Ending) {
+        _ if cluster.is_explained_by_trail => Some(trail(run, steps, &cluster.trails[0])),
+        None if run.past.explained.is_some() && cluster.trail(Subject::Dispute).is_some() => None,
+        // Leave out the waiting threads, because a server has many idle ones that explain nothing.
+        ending => ending.or_else(|| Some(cause(run, steps, &[]))),
+    };
+    Vec::from_iter(first.into_iter().chain(titled(Subject::Dispute))).join("\n")
+}
+
+/// Formats a trail that has a title.
+fn titled_trail(trace: &Trace<'_>, trail: &Trail) -> String {
     let row = |row: &Row| {
         let remarks =
             if row.remarks.is_empty() { String::new() } else { format!(" ({})", row.remarks.join("; ")) };
@@ -68,7 +81,11 @@ pub(super) fn dispute(trace: &Trace<'_>, trail: &Trail) -> String {
         )
     };
     let mut lines = Vec::from_iter(
-        trail.title.iter().filter(|_| trail.value.is_some()).map(|title| one_line(title) + ":"),
+        trail
+            .title
+            .iter()
+            .filter(|_| trail.value.is_some() || trail.subject == Subject::Ending)
+            .map(|title| one_line(title) + ":"),
     );
     lines.extend(trail.rows.iter().filter(|row| row.is_shown).map(row));
     lines.extend(trail.note.as_deref().map(one_line));
@@ -110,7 +127,7 @@ pub(super) fn step_line(trace: &Trace<'_>, step: &Step) -> String {
 
 /// Formats a trail (the events that involve a value from the failure) for the terminal. Includes
 /// only the rows that are initially visible in the HTML report, and the outages.
-pub(super) fn trail(run: &Run<'_, '_>, steps: &[Step], trail: &Trail) -> String {
+fn trail(run: &Run<'_, '_>, steps: &[Step], trail: &Trail) -> String {
     struct Line {
         event: usize,
         text: String,

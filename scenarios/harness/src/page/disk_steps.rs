@@ -78,7 +78,7 @@ pub(super) fn disk_steps(run: &Run<'_, '_>) -> Vec<Step> {
 }
 
 /// Describes an operation, unless it says nothing.
-fn operation(detail: &Detail<'_>) -> Option<String> {
+pub(super) fn operation(detail: &Detail<'_>) -> Option<String> {
     let Detail { op, path, payload, message, error, len, .. } = detail;
     let path = cut(path, 80);
     let data =

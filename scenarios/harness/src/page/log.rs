@@ -32,7 +32,7 @@ pub(super) fn log(run: &Run<'_, '_>, has_messages: bool) -> Vec<String> {
 
 fn of_event(Run { trace, .. }: &Run<'_, '_>, event: usize) -> Option<Line> {
     let text = match trace.events[event].kind {
-        Kind::Log => trace.detail(event).logged(),
+        Kind::Log | Kind::SdkMessage => trace.detail(event).logged(),
         Kind::Progress => trace.detail(event).value.into_owned(),
         Kind::Error => format!("ends with an error: {}", join_lines(&trace.detail(event).message)),
         Kind::Node if trace.detail(event).what == "restart" => "restarts".to_owned(),

@@ -6,6 +6,7 @@
 //! report contains; [`cause`] does that for the terminal. [`history`] does the same for histories without a trace. All texts reach the report as JSON,
 //! and the scripts insert them as text, never as HTML.
 
+mod breakpoint;
 mod campaign;
 mod cause;
 mod cluster;
@@ -17,6 +18,7 @@ mod drawn;
 mod exchange_steps;
 mod explained;
 mod failures;
+mod files;
 mod history;
 mod html;
 mod injected;
@@ -38,6 +40,7 @@ mod words;
 
 use serde::Serialize;
 
+use self::breakpoint::debug_options;
 pub(crate) use self::campaign::CampaignPage;
 use self::cluster::Cluster;
 use self::comparison::{first_difference, mark_difference, second_run};
@@ -50,10 +53,11 @@ use self::past::past;
 use self::spans::spans;
 use self::steps::{Run, Step, steps};
 use self::trace::Trace;
+use self::trail::Subject;
 use self::words::{cut, time};
 use crate::explain::{DecisiveStep, Explanation, Moment};
 use crate::outcome::{Clue, RunResult, Violation, ViolationKind};
-use crate::{report, shrink};
+use crate::report;
 
 /// The number of log lines from which a trace is taken for one of real servers.
 const MANY_LOG_LINES: usize = 30;
@@ -73,11 +77,31 @@ pub struct Page<'a> {
     pub summary: Option<&'a str>,
     /// The command that replays the run.
     pub replay: Option<&'a str>,
+    /// The arguments that name the run in other commands.
+    pub reference: Option<&'a str>,
     pub explanation: Option<&'a Explanation>,
     /// A run that holds with its label, for comparison.
     pub other: Option<(&'a str, &'a str)>,
     /// Whether the other run is hidden until the reader asks for it.
     pub hides_other: bool,
+}
+
+/// What the terminal shows of a run's trace.
+#[derive(Default)]
+pub(crate) struct Excerpt {
+    pub(crate) text: String,
+    debug_options: Option<String>,
+}
+
+impl Excerpt {
+    /// Returns the arguments of the command that debugs the failure, if its server is known.
+    pub(crate) fn debug(&self, reference: &str) -> Option<String> {
+        self.debug_options.as_ref().map(|options| format!("debug {reference} {options}"))
+    }
+
+    pub(crate) fn debug_line(&self, reference: &str) -> Option<String> {
+        self.debug(reference).map(|arguments| report::command_line("debug", &arguments))
+    }
 }
 
 /// The data that is embedded in the HTML report as JSON, for its scripts to display.
@@ -106,6 +130,8 @@ struct Data<'a> {
     /// What the run needs to fail, after `shrink`.
     summary: Option<&'a str>,
     replay: Option<&'a str>,
+    /// The command that debugs the failure.
+    debug: Option<String>,
     silence: Option<String>,
     /// What else the reader should know.
     remarks: &'a [String],
@@ -176,6 +202,10 @@ impl Page<'_> {
             about: self.about(&title, &trace),
             summary: self.summary,
             replay: self.replay,
+            debug: self
+                .reference
+                .zip(debug_options(&run, self.outcome))
+                .map(|(run, options)| report::command(&format!("debug {run} {options}"))),
             silence,
             curve: self.explanation.map_or(&[], |explanation| &explanation.curve),
             decision: self.explanation.and_then(|explanation| explanation.step.as_ref()),
@@ -195,21 +225,22 @@ impl Page<'_> {
     ///
     /// # Errors
     /// If the text is not a trace.
-    pub(crate) fn cause(&self) -> Result<String, String> {
+    pub(crate) fn cause(&self) -> Result<Excerpt, String> {
         self.with_run(|run| {
             let mut steps = steps(run);
-            let Some(cluster) = self.cluster(run, None, &mut steps) else {
-                let timeline = Cluster::without_logs(run, self.outcome);
-                let waits = waits(run.trace, run.witness);
-                return cause::of_linked_run(run, &steps, &waits, timeline.disputed_trail());
+            let text = match self.cluster(run, None, &mut steps) {
+                Some(cluster) => cause::of_cluster(run, &steps, &cluster),
+                None => {
+                    let timeline = Cluster::without_logs(run, self.outcome);
+                    cause::of_linked_run(
+                        run,
+                        &steps,
+                        &waits(run.trace, run.witness),
+                        timeline.trail(Subject::Dispute),
+                    )
+                }
             };
-            match cluster.disputed_trail() {
-                Some(trail) if run.past.explained.is_some() => cause::dispute(run.trace, trail),
-                Some(trail) => [cause::cause(run, &steps, &[]), cause::dispute(run.trace, trail)].join("\n"),
-                None if cluster.is_explained_by_trail => cause::trail(run, &steps, &cluster.trails[0]),
-                // Leave out the waiting threads, because a server has many idle ones that explain nothing.
-                None => cause::cause(run, &steps, &[]),
-            }
+            Excerpt { text, debug_options: debug_options(run, self.outcome) }
         })
     }
 
@@ -277,16 +308,6 @@ impl Page<'_> {
         parts.push(format!("{} events in {} (simulated)", trace.count(), time(end)));
         parts.join(" · ")
     }
-}
-
-/// Returns the moment of a run's violation. For a history that is the wrong answer, long before the check at the end.
-pub(crate) fn locate(trace: &str, outcome: &RunResult) -> Option<shrink::Moment> {
-    let trace = Trace::read(trace).ok()?;
-    let end = past(&trace, &spans(&trace, None), outcome.violation(), 0).end;
-    Some(shrink::Moment {
-        at_ns: trace.events[end].at,
-        event: trace.events[..=end].iter().map(|event| event.id).max()?,
-    })
 }
 
 /// Returns the violation that the trace itself reports, for one whose run is not known.

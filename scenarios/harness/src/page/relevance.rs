@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::files::Files;
 use super::retries;
 use super::spans::Outage;
 use super::steps::{FileUse, Look, Run, Step, rarity};
@@ -21,6 +22,7 @@ pub(super) fn weigh(run: &Run<'_, '_>, steps: &mut [Step]) {
     by_values(steps, &wanted);
     by_operations(run, steps);
     by_node(run, steps);
+    by_files(run, steps);
     by_restarts(steps);
     by_recency(steps);
     by_repetition(run, steps);
@@ -103,6 +105,21 @@ fn by_node(run: &Run<'_, '_>, steps: &mut [Step]) {
         for (rank, step) in steps.iter_mut().rev().filter(is_its).filter(is_new).take(5).enumerate() {
             step.score += 3.0 / (1.0 + rank as f64 / 2.0);
         }
+    }
+}
+
+/// Raises what has truncated, replaced or deleted a file that the failing node then reads.
+fn by_files(run: &Run<'_, '_>, steps: &mut [Step]) {
+    let Some(violation) = run.violation.filter(|_| run.past.explained.is_none()) else { return };
+    let files = Files::of(run.trace, run.past.node, run.past.end);
+    for discard in files.suspect_reads(&violation.witness).into_iter().filter_map(|it| files.last_discard(it))
+    {
+        let has_it = |step: &&mut Step| {
+            step.look == Look::Disk
+                && step.node == run.past.node
+                && (step.first..=step.last).contains(&discard.event)
+        };
+        steps.iter_mut().filter(has_it).for_each(|step| step.score += 8.0);
     }
 }
 

@@ -62,6 +62,7 @@ function head() {
   for (const remark of data.remarks) fact('Note', remark);
   if (run.left_out && !data.cluster) fact('Shortened', `${count(run.events.at.length)} of ${count(run.total)} events are on this page: those that matter most, and those nearest to the ${data.failed ? 'failure' : 'end'}.`);
   if (data.replay) fact('Replay', element('code', {}, data.replay));
+  if (data.debug) fact('Debug', element('code', {}, data.debug));
   legend(run);
 }
 

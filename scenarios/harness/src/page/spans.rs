@@ -198,7 +198,10 @@ impl Reader<'_, '_> {
 
     fn note(&mut self, index: usize) {
         if let Some(fault) = self.trace.detail(index).message.strip_prefix(FAULT_NOTE) {
-            self.moment(index, format!("has a fault: {fault}"), "fault");
+            // The node takes the place of the pronoun in "it runs the command compact".
+            let text =
+                fault.strip_prefix("it ").map_or_else(|| format!("has a fault: {fault}"), str::to_owned);
+            self.moment(index, text, "fault");
         }
     }
 

@@ -13,7 +13,7 @@ use super::relevance::weigh;
 use super::spans::{Answer, FAULT_NOTE, Outage, Span, What};
 use super::switch_steps::switch_steps;
 use super::trace::{Kind, Trace};
-use super::words::{cut, join_lines, list, time};
+use super::words::{cut, list, time};
 use crate::outcome::Violation;
 use crate::report::values::{sentence, without_runs};
 use crate::report::with_aliases;
@@ -268,7 +268,7 @@ fn notes(run: &Run<'_, '_>) -> Vec<Step> {
         let detail = run.trace.detail(index);
         let text = match event.kind {
             Kind::Property => format!("for the first time: {}", detail.name),
-            Kind::Error => format!("ends with an error: {}", join_lines(&detail.message)),
+            Kind::Error => format!("ends with an error: {}", detail.exit_reason()),
             _ => without_runs(without_date(&detail.logged())),
         };
         (index, event, text)

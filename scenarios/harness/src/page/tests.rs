@@ -115,7 +115,7 @@ fn a_cluster_is_told_by_its_faults_results_and_unusual_lines() {
     assert_eq!(chosen, json!([["lease 7 expired"], ["panic: lost", "main.f()", "\tf.go:1"]]));
     let looks: Value = cluster["bars"].as_array().unwrap().iter().map(|bar| bar["look"].clone()).collect();
     assert_eq!(looks, json!(["fault", "refused", "contradicts"]));
-    let cause = page.cause().unwrap();
+    let cause = page.cause().unwrap().text;
     assert!(cause.starts_with("[5 ns a] is cut off from b and c"), "{cause}");
     assert!(!cause.contains("0a ff") && !cause.contains("main.f"), "{cause}");
 }
@@ -124,6 +124,6 @@ fn a_cluster_is_told_by_its_faults_results_and_unusual_lines() {
 fn an_error_of_several_lines_is_one_readable_step() {
     let error = json!({"at": 0, "node": "b", "event": "error", "message": "exit code 1\n  bad log\n\n  bye"});
     let trace = format!("{error}\n{}", trace(1));
-    let cause = Page { trace: &trace, ..Page::default() }.cause().unwrap();
+    let cause = Page { trace: &trace, ..Page::default() }.cause().unwrap().text;
     assert!(cause.contains("ends with an error: exit code 1 | bad log | bye"), "{cause}");
 }

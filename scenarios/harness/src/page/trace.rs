@@ -6,6 +6,9 @@ use std::collections::BTreeMap;
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
 
+use crate::story::for_reports::{ANSWERED_BY, FAILING_STACK};
+use crate::support::log_line::Line;
+
 /// A kind of event: the values of `event`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -28,7 +31,13 @@ pub(super) enum Kind {
     State,
     /// A state named `progress`, which changes too often for reports. Only `--logs` shows it.
     Progress,
+    /// The states [`FAILING_STACK`] and [`ANSWERED_BY`].
+    Stack,
+    Answerer,
     Log,
+    /// A printed line that holds an assertion as JSON. Only `--logs` shows it.
+    SdkMessage,
+    Syscall,
     Note,
     Error,
     Wait,
@@ -36,6 +45,23 @@ pub(super) enum Kind {
     Found,
     #[serde(other)]
     Other,
+}
+
+impl Kind {
+    /// Tells apart the states and log lines that reports treat specially.
+    fn refined(self, line: &str) -> Kind {
+        let detail = || serde_json::from_str::<Detail<'_>>(line).unwrap_or_default();
+        match self {
+            Kind::State => match &*detail().name {
+                "progress" => Kind::Progress,
+                FAILING_STACK => Kind::Stack,
+                ANSWERED_BY => Kind::Answerer,
+                _ => self,
+            },
+            Kind::Log if Line::is_sdk_message(detail().message.as_bytes()) => Kind::SdkMessage,
+            _ => self,
+        }
+    }
 }
 
 /// What every line has.
@@ -96,9 +122,16 @@ pub(super) struct Detail<'a> {
     pub(super) client: u64,
     pub(super) number: Option<u64>,
     pub(super) bytes: u64,
+    pub(super) thread: Option<serde_json::Value>,
 }
 
 impl Detail<'_> {
+    /// Returns the error with which a program has ended, as one line.
+    pub(super) fn exit_reason(&self) -> String {
+        let lines = self.message.lines().filter(|line| !Line::is_sdk_message(line.as_bytes()));
+        super::words::join_lines(&Vec::from_iter(lines).join("\n"))
+    }
+
     /// Returns a line of a log, after its level unless that is the usual one.
     pub(super) fn logged(&self) -> String {
         match &*self.level {
@@ -137,6 +170,8 @@ pub(super) struct Sighting {
     pub(super) readable: u8,
     pub(super) synced: u8,
     pub(super) durable: u8,
+    pub(super) unlinked: u8,
+    pub(super) copies: u64,
 }
 
 /// A trace that has been read.
@@ -184,8 +219,7 @@ impl<'a> Trace<'a> {
             if head.id != 0 {
                 by_id.insert(head.id, index);
             }
-            let is_progress = head.event == Kind::State && line.contains(r#""name":"progress""#);
-            let kind = if is_progress { Kind::Progress } else { head.event };
+            let kind = head.event.refined(line);
             let Head { id, at, task, .. } = head;
             trace.events.push(Event { id, at, node, kind, task, cause, line: (from, until) });
         }

@@ -36,6 +36,14 @@ pub(super) fn time(nanos: u64) -> String {
     span(Duration::from_nanos(nanos))
 }
 
+/// Replaces each run of bytes in hexadecimal by an ellipsis. The details of a step still have them.
+pub(super) fn without_hex(text: &str) -> String {
+    let is_byte = |word: &str| word.len() == 2 && word.bytes().all(|digit| digit.is_ascii_hexdigit());
+    let words: Vec<&str> = text.split(' ').collect();
+    let runs = words.chunk_by(|one, next| is_byte(one) && (is_byte(next) || *next == "…"));
+    runs.map(|run| if run.len() > 1 { "…" } else { run[0] }).collect::<Vec<_>>().join(" ")
+}
+
 /// Returns the letters and digits at the beginning.
 pub(super) fn first_word(text: &str) -> &str {
     text.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default()

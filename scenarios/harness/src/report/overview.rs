@@ -26,6 +26,8 @@ pub(crate) struct Overview<'a> {
     pub(crate) took: Option<Duration>,
     /// The warnings about no particular story, which change no verdict.
     pub(crate) warnings: Vec<String>,
+    /// What the corpus has shown, if that is short enough for the last line.
+    pub(crate) corpus: Option<String>,
     /// The command that continues the campaign, if it has ended early.
     pub(crate) resume: Option<String>,
     /// The command that shows why a test cannot work.
@@ -74,7 +76,15 @@ impl<'a> Overview<'a> {
         let unready = result.stories.iter().find(|tally| tally.needs_rehearsal());
         let pins = Pins::arguments(&result.plan.settings);
         let rehearse = unready.map(|tally| command(&format!("rehearse {}{pins}", shell_word(&tally.story))));
-        Overview { result, stories, rehearse, took: None, warnings: result.notices().collect(), resume: None }
+        Overview {
+            result,
+            stories,
+            rehearse,
+            took: None,
+            corpus: None,
+            warnings: result.notices().collect(),
+            resume: None,
+        }
     }
 
     pub(crate) fn standing(&self) -> Standing {

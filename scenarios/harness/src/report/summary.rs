@@ -17,6 +17,9 @@ use crate::support::wrap::{WIDTH, wrapped};
 /// The most stories of which each says by default what it has checked.
 const MAX_DETAILED: usize = 5;
 
+/// The columns of a verdict with its number of runs.
+const RUNS_WIDTH: usize = ": ok. 1000000 runs; ".len();
+
 /// What a summary shows beyond verdicts, failures and warnings.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Detail {
@@ -56,9 +59,10 @@ impl Overview<'_> {
                 && it.gone.is_empty()
                 && it.warnings.is_empty()
         };
+        let further_lines =
+            usize::from(!never_tested.is_empty()) + usize::from(self.result.coverage.is_some());
         let shown = self.stories.iter().filter(|it| !is_blank(it));
-        let mut text =
-            String::from_iter(shown.map(|it| it.summary(detail, names_checks, !never_tested.is_empty())));
+        let mut text = String::from_iter(shown.map(|it| it.summary(detail, names_checks, further_lines)));
         if let count @ 1.. = self.stories.iter().filter(is_blank).count() {
             text += &format!("not run: {count} of {} (-v lists them)\n", self.stories.len());
         }
@@ -84,8 +88,9 @@ impl Overview<'_> {
             self.rehearse.as_ref().or(next).map(|next| format!("next: {}\n", printable(next).cyan())),
         );
         text.extend(self.resume.as_ref().map(|resume| format!("resume: {}\n", resume.cyan())));
+        let corpus = self.corpus.as_ref().map(|it| format!("; corpus: {it}")).unwrap_or_default();
         let took = self.took.map(|took| format!("; took {}", real_time(took))).unwrap_or_default();
-        text + &verdict_line("result", self.standing(), &(self.totals() + &took))
+        text + &verdict_line("result", self.standing(), &(self.totals() + &corpus + &took))
     }
 
     /// Returns the numbers of passed and failed runs, and of distinct failures.
@@ -142,20 +147,31 @@ impl Overview<'_> {
 }
 
 impl StoryOverview<'_> {
-    /// If it `is_crowded`, a pass has only one line for its checks and errors.
-    fn summary(&self, detail: Detail, names_checks: bool, is_crowded: bool) -> String {
+    /// A pass has three lines, less the `further_lines` that the campaign needs.
+    fn summary(&self, detail: Detail, names_checks: bool, further_lines: usize) -> String {
         let mut text = verdict_line(self.name, self.standing(), &self.activity());
         if detail.is_verbose {
             text.extend(self.claim.map(|claim| line(&format!("claim: {claim}"), 2)));
             text.extend(self.details().iter().map(|it| line(it, 2)));
         } else if names_checks {
-            let mut lines = Vec::from_iter(self.checked());
+            let mut lines = Vec::from_iter(self.checked(if further_lines > 1 {
+                self.name.len() + RUNS_WIDTH
+            } else {
+                2
+            }));
             let mut errors = super::tested::brief_error_lines(&self.tally.tested);
             if self.tally.verdict() == Verdict::Holds && !errors.is_empty() {
-                let checked = lines.pop_if(|_| is_crowded);
+                let checked = lines.pop_if(|_| further_lines > 0);
                 errors = vec![Vec::from_iter(checked.into_iter().chain(errors)).join("; ")];
             }
-            text.extend(lines.iter().chain(&errors).map(|it| format!("  {}\n", printable(it))));
+            lines.extend(errors);
+            if let Some(checked) =
+                lines.pop_if(|_| self.tally.verdict() == Verdict::Holds && further_lines > 1)
+            {
+                let runs = verdict_line(self.name, self.standing(), &counted(self.tally.runs, "run"));
+                text = format!("{}; {}\n", runs.trim_end(), printable(&checked));
+            }
+            text.extend(lines.iter().map(|it| format!("  {}\n", printable(it))));
         }
         for failure in &self.failures {
             let label =
@@ -184,7 +200,7 @@ impl StoryOverview<'_> {
     }
 
     /// Names as many of the checks that ran as fit on a line, or else quotes the story's claim.
-    fn checked(&self) -> Option<String> {
+    fn checked(&self, indent: usize) -> Option<String> {
         let checks = Vec::from_iter(self.tally.tested.checks.keys().map(String::as_str));
         if checks.is_empty() {
             let claim = self.claim.filter(|_| self.tally.fully_checked_runs() > 0)?;
@@ -194,7 +210,7 @@ impl StoryOverview<'_> {
             0 => format!("checked: {}", checks.join("; ")),
             more => format!("checked: {}; and {more} more", checks[..shown].join("; ")),
         };
-        let fitting = (2..=checks.len()).rev().map(first).find(|line| line.chars().count() + 2 <= WIDTH);
+        let fitting = (2..=checks.len()).rev().map(first).find(|line| line.chars().count() + indent <= WIDTH);
         fitting.or_else(|| Some(first(1)))
     }
 }

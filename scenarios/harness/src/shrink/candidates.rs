@@ -2,7 +2,8 @@
 
 use stormglass_sim::chance::{Decision, Overrides};
 
-use super::{Effort, Limit, Locate, Moment, Save};
+use super::{Effort, Limit, Save};
+use crate::campaign::batch::read_decisions;
 use crate::campaign::{Baseline, Finding, Meter, Pool, TimeBudget, Unit, measure};
 use crate::outcome::{Failure, Lineage, Profile, RunResult, Tolerance, Verdict};
 use crate::run::MAX_EVENTS;
@@ -13,22 +14,30 @@ use crate::support::unguarded::LIKELY_CAUSE;
 /// count.
 const MAX_GROWTH: u64 = 4;
 
-/// The virtual time that a reduced run of real servers lasts after its violation, in nanoseconds.
-const AFTERMATH: u64 = 2_000_000_000;
+/// Failures count as rare after this many candidates without one.
+const RARE_FAILURES: u64 = 3;
 
 /// Runs the candidates of a search, within its budget.
 pub(super) trait Candidates {
     /// Returns the run of which the candidates are variations.
     fn subject(&mut self) -> &mut Unit;
 
-    /// Makes the first of `count` runs that has the failure the subject, and returns its outcome.
-    fn switch_to_first(
-        &mut self,
-        count: usize,
-        candidate: &dyn Fn(usize) -> Unit,
-    ) -> Result<Option<RunResult>, CommandError>;
+    /// Returns the failures that every smaller run must have.
+    fn goal(&self) -> Goal;
 
-    /// Stops looking for the violation in the traces of candidates.
+    /// Runs units in order, and shows each with a safety violation or the same failure to `accepts`. Returns the index of the first that is
+    /// accepted. Stops when the part `deadline` of the budget is spent.
+    fn first_accepted(
+        &mut self,
+        units: &[Unit],
+        deadline: f64,
+        accepts: &mut dyn FnMut(Record) -> bool,
+    ) -> Result<Option<usize>, CommandError>;
+
+    /// Makes a run that has the failure the subject.
+    fn switch_to(&mut self, record: &Record) -> Result<(), CommandError>;
+
+    /// Stops reusing records and snapshots.
     fn treat_as_cheap(&mut self) {}
 
     /// Returns the index of the first of `count` candidates that has the same failure. `None` also if the
@@ -47,11 +56,6 @@ pub(super) trait Candidates {
     /// so, all later runs are cut off there.
     fn end_at(&mut self, overrides: &Overrides, until_ns: u64) -> Result<bool, CommandError>;
 
-    /// Returns the violation of the run that was recorded last, if it is known.
-    fn violation(&self) -> Option<Moment> {
-        None
-    }
-
     /// See [`Effort::keeps_many_delays`].
     fn keeps_many_delays(&self) -> bool {
         false
@@ -68,6 +72,9 @@ pub(super) trait Candidates {
 
     /// Returns the number of runs that are left.
     fn left(&self) -> u64;
+
+    /// Returns the part of the budget that is used, from 0 to 1.
+    fn spent(&self) -> f64;
 
     /// Returns whether no runs are left.
     fn is_exhausted(&self) -> bool {
@@ -145,11 +152,14 @@ pub(super) struct WorkerCandidates<'a> {
     left: u64,
     reserved: u64,
     runs: u64,
+    /// The number of the latest run that `first_accepted` has seen fail.
+    last_failure: u64,
     /// The time of the search. Its last quarter counts as reserved.
     time: TimeBudget,
     meter: Meter,
     keeps_many_delays: bool,
-    locate: Option<Locate>,
+    /// Whether there is time for only few candidates.
+    pub(super) is_costly: bool,
     /// The latest recorded run, which is reused if runs are costly or the time budget is spent.
     latest: Record,
 }
@@ -163,32 +173,18 @@ fn has_large_storm(outcome: &RunResult) -> bool {
         && outcome.events >= LARGE_RUN
 }
 
-/// A candidate that has the failure.
-struct Found {
-    index: usize,
-    outcome: RunResult,
-}
-
 /// A run with its decisions.
-struct Record {
-    unit: Unit,
-    outcome: RunResult,
-    decisions: Vec<Decision>,
-    violation: Option<Moment>,
+#[derive(Clone)]
+pub(super) struct Record {
+    pub(super) unit: Unit,
+    pub(super) outcome: RunResult,
+    pub(super) decisions: Vec<Decision>,
 }
 
 impl Record {
-    fn make(pool: &mut Pool, unit: Unit, locate: Option<Locate>) -> Result<Record, CommandError> {
-        let Some(locate) = locate else {
-            let (outcome, decisions) = pool.record(unit.clone())?;
-            return Ok(Record { unit, outcome, decisions, violation: None });
-        };
-        let folder = tempfile::tempdir()?;
-        let file = folder.path().join("trace.jsonl");
-        let (outcome, decisions) = pool.record(Unit { trace: Some(file.clone()), ..unit.clone() })?;
-        // A run that ends its process has no trace.
-        let violation = std::fs::read_to_string(file).ok().and_then(|trace| locate(&trace, &outcome));
-        Ok(Record { unit, outcome, decisions, violation })
+    fn make(pool: &mut Pool, unit: Unit) -> Result<Record, CommandError> {
+        let (outcome, decisions) = pool.record(unit.clone())?;
+        Ok(Record { unit, outcome, decisions })
     }
 }
 
@@ -200,15 +196,10 @@ impl<'a> WorkerCandidates<'a> {
         effort: &Effort,
         save: Save<'a>,
     ) -> Result<Self, CommandError> {
-        let Effort { workers, budget, time, is_costly, keeps_many_delays, locate } = *effort;
+        let Effort { workers, budget, time, is_costly, keeps_many_delays } = *effort;
         let mut pool = workers.pool();
         let meter = Meter::start(&pool);
-        let mut latest = Record::make(&mut pool, unit.clone(), is_costly.then_some(locate))?;
-        let is_large = !is_costly && has_large_storm(&latest.outcome);
-        if is_large {
-            latest = Record::make(&mut pool, unit.clone(), Some(locate))?;
-        }
-        let locate = (is_costly || is_large).then_some(locate);
+        let latest = Record::make(&mut pool, unit.clone())?;
         let outcome = latest.outcome.clone();
         let failure = Goal::among(&outcome, ids)?;
         let max_events = event_limit(&outcome);
@@ -225,29 +216,13 @@ impl<'a> WorkerCandidates<'a> {
             left: budget.saturating_sub(1),
             reserved: 0,
             runs: 1,
+            last_failure: 0,
             time,
             meter,
             keeps_many_delays,
-            locate,
+            is_costly: is_costly || has_large_storm(&outcome),
             latest,
         })
-    }
-
-    /// Returns whether there is time for only few candidates.
-    pub(super) fn is_costly(&self) -> bool {
-        self.locate.is_some()
-    }
-
-    /// Lets a costly run that ends right after its violation continue a little: servers often log the cause only then.
-    pub(super) fn add_aftermath(&mut self, finding: &mut Finding) -> Result<(), CommandError> {
-        let until_ns = self.violation().map(|violation| violation.at_ns + AFTERMATH);
-        if finding.until_ns.is_some() && finding.until_ns < until_ns {
-            let outcome = self.pool.run_all(vec![Unit { until_ns, ..finding.unit() }])?.remove(0);
-            if self.failure.matches(&outcome) {
-                *finding = Finding { until_ns, ..Finding::new(outcome, finding.overrides.clone()) };
-            }
-        }
-        Ok(())
     }
 
     /// Removes from the finding all failures that shrinking did not have to preserve, and notes where it came from.
@@ -281,7 +256,7 @@ impl<'a> WorkerCandidates<'a> {
     }
 
     fn unit(&self, overrides: &Overrides) -> Unit {
-        Unit { overrides: overrides.clone(), may_branch: self.locate.is_some(), ..self.unit.clone() }
+        Unit { overrides: overrides.clone(), may_branch: self.is_costly, ..self.unit.clone() }
     }
 
     /// Runs as many candidates at once as there are workers. Neither the result nor the count of runs depends
@@ -290,19 +265,19 @@ impl<'a> WorkerCandidates<'a> {
         &mut self,
         count: usize,
         candidate: &dyn Fn(usize) -> Unit,
-    ) -> Result<Option<Found>, CommandError> {
+    ) -> Result<Option<usize>, CommandError> {
         let count = count.min(usize::try_from(self.left()).unwrap_or(usize::MAX));
         for from in (0..count).step_by(self.workers) {
             if self.is_exhausted() {
                 break;
             }
-            let mut outcomes =
+            let outcomes =
                 self.pool.run_all((from..count.min(from + self.workers)).map(candidate).collect())?;
             let found = outcomes.iter().position(|outcome| self.has_failure(outcome));
             self.count_runs(found.map_or(outcomes.len(), |found| found + 1));
             if let Some(found) = found {
                 self.save(candidate(from + found), &outcomes[found])?;
-                return Ok(Some(Found { index: from + found, outcome: outcomes.swap_remove(found) }));
+                return Ok(Some(from + found));
             }
         }
         Ok(None)
@@ -317,15 +292,19 @@ impl<'a> WorkerCandidates<'a> {
             && known.until_ns == unit.until_ns;
         // Reuse the latest record only if runs are costly or time is up. Otherwise run again, which
         // also reveals nondeterminism in the code under test.
-        if !is_same || self.locate.is_none() && self.meter.is_within(self.time) {
+        if !is_same || !self.is_costly && self.meter.is_within(self.time) {
             self.count_runs(1);
-            self.latest = Record::make(&mut self.pool, unit, self.locate)?;
+            self.latest = Record::make(&mut self.pool, unit)?;
         }
         Ok((self.latest.outcome.clone(), self.latest.decisions.clone()))
     }
 
     fn has_failure(&self, outcome: &RunResult) -> bool {
         self.failure.matches_within(outcome, self.unit.max_events)
+    }
+
+    fn spent_runs(&self) -> f64 {
+        self.runs as f64 / self.runs.saturating_add(self.left) as f64
     }
 
     fn count_runs(&mut self, runs: usize) {
@@ -339,20 +318,61 @@ impl Candidates for WorkerCandidates<'_> {
         &mut self.unit
     }
 
-    fn switch_to_first(
+    fn goal(&self) -> Goal {
+        self.failure.clone()
+    }
+
+    fn first_accepted(
         &mut self,
-        count: usize,
-        candidate: &dyn Fn(usize) -> Unit,
-    ) -> Result<Option<RunResult>, CommandError> {
+        units: &[Unit],
+        deadline: f64,
+        accepts: &mut dyn FnMut(Record) -> bool,
+    ) -> Result<Option<usize>, CommandError> {
         let max_events = self.max_events;
-        let candidate = |nth| Unit { max_events, until_ns: None, ..candidate(nth) };
-        let Some(found) = self.first_failing(count, &candidate)? else { return Ok(None) };
-        self.unit = candidate(found.index);
-        Ok(Some(found.outcome))
+        let folder = tempfile::tempdir()?;
+        let file = |index: usize| folder.path().join(format!("{index}.jsonl"));
+        let unit = |index: usize| Unit { max_events, ..units[index].clone() };
+        for from in (0..units.len()).step_by(self.workers) {
+            if self.spent() >= deadline {
+                break;
+            }
+            // Recording slows a run down, so while failures are rare it is cheaper to repeat them.
+            let is_recorded = self.runs < self.last_failure + RARE_FAILURES;
+            let batch = from..units.len().min(from + self.workers);
+            let sent = batch
+                .clone()
+                .map(|index| Unit { decisions: is_recorded.then(|| file(index)), ..unit(index) });
+            for (index, outcome) in batch.zip(self.pool.run_all(sent.collect())?) {
+                self.count_runs(1);
+                if outcome.verdict == Verdict::Safety || self.failure.matches(&outcome) {
+                    self.last_failure = self.runs;
+                    let record = match is_recorded {
+                        true => {
+                            Record { unit: unit(index), outcome, decisions: read_decisions(&file(index))? }
+                        }
+                        false => Record::make(&mut self.pool, unit(index))?,
+                    };
+                    if accepts(record) {
+                        return Ok(Some(index));
+                    }
+                }
+                // The result must not depend on the number of workers.
+                if self.spent_runs() >= deadline {
+                    return Ok(None);
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn switch_to(&mut self, record: &Record) -> Result<(), CommandError> {
+        self.unit = record.unit.clone();
+        self.latest = record.clone();
+        self.save(record.unit.clone(), &record.outcome)
     }
 
     fn treat_as_cheap(&mut self) {
-        self.locate = None;
+        self.is_costly = false;
     }
 
     fn first(
@@ -361,8 +381,7 @@ impl Candidates for WorkerCandidates<'_> {
         candidate: &dyn Fn(usize) -> Overrides,
     ) -> Result<Option<usize>, CommandError> {
         let unit = self.unit(&Overrides::default());
-        let found = self.first_failing(count, &|nth| Unit { overrides: candidate(nth), ..unit.clone() })?;
-        Ok(found.map(|found| found.index))
+        self.first_failing(count, &|nth| Unit { overrides: candidate(nth), ..unit.clone() })
     }
 
     fn record(&mut self, overrides: &Overrides) -> Result<(RunResult, Vec<Decision>), CommandError> {
@@ -382,12 +401,8 @@ impl Candidates for WorkerCandidates<'_> {
             return Ok(false);
         }
         let unit = Unit { until_ns: Some(until_ns), ..self.unit(overrides) };
-        let outcome = if self.locate.is_some() {
-            self.recorded(unit)?.0
-        } else {
-            self.count_runs(1);
-            self.pool.run_all(vec![unit])?.remove(0)
-        };
+        self.count_runs(1);
+        let outcome = self.pool.run_all(vec![Unit { may_branch: false, ..unit }])?.remove(0);
         let fails = self.has_failure(&outcome);
         if fails {
             self.unit.until_ns = Some(until_ns);
@@ -396,8 +411,9 @@ impl Candidates for WorkerCandidates<'_> {
         Ok(fails)
     }
 
-    fn violation(&self) -> Option<Moment> {
-        self.latest.violation
+    fn spent(&self) -> f64 {
+        let time_left = self.meter.left(self.time).amount().div_duration_f64(self.time.amount());
+        if self.is_exhausted() { 1.0 } else { self.spent_runs().max(1.0 - time_left) }
     }
 
     fn limit_events(&mut self, events: Option<u64>) {

@@ -3,7 +3,8 @@
 //!
 //! A run is a seed with overrides. A smaller run has more of its decisions set to their calm values. Overrides name a
 //! decision by its stream and index, so they stay valid when other streams have more or fewer decisions. A candidate
-//! is accepted only if it fails with the same verdict and identity. [`passes`] lists what is tried, in order.
+//! is accepted only if it fails with the same verdict and identity. [`storm`] first makes the run short, for which it may
+//! change the seed. [`passes`] lists what is tried, in order.
 
 mod candidates;
 mod ddmin;
@@ -12,7 +13,7 @@ mod passes;
 mod search;
 mod shorter_run;
 mod stalls;
-mod steps;
+mod storm;
 #[cfg(test)]
 mod tests;
 
@@ -23,7 +24,6 @@ use passes::{Cost, search};
 use search::Search;
 
 use crate::campaign::{Baseline, Finding, TimeBudget, Unit, Workers};
-use crate::outcome::RunResult;
 use crate::support::error::CommandError;
 
 /// The resources of a search.
@@ -37,11 +37,7 @@ pub(crate) struct Effort {
     pub(crate) is_costly: bool,
     /// Whether the search ends with minimal faults and operations, if many single delays remain.
     pub(crate) keeps_many_delays: bool,
-    pub(crate) locate: Locate,
 }
-
-/// Finds the violation of a run in its trace.
-pub(crate) type Locate = fn(&str, &RunResult) -> Option<Moment>;
 
 /// Which budget of an [`Effort`] ran out: the number of runs or the time.
 #[derive(Clone, Copy, serde::Serialize)]
@@ -49,14 +45,6 @@ pub(crate) type Locate = fn(&str, &RunResult) -> Option<Moment>;
 pub(crate) enum Limit {
     Runs,
     Time,
-}
-
-/// The moment of a run at which the violation became certain.
-#[derive(Clone, Copy)]
-pub(crate) struct Moment {
-    pub(crate) at_ns: u64,
-    /// The number of the last event until then.
-    pub(crate) event: u64,
 }
 
 /// What a search has shown to be necessary, one by one. Each variant includes those before it.
@@ -84,6 +72,13 @@ pub(crate) struct Shrunk {
     /// How often runs similar to the shrunk one reproduce its failure, measured with the budget
     /// left over after shrinking.
     pub(crate) baseline: Baseline,
+    pub(crate) other: Option<OtherFailure>,
+}
+
+/// A much smaller run that fails in another way. It may show the same bug, or another one.
+pub(crate) struct OtherFailure {
+    pub(crate) finding: Finding,
+    pub(crate) size: Size,
 }
 
 impl Shrunk {
@@ -127,7 +122,7 @@ pub(crate) fn shrink_and_save(
     )?;
     let is_file = candidates.profile.is_loaded_from_file();
     let named = |size: &Size| if is_file { size.with_fixed_clients() } else { size.clone() };
-    let cost = match candidates.is_costly() {
+    let cost = match candidates.is_costly {
         true if effort.is_costly => Cost::High,
         true => Cost::HighAtFirst,
         false => Cost::Low,
@@ -136,7 +131,10 @@ pub(crate) fn shrink_and_save(
     shrunk.before = named(&shrunk.before);
     shrunk.after = named(&shrunk.after);
     shrunk.ended_by = candidates.reached_limit().filter(|_| shrunk.minimal < Minimal::Everything);
-    candidates.add_aftermath(&mut shrunk.finding)?;
+    if let Some(OtherFailure { finding, size }) = &mut shrunk.other {
+        *size = named(size);
+        finding.summary = Some(size.to_string());
+    }
     candidates.narrow(&mut shrunk.finding);
     shrunk.baseline = candidates.measure(&shrunk.finding, effort.time)?;
     Ok(shrunk)

@@ -83,6 +83,11 @@ pub(super) fn is_fault(decision: &Decision) -> bool {
     Size::of(std::slice::from_ref(decision)).faults() > 0
 }
 
+/// Returns whether a decision is about an operation, or another step of the story.
+pub(super) fn is_operation(decision: &Decision) -> bool {
+    matches!(RandomStream::from(decision.stream.as_str()), RandomStream::Step(_))
+}
+
 /// Returns whether a decision is about the preemption of a thread.
 pub(super) fn is_switch(decision: &Decision) -> bool {
     matches!(RandomStream::from(decision.stream.as_str()), RandomStream::Switches(_))
@@ -202,6 +207,11 @@ impl Size {
     /// Returns the number of faults.
     pub(crate) fn faults(&self) -> usize {
         self.faults.values().sum()
+    }
+
+    /// Returns whether this run has at least two fewer faults than `other`, and at most three quarters of them.
+    pub(super) fn is_much_smaller_than(&self, other: &Size) -> bool {
+        self.faults() + 2 <= other.faults() && 4 * self.faults() <= 3 * other.faults()
     }
 
     /// Describes what has become of this size: "partitions 5 → 1, other faults 9 → 0, operations 139 → 73".

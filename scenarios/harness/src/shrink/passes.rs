@@ -3,7 +3,7 @@
 use stormglass_sim::chance::{Decision, DecisionKind};
 
 use super::candidates::Candidates;
-use super::part::{Part, Size, is_fault};
+use super::part::{Part, Size, is_fault, is_operation};
 use super::search::{Done, SHARE, Search};
 use super::shorter_run::MAX_SINGLE_DECISIONS;
 use super::{Minimal, Shrunk};
@@ -24,22 +24,24 @@ pub(super) enum Cost {
 
 type Pass = fn(&mut Search<'_>) -> Done;
 
-/// These fix the faults of a strategy, so that removing one does not change the others.
-const STEPS: &[Pass] = &[|it| it.pin_scripts(), |it| it.cut_tail(), |it| it.delete_steps()];
+/// A costly run gains most from a shorter storm. A cheap one keeps the larger part of its budget for single decisions.
+const COSTLY_STORM: &[Pass] = &[|it| it.shrink_storm(1.0)];
+const CHEAP_STORM: &[Pass] = &[|it| it.shrink_storm(0.5)];
 
 /// This lets later passes remove more operations. A costly run has no time for that, and recurs more often with its waits.
 const TIMES: &[Pass] = &[|it| it.detach_from_writes()];
 
 /// These remove the most with the fewest candidates: what follows the violation, faults, operations, and then the timing.
 const COARSE: &[Pass] = &[
+    |it| it.forbid_growth(),
     |it| it.cut_after_violation(),
     // Faults of single messages and blocks are too many to begin with one by one.
     |it| it.calm_together(is_small_fault),
-    |it| it.remove(|decision| is_fault(decision) && !is_small_fault(decision), CONTINUATIONS),
-    |it| it.cut_after_violation(),
+    remove_large_faults,
     |it| it.remove(is_small_fault, 1),
     |it| it.reach(Minimal::Faults),
-    |it| it.remove(|decision| Part::of(&decision.stream) == Part::Story && !is_fault(decision), 1),
+    |it| it.remove(is_operation, 1),
+    |it| it.remove(is_of_setup, 1),
     |it| it.reach(Minimal::Operations),
     |it| it.remove_stalls(),
     |it| it.calm_together(|decision| decision.decision_kind() == Some(DecisionKind::Latency)),
@@ -64,9 +66,9 @@ pub(super) fn search(
     progress: &mut dyn FnMut(&Size),
 ) -> Result<Shrunk, CommandError> {
     let passes = match cost {
-        Cost::High => [STEPS, COARSE].concat(),
-        Cost::HighAtFirst => [STEPS, TIMES, COARSE, THOROUGH].concat(),
-        Cost::Low => [STEPS, TIMES, THOROUGH].concat(),
+        Cost::High => [COSTLY_STORM, COARSE].concat(),
+        Cost::HighAtFirst => [CHEAP_STORM, TIMES, COARSE, THOROUGH].concat(),
+        Cost::Low => [CHEAP_STORM, TIMES, THOROUGH].concat(),
     };
     let mut search = Search::new(candidates, progress)?;
     search.replace_redraws()?;
@@ -90,6 +92,17 @@ impl Search<'_> {
 
 fn is_small_fault(decision: &Decision) -> bool {
     Part::of(&decision.stream) == Part::Fault && is_fault(decision)
+}
+
+/// Returns whether a decision adds a client or a server, or changes a setting.
+fn is_of_setup(decision: &Decision) -> bool {
+    Part::of(&decision.stream) == Part::Story && !is_fault(decision) && !is_operation(decision)
+}
+
+fn remove_large_faults(search: &mut Search<'_>) -> Done {
+    // The faults of a script have already been tried under other seeds.
+    let attempts = if search.outcome.scripts.is_empty() { CONTINUATIONS } else { 1 };
+    search.remove(|decision| is_fault(decision) && !is_small_fault(decision), attempts)
 }
 
 /// Calms single delays and choices if they are few. Without faults the failure is a race, and they are its cause.

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use stormglass_sim::chance::{Decision, Overrides};
 
 use super::candidates::Candidates;
-use super::part::{Part, Size, is_delay, is_fault, is_independent};
-use super::{Minimal, Moment, Shrunk, ddmin};
+use super::part::{Part, Size, is_delay, is_independent, is_operation};
+use super::{Minimal, OtherFailure, Shrunk, ddmin};
 use crate::campaign::{Baseline, Finding};
-use crate::outcome::RunResult;
+use crate::outcome::{RunResult, Violation};
 use crate::support::error::CommandError;
 use crate::support::fault_table::FaultName;
 use crate::support::streams::{EPISODES, RandomStream, STYLE};
@@ -26,8 +26,9 @@ pub(super) const SHARE: u64 = 8;
 /// The number of delays and choices that a continuation changes. All later ones then meet other messages.
 const CHANGED: usize = 20;
 
-/// The least virtual time that is kept after the violation, in nanoseconds. In a candidate it may come a little later.
-const SLACK: u64 = 1_000_000_000;
+/// The virtual time that a costly run keeps after its violation, in nanoseconds. In a candidate the violation may come a
+/// little later, and servers often log its cause only afterwards.
+const AFTERMATH: u64 = 2_000_000_000;
 
 pub(super) struct Search<'a> {
     pub(super) candidates: &'a mut dyn Candidates,
@@ -41,6 +42,9 @@ pub(super) struct Search<'a> {
     pub(super) minimal: Minimal,
     /// The most faults that an otherwise minimal run may have.
     pub(super) max_faults: usize,
+    /// The operations of the original run. A cluster with fewer faults completes more, but no result may have more.
+    pub(super) max_operations: usize,
+    pub(super) other: Option<OtherFailure>,
     /// The latest run with the fewest faults. Removing one fault may delay the failure, so a later run can have more.
     mildest: Option<Shrunk>,
 }
@@ -54,6 +58,8 @@ impl<'a> Search<'a> {
         let (outcome, decisions) = candidates.record(&overrides)?;
         let mut search = Search {
             max_faults: Size::of(&decisions).faults(),
+            max_operations: Size::of(&decisions).operations,
+            other: None,
             candidates,
             progress,
             overrides,
@@ -76,8 +82,13 @@ impl<'a> Search<'a> {
         self.refresh()?;
         let last = self.result();
         // A run with minimal operations is easier to read than one with fewer faults.
-        let is_acceptable = last.minimal >= Minimal::Operations && last.after.faults() <= self.max_faults;
-        Ok(Shrunk { before, runs: last.runs, ..self.mildest.filter(|_| !is_acceptable).unwrap_or(last) })
+        let is_acceptable = last.minimal >= Minimal::Operations
+            && last.after.faults() <= self.max_faults
+            && last.after.operations <= self.max_operations;
+        let best =
+            Shrunk { before, runs: last.runs, ..self.mildest.filter(|_| !is_acceptable).unwrap_or(last) };
+        let other = self.other.filter(|other| other.size.is_much_smaller_than(&best.after));
+        Ok(Shrunk { other, ..best })
     }
 
     fn result(&mut self) -> Shrunk {
@@ -90,13 +101,16 @@ impl<'a> Search<'a> {
             minimal: self.minimal,
             ended_by: None,
             baseline: Baseline::default(),
+            other: None,
         }
     }
 
     fn remember(&mut self) {
         let current = self.result();
         (self.progress)(&current.after);
-        if self.mildest.as_ref().is_none_or(|mildest| current.after.faults() <= mildest.after.faults()) {
+        if self.mildest.as_ref().is_none_or(|mildest| current.after.faults() <= mildest.after.faults())
+            && current.after.operations <= self.max_operations
+        {
             self.mildest = Some(current);
         }
     }
@@ -145,23 +159,39 @@ impl<'a> Search<'a> {
         self.refresh().map(|()| true)
     }
 
-    /// Ends the run soon after its violation, and removes the faults in between. No new kinds of faults may occur.
-    pub(super) fn cut_after_violation(&mut self) -> Done {
+    /// Keeps later candidates from getting further operations or new kinds of faults. The run stays the same.
+    pub(super) fn forbid_growth(&mut self) -> Done {
+        if self.candidates.is_exhausted() || !self.overrides.redraws.is_empty() {
+            return Ok(());
+        }
         for stream in FaultName::all().map(|fault| RandomStream::Happens(fault).to_string()) {
             if self.decisions.iter().all(|decision| decision.stream != stream) {
                 self.overrides.calm(stream);
             }
         }
-        let Some(Moment { at_ns, event }) = self.candidates.violation() else { return Ok(()) };
-        let until_ns = at_ns + SLACK.max(at_ns / 10);
-        let late = self.select(|it| it.cause > event && is_fault(it) && Part::of(&it.stream) != Part::Fault);
-        let earlier = self.select(|it| it.cause <= event && late.iter().any(|late| late.stream == it.stream));
-        let overrides = keep_only(&self.overrides, &late, &earlier);
-        if until_ns + SLACK < self.outcome.at_ns && self.candidates.end_at(&overrides, until_ns)? {
-            self.overrides = overrides;
-            self.refresh()?;
-        }
+        let operations = self.select(is_operation);
+        self.overrides = keep_only(&self.overrides, &operations, &operations);
         Ok(())
+    }
+
+    /// Cuts a long run off soon after its history has become wrong. Other violations end the run by themselves.
+    pub(super) fn cut_after_violation(&mut self) -> Done {
+        let end = self.outcome.at_ns;
+        let mut unknown = 0..end;
+        while self.outcome.violation().is_some_and(Violation::is_of_history)
+            && unknown.end - unknown.start > (4 * AFTERMATH).max(end / PARTS)
+        {
+            let middle = unknown.start.midpoint(unknown.end);
+            match self.candidates.end_at(&self.overrides, middle)? {
+                true => unknown.end = middle,
+                false => unknown.start = middle,
+            }
+        }
+        if unknown.end == end {
+            return Ok(());
+        }
+        self.candidates.end_at(&self.overrides, unknown.end + AFTERMATH)?;
+        self.refresh()
     }
 
     /// Cuts the run off as early as possible, which helps if the violation is found in the history after the run. A

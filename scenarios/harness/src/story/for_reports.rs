@@ -8,7 +8,26 @@ use crate::dispute::{Contradiction, Dispute};
 /// The name and the value of the state that marks the latest known leader in a trace.
 pub(crate) const LEADER: &str = "leader";
 
+/// The name of the state that holds the stack of a thread which crashes or fails an assertion.
+pub(crate) const FAILING_STACK: &str = "failing stack";
+
+/// The name of the state in which a client holds the server that has answered it last.
+pub(crate) const ANSWERED_BY: &str = "answered by";
+
 impl Stage {
+    /// Shows the stack of a thread of the running node, the innermost frame first.
+    #[doc(hidden)]
+    pub fn show_stack(thread: i32, frames: &[String]) {
+        trace::state(FAILING_STACK, format!("{thread}\n{}", frames.join("\n")));
+    }
+
+    /// Shows that a server has answered the running client.
+    pub(crate) fn show_answer_of(&self, server: NodeId) {
+        if trace::is_written() {
+            trace::state(ANSWERED_BY, self.world().name(server));
+        }
+    }
+
     /// Keeps the file for `--history`, if that is wanted.
     #[doc(hidden)]
     pub fn keep_history(&self, file: impl FnOnce() -> String) {

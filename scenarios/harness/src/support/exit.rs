@@ -1,9 +1,10 @@
 //! Turns the result of a command into an exit code.
 
+use std::io::Write;
 use std::process::ExitCode;
 
 use super::error::{CommandError, CommandResult};
-use super::terminal::print_note;
+use super::wrap::wrapped_error;
 
 /// Exit code for invalid arguments or input.
 pub const USAGE: u8 = 64;
@@ -26,6 +27,7 @@ pub(crate) fn report_error(result: CommandResult) -> u8 {
         Err(CommandError::Usage(text) | CommandError::NoStory { text, .. }) => (USAGE, text),
         Err(CommandError::Internal(text)) => (INTERNAL, text),
     };
-    print_note(text);
+    // Stderr may be closed.
+    _ = writeln!(anstream::stderr().lock(), "{}", wrapped_error(&format!("stormglass: {text}")));
     code
 }

@@ -41,6 +41,13 @@ const PREFIX: usize = 6;
 const MONTHS: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec";
 
 impl Line {
+    /// Returns whether a line of a standard stream is a message of an Antithesis SDK, which is not meant for people.
+    pub fn is_sdk_message(line: &[u8]) -> bool {
+        line.trim_ascii_start()
+            .strip_prefix(b"{")
+            .is_some_and(|rest| rest.trim_ascii_start().starts_with(b"\"antithesis_"))
+    }
+
     /// Parses a log line into its level and message. A line in an unknown format has no level.
     pub fn parse(text: &str) -> Line {
         let plain = || Line { level: None, message: text.trim().to_owned() };

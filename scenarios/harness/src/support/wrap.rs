@@ -11,10 +11,26 @@ const HANG: usize = 4;
 /// Lines break between clauses where possible, and never inside quotes, so that a phrase can be searched for
 /// and a command can be copied.
 pub fn wrapped(text: &str, indent: usize) -> String {
+    wrapped_at(text, indent, |_| true)
+}
+
+/// Wraps an error message, in which commands and paths need not be quoted. A clause that may have one stays whole, and
+/// so does a line that shows a command or a part of a file.
+pub(crate) fn wrapped_error(text: &str) -> String {
+    let is_prose = |clause: &str| !clause.contains(['/', '\\']) && !clause.contains(" --");
+    let line = |line: &str| {
+        let is_verbatim = line.starts_with([' ', '|']) && !line.starts_with("    ") || line.contains(" | ");
+        if is_verbatim { line.to_owned() } else { wrapped_at(line, 0, is_prose) }
+    };
+    Vec::from_iter(text.lines().map(line)).join("\n")
+}
+
+/// Wraps a text. `may_split` says whether a clause that does not fit may break between its words.
+fn wrapped_at(text: &str, indent: usize, may_split: fn(&str) -> bool) -> String {
     let mut lines = Vec::new();
     for mut rest in text.lines() {
         let mut margin = indent;
-        while let Some(at) = break_point(rest, WIDTH.saturating_sub(margin)) {
+        while let Some(at) = break_point(rest, WIDTH.saturating_sub(margin), may_split) {
             lines.push(format!("{:margin$}{}", "", rest[..at].trim_end()));
             rest = rest[at..].trim_start();
             margin = indent + HANG;
@@ -25,20 +41,21 @@ pub fn wrapped(text: &str, indent: usize) -> String {
 }
 
 /// Returns the offset of the space at which to break a line, or `None` if it fits or has no such space.
-fn break_point(line: &str, room: usize) -> Option<usize> {
+fn break_point(line: &str, room: usize, may_split: fn(&str) -> bool) -> Option<usize> {
     line.chars().nth(room)?;
+    let splits_clause = may_split(line.split("; ").next().unwrap_or(line));
     let mut quote = None;
     let mut after_clause = None;
     let mut after_word = None;
     for (column, (at, c)) in line.char_indices().enumerate() {
         match c {
-            _ if column > room && after_word.is_some() => break,
+            _ if column > room && after_clause.or(after_word).is_some() => break,
             _ if quote == Some(c) => quote = None,
             _ if quote.is_some() => {}
             '`' | '"' if line[at + 1..].contains(c) => quote = Some(c),
             // An earlier break would leave little more than a label on the line.
             ' ' if column > room / 5 => {
-                after_word = Some(at);
+                after_word = splits_clause.then_some(at);
                 if line[..at].ends_with([':', ';', ',', '.']) || line[at..].starts_with(" (") {
                     after_clause = Some(at);
                 }
@@ -52,6 +69,15 @@ fn break_point(line: &str, room: usize) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_error_keeps_its_paths_and_commands_whole() {
+        let path = ["/my folder"; 12].concat();
+        let command = format!("  stormglass run{}", " a, b".repeat(30));
+        let wrapped = wrapped_error(&format!("{path}: not found\n{command}"));
+        assert_eq!(wrapped, format!("{path}:\n    not found\n{command}"));
+        assert!(wrapped_error(&"word ".repeat(50)).lines().all(|line| line.len() <= WIDTH));
+    }
 
     #[test]
     fn lines_break_between_clauses_and_outside_of_quotes() {

@@ -75,6 +75,8 @@ impl WorldState {
                 line.field("readable", file.presence.is_readable.into());
                 line.field("synced", file.presence.is_synced.into());
                 line.field("durable", file.presence.is_durable.into());
+                line.field("unlinked", file.presence.is_unlinked.into());
+                line.field("copies", file.presence.copies);
             });
         }
     }

@@ -17,6 +17,10 @@ pub(crate) struct Presence {
     pub(crate) is_synced: bool,
     /// Whether the platter has both the bytes and a path to the file.
     pub(crate) is_durable: bool,
+    /// Whether the file has lost its last name, and is only kept open.
+    pub(crate) is_unlinked: bool,
+    /// How often a read would return them.
+    pub(crate) copies: u64,
 }
 
 /// A file whose path or [`Presence`] has changed.
@@ -44,7 +48,7 @@ struct File {
 #[derive(Default)]
 struct Content {
     blocks: Vec<Searched>,
-    has_match: bool,
+    matches: u64,
 }
 
 struct Searched {
@@ -52,8 +56,8 @@ struct Searched {
     /// Holding the block makes a write copy it, so an equal pointer means equal bytes.
     block: Block,
     follows_block: bool,
-    /// The position in the file at which the block's first match ends.
-    match_end: Option<u64>,
+    /// The positions in the file at which the block's matches end.
+    match_ends: Vec<u64>,
 }
 
 impl DiskSearch {
@@ -73,11 +77,13 @@ impl DiskSearch {
                 self.files.entry(*ino).or_default().update(pages, patterns);
             }
             let Some(File { cache, platter }) = self.files.get(ino) else { continue };
-            let is_synced = platter.has_match && node.attributes.volume != Volume::Memory;
+            let is_synced = platter.matches > 0 && node.attributes.volume != Volume::Memory;
             let is_durable = is_synced && has_durable_path(tree, ROOT, *ino);
-            let is_readable = cache.has_match && node.in_use();
+            let is_readable = cache.matches > 0 && node.in_use();
             if is_readable || is_durable {
-                let presence = Presence { is_readable, is_synced, is_durable };
+                let is_unlinked = is_readable && node.places.is_empty();
+                let copies = if is_readable { cache.matches } else { 0 };
+                let presence = Presence { is_readable, is_synced, is_durable, is_unlinked, copies };
                 let sighting = Sighting { inode: ino.0, path: Rc::clone(&node.path), presence };
                 if before.remove(ino).as_ref() != Some(&sighting) {
                     changes.push(sighting.clone());
@@ -116,15 +122,18 @@ impl Content {
             let previous =
                 self.blocks.last().filter(|it| it.index + 1 == index && it.block.len() as u64 == size);
             let follows_block = previous.is_some();
-            let match_end = match &same {
-                Some(same) if is_previous_same && same.follows_block == follows_block => same.match_end,
-                _ => patterns
-                    .end_in(previous.map_or(&[], |it| &it.block), block)
-                    .map(|end| index * size + end as u64),
+            let is_after_same = std::mem::replace(&mut is_previous_same, same.is_some());
+            let match_ends = match same {
+                Some(same) if is_after_same && same.follows_block == follows_block => same.match_ends,
+                _ => {
+                    let first = patterns.end_in(previous.map_or(&[], |it| &it.block), block);
+                    let next = |end: &usize| Some(end + patterns.end_in(&[], &block[*end..])?);
+                    std::iter::successors(first, next).map(|end| index * size + end as u64).collect()
+                }
             };
-            is_previous_same = same.is_some();
-            self.blocks.push(Searched { index, block: Rc::clone(block), follows_block, match_end });
+            self.blocks.push(Searched { index, block: Rc::clone(block), follows_block, match_ends });
         }
-        self.has_match = self.blocks.iter().find_map(|it| it.match_end).is_some_and(|end| end <= length);
+        self.matches =
+            self.blocks.iter().flat_map(|it| &it.match_ends).filter(|end| **end <= length).count() as u64;
     }
 }

@@ -17,7 +17,7 @@ pub(super) const SEEDS_PER_FAILURE: usize = 20;
 /// if its claims contain text that differs from run to run.
 pub(super) const MAX_FAILURES: usize = 1000;
 
-/// The number of findings that are saved for one failure, those with the lowest seeds.
+/// The number of lowest seeds of a failure that are saved as findings. Its smallest run is saved too.
 const FILES_PER_FAILURE: usize = 3;
 
 /// One distinct failure, with statistics about all runs that failed with the same identity.
@@ -97,12 +97,13 @@ impl Group {
         self.seeds.extend(&other.seeds);
         self.seeds.sort_unstable();
         self.seeds.truncate(SEEDS_PER_FAILURE);
-        // When a lower seed displaces a saved finding, the displaced file stays on disk, so a
+        // When another run displaces a saved finding, the displaced file stays on disk, so a
         // failure can have more files than are listed here.
         let saved = &self.seeds[..self.seeds.len().min(FILES_PER_FAILURE)];
         self.findings.extend_from_slice(&other.findings);
-        self.findings.retain(|sample| saved.contains(&sample.seed));
         self.findings.sort();
+        let smallest = self.findings.first().map(|sample| sample.seed);
+        self.findings.retain(|sample| saved.contains(&sample.seed) || Some(sample.seed) == smallest);
         if other.first.seed < self.first.seed {
             self.first = other.first.clone();
         }
@@ -128,6 +129,7 @@ impl StoryTally {
         let mut is_uncounted = false;
         for key in outcome.failures.iter().map(|it| it.identity.key()) {
             if let Some(failure) = self.failures.get_mut(&key) {
+                counted.needs_file |= failure.findings.iter().all(|saved| run.findings[0] < *saved);
                 failure.merge(&run);
                 counted.needs_file |=
                     failure.seeds.partition_point(|lower| *lower <= seed) <= FILES_PER_FAILURE;

@@ -27,6 +27,19 @@ fn runs_with_one_signature_are_one_failure() {
 }
 
 #[test]
+fn the_run_with_the_fewest_faults_is_saved_and_comes_first() {
+    let mut tally = StoryTally::new(&story());
+    let saved = (1..).zip([9, 8, 9, 8, 2, 5]).map(|(seed, faults)| {
+        let mut run = failed(seed, "key 4 is lost");
+        run.tested.faults.insert("crash".into(), faults);
+        tally.count(&run).needs_file
+    });
+    assert_eq!(Vec::from_iter(saved), [true, true, true, false, true, false]);
+    let findings = &tally.failures.values().next().unwrap().findings;
+    assert!(findings.len() == 4 && findings[0].file.ends_with("-5.json"), "{findings:?}");
+}
+
+#[test]
 fn the_lowest_seeds_of_a_failure_become_files() {
     let mut tally = StoryTally::new(&story());
     let mut needs_file = |seed| tally.count(&failed(seed, "key 4 is lost")).needs_file;

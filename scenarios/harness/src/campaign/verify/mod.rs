@@ -102,15 +102,18 @@ impl fmt::Display for Answer {
             Answer::Unchanged { passed } => {
                 write!(
                     f,
-                    "undecided: {passed} runs have passed, but the programs are those that had the failure"
+                    "undecided: {passed} similar runs passed, but the programs have not changed since the failure"
                 )
             }
             Answer::Undecided { passed, needed: Some(needed) } => {
-                write!(f, "undecided: only {passed} of the necessary {needed} runs have passed")
+                write!(
+                    f,
+                    "undecided: only {passed} similar runs passed, and {needed} are needed to show a fix"
+                )
             }
             Answer::Undecided { passed, needed: None } => write!(
                 f,
-                "undecided: {passed} runs have passed, but such runs are not known to fail on the original program"
+                "undecided: {passed} similar runs passed, but they may also have passed before the change"
             ),
         }
     }

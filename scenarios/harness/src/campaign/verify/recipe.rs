@@ -4,8 +4,8 @@
 use stormglass_sim::chance::{Decision, Overrides, StreamName};
 
 use crate::campaign::{Unit, seed_of};
-use crate::faults::Applied;
 use crate::faults::plan::repeat::Stretch;
+use crate::faults::{Applied, Script};
 use crate::outcome::Rules;
 use crate::support::streams::{RandomStream, WORKLOAD_PHASES};
 
@@ -57,7 +57,8 @@ pub(crate) struct Recipe {
 
 impl Recipe {
     /// Creates a recipe from a finding's run and the `decisions` recorded while replaying it.
-    pub(crate) fn new(mut unit: Unit, decisions: &[Decision], steps: Vec<Applied>) -> Recipe {
+    pub(crate) fn new(mut unit: Unit, decisions: &[Decision], mut steps: Vec<Applied>) -> Recipe {
+        steps.retain(|step| !step.is_at_crash_point);
         for decision in decisions.iter().filter(|it| Keeps::Everything.stream(&it.stream)) {
             if !unit.overrides.calms(&decision.stream) {
                 unit.overrides.set(decision.stream.clone(), decision.index, decision.value);
@@ -77,6 +78,9 @@ impl Recipe {
             let is_stretched = round.is_multiple_of(2) == (keeps == Keeps::Faults);
             let factor = if is_stretched { STRETCHES[round % STRETCHES.len()] } else { 1 };
             unit = unit.with_steps(self.steps.clone());
+            if is_stretched {
+                unit.rules.scripts.iter_mut().for_each(Script::restore_length);
+            }
             unit.rules.stretch = Some(Stretch { factor, per_mille: self.draw("shift", index) % 1000 });
         }
         unit
@@ -88,7 +92,7 @@ impl Recipe {
     }
 
     /// Returns a plain seed that differs from those of the similar runs.
-    pub(super) fn plain(&self, index: usize) -> Unit {
+    pub(crate) fn plain(&self, index: usize) -> Unit {
         Unit { seed: self.draw("plain seed", index) % (1 << 32), ..self.keeping(Keeps::Nothing, index) }
     }
 

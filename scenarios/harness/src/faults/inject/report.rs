@@ -88,13 +88,19 @@ impl Injector {
             variant: kind.has_variants().then(|| format!("{random:x}")),
         };
         let indices = |nodes: &[NodeId]| nodes.iter().filter_map(|node| self.index_of(*node)).collect();
-        let named = self.leader.get().filter(|it| it.at >= due.round).map(|it| it.node);
+        let named = self.leader.get().filter(|it| it.at >= due.round && due.is_drawn()).map(|it| it.node);
         let leader = || named.or_else(|| self.traffic.dominant(&self.topology.possible_leaders(world)));
-        let applied = self.script.filter(|_| due.is_drawn()).map(|storm| Applied {
+        let is_at_crash_point = matches!(due.cause, Some(Cause::Point(_)));
+        let change =
+            targets.first().filter(|_| is_at_crash_point).and_then(|it| self.wait_for_last_change(*it));
+        // A crash keeps the page cache, so it has the same effect at the beginning of a sync as at its end.
+        let is_early = kind == Kind::Crashes && matches!(due.cause, Some(Cause::Point(CrashPoint::Synced)));
+        let applied = self.script.filter(|_| due.is_drawn() || is_at_crash_point).map(|storm| Applied {
             storm,
             kind,
-            after: due.after.clone(),
-            at: self.now(),
+            is_at_crash_point,
+            at: change.as_ref().filter(|_| is_early).map_or(self.now(), |it| it.to.at),
+            after: change.or_else(|| due.after.clone()),
             until: None,
             end: self.now() + lasts,
             targets: indices(targets),

@@ -20,6 +20,9 @@ const BURST: u64 = 16;
 /// After this many similar events, another run need not begin to wait early: the next one comes soon.
 const COMMON: u64 = 20;
 
+/// The time from the beginning of a sync until its end, unless the disk has a fault.
+const USUAL_SYNC: Duration = Duration::from_millis(3);
+
 /// The most characters of a log line that the record stores.
 const MAX_LINE: usize = 400;
 
@@ -148,6 +151,15 @@ impl Injector {
         };
         let occurrence = track.occurrence.insert(next_event_down_to(level, Box::new(matches)).await);
         Some(Cause::Event { event: occurrence.event.clone(), at: self.world.now() })
+    }
+
+    /// Returns the wait with which another run finds a server's latest disk change.
+    pub(super) fn wait_for_last_change(&self, server: NodeId) -> Option<Waited> {
+        let past = self.past.borrow();
+        let shape = *past.last_changes.get(&server)?;
+        let to = Position { at: self.now().saturating_sub(USUAL_SYNC), writes: None };
+        let event = Some(Awaited { server: self.index_of(server)?, like: Pattern::Shape(shape) });
+        Some(Waited { from: if past.counts[&shape] <= COMMON { Position::default() } else { to }, event, to })
     }
 
     /// Returns what recognises a cause in another run.

@@ -50,7 +50,7 @@ impl Strategy {
 pub(crate) struct Mix {
     weights: [u64; 6],
     /// The percentage of seeds that restart all servers after the final reads, and then read again.
-    pub(super) final_restart: u64,
+    pub(crate) final_restart: u64,
 }
 
 impl Default for Mix {

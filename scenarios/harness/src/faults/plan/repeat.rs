@@ -37,11 +37,7 @@ pub(crate) fn stretch(faults: &mut Vec<Applied>, Stretch { factor, per_mille }: 
         if factor > 1 {
             fault.forget_progress();
         }
-        let mut times = vec![&mut fault.at, &mut fault.end];
-        for wait in fault.after.iter_mut().chain(&mut fault.until) {
-            times.extend([&mut wait.from.at, &mut wait.to.at]);
-        }
-        for time in times {
+        for time in fault.times_mut() {
             *time = match time.checked_sub(first) {
                 Some(since) => lead + (since * factor).saturating_sub(skipped),
                 None => lead.saturating_sub(first - *time),
@@ -85,7 +81,8 @@ struct Repeat {
 
 impl Plan {
     /// Replaces the faults of the strategy with those that another run had.
-    pub(crate) fn repeat(&mut self, faults: Vec<Applied>, servers: &[NodeId]) {
+    pub(crate) fn repeat(&mut self, mut faults: Vec<Applied>, servers: &[NodeId]) {
+        faults.retain(|it| !it.is_at_crash_point || self.script.rates.crash_points.is_empty());
         let (mut waits, mut others) = (Vec::<Entry>::new(), Vec::new());
         for (fault, Applied { after, at, until, end, .. }) in faults.iter().enumerate() {
             for wait in after.iter().chain(until) {

@@ -15,8 +15,8 @@ use self::logs::Entry;
 use super::spans::{Answer, Outage, Span, What};
 use super::steps::{Look, Run, Step};
 use super::trace::{Kind, Trace};
-use super::trail::{Trail, disputed_trail, is_failure_of_client, trails};
-use super::words::cut;
+use super::trail::{Subject, Trail, disputed_trail, ending_trail, is_failure_of_client, trails};
+use super::words::{cut, without_hex};
 use crate::outcome::{Identity, RunResult};
 
 /// The maximum number of log entries in a report.
@@ -67,12 +67,18 @@ impl Cluster {
         let is_explained_by_trail =
             trails.iter().any(|trail| trail.value.is_some()) && is_failure_of_client(run, identities);
         trails.splice(..0, disputed_trail(run, &logs, outcome).filter(|_| !is_explained_by_trail));
+        let ending = outcome.filter(|_| !is_explained_by_trail).and_then(|it| ending_trail(run, &logs, it));
+        let has_own_lines = is_explained_by_trail || ending.is_some();
+        if let Some(ending) = ending {
+            trails.retain(|trail| trail.value.is_some() || trail.title.is_some());
+            trails.insert(0, ending);
+        }
         if let Some(Identity::Test { .. }) = identities.first() {
             // Exclude the test runner's output from the key lines, because the headline already
             // shows the important part.
             logs.iter_mut().filter(|it| it.node == run.past.node).for_each(|it| it.is_shown_elsewhere = true);
         }
-        let chosen = match is_explained_by_trail {
+        let chosen = match has_own_lines {
             true => Vec::new(),
             false => key_lines::choose(&logs, &passing.map(logs::entries).unwrap_or_default(), window),
         };
@@ -93,8 +99,8 @@ impl Cluster {
         Cluster { bars: bars(run), trails: Vec::from_iter(trail), ..Cluster::default() }
     }
 
-    pub(super) fn disputed_trail(&self) -> Option<&Trail> {
-        self.trails.first().filter(|trail| trail.title.is_some())
+    pub(super) fn trail(&self, subject: Subject) -> Option<&Trail> {
+        self.trails.iter().find(|trail| trail.subject == subject)
     }
 
     /// Puts the chosen lines among the first steps, in place of other lines and of bytes.
@@ -146,14 +152,6 @@ impl Cluster {
             };
         }
     }
-}
-
-/// Replaces each run of bytes in hexadecimal by an ellipsis. The details of a step still have them.
-fn without_hex(text: &str) -> String {
-    let is_byte = |word: &str| word.len() == 2 && word.bytes().all(|digit| digit.is_ascii_hexdigit());
-    let words: Vec<&str> = text.split(' ').collect();
-    let runs = words.chunk_by(|one, next| is_byte(one) && (is_byte(next) || *next == "…"));
-    runs.map(|run| if run.len() > 1 { "…" } else { run[0] }).collect::<Vec<_>>().join(" ")
 }
 
 fn bars(run: &Run<'_, '_>) -> Vec<Bar> {

@@ -21,7 +21,7 @@ type Files<'a> = BTreeMap<u64, &'a Sighting>;
 pub(super) struct Copies<'a> {
     run: &'a Run<'a, 'a>,
     /// The value as the report calls it.
-    name: &'a str,
+    pub(super) name: &'a str,
     pub(super) messages: Vec<&'a Message>,
     pub(super) files: Vec<&'a Sighting>,
 }
@@ -55,7 +55,7 @@ impl<'a> Copies<'a> {
         Copies { run, name, messages, files }
     }
 
-    fn files_at(&self, node: usize, event: usize) -> Files<'a> {
+    pub(super) fn files_at(&self, node: usize, event: usize) -> Files<'a> {
         let mut files = Files::new();
         self.files
             .iter()
@@ -163,7 +163,8 @@ impl<'a> Copies<'a> {
                 };
                 rows.push(Row::new(
                     run,
-                    message.sent,
+                    // The fault may have begun while the message was in flight.
+                    loss.at,
                     message.from,
                     Rank::Notable,
                     format!("sends {name} to {to}, {fate}"),
@@ -176,16 +177,39 @@ impl<'a> Copies<'a> {
     /// Returns a row for each change of a file that has the value.
     pub(super) fn changes(&self) -> Vec<Row> {
         let (mut disks, mut rows) = (BTreeMap::<usize, Files<'_>>::new(), Vec::new());
+        let mut unlinked = BTreeSet::new();
         for together in self.files.chunk_by(|one, next| (one.event, one.node) == (next.event, next.node)) {
             let files = disks.entry(together[0].node).or_default();
             let before = files.clone();
             together.iter().for_each(|file| apply(files, file));
+            let is_orphan = |it: &&&Sighting| it.unlinked != 0 && unlinked.insert((it.node, it.inode));
+            rows.extend(together.iter().filter(is_orphan).filter_map(|it| self.unlinking(it, files)));
             match self.cause(together[0]) {
                 Cause::PowerLoss => rows.extend(self.power_loss(together[0], &before, files)),
                 _ => rows.extend(together.iter().filter_map(|file| self.change(file, &before, files))),
             }
         }
         rows
+    }
+
+    /// Returns the rename or deletion that took the name of a file which is still open, unless the value is in another.
+    fn unlinking(&self, file: &Sighting, files: &Files<'_>) -> Option<Row> {
+        let trace = self.run.trace;
+        let is_own =
+            |event: &usize| trace.events[*event].kind == Kind::Disk && trace.events[*event].node == file.node;
+        let row = (0..=file.event).rev().filter(is_own).find_map(|event| {
+            let detail =
+                Some(trace.detail(event)).filter(|it| it.path == file.path && it.error.is_empty())?;
+            let text = match &*detail.op {
+                "rename_to" => {
+                    format!("replaces {} by a rename, but keeps the old file open", file_name(file))
+                }
+                "remove_file" => format!("deletes {}, but keeps it open", file_name(file)),
+                _ => return None,
+            };
+            Some(Row::new(self.run, event, file.node, Rank::Removal, text))
+        });
+        row.filter(|_| files.values().all(|it| it.unlinked != 0))
     }
 
     /// Tells in one row what a power loss has done to all copies on a server.
@@ -201,7 +225,9 @@ impl<'a> Copies<'a> {
             let text = format!("the bytes of {name} in {kept} survive the power loss");
             return (!after.is_empty() && !is_durable(before)).then(|| row(Rank::Notable, text));
         }
-        let text = if dropped.iter().all(|it| it.synced == 0) {
+        let text = if dropped.iter().all(|it| it.unlinked != 0) {
+            format!("{name} is lost with the unlinked {lost}")
+        } else if dropped.iter().all(|it| it.synced == 0) {
             format!("the power loss drops the unsynced {name} from {lost}")
         } else if dropped.iter().all(|it| it.synced != 0 && it.durable == 0) {
             format!("the power loss drops {lost}, which had {name} but no durable directory entry")
@@ -216,6 +242,7 @@ impl<'a> Copies<'a> {
 
     fn change(&self, file: &Sighting, before: &Files<'_>, after: &Files<'_>) -> Option<Row> {
         let (name, path, cause) = (self.name, file_name(file), self.cause(file));
+        let path = if file.unlinked == 0 { path } else { format!("the unlinked {path}") };
         let row = |is_news, text| {
             Row::new(
                 self.run,
@@ -236,12 +263,19 @@ impl<'a> Copies<'a> {
                 Some(other) if is_durable(after) => format!("it is still in {}", file_name(other)),
                 Some(other) => format!("the remaining copy, in {}, is not durable", file_name(other)),
             };
-            let rank = if is_last { Rank::Removal } else { Rank::Repetition };
+            let rank = match cause {
+                _ if is_last => Rank::Removal,
+                // The remaining copy may be one that the server never reads.
+                Cause::Rename | Cause::Truncation if after.values().all(|it| it.path != old.path) => {
+                    Rank::Notable
+                }
+                _ => Rank::Repetition,
+            };
             return Some(Row { rank, remarks: vec![rest], ..row(true, removal(cause, name, old)) });
         }
         let text = match cause {
             _ if file.synced <= old.synced && file.durable <= old.durable => return None,
-
+            _ if file.unlinked != 0 => format!("syncs {path}"),
             _ if file.durable == 0 => format!("syncs {path}, whose directory entry is not durable yet"),
             _ if old.synced != 0 => format!("the directory entry of {path} becomes durable"),
             Cause::Sync if after.len() > 1 => format!("syncs the copy in {path}"),
@@ -264,6 +298,14 @@ impl<'a> Copies<'a> {
                 "wipe" => Cause::Wipe,
                 "power_loss" => Cause::PowerLoss,
                 "sync_everything" => Cause::Sync,
+                // A file may be truncated through a hard link, which has another path.
+                "set_len" | "open"
+                    if file.readable == 0
+                        && index == file.event
+                        && (detail.op == "set_len" || detail.message == "truncated") =>
+                {
+                    Cause::Truncation
+                }
                 _ if detail.path != file.path => Cause::Unknown,
                 "sync_file" => Cause::Sync,
                 _ if file.readable != 0 => Cause::Unknown,
@@ -286,6 +328,7 @@ fn removal(cause: Cause, name: &str, file: &Sighting) -> String {
         Cause::Deletion => format!("deletes {path}, which had {name}"),
         Cause::Truncation => format!("truncates {path}, which removes {name}"),
         Cause::Write => format!("overwrites {name} in {path}"),
+        _ if file.unlinked != 0 => format!("{name} is lost with the unlinked {path}"),
         Cause::PowerLoss | Cause::Sync | Cause::Unknown => format!("{name} is no longer found in {path}"),
     }
 }
@@ -304,7 +347,7 @@ fn is_durable(files: &Files<'_>) -> bool {
 }
 
 /// Returns the name of a file; of a long one, only the end.
-fn file_name(file: &Sighting) -> String {
+pub(super) fn file_name(file: &Sighting) -> String {
     let name = file.path.rsplit('/').next().unwrap_or_default();
     match name.char_indices().nth_back(12).filter(|_| name.len() > 30) {
         Some((start, _)) => format!("…{}", &name[start..]),

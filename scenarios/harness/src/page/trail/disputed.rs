@@ -7,10 +7,11 @@ use std::ops::RangeInclusive;
 
 use stormglass_checker::Sort;
 
-use super::Trail;
 use super::copies::Copies;
+use super::duplicates::duplications;
 use super::operations::{Operation, has_content, operations, servers};
 use super::rows::{Rank, Row};
+use super::{Subject, Trail, values};
 use crate::dispute::{Dispute, Disputed};
 use crate::outcome::{Profile, RunResult};
 use crate::page::cluster::key_lines::{self, Window};
@@ -65,8 +66,14 @@ pub(in crate::page) fn disputed_trail(
     let mut steps = copies.transfers(&servers);
     steps.extend(copies.changes());
     let scene = Scene::of(run, &operations, &steps)?;
+    let is_duplicated = disputed.is_some_and(|it| it.reads.iter().any(|read| read.occurrences > 1));
+    let wrong_read = operations.iter().find(|it| it.is_first_wrong && is_duplicated);
+    let duplications = wrong_read
+        .map(|it| duplications(run, &copies, &servers, it.row.event, it.server))
+        .unwrap_or_default();
+    steps.retain(|step| duplications.iter().all(|it| it.event != step.event));
     let mut repeats = Vec::from_iter(steps.extract_if(.., |row| row.rank == Rank::Repetition));
-    let mut steps = joined(steps, &operations);
+    let mut steps = joined(run, steps, &barriers(run, &operations, &duplications));
     let mut removals = Vec::from_iter(steps.extract_if(.., |row| row.rank == Rank::Removal));
     removals.iter_mut().for_each(|row| row.remarks.extend(warning_near(logs, row)));
     steps.order_by_key(|row| (row.rank == Rank::Mention, !scene.events.contains(&row.event)));
@@ -80,6 +87,7 @@ pub(in crate::page) fn disputed_trail(
     for row in removals.iter_mut().chain(lines.iter_mut().filter(|it| it.rank == Rank::Notable)) {
         row.remarks.extend(scene.last_sender(row, &servers));
     }
+    let subject = subject(run, disputed, &removals);
     let is_central = |it: &Operation<'_>| {
         it.is_write || it.row.rank == Rank::Contradiction && (it.is_reading || disputed.is_none())
     };
@@ -87,6 +95,7 @@ pub(in crate::page) fn disputed_trail(
     let [central, others] = [central, others].map(|it| Vec::from_iter(it.into_iter().map(|it| it.row)));
     let mut rows = choose([
         Group { rows: central, reserved: SHOWN },
+        Group { rows: duplications, reserved: 3 },
         Group { rows: removals, reserved: 5 },
         Group { rows: steps, reserved: 3 },
         Group { rows: faults, reserved: 2 },
@@ -96,7 +105,32 @@ pub(in crate::page) fn disputed_trail(
     ]);
     rows.extend(repeats);
     rows.truncate(MAX_ROWS);
-    rows.order_by_key(|row| row.event);
+    rows.order_by_key(|row| (row.event, row.rank != Rank::Fault));
+    // Advice on changing the workload does not help someone who is looking at a planted bug.
+    let profile = outcome.filter(|it| it.bug.is_none()).map(|it| it.profile);
+    let note = note(&explained.dispute, &copies, &name, profile);
+    Some(Trail {
+        value: disputed.map(|_| name.clone()),
+        rows,
+        subject,
+        title: Some(title(run, disputed, &name)),
+        has_copies: !run.trace.sightings.is_empty(),
+        note,
+    })
+}
+
+/// Decides whether a violated history has to do with the failure, if that is another one.
+fn subject(run: &Run<'_, '_>, disputed: Option<&Disputed>, removals: &[Row]) -> Subject {
+    let is_named = |it: &Disputed| {
+        it.is_distinctive && run.violation.is_some_and(|why| values::find(&why.witness, &it.value).is_some())
+    };
+    let is_related = run.past.explained.is_some()
+        || disputed.is_some_and(is_named)
+        || removals.iter().any(|it| it.node == run.past.node);
+    if is_related { Subject::Dispute } else { Subject::UnrelatedDispute }
+}
+
+fn title(run: &Run<'_, '_>, disputed: Option<&Disputed>, name: &str) -> String {
     let title = match disputed {
         Some(it) if it.value != name && it.is_distinctive => {
             format!("What happened to {name}, short for {}", it.value)
@@ -107,16 +141,7 @@ pub(in crate::page) fn disputed_trail(
         Some(_) => format!("What happened to the value {name}"),
         None => "The operations that contradict each other".to_owned(),
     };
-    // Advice on changing the workload does not help someone who is looking at a planted bug.
-    let profile = outcome.filter(|it| it.bug.is_none()).map(|it| it.profile);
-    let note = note(&explained.dispute, &copies, &name, profile);
-    Some(Trail {
-        value: disputed.map(|_| name.clone()),
-        rows,
-        title: Some(title),
-        has_copies: !run.trace.sightings.is_empty(),
-        note,
-    })
+    if run.past.explained.is_some() { title } else { format!("The history is wrong too. {title}") }
 }
 
 /// Returns all rows, beginning with those that are shown. After their reserved rows, the groups take turns.
@@ -129,16 +154,26 @@ fn choose<const N: usize>(groups: [Group; N]) -> Vec<Row> {
     ranked.into_iter().enumerate().map(|(place, (_, row))| Row { is_shown: place < SHOWN, ..row }).collect()
 }
 
-/// Joins the consecutive steps of each server, unless an operation ends between them.
-fn joined(mut steps: Vec<Row>, operations: &[Operation<'_>]) -> Vec<Row> {
+/// Returns the events of the rows that a later step may be an effect of.
+fn barriers(run: &Run<'_, '_>, operations: &[Operation<'_>], duplications: &[Row]) -> BTreeSet<usize> {
+    let changes = run.spans.iter().filter(|it| it.what == What::Fault || it.is_leader).map(|it| it.first);
+    operations.iter().map(|it| &it.row).chain(duplications).map(|row| row.event).chain(changes).collect()
+}
+
+/// Joins the consecutive steps of each server. A joined step appears earlier than it happened, so it must not pass
+/// its cause: one of the `barriers`, or for a message any step of another server.
+fn joined(run: &Run<'_, '_>, mut steps: Vec<Row>, barriers: &BTreeSet<usize>) -> Vec<Row> {
     steps.order_by_key(|row| row.event);
     let mut rows: Vec<Row> = Vec::new();
     for step in steps {
+        let may_pass_sender = run.trace.events[step.event].kind == Kind::Deliver
+            && rows.last().is_some_and(|it| it.node != step.node);
         let continues = |row: &&mut Row| {
             row.rank.max(step.rank) != Rank::Removal
                 && step.at.abs_diff(row.at) <= TOGETHER
                 && row.text.len() + step.text.len() <= MAX_JOINED
-                && !operations.iter().any(|it| (row.event..=step.event).contains(&it.row.event))
+                && !may_pass_sender
+                && barriers.range(row.event..=step.event).next().is_none()
         };
         match rows.iter_mut().rfind(|row| row.node == step.node).filter(continues) {
             Some(row) => {

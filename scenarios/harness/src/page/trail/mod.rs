@@ -2,13 +2,17 @@
 //!
 //! A *trail* lists where one value was mentioned, the faults that probably disrupted its processing, and the
 //! last step before each of those faults. It is a heuristic, and never affects a verdict. For a violated history,
-//! [`disputed`] builds a trail from its operations and from the copies of the value that they disagree about.
+//! [`disputed`] builds a trail from its operations and from the copies of the value that they disagree about. For a
+//! server that fails by itself, [`ending`] shows what led to that.
 
 mod actions;
 mod copies;
 mod disputed;
+mod duplicates;
+mod ending;
 mod operations;
 mod rows;
+mod server;
 mod suspects;
 mod values;
 
@@ -17,6 +21,8 @@ use stormglass_checker::Sort;
 
 use self::actions::{Action, Transfer, actions};
 pub(super) use self::disputed::disputed_trail;
+pub(super) use self::ending::ending_trail;
+pub(super) use self::operations::answering_server;
 pub(super) use self::rows::Row;
 use self::rows::rows;
 use super::cluster::logs::Entry;
@@ -36,13 +42,29 @@ const MAX_MENTIONS: usize = 500;
 /// its last log entries.
 const LAST_LINES: usize = 3;
 
+/// What a trail is about.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) enum Subject {
+    /// A value in the message of the failure.
+    #[default]
+    NamedValue,
+    /// A violated history that is the failure, or has to do with it.
+    Dispute,
+    /// A violated history that nothing connects with the failure.
+    UnrelatedDispute,
+    /// An assertion or a crash.
+    Ending,
+}
+
 #[derive(Default, Serialize)]
 pub(super) struct Trail {
+    #[serde(skip)]
+    pub(super) subject: Subject,
     /// The value being followed. If the failure names no value, this is `None` and the trail shows
     /// only the last faults.
     pub(super) value: Option<String>,
     pub(super) rows: Vec<Row>,
-    /// The heading of the trail of a violated history.
+    /// The heading, unless the subject is a named value.
     pub(super) title: Option<String>,
     /// Whether the value was found in a message or a file.
     pub(super) has_copies: bool,
@@ -98,7 +120,11 @@ fn candidates<'a>(run: &Run<'_, 'a>, logs: &'a [Entry], identities: &'a [Identit
         Identity::Signal { origin, .. } => {
             values::of_assertion(origin.message.as_deref().unwrap_or_default())
         }
-        Identity::Assertion { .. } => values::of_assertion(witness),
+        Identity::Assertion { message } => {
+            let mut all = values::of_assertion(witness);
+            all.order_by_key(|value| !values::is_id(value) || values::find(message, value).is_none());
+            all
+        }
         // In a checker's message, short words name clients, transactions and anomalies rather than values.
         Identity::Anomaly { .. }
         | Identity::History { .. }

@@ -66,6 +66,7 @@ pub(super) fn operations<'a>(
             None => cut(&span.text, 110),
         };
         let reply = reply(run, span, servers.contains(&span.node));
+        let server = reply.map(|it| it.from).or_else(|| noted_server(run, span));
         let end = span.last.filter(|_| span.answer != Answer::Unknown).unwrap_or(span.first);
         let rank = if is_first_wrong || explained.contradiction.contains(&index) {
             Rank::Contradiction
@@ -73,23 +74,18 @@ pub(super) fn operations<'a>(
             Rank::Operation
         };
         let mut row = Row::new(run, end, span.node, rank, explained.label(index) + &text);
-        row.remarks.push(outcome(run, span, reply, is_write));
+        let decided = reply.map_or(end, |reply| reply.sent);
+        let by = server.map(|it| format!(" by {}{}", run.trace.called(it), role(run, it, decided)));
+        row.remarks.push(outcome(run, span, is_write) + &by.unwrap_or_default());
         row.remarks.extend(
             reply.filter(|_| is_write || is_first_wrong).and_then(|it| consulted(run, span, it, &servers)),
         );
         if is_write && span.answer != Answer::Unknown {
-            row.remarks.extend(copies.census(reply.map_or(end, |reply| reply.sent), &servers));
+            row.remarks.extend(copies.census(decided, &servers));
         } else if is_first_wrong {
-            row.remarks.extend(reply.and_then(|reply| copies.state_of(reply.from, reply.sent)));
+            row.remarks.extend(server.and_then(|server| copies.state_of(server, decided)));
         }
-        Operation {
-            span,
-            server: reply.map(|reply| reply.from),
-            is_write,
-            is_reading: reading.is_some(),
-            is_first_wrong,
-            row,
-        }
+        Operation { span, server, is_write, is_reading: reading.is_some(), is_first_wrong, row }
     };
     chosen.into_iter().map(operation).collect()
 }
@@ -104,6 +100,19 @@ fn describe(reading: &Reading, key: Option<&str>, name: &str) -> String {
         times => format!(", with {name} {times} times"),
     };
     format!("read{key} = {excerpt}{remark}")
+}
+
+/// Returns the server that has answered an operation, if that is certain.
+pub(in crate::page) fn answering_server(run: &Run<'_, '_>, span: &Span) -> Option<usize> {
+    reply(run, span, servers(run).contains(&span.node)).map(|it| it.from).or_else(|| noted_server(run, span))
+}
+
+/// Returns the server that the client itself has noted. An embedded library answers without a message.
+fn noted_server(Run { trace, .. }: &Run<'_, '_>, span: &Span) -> Option<usize> {
+    let end = span.last.filter(|_| span.answer == Answer::Returned)?;
+    let noted =
+        trace.events[..end].iter().rposition(|it| it.kind == Kind::Answerer && it.node == span.node)?;
+    trace.node(&trace.detail(noted).value)
 }
 
 /// Returns the message that completed an operation, unless other traffic of the client's node makes that uncertain.
@@ -166,7 +175,7 @@ pub(super) fn has_content(message: &Message) -> bool {
     matches!(message.role, Role::Call | Role::Data | Role::Resent)
 }
 
-fn outcome(run: &Run<'_, '_>, span: &Span, reply: Option<&Message>, is_write: bool) -> String {
+fn outcome(run: &Run<'_, '_>, span: &Span, is_write: bool) -> String {
     let mut text = match span.answer {
         Answer::Unknown => return "called now; its outcome is unknown".to_owned(),
         Answer::Failed => "reported as failed",
@@ -177,24 +186,23 @@ fn outcome(run: &Run<'_, '_>, span: &Span, reply: Option<&Message>, is_write: bo
     let at = |event: usize| run.trace.events[event].at;
     let took = at(span.last.unwrap_or(span.first)).saturating_sub(at(span.first));
     text.extend((took >= SLOW).then(|| format!(" after {}", time(took))));
-    text.extend(reply.map(|reply| format!(" by {}{}", run.trace.called(reply.from), role(run, reply))));
     text
 }
 
-/// Says how the sender of a reply relates to the latest known leader.
-fn role(run: &Run<'_, '_>, reply: &Message) -> &'static str {
+/// Says how a server relates to the latest known leader at an event.
+fn role(run: &Run<'_, '_>, server: usize, event: usize) -> &'static str {
     // Numbered servers whose names differ otherwise, such as `a1` and `b1`, belong to groups with their own leaders.
     let group = |node| {
         let name = run.trace.called(node).to_string();
         Some(name.strip_suffix(char::is_numeric)?.trim_end_matches(char::is_numeric).to_owned())
     };
-    let leaders = run.spans.iter().rev().filter(|it| it.is_leader && it.first < reply.sent);
-    let mut leaders = leaders.filter(|it| group(it.node).zip(group(reply.from)).is_none_or(|(a, b)| a == b));
+    let leaders = run.spans.iter().rev().filter(|it| it.is_leader && it.first < event);
+    let mut leaders = leaders.filter(|it| group(it.node).zip(group(server)).is_none_or(|(a, b)| a == b));
     let Some(latest) = leaders.next() else { return "" };
-    if latest.node == reply.from && latest.last.is_none_or(|last| last > reply.sent) {
+    if latest.node == server && latest.last.is_none_or(|last| last > event) {
         ", the latest leader"
-    } else if latest.node == reply.from
-        || leaders.find(|it| it.node != latest.node).is_some_and(|it| it.node == reply.from)
+    } else if latest.node == server
+        || leaders.find(|it| it.node != latest.node).is_some_and(|it| it.node == server)
     {
         ", the previous leader"
     } else {

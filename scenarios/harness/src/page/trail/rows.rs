@@ -56,6 +56,8 @@ pub(super) enum Rank {
     /// The row is a reply that repeats the value from its request.
     Echo,
     Mention,
+    /// The row has disk operations and messages of a server.
+    Step,
     /// The row is the value's first or last mention, or a lost, late or duplicated message.
     Notable,
     LastStep,

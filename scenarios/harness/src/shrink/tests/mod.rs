@@ -14,7 +14,7 @@ use stormglass_sim::chance::{Decision, DecisionListener, Overrides, Redraw};
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::sleep;
 
-use super::candidates::{Candidates, Goal};
+use super::candidates::{Candidates, Goal, Record};
 use super::part::{Part, is_independent};
 use super::{Cost, Minimal, Shrunk, Size, search};
 use crate::campaign::Unit;
@@ -97,12 +97,21 @@ impl Candidates for LocalCandidates {
         &mut self.unit
     }
 
-    fn switch_to_first(
+    fn goal(&self) -> Goal {
+        self.failure.clone()
+    }
+
+    fn first_accepted(
         &mut self,
-        _: usize,
-        _: &dyn Fn(usize) -> Unit,
-    ) -> Result<Option<RunResult>, CommandError> {
-        unreachable!("these stories have no walk")
+        _: &[Unit],
+        _: f64,
+        _: &mut dyn FnMut(Record) -> bool,
+    ) -> Result<Option<usize>, CommandError> {
+        unreachable!("these stories have no storm")
+    }
+
+    fn switch_to(&mut self, _: &Record) -> Result<(), CommandError> {
+        unreachable!("these stories have no storm")
     }
 
     fn first(
@@ -144,6 +153,10 @@ impl Candidates for LocalCandidates {
 
     fn limit_events(&mut self, events: Option<u64>) {
         self.unit.max_events = events.or(Some(MAX_EVENTS));
+    }
+
+    fn spent(&self) -> f64 {
+        self.runs as f64 / (self.runs + self.left) as f64
     }
 
     fn runs(&self) -> u64 {

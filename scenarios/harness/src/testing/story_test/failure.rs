@@ -7,7 +7,7 @@ use super::seeds::Kept;
 use super::{Settings, StoryTest};
 use crate::campaign::{Attachments, Baseline, Finding, Unit, Workers, write_atomically};
 use crate::outcome::{RunResult, ViolationKind};
-use crate::page::{self, Page};
+use crate::page::Page;
 use crate::report::{self, headline};
 use crate::run::mode;
 use crate::shrink::{Effort, Minimal, Size, shrink};
@@ -109,7 +109,6 @@ impl Failure {
                 time: settings.shrink,
                 is_costly: false,
                 keeps_many_delays: true,
-                locate: page::locate,
             };
             match shrink(self.unit.clone(), &[], &effort, &mut progress) {
                 Ok(shrunk) => {
@@ -155,14 +154,21 @@ impl Failure {
         }
         // A run that has ended its process has no trace.
         let Ok(trace) = std::fs::read_to_string(file) else { return Ok(lines) };
+        let reference = self
+            .kept
+            .as_ref()
+            .map_or_else(|| self.outcome.reference(), |it| shell_word(&it.path.to_string_lossy()));
         let page = Page {
+            reference: Some(&reference),
             trace: &trace,
             outcome: Some(&self.outcome),
             summary,
             replay: Some(replay),
             ..Page::default()
         };
-        lines.extend(page.cause().unwrap_or_default().lines().map(|line| format!("  {line}")));
+        let excerpt = page.cause().unwrap_or_default();
+        lines.extend(excerpt.text.lines().map(|line| format!("  {line}")));
+        lines.extend(excerpt.debug(&reference).map(|it| format!("debug:   {}", report::command(&it))));
         let path = pages().join(format!("{}.html", self.unit.story.replace('/', ".")));
         let written = page
             .html()

@@ -1,0 +1,35 @@
+//! Chooses the server and the time at which to debug a failure.
+
+use super::steps::Run;
+use super::trace::Kind;
+use super::trail::answering_server;
+use crate::outcome::{RunResult, Verdict};
+use crate::support::shell::shell_word;
+use crate::support::terminal::printable;
+
+/// How long before a failure the debugger stops, in nanoseconds. A server has then not yet taken its last input.
+const LEAD: u64 = 1_000_000;
+
+/// Returns the options of `debug` that stop the server before its wrong answer, its assertion or its crash.
+pub(super) fn debug_options(run: &Run<'_, '_>, outcome: Option<&RunResult>) -> Option<String> {
+    outcome.filter(|it| cfg!(target_os = "linux") && it.verdict == Verdict::Safety)?;
+    let Run { trace, past, .. } = run;
+    let (node, at) = match &past.explained {
+        Some(explained) => {
+            let mut reads = explained.dispute.disputed.iter().flat_map(|it| &it.reads);
+            let wrong = reads.find(|it| it.is_first_wrong).and_then(|it| explained.spans.get(&it.operation));
+            let operation = &run.spans[*wrong.unwrap_or(&explained.culprit)];
+            (answering_server(run, operation)?, trace.events[operation.first].at)
+        }
+        None => {
+            // The failure may have been noticed long after the node's last step.
+            let last =
+                trace.events[..=past.end].iter().rfind(|it| it.node == past.node && it.kind == Kind::Run)?;
+            (past.node, last.at.saturating_sub(LEAD))
+        }
+    };
+    let millis = at / 1_000_000;
+    let time =
+        if millis == 0 { String::new() } else { format!(" --at {}.{:03}s", millis / 1000, millis % 1000) };
+    (node != 0).then(|| printable(&format!("--node {}{time}", shell_word(&trace.nodes[node]))))
+}
