@@ -13,6 +13,8 @@ mod commands;
 mod editions;
 mod failing;
 mod failures;
+mod forks;
+mod memory;
 mod native_store;
 mod passing;
 mod planner;
@@ -23,6 +25,7 @@ mod sharing;
 mod store;
 mod threads;
 mod triggers;
+mod waiting;
 
 use std::path::Path;
 use std::process::Command;

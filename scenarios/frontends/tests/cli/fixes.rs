@@ -61,8 +61,8 @@ fn edit_finding(folder: &Path, change: impl FnOnce(&mut Value)) {
 fn the_guide_leads_to_a_verified_fix() {
     let Some(folder) = story("", "") else { return };
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
-    for file in ["story.toml", "counter.sh"] {
-        fs::copy(docs.join("examples/counter").join(file), folder.path().join(file)).unwrap();
+    for file in ["story.toml", "ledger.c"] {
+        fs::copy(docs.join("examples/ledger").join(file), folder.path().join(file)).unwrap();
     }
     let guide = fs::read_to_string(docs.join("guides/debugging.md")).unwrap();
     let blocks = guide.split("\n## ").nth(1).unwrap().split("```sh\n").skip(1);
