@@ -3,6 +3,7 @@
 //! Such code numbers the clients as it likes, but keeps the times of the calls. So a client is identified by one of those.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::mem::ManuallyDrop;
 
 use crate::client_names::ClientNames;
@@ -44,16 +45,46 @@ pub(crate) fn names<I, O>(history: &[Operation<I, O>]) -> ClientNames {
     names
 }
 
-/// Puts the names into JSON lines, whose operations were called at these times. The client `c3` remains the number 3.
-pub(crate) fn rename(lines: &str, calls: &[u64]) -> String {
-    let renamed = |line: &str, call: u64| {
-        let name = name_at(call)?;
-        let number = name.strip_prefix('c').and_then(|digits| digits.parse::<u64>().ok());
-        let number = number.filter(|number| format!("c{number}") == name);
-        let mut fields: serde_json::Value = serde_json::from_str(line).ok()?;
-        fields["client"] = number.map_or_else(|| name.into(), Into::into);
-        Some(fields.to_string())
-    };
-    let line = |(line, call): (&str, &u64)| renamed(line, *call).unwrap_or_else(|| line.to_owned()) + "\n";
-    lines.lines().zip(calls).map(line).collect()
+/// The numbers that an export gives to clients. The client named `c3` is 3, and clients with other names follow the
+/// highest such number. Without names, nothing changes.
+pub(crate) struct Renumbering {
+    numbers: BTreeMap<u64, u64>,
+    /// The names, by the new numbers.
+    pub(crate) names: ClientNames,
+}
+
+impl Renumbering {
+    /// Takes the client and the time of each call.
+    pub(crate) fn new(clients: &[u64], calls: &[u64]) -> Renumbering {
+        let mut given = ClientNames::default();
+        for (client, call) in clients.iter().zip(calls) {
+            if let Some(name) = name_at(*call) {
+                given.insert(*client, name);
+            }
+        }
+        let mut numbers = BTreeMap::new();
+        let mut names = ClientNames::default();
+        let mut highest = given.iter().filter_map(|(_, name)| number_in(name)).max().unwrap_or(0);
+        for client in clients.iter().filter(|_| !given.is_empty()) {
+            numbers.entry(*client).or_insert_with(|| {
+                let name = given.get(*client);
+                let number =
+                    name.and_then(number_in).filter(|it| names.get(*it).is_none()).unwrap_or(highest + 1);
+                highest = highest.max(number);
+                if let Some(name) = name {
+                    names.insert(number, name);
+                }
+                number
+            });
+        }
+        Renumbering { numbers, names }
+    }
+
+    pub(crate) fn number(&self, client: u64) -> u64 {
+        self.numbers.get(&client).copied().unwrap_or(client)
+    }
+}
+
+fn number_in(name: &str) -> Option<u64> {
+    name.strip_prefix('c')?.parse::<u32>().ok().map(u64::from)
 }

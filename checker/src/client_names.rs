@@ -35,6 +35,11 @@ impl ClientNames {
         self.names.get(&client).map(String::as_str)
     }
 
+    /// Returns the number and the name of each client that has a name.
+    pub fn iter(&self) -> impl Iterator<Item = (u64, &str)> {
+        self.names.iter().map(|(number, name)| (*number, name.as_str()))
+    }
+
     /// Whether no client has a name.
     pub fn is_empty(&self) -> bool {
         self.names.is_empty()

@@ -7,6 +7,7 @@ use std::cell::RefCell;
 
 #[doc(hidden)]
 pub use crate::callers::with_callers;
+use crate::client_names::ClientNames;
 
 /// A history that was checked.
 pub struct Export {
@@ -16,6 +17,8 @@ pub struct Export {
     pub lines: String,
     /// The time at which each operation was called.
     pub calls: Vec<u64>,
+    /// The names of the clients, which the lines number.
+    pub clients: ClientNames,
     pub(crate) is_violated: bool,
 }
 
@@ -34,10 +37,19 @@ pub fn capture(checks: impl FnOnce()) -> Option<Export> {
     histories.into_iter().max_by_key(|it| (it.is_violated, it.calls.len()))
 }
 
+/// Names the clients of the history that was checked last, if it is being captured.
+#[doc(hidden)]
+pub fn name_clients(names: &ClientNames) {
+    CAPTURED.with_borrow_mut(|captures| {
+        if let Some(export) = captures.last_mut().and_then(|histories| histories.last_mut()) {
+            export.clients.clone_from(names);
+        }
+    });
+}
+
 pub(crate) fn note(export: &dyn Fn() -> Export) {
     if CAPTURED.with_borrow(|captures| !captures.is_empty()) {
-        let mut export = export();
-        export.lines = crate::callers::rename(&export.lines, &export.calls);
+        let export = export();
         CAPTURED.with_borrow_mut(|captures| captures.last_mut().map(|histories| histories.push(export)));
     }
 }

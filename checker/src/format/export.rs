@@ -1,6 +1,7 @@
 //! Hands the checked operations of a model to [`capture`](crate::export::capture).
 
 use super::fields::{Fields, Lines};
+use crate::callers::Renumbering;
 use crate::export::{Export, note};
 use crate::history::Operation;
 use crate::model::Model;
@@ -38,10 +39,12 @@ pub(crate) fn note_operations<M: Model>(
     is_violated: bool,
 ) {
     note(&|| {
+        let calls = Vec::from_iter(history.iter().map(|it| it.call));
+        let clients = Renumbering::new(&Vec::from_iter(history.iter().map(|it| it.client)), &calls);
         let format = model.line_format();
         let line = |operation: &Operation<M::Input, M::Output>| {
             let mut fields = Fields {
-                client: Some(operation.client),
+                client: Some(clients.number(operation.client)),
                 call: Some(operation.call),
                 ret: operation.returned_at(),
                 ..Fields::default()
@@ -59,8 +62,7 @@ pub(crate) fn note_operations<M: Model>(
             line_of(&fields)
         };
         let lines = history.iter().map(line).collect();
-        let calls = history.iter().map(|it| it.call).collect();
-        Export { arguments: format.map(|it| it.arguments), lines, calls, is_violated }
+        Export { arguments: format.map(|it| it.arguments), lines, calls, clients: clients.names, is_violated }
     });
 }
 

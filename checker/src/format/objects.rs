@@ -5,7 +5,7 @@ use super::edn::{Dialect, Reader, Value};
 use super::fields::Expected;
 use super::line_reader::{LineReader, is_comment};
 use super::porcupine_events::{Paired, Pairing, is_event};
-use std::io::{BufRead, ErrorKind};
+use std::io::{BufRead, Empty, ErrorKind};
 
 /// Reads JSON objects one by one.
 pub(crate) struct Objects<R> {
@@ -23,6 +23,8 @@ enum Source<R> {
     Stream(Reader<R>),
     /// The operations that Porcupine's events were paired into.
     Paired(std::vec::IntoIter<Paired>),
+    /// Objects that were never text. Each counts as one line.
+    Values(std::vec::IntoIter<Value>),
     Failed,
 }
 
@@ -31,6 +33,12 @@ pub(crate) enum Object<'a> {
     /// A line that is not empty.
     Line(&'a str),
     Value(Value),
+}
+
+impl Objects<Empty> {
+    pub(crate) fn of_values(values: Vec<Value>) -> Self {
+        Self { file: String::new(), what: "operation", source: Source::Values(values.into_iter()), line: 0 }
+    }
 }
 
 impl<R: BufRead> Objects<R> {
@@ -79,6 +87,10 @@ impl<R: BufRead> Objects<R> {
                 self.line = line;
                 Object::Value(Value::Map(fields))
             })),
+            Source::Values(values) => {
+                self.line += 1;
+                Ok(values.next().map(Object::Value))
+            }
             Source::Unread(_) | Source::Failed => Ok(None),
         }
     }

@@ -52,13 +52,11 @@ pub struct Reader<R> {
 impl<R: BufRead> Reader<R> {
     /// `file` is the name that errors show.
     pub fn new(file: impl Into<String>, input: R) -> Self {
-        Self {
-            objects: Objects::new(file, "transaction", input),
-            keys: None,
-            ignored_fields: Vec::new(),
-            clients: Numbering::default(),
-            done: false,
-        }
+        Self::of_objects(Objects::new(file, "transaction", input))
+    }
+
+    pub(super) fn of_objects(objects: Objects<R>) -> Self {
+        Self { objects, keys: None, ignored_fields: Vec::new(), clients: Numbering::default(), done: false }
     }
 
     /// Accepts micro-operations on such keys only.

@@ -3,9 +3,10 @@
 use super::events;
 use super::history::{Op, Saw, Status, Transaction};
 use super::jsonl;
+use crate::format::edn::Value;
 use crate::format::events::{Context, Events, Pairs};
 use crate::format::fields::Expected;
-use crate::format::{Error, Format, Imported, Options, begin};
+use crate::format::{Error, Format, Imported, Objects, Options, begin};
 use crate::sort::Sort;
 use std::collections::BTreeMap;
 use std::io::BufRead;
@@ -69,29 +70,45 @@ impl Options {
     ) -> Result<Imported<Recorded>, Error> {
         let (format, input) = begin(file, self.format, input)?;
         match format {
-            Format::Jsonl => {
-                let mut reader = jsonl::Reader::new(file, input).only(keys).ignoring(&self.ignored_fields);
-                let (mut transactions, mut lines) = (Vec::new(), Vec::new());
-                // Lines without a return, by client and call. A later line may complete one.
-                let mut announced = BTreeMap::new();
-                while let Some(transaction) = reader.next().transpose()? {
-                    let call = (transaction.client, transaction.call);
-                    if transaction.status == Status::Unknown && transaction.returned.is_none() {
-                        announced.insert(call, transactions.len());
-                    } else if let Some(index) = announced.remove(&call)
-                        && writes(&transactions[index]).eq(writes(&transaction))
-                    {
-                        transactions[index] = transaction;
-                        continue;
-                    }
-                    transactions.push(transaction);
-                    lines.push(reader.line());
-                }
-                let recorded = Recorded { transactions, lines, format, timed: true };
-                Ok(Imported { clients: reader.into_clients(), ..Imported::new(recorded) })
-            }
+            Format::Jsonl => self.transaction_lines(keys, jsonl::Reader::new(file, input)),
             _ => paired(file, format, keys, Events::new(file, format, input), self),
         }
+    }
+
+    /// Like `read_transactions`, for the objects of JSON lines.
+    #[doc(hidden)]
+    pub fn read_transaction_objects(
+        &self,
+        keys: Keys,
+        objects: Vec<Value>,
+    ) -> Result<Imported<Recorded>, Error> {
+        self.transaction_lines(keys, jsonl::Reader::of_objects(Objects::of_values(objects)))
+    }
+
+    fn transaction_lines(
+        &self,
+        keys: Keys,
+        reader: jsonl::Reader<impl BufRead>,
+    ) -> Result<Imported<Recorded>, Error> {
+        let mut reader = reader.only(keys).ignoring(&self.ignored_fields);
+        let (mut transactions, mut lines) = (Vec::new(), Vec::new());
+        // Lines without a return, by client and call. A later line may complete one.
+        let mut announced = BTreeMap::new();
+        while let Some(transaction) = reader.next().transpose()? {
+            let call = (transaction.client, transaction.call);
+            if transaction.status == Status::Unknown && transaction.returned.is_none() {
+                announced.insert(call, transactions.len());
+            } else if let Some(index) = announced.remove(&call)
+                && writes(&transactions[index]).eq(writes(&transaction))
+            {
+                transactions[index] = transaction;
+                continue;
+            }
+            transactions.push(transaction);
+            lines.push(reader.line());
+        }
+        let recorded = Recorded { transactions, lines, format: Format::Jsonl, timed: true };
+        Ok(Imported { clients: reader.into_clients(), ..Imported::new(recorded) })
     }
 }
 

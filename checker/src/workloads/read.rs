@@ -41,7 +41,7 @@ impl Options {
     pub fn read_operations(&self, file: &str, input: impl BufRead) -> Result<Imported<Recorded>, Error> {
         let (format, input) = begin(file, self.format, input)?;
         let mut imported = match format {
-            Format::Jsonl => self.operation_lines(file, input)?,
+            Format::Jsonl => self.operation_lines(Objects::new(file, "operation", input))?,
             _ => paired(file, format, Events::new(file, format, input), self)?,
         };
         let operations = &mut imported.history.operations;
@@ -49,6 +49,14 @@ impl Options {
         if format != Format::Jsonl && !self.pairs_are_values && has_pairs(operations, self.expects_keys) {
             operations.iter_mut().for_each(take_key);
         }
+        Ok(imported)
+    }
+
+    /// Like `read_operations`, for the objects of JSON lines.
+    #[doc(hidden)]
+    pub fn read_operation_objects(&self, objects: Vec<Value>) -> Result<Imported<Recorded>, Error> {
+        let mut imported = self.operation_lines(Objects::of_values(objects))?;
+        imported.history.operations.iter_mut().for_each(|it| self.unify_values(it, Format::Jsonl));
         Ok(imported)
     }
 
@@ -72,8 +80,7 @@ impl Options {
         }
     }
 
-    fn operation_lines(&self, file: &str, input: impl BufRead) -> Result<Imported<Recorded>, Error> {
-        let mut objects = Objects::new(file, "operation", input);
+    fn operation_lines(&self, mut objects: Objects<impl BufRead>) -> Result<Imported<Recorded>, Error> {
         let (mut operations, mut clients) = (Vec::<Operation>::new(), Numbering::default());
         // Lines without a return, by client and call. A later line may complete one.
         let mut announced = BTreeMap::new();

@@ -3,6 +3,7 @@
 //! The online checker receives each step, and reports the first reply that nothing explains. The verdict and
 //! its explanation then come from the checker for whole histories, over all operations so far.
 
+use std::io::BufRead;
 use std::ops::ControlFlow;
 
 use stormglass_checker::format::fields::Lines;
@@ -45,7 +46,12 @@ enum Watch<M: Lines> {
 
 impl CheckSpec {
     /// Checks a stream, and returns at its end or at the first violation.
-    pub(super) fn followed(&self, source: Source<'_>, model: AnyModel) -> Result<FileResult, CheckError> {
+    pub(super) fn followed(
+        &self,
+        source: Source<'_>,
+        input: Box<dyn BufRead>,
+        model: AnyModel,
+    ) -> Result<FileResult, CheckError> {
         let budget = self.budget();
         let watch = Watch::Online(Online::new(model.clone(), budget));
         let mut stream = Stream { model: model.clone(), budget, entries: Vec::new(), watch };
@@ -53,7 +59,7 @@ impl CheckSpec {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
         };
-        let followed = self.options().follow_with(&model.decoder(), source.name(), source.open(), step)?;
+        let followed = self.options().follow_with(&model.decoder(), source.name(), input, step)?;
         self.imported(source, stream.into_file(followed), model)
     }
 }

@@ -16,7 +16,7 @@ use super::Level;
 use super::announcement::{Announced, announcing};
 use super::any_model::Output;
 use super::result::{FileResult, Outcome, count};
-use super::source::with_line;
+use super::source::{Content, with_line};
 use super::{
     AnyModel, CheckError, CheckSpec, FailedCas, ModelName, Source, Verdict, convergence, earlier_state,
     hints, initial, page, sessions,
@@ -37,10 +37,13 @@ pub(super) type File<M> = Imported<Recorded<M>>;
 impl CheckSpec {
     /// Checks a history against the model of a data type, such as a register or a queue.
     pub(super) fn object(&self, source: Source<'_>, model: AnyModel) -> Result<FileResult, CheckError> {
-        if self.follow {
-            return self.followed(source, self.opened(model, &[])?);
-        }
-        let imported = self.options().read_with(&model.decoder(), source.name(), source.open())?;
+        let imported = match source.open() {
+            Content::Text(input) if self.follow => {
+                return self.followed(source, input, self.opened(model, &[])?);
+            }
+            Content::Text(input) => self.options().read_with(&model.decoder(), source.name(), input)?,
+            Content::Objects(objects) => self.options().read_objects(&model.decoder(), objects)?,
+        };
         self.imported(source, imported, model)
     }
 
@@ -63,6 +66,7 @@ impl CheckSpec {
     ) -> Result<FileResult, CheckError> {
         let file = source.name();
         let level = self.level();
+        self.name_clients(&mut imported.clients);
         let recorded = &mut imported.history;
         source.hide_lines(&mut recorded.lines);
         let number = recorded.operations.len();

@@ -2,14 +2,13 @@
 
 use stormglass_checker::format::Format;
 use stormglass_checker::format::fields::Expected;
-use stormglass_checker::format::jsonl::Reader;
 use stormglass_checker::workloads::{self, Operation};
 use stormglass_checker::{ClientNames, Model};
 use stormglass_harness::internal::Contradiction;
 use stormglass_harness::internal::history::{CheckRules, Conclusion, Decision, line};
 
 use super::workloads::line_of;
-use super::{AnyModel, CheckError, CheckSpec, FileResult, Level, Outcome, Source, Test, Verdict, page};
+use super::{CheckError, CheckSpec, FileResult, Level, Outcome, Source, Test, Verdict, page};
 
 impl CheckSpec {
     /// Runs the checker on the history of a simulated run. An error quotes the operation that is not valid.
@@ -36,9 +35,8 @@ impl CheckSpec {
     ) -> Result<FileResult, CheckError> {
         let object = |operation| line::object(operation, clients, rules);
         let Some(workload) = self.own_workload() else {
-            // Each model has its own reader of lines.
-            let lines = String::from_iter(history.iter().map(|it| object(it).to_json() + "\n"));
-            return self.check_source(Source::Run(&lines), &Test::default());
+            return self
+                .check_source(Source::Run(&|| history.iter().map(object).collect()), &Test::default());
         };
         let options = self.options();
         let mut strict = Vec::new();
@@ -66,13 +64,11 @@ impl CheckSpec {
         })
     }
 
-    /// Describes the operation in a JSON line, as the built-in model formats it. Returns `None` if
-    /// the check has no built-in object model.
-    pub fn describe_line(&self, line: impl FnOnce() -> String) -> Result<Option<String>, CheckError> {
+    /// Describes an operation as the built-in model formats it. Returns `None` if the check has no built-in object model.
+    pub fn describe(&self, rules: &CheckRules, operation: &Operation) -> Result<Option<String>, CheckError> {
         let Some(model) = self.object_model() else { return Ok(None) };
-        let line = line();
-        let mut reader = Reader::<AnyModel, _>::new("", line.as_bytes()).ignoring(&self.ignore_fields);
-        let operation = reader.next_with(&model.decoder()).transpose()?;
+        let object = line::object(operation, &ClientNames::default(), rules);
+        let operation = self.options().read_object(&model.decoder(), object)?;
         Ok(operation.map(|operation| model.describe(&operation.input, operation.output()).to_string()))
     }
 }

@@ -5,6 +5,10 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::num::NonZero;
 
+use stormglass_checker::format::edn::Value;
+use stormglass_checker::format::{Error, Imported, Options};
+use stormglass_checker::workloads::Recorded;
+
 /// The placeholder line number for an operation that was not read from a file.
 pub(super) const NO_LINE: u64 = 0;
 
@@ -12,8 +16,14 @@ pub(super) const NO_LINE: u64 = 0;
 pub(super) enum Source<'a> {
     /// A file or a stream, which can be read once.
     Opened { name: &'a str, input: &'a Cell<Option<Box<dyn BufRead>>> },
-    /// The JSON lines that a simulated run has recorded in memory.
-    Run(&'a str),
+    /// The operations that Stormglass has recorded, each with the fields of a JSON line.
+    Run(&'a dyn Fn() -> Vec<Value>),
+}
+
+/// What an opened [`Source`] has.
+pub(super) enum Content {
+    Text(Box<dyn BufRead>),
+    Objects(Vec<Value>),
 }
 
 impl<'a> Source<'a> {
@@ -25,10 +35,20 @@ impl<'a> Source<'a> {
         }
     }
 
-    pub(super) fn open(self) -> Box<dyn BufRead + 'a> {
+    pub(super) fn open(self) -> Content {
         match self {
-            Source::Opened { input, .. } => input.take().expect("a check reads its history once"),
-            Source::Run(text) => Box::new(text.as_bytes()),
+            Source::Opened { input, .. } => {
+                Content::Text(input.take().expect("a check reads its history once"))
+            }
+            Source::Run(objects) => Content::Objects(objects()),
+        }
+    }
+
+    /// Reads the history without a model.
+    pub(super) fn operations(self, options: &Options) -> Result<Imported<Recorded>, Error> {
+        match self.open() {
+            Content::Text(input) => options.read_operations(self.name(), input),
+            Content::Objects(objects) => options.read_operation_objects(objects),
         }
     }
 

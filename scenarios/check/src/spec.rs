@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use stormglass_checker::Budget;
 use stormglass_checker::format::{self, Format, Options};
+use stormglass_checker::{Budget, ClientNames};
 use stormglass_harness::internal::history::{CheckRules, Producer};
 use stormglass_harness::internal::{bytes, duration};
 
@@ -78,6 +78,9 @@ pub struct CheckSpec {
     /// The format of the history, if it was joined from several files
     #[arg(skip)]
     pub(super) joined_format: Option<Format>,
+    /// The names of numbered clients, from the header of an export
+    #[arg(skip)]
+    pub(super) client_names: ClientNames,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -141,6 +144,7 @@ impl CheckSpec {
             is_verbose: false,
             has_final_reads: true,
             joined_format: None,
+            client_names: ClientNames::default(),
         }
     }
 
@@ -154,7 +158,6 @@ impl CheckSpec {
             total.map(|total| format!("--total={total}")),
             (!self.ignore_fields.is_empty())
                 .then(|| format!("--ignore-fields={}", self.ignore_fields.join(","))),
-            self.budget.map(|states| format!("--budget={states}")),
             self.memory.map(|bytes| format!("--memory={bytes}")),
         ];
         let options = options.into_iter().flatten().collect();
@@ -163,6 +166,7 @@ impl CheckSpec {
             forbid,
             scans,
             options,
+            budget: self.budget,
             ..CheckRules::new(producer, self.built_in(), self.level())
         }
     }
@@ -246,6 +250,13 @@ impl CheckSpec {
             self.transactions(keys, source)
         } else {
             self.object(source, self.object_model().expect("all other models are objects"))
+        }
+    }
+
+    /// Names the clients of a history whose lines only number them.
+    pub(super) fn name_clients(&self, clients: &mut ClientNames) {
+        if clients.is_empty() {
+            clients.clone_from(&self.client_names);
         }
     }
 

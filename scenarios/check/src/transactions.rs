@@ -9,7 +9,7 @@ use stormglass_checker::transactions::{self, Dependency, Keys, Recorded, Status,
 use super::Level;
 use super::initial_reads::Problem;
 use super::result::{Anomaly, Edge, FileResult, count};
-use super::source::NO_LINE;
+use super::source::{Content, NO_LINE};
 use super::{AnomalyClass, CheckError, CheckSpec, Source, earlier_values, initial_reads, page};
 
 /// The most micro-operations of a transaction that are shown.
@@ -20,7 +20,11 @@ impl CheckSpec {
         let file = source.name();
         let level = self.level();
         let isolation = level.isolation().expect("the level was validated");
-        let mut imported = self.options().read_transactions(file, keys, source.open())?;
+        let mut imported = match source.open() {
+            Content::Text(input) => self.options().read_transactions(file, keys, input)?,
+            Content::Objects(objects) => self.options().read_transaction_objects(keys, objects)?,
+        };
+        self.name_clients(&mut imported.clients);
         source.hide_lines(&mut imported.history.lines);
         let history = &mut imported.history.transactions;
         let number = history.len();

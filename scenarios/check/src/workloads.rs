@@ -124,7 +124,7 @@ impl CheckSpec {
         test: &Test,
     ) -> Result<FileResult, CheckError> {
         let file = source.name();
-        let imported = self.options().read_operations(file, source.open())?;
+        let imported = source.operations(&self.options())?;
         let history = &self.rules(Producer::File).convert(&imported.history.operations);
         let is_timed = imported.history.timed;
         let mut result = self.check_workload(workload, history, &imported.clients, is_timed, test)?;

@@ -48,14 +48,13 @@ impl CheckSpec {
 
     /// Checks a file against the model that a shell command is.
     pub(super) fn program(&self, command: &str, source: Source<'_>) -> Result<FileResult, CheckError> {
-        let input = source.open();
         let mut process =
             Process::start(command, self.model_timeout, Stdio::inherit()).map_err(CheckError::Program)?;
         let declared = process.init().map_err(CheckError::Program)?;
         let mut options = self.options();
         options.keeps_details = true;
         options.expects_keys = declared.is_independent;
-        let mut imported = options.read_operations(source.name(), input)?;
+        let mut imported = source.operations(&options)?;
         let history = &mut imported.history.operations;
         history.retain(|operation| !operation.has_failed());
         if Probe::new(command, self.model_timeout).needs_lower_case(&declared, history, &imported.clients) {

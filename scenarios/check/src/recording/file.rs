@@ -168,8 +168,8 @@ impl CheckSpec {
     fn check_format_1(&self, name: &str, text: String) -> Result<FileResult, CheckError> {
         let lacks_final_reads =
             self.own_workload().is_some() && self.rules(Producer::File).needs_complete_history() && {
-                let operations =
-                    self.options().read_operations(name, Source::Run(&text).open())?.history.operations;
+                let input: Box<dyn BufRead> = Box::new(text.as_bytes());
+                let operations = self.options().read_operations(name, input)?.history.operations;
                 !operations.iter().any(|it| it.is_final && it.answer().is_some())
             };
         let mut result = self.check_text(name, text)?;
@@ -231,7 +231,8 @@ impl CheckSpec {
             "the run ended before its clients had finished, so writes may have been lost".to_owned()
         });
         let contents = Contents { history, circumstances: note.circumstances(), first_round: None, gap };
-        self.allowing(&note.allow).check_contents(name, text, contents)
+        let spec = CheckSpec { client_names: note.client_names(), ..self.allowing(&note.allow) };
+        spec.check_contents(name, text, contents)
     }
 
     fn check_contents(

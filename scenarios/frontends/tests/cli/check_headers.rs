@@ -1,11 +1,17 @@
 //! `check` takes the model and the rules from an export, and says what to do with other files.
 
+use serde_json::{Value, json};
+use stormglass_harness::checker::export::{capture, with_callers};
+use stormglass_harness::checker::models::register::{Input, Output, Register};
+use stormglass_harness::checker::{self, Budget, Operation};
+
 use crate::Test;
 use crate::shell::{Finished, alone, call};
 
 pub(crate) const TESTS: &[Test] = &[
     ("check_headers::an_export_names_its_rules", an_export_names_its_rules),
     ("check_headers::a_header_runs_and_reads_nothing", a_header_runs_and_reads_nothing),
+    ("check_headers::an_export_numbers_and_names_its_clients", an_export_numbers_and_names_its_clients),
     ("check_headers::a_model_is_suggested", a_model_is_suggested),
     ("check_headers::the_output_fits_the_terminal", the_output_fits_the_terminal),
 ];
@@ -45,6 +51,27 @@ fn an_export_names_its_rules() {
     {
         check(&strict, options).code(code);
     }
+}
+
+fn an_export_numbers_and_names_its_clients() {
+    let names = ["admin", "c1", "c1#2"];
+    let history = [
+        Operation::completed(0, Input::write("x", "1"), 0, Output::Done, 5),
+        Operation::pending(2, Input::read("x"), 10),
+        Operation::completed(1, Input::read("x"), 20, Output::Value(None), 25),
+    ];
+    let name_at = move |call| Some(names[call as usize / 10].to_owned());
+    let captured =
+        capture(|| with_callers(name_at, || _ = checker::check(&Register, &history, Budget::default())))
+            .unwrap();
+    let numbers =
+        captured.lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()["client"].take());
+    assert_eq!(Value::from_iter(numbers), json!([2, 1, 3]));
+    assert_eq!([2, 1, 3].map(|number| captured.clients.show(number)), names);
+
+    let file = export(",'clients':{'1':'c1','2':'admin','3':'c1#2'}", "--model register", "");
+    let header = String::from_iter(file.split_inclusive('\n').take(3));
+    check(&(header + &captured.lines), "").code(1).stdout("c1#2 read x").stdout("admin's write");
 }
 
 fn a_header_runs_and_reads_nothing() {

@@ -13,6 +13,8 @@ use crate::Test;
 
 pub(crate) const TESTS: &[Test] = &[
     ("mutations::of_stored_data", of_stored_data),
+    ("mutations::of_appends_among_puts", of_appends_among_puts),
+    ("mutations::of_the_total_of_a_bank", of_the_total_of_a_bank),
     ("mutations::of_polls", of_polls),
     ("mutations::of_replies_without_state", of_replies_without_state),
     ("mutations::of_the_instant_of_a_scan", of_the_instant_of_a_scan),
@@ -160,14 +162,48 @@ struct DataType {
     write: &'static str,
     view: View,
     options: &'static str,
-    /// Whether a read tells loss, duplication and corruption apart.
-    shows_each_write: bool,
+    shows: Shows,
+}
+
+/// What a read shows, which limits the mutations that a check can tell apart.
+#[derive(Clone, Copy, PartialEq)]
+enum Shows {
+    /// Loss, duplication and corruption all differ.
+    EachWrite,
+    /// Loss differs from corruption. Writing a register or adding to a set twice in a row changes nothing.
+    IdempotentWrites,
+    /// Loss differs from the others. A repeated increment and one that has grown both just make the sum too large.
+    Sum,
+    /// Nothing differs: a lost, repeated or changed transfer leaves one account with too much and one with too little.
+    Balances,
+}
+
+impl Shows {
+    fn assert_ids(self, table: &str, found: &[Vec<BTreeSet<String>>; 5]) {
+        let [lost, repeated, corrupted, ..] =
+            found.each_ref().map(|runs| BTreeSet::from_iter(runs.iter().flatten()));
+        let holds = match self {
+            Shows::EachWrite => return assert_distinct(table, found),
+            Shows::IdempotentWrites => repeated.is_empty() && lost.is_disjoint(&corrupted),
+            Shows::Sum => repeated == corrupted && lost.is_disjoint(&corrupted),
+            Shows::Balances => lost == repeated && lost == corrupted,
+        };
+        assert!(
+            holds && !lost.is_empty() && !corrupted.is_empty(),
+            "{table}: {lost:?}, {repeated:?}, {corrupted:?}"
+        );
+    }
 }
 
 fn data_type(key: &str, name: &str) -> Option<DataType> {
-    let summary =
-        |write, view: View| DataType { read: "read", write, view, options: "", shows_each_write: false };
-    let list = |write| DataType { shows_each_write: true, ..summary(write, |it| json!(it)) };
+    let summary = |write, view: View| DataType {
+        read: "read",
+        write,
+        view,
+        options: "",
+        shows: Shows::IdempotentWrites,
+    };
+    let list = |write| DataType { shows: Shows::EachWrite, ..summary(write, |it| json!(it)) };
     let sorted: View = |it| {
         let mut all = it.to_vec();
         all.sort_unstable();
@@ -186,9 +222,12 @@ fn data_type(key: &str, name: &str) -> Option<DataType> {
         "set" | "set-full" | "g-set" => bag("add"),
         "broadcast" => bag("broadcast"),
         "total-queue" => DataType { read: "drain", ..bag("enqueue") },
-        "counter" | "g-counter" | "pn-counter" => summary("add", |it| json!(it.iter().sum::<u64>())),
+        "counter" | "g-counter" | "pn-counter" => {
+            DataType { shows: Shows::Sum, ..summary("add", |it| json!(it.iter().sum::<u64>())) }
+        }
         "bank" => DataType {
             options: "initial=a=9000000,b=0",
+            shows: Shows::Balances,
             ..summary(
                 "transfer",
                 |it| json!({"a": 9_000_000 - it.iter().sum::<u64>(), "b": it.iter().sum::<u64>()}),
@@ -241,16 +280,50 @@ fn of_stored_data() {
             lines.iter_mut().rev().take(finals).for_each(|read| read["final"] = true.into());
             let found = ids(&table, &lines);
             assert_eq!(found.is_empty(), is_valid, "{table}, {mutation:?}: {events:?}");
-            found
+            // An increment of unknown outcome can hide whether a wrong sum is too small or too large.
+            let is_ambiguous =
+                data.shows == Shows::Sum && all.iter().any(|it| matches!(it, Event::Unknown(_)));
+            if is_ambiguous { BTreeSet::new() } else { found }
         };
         let found = MUTATIONS.map(|mutation| Vec::from_iter((0..SEEDS).map(|seed| run(mutation, seed))));
         assert!(
             found[0].iter().any(|ids| !ids.is_empty()) && found[4].iter().all(BTreeSet::is_empty),
             "{table}"
         );
-        if data.shows_each_write {
-            assert_distinct(&table, &found);
-        }
+        data.shows.assert_ids(&table, &found);
+    }
+}
+
+fn of_appends_among_puts() {
+    // Each word is a put, an append (`-`), a read (`?`) or a final read (`!`).
+    let run = |words: &str| {
+        let line = |word: &str| match word.split_at(1) {
+            (mark @ ("?" | "!"), seen) => json!({"op": "get", "output": seen, "final": mark == "!"}),
+            (mark, _) => json!({"op": if mark == "-" { "append" } else { "put" }, "value": word}),
+        };
+        ids("model=kv", &Vec::from_iter(words.split(' ').map(line)))
+    };
+    let [doubled, stale, lost] = ["a -1 !a-1-1", "a -1 ?a !a-1", "a -1 b !a-1"].map(run);
+    assert_eq!((&(&doubled | &stale) | &lost).len(), 3);
+    assert_eq!(run("a -1 b !b-1"), doubled, "a late copy loses nothing");
+    assert_eq!(run("a -1 b -2 !b-1-2"), doubled);
+    assert_eq!(run("a -1 b -2 !b-1"), lost, "a copy hides no loss");
+    assert_eq!(run("a -1 ?a !a-1-1"), stale, "a known stale read stays the only failure");
+}
+
+/// The workload tells a corrupted balance from a lost transfer. The model has one id for all its violations.
+fn of_the_total_of_a_bank() {
+    for (key, is_distinct) in [("workload", true), ("model", false)] {
+        let [lost, corrupted] = [0, GARBAGE].map(|balance| {
+            let lines = [
+                json!({"op": "read", "output": {"a": 9, "b": 0}}),
+                json!({"op": "transfer", "from": "a", "to": "b", "amount": 1, "ok": true}),
+                json!({"op": "read", "output": {"a": 9, "b": balance}, "final": true}),
+            ];
+            ids(&format!("{key}=bank initial=a=9,b=0"), &lines)
+        });
+        assert!(!lost.is_empty() && !corrupted.is_empty());
+        assert_eq!(!corrupted.is_subset(&lost), is_distinct, "{key}");
     }
 }
 

@@ -24,7 +24,15 @@ const MAX_DRAWS: usize = 200;
 
 /// The operations of a cluster test, and the check of their history.
 ///
-/// Most are built in. [`Workload::new`] takes your own model and generator, and [`Workload::custom`] needs no model.
+/// | to test | use |
+/// | --- | --- |
+/// | gets and puts | [`kv`](Workload::kv), or [`kv_at`](Workload::kv_at) if reads may be stale |
+/// | also deletes, compare-and-sets, appends or scans | [`store`](Workload::store) |
+/// | one replicated list | [`list`](Workload::list) |
+/// | a message log, or watches | [`logs`](Workload::logs) |
+/// | transactions | [`transactions`](Workload::transactions) |
+/// | another linearizable object | [`new`](Workload::new), with your own model |
+/// | eventual consistency, or a rule of your own | [`custom`](Workload::custom) |
 #[must_use = "pass it to `Cluster::run`"]
 pub struct Workload<Op, Reply> {
     pub(crate) generator: Box<dyn Generate<Op, Reply>>,
@@ -35,8 +43,6 @@ pub struct Workload<Op, Reply> {
     /// Whether a correct system may leave an operation unanswered until another one is performed.
     pub(crate) may_block: bool,
     pub(crate) checking: Checking<Op, Reply>,
-    /// The number of states that the check of a model may explore, if it is not the checker's default.
-    pub(crate) budget: Option<u64>,
 }
 
 pub(crate) type Classify<Op> = Rc<dyn Fn(&Op) -> OperationClass>;
@@ -108,12 +114,33 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
             reads: BTreeMap::new(),
             verbs: Vec::new(),
         };
-        Workload { may_block: true, ..Workload::translated(model, generator, Op::clone, |_, reply| reply) }
+        let classifier = model.clone();
+        let classify = Rc::new(move |op: &Op| OperationClass {
+            name: classifier.describe(op, None).verb.to_owned(),
+            access: access_of(&classifier, op),
+        });
+        let open_journal = move |stage: &Stage, tally: Tally, budget| -> Box<dyn Journal<Op, Reply>> {
+            let answers = tally.clone();
+            let unchecked = History::new(model.clone());
+            let final_from = move || answers.borrow().final_from.map(|time| time.as_nanos() as u64);
+            let history = stage.history_with_final_reads(model, final_from);
+            history.set_budget(budget);
+            Box::new(Typed { stage: stage.clone(), history, unchecked, tally })
+        };
+        Workload {
+            generator: Box::new(generator),
+            final_reads: None,
+            classify,
+            rules: CheckRules::new(Producer::RustTest, None, Level::Linearizable),
+            may_block: true,
+            checking: Checking::Model(Box::new(open_journal)),
+        }
     }
 
-    /// Sets how many states the check of your own model may explore before the run is undecided.
-    pub fn budget(self, states: u64) -> Self {
-        Workload { budget: Some(states), ..self }
+    /// Sets how many states the check of the history may explore before the run is undecided.
+    pub fn budget(mut self, states: u64) -> Self {
+        self.rules.budget = Some(states);
+        self
     }
 
     /// Tolerates these anomalies, which a run then only notes. Logs have [several](crate::checker::workloads::Workload::forbids).
@@ -141,39 +168,6 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
         self
     }
 
-    /// Creates a workload whose operations and replies are not those of its model.
-    pub(crate) fn translated<M: Model + Clone + 'static>(
-        model: M,
-        generator: impl Generate<Op, Reply> + 'static,
-        input: fn(&Op) -> M::Input,
-        output: fn(&Op, Reply) -> M::Output,
-    ) -> Self {
-        let classifier = model.clone();
-        let classify = Rc::new(move |op: &Op| {
-            let input = input(op);
-            OperationClass {
-                name: classifier.describe(&input, None).verb.to_owned(),
-                access: access_of(&classifier, &input),
-            }
-        });
-        let open_journal = move |stage: &Stage, tally: Tally, budget| -> Box<dyn Journal<Op, Reply>> {
-            let (answers, unchecked) = (tally.clone(), History::new(model.clone()));
-            let final_from = move || answers.borrow().final_from.map(|time| time.as_nanos() as u64);
-            let history = stage.history_with_final_reads(model, final_from);
-            history.set_budget(budget);
-            Box::new(Typed { stage: stage.clone(), history, unchecked, tally, input, output })
-        };
-        Workload {
-            generator: Box::new(generator),
-            final_reads: None,
-            classify,
-            rules: CheckRules::new(Producer::RustTest, None, Level::Linearizable),
-            may_block: false,
-            checking: Checking::Model(Box::new(open_journal)),
-            budget: None,
-        }
-    }
-
     /// Creates a workload that has the history and the check of a story file's.
     pub(crate) fn untyped(
         generator: impl Generate<Op, Reply> + 'static,
@@ -190,7 +184,6 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
             rules: CheckRules::new(Producer::RustTest, Some(checker), level),
             may_block: false,
             checking: Checking::Untyped { codec, checker: Some(Box::new(decide)) },
-            budget: None,
         }
     }
 
@@ -203,9 +196,11 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
     ) -> Result<Started<Op, Reply>, String> {
         validate(&self.rules)?;
         let journal = match self.checking {
-            Checking::Model(open) => open(stage, tally, self.budget),
-            _ if self.budget.is_some() => {
-                return Err("`budget` is for the model of `Workload::new`".to_owned());
+            Checking::Model(open) => open(stage, tally, self.rules.budget),
+            _ if self.rules.budget.is_some() && self.rules.model().is_none() => {
+                return Err(
+                    "`budget` limits a search, which the check of this workload does not make".to_owned()
+                );
             }
             Checking::Untyped { checker: None, .. } if !checks_convergence => {
                 return Err("`Workload::custom` needs `checked_by`, or a cluster with `converges`".to_owned());
@@ -354,58 +349,55 @@ pub(crate) trait Journal<Op, Reply> {
     fn record_end(&self);
 }
 
-struct Typed<M: Model, Op, Reply> {
+/// The history of the user's own model, whose operations have no untyped form.
+struct Typed<M: Model> {
     stage: Stage,
     history: History<M>,
     /// The probes that only the trace shows.
     unchecked: History<M>,
     tally: Tally,
-    input: fn(&Op) -> M::Input,
-    output: fn(&Op, Reply) -> M::Output,
 }
 
-impl<M: Model, Op, Reply> Typed<M, Op, Reply> {
+impl<M: Model> Typed<M> {
     fn history_for(&self, purpose: Purpose) -> &History<M> {
         if purpose == Purpose::Probe(Keep::InTrace) { &self.unchecked } else { &self.history }
     }
 }
 
-impl<M: Model, Op, Reply> Journal<Op, Reply> for Typed<M, Op, Reply> {
-    fn name(&self, op: &Op) -> String {
-        self.history.with_model(|model| model.describe(&(self.input)(op), None).verb.to_owned())
+impl<M: Model<Input: Clone>> Journal<M::Input, M::Output> for Typed<M> {
+    fn name(&self, input: &M::Input) -> String {
+        self.history.with_model(|model| model.describe(input, None).verb.to_owned())
     }
 
     fn describe_latest(&self, client: &str, purpose: Purpose) -> Option<String> {
         self.history_for(purpose).describe_latest(client)
     }
 
-    fn access(&self, op: &Op) -> Access {
-        let input = (self.input)(op);
-        self.history.with_model(|model| access_of(model, &input))
+    fn access(&self, input: &M::Input) -> Access {
+        self.history.with_model(|model| access_of(model, input))
     }
 
-    fn call(&self, client: &str, op: &Op, purpose: Purpose) -> Call {
-        let (input, now) = ((self.input)(op), self.stage.world().now());
+    fn call(&self, client: &str, input: &M::Input, purpose: Purpose) -> Call {
+        let now = self.stage.world().now();
         if purpose == Purpose::Workload {
             self.history.with_model(|model| {
-                let name = model.describe(&input, None).verb;
-                self.tally.borrow_mut().call(name, !model.read_only(&input, None), now);
+                let name = model.describe(input, None).verb;
+                self.tally.borrow_mut().call(name, !model.read_only(input, None), now);
             });
         }
-        self.history_for(purpose).call(client, input)
+        self.history_for(purpose).call(client, input.clone())
     }
 
-    fn answer(&self, call: Call, op: &Op, reply: Reply, purpose: Purpose) -> Ending {
-        let (input, output) = ((self.input)(op), (self.output)(op, reply));
+    fn answer(&self, call: Call, input: &M::Input, output: M::Output, purpose: Purpose) -> Ending {
         let phase = self.stage.world().activity(|activity| activity.phase);
         let effect = self.history.with_model(|model| {
             let effect = Effect {
-                observes: !is_blind_write(&model.role(&input, Some(&output))),
-                changes: !model.read_only(&input, None),
-                is_refusal: model.read_only(&input, Some(&output)),
+                observes: !is_blind_write(&model.role(input, Some(&output))),
+                changes: !model.read_only(input, None),
+                is_refusal: model.read_only(input, Some(&output)),
             };
             if purpose == Purpose::Workload {
-                self.tally.borrow_mut().answer(model.describe(&input, None).verb, effect, phase);
+                self.tally.borrow_mut().answer(model.describe(input, None).verb, effect, phase);
             }
             effect
         });

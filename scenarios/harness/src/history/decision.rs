@@ -89,7 +89,9 @@ pub(crate) fn linearizability<M: Model>(
     clients: &ClientNames,
     budget: Budget,
 ) -> Decision {
-    match checker::check(model, history, budget) {
+    let verdict = checker::check(model, history, budget);
+    checker::export::name_clients(clients);
+    match verdict {
         checker::Verdict::Linearizable { .. } => Decision::default(),
         checker::Verdict::Undecided { explored, why } => Conclusion::Undecided(why.after(explored)).into(),
         checker::Verdict::NotLinearizable(found) => {

@@ -273,7 +273,10 @@ impl Key {
         let latest = read.bases.iter().filter_map(of_base).max()?;
         // The base came before each suffix.
         let suffixes = read.added.keys().filter(|_| !read.is_ambiguous).filter_map(|it| self.only_write(it));
-        Some(suffixes.map(|it| self.writes[it].visible_at).fold(latest, u64::min))
+        // A suffix that was visible before its base was called has been applied again, at an unknown time.
+        let base = read.bases.first().filter(|it| !it.is_empty()).and_then(|it| self.only_write(it));
+        let called = base.map_or(0, |it| self.writes[it].span.call);
+        Some(suffixes.map(|it| self.writes[it].visible_at).filter(|at| *at >= called).fold(latest, u64::min))
     }
 
     /// Returns whether a write would show in a read that came after it, since nothing can have replaced or removed it.

@@ -18,6 +18,11 @@ pub struct CheckRules {
     pub options: Vec<String>,
     /// What the user's own function checks, if it replaces the checker.
     pub own_claim: Option<String>,
+    /// The most states that a search may explore, if that is not the checker's default.
+    pub budget: Option<u64>,
+    /// Whether the history is stored like a [`History`](crate::History): its export numbers the clients, and the run's
+    /// digest omits failed operations. Users' findings and scripts rely on that for `Workload::kv` and `Workload::list`.
+    pub has_typed_format: bool,
 }
 
 /// Where a history comes from, which decides the wording of its failures.
@@ -52,6 +57,8 @@ impl CheckRules {
             scans: Vec::new(),
             options: Vec::new(),
             own_claim: None,
+            budget: None,
+            has_typed_format: false,
         }
     }
 
@@ -98,9 +105,10 @@ impl CheckRules {
             || self.has_anomaly(Kind::AbortedRead) && changes(operation)
     }
 
-    /// Returns the settings for the checker of a workload.
+    /// Returns the settings for the checker.
     pub fn settings(&self) -> Settings {
         let mut settings = Settings::default();
+        settings.budget.states = self.budget.unwrap_or(settings.budget.states);
         settings.allowed.clone_from(&self.allow);
         settings.forbidden.clone_from(&self.forbid);
         settings.level = self.level.isolation().unwrap_or(settings.level);
@@ -138,6 +146,7 @@ impl CheckRules {
             self.scans.iter().map(|it| if *it == ScanRule::Atomic { "atomic" } else { "sorted" }).collect(),
         );
         arguments.extend_from_slice(&self.options);
+        arguments.extend(self.budget.map(|states| format!("--budget={states}")));
         arguments
     }
 

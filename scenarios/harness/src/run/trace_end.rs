@@ -42,7 +42,9 @@ pub(super) fn finish(
 }
 
 /// Returns the file for `--history` of a story in Rust.
-pub(super) fn history_file(Export { arguments, lines, .. }: Export) -> String {
+pub(super) fn history_file(Export { arguments, lines, clients, .. }: Export) -> String {
     let arguments = arguments.unwrap_or_else(|| vec!["--model-program".into(), "PROGRAM".into()]);
-    HistoryNote { complete: true, arguments, ..HistoryNote::default() }.file(&lines)
+    let mut note = HistoryNote { complete: true, arguments, ..HistoryNote::default() };
+    note.name_clients(&clients);
+    note.file(&lines)
 }

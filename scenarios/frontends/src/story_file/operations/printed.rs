@@ -1,7 +1,6 @@
 //! Turns the fields that a client has printed into an operation and its text in the trace.
 
 use stormglass_check::CheckSpec;
-use stormglass_checker::ClientNames;
 use stormglass_checker::workloads::Operation;
 use stormglass_harness::internal::history::line::{self, Fields, name_of, without_answer};
 use stormglass_harness::internal::history::{CheckRules, Producer};
@@ -43,8 +42,7 @@ impl Decoder {
     }
 
     fn in_words(&self, operation: &Operation) -> Result<Option<String>, String> {
-        let line = || line::object(operation, &ClientNames::default(), &self.rules).to_json();
-        self.check.describe_line(line).map_err(|error| error.to_string())
+        self.check.describe(&self.rules, operation).map_err(|error| error.to_string())
     }
 }
 

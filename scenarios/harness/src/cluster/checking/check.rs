@@ -77,7 +77,12 @@ pub fn check(
     if matches!(decision.conclusion, Conclusion::Violated(_)) && rules.producer != Producer::File {
         let named = std::mem::take(&mut decision.contradiction);
         decision.remarks.extend(scans::remark_on_parts(&named.operations, &checked).filter(|_| has_scans));
-        dispute = Some(Dispute::of_workload(&rules.as_reads_and_writes(&checked), named));
+        // Only the model tells a list from a set.
+        let is_list = rules.model() == Some(ModelName::AppendList) && decision.entries.len() == checked.len();
+        dispute = Some(match is_list {
+            true => Dispute::new(&decision.entries, named),
+            false => Dispute::of_workload(&rules.as_reads_and_writes(&checked), named),
+        });
     }
     let is_unusable = matches!(decision.conclusion, Conclusion::Failed(_));
     let final_from = final_reads_from(&history.operations, circumstances);

@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 
 use stormglass_checker::consistency::{self, Guarantee, Sessions};
+use stormglass_checker::models::append_list::AppendList;
 use stormglass_checker::models::kv::Kv;
 use stormglass_checker::workloads::{self, Kind, Operation, Workload};
 use stormglass_checker::{Budget, ClientNames, Explainer};
 
-use crate::cluster::workloads::kv::{KvOperation, for_model};
+use crate::cluster::workloads::kv::{self, KvOperation};
+use crate::cluster::workloads::list;
 use crate::history::Contradiction;
 use crate::history::decision::linearizability;
 use crate::history::{Anomaly, AnomalyClass, BuiltIn, CheckRules, Conclusion, Decision, Level, ModelName};
@@ -15,21 +17,25 @@ use crate::history::{Anomaly, AnomalyClass, BuiltIn, CheckRules, Conclusion, Dec
 /// The most operations that the witness of an anomaly lists.
 const MAX_LISTED: usize = 8;
 
-/// Runs the checker of any workload, or that of the model `kv` or `list-append`.
+/// Runs the checker of any workload, or that of the model `kv`, `append-list` or `list-append`.
 pub fn decide(rules: &CheckRules, history: &[Operation], clients: &ClientNames) -> Decision {
+    let mut settings = rules.settings();
     let workload = match rules.checker {
         Some(BuiltIn::Workload(workload)) => workload,
         Some(BuiltIn::Model(ModelName::ListAppend)) => Workload::TxnListAppend,
         Some(BuiltIn::Model(ModelName::Kv)) => {
-            let history = Vec::from_iter(history.iter().map(for_model));
+            let history = Vec::from_iter(history.iter().map(kv::for_model));
             return match rules.level {
-                Level::Linearizable => linearizability(&Kv::default(), &history, clients, Budget::default()),
-                level => weak_level(level, &history, clients),
+                Level::Linearizable => linearizability(&Kv::default(), &history, clients, settings.budget),
+                level => weak_level(level, &history, clients, settings.budget),
             };
+        }
+        Some(BuiltIn::Model(ModelName::AppendList)) => {
+            let history = Vec::from_iter(history.iter().map(list::for_model));
+            return linearizability(&AppendList, &history, clients, settings.budget);
         }
         _ => unreachable!("the other checkers are in `stormglass-check`"),
     };
-    let mut settings = rules.settings();
     settings.clients = clients.clone();
     let report = match workloads::check(workload, history, &settings) {
         Ok(report) => report,
@@ -92,7 +98,7 @@ pub fn describe_anomaly(anomaly: &workloads::Anomaly) -> String {
     format!("{kind}: {sentence}\n  ({} cases: {}{more})", values.len(), first.join(", "))
 }
 
-fn weak_level(level: Level, history: &[KvOperation], clients: &ClientNames) -> Decision {
+fn weak_level(level: Level, history: &[KvOperation], clients: &ClientNames, budget: Budget) -> Decision {
     let model = Kv::default();
     let explainer = Explainer::new(&model, history).clients(clients.clone());
     let violated = |why, named| Decision {
@@ -109,7 +115,7 @@ fn weak_level(level: Level, history: &[KvOperation], clients: &ClientNames) -> D
         Sessions::Hold => return Decision::default(),
         Sessions::Undecided(why) => return Conclusion::Undecided(why.to_string()).into(),
     }
-    match consistency::sequential(&model, history, Budget::default()) {
+    match consistency::sequential(&model, history, budget) {
         consistency::Verdict::Holds { .. } => Decision::default(),
         consistency::Verdict::Undecided { explored, why } => {
             Conclusion::Undecided(why.after(explored)).into()

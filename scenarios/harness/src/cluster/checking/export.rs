@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use stormglass_checker::ClientNames;
 use stormglass_checker::workloads::Outcome;
 
 use super::{Circumstances, Completeness};
@@ -44,6 +45,9 @@ pub struct HistoryNote {
     /// The other rules, as arguments of `stormglass check`. Older files have them only after [`Self::COMMAND`], if at all.
     #[serde(default)]
     pub arguments: Vec<String>,
+    /// The names of the clients that the lines number. They are here because `check` refuses unknown fields in a line.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub clients: BTreeMap<String, String>,
 }
 
 /// Returns the file of a history.
@@ -59,7 +63,11 @@ pub(super) fn write(history: &Recorder, rules: &CheckRules, circumstances: &Circ
         unsorted_scan: unsorted,
         storm_ended_at: circumstances.storm_ended_at,
         arguments: rules.arguments(),
+        clients: BTreeMap::new(),
     };
+    if rules.has_typed_format {
+        note.name_clients(&history.clients);
+    }
     let mut lines = String::new();
     for operation in rules.convert(&history.operations).iter() {
         if let Some(client) = history.clients.get(operation.client).filter(|_| operation.is_final) {
@@ -91,6 +99,22 @@ impl HistoryNote {
         )
     }
 
+    pub(crate) fn name_clients(&mut self, names: &ClientNames) {
+        for (number, name) in names.iter() {
+            self.clients.insert(number.to_string(), name.to_owned());
+        }
+    }
+
+    pub fn client_names(&self) -> ClientNames {
+        let mut names = ClientNames::default();
+        for (number, name) in &self.clients {
+            if let Ok(number) = number.parse() {
+                names.insert(number, name);
+            }
+        }
+        names
+    }
+
     pub fn circumstances(&self) -> Circumstances {
         Circumstances {
             completeness: match (self.complete, self.may_lag) {
@@ -116,7 +140,7 @@ impl HistoryNote {
         if let Some(at) = failed.and(operation.returned_at()) {
             operation.outcome = Outcome::Failed { at };
         }
-        operation.client = history.number_from_file(&client);
+        operation.client = history.number_from_file(self.clients.get(&client).unwrap_or(&client));
         operation.line = number;
         let final_reads = history.clients.get(operation.client).and_then(|name| self.final_reads.get(name));
         operation.is_final |= final_reads.is_some_and(|calls| calls.contains(&operation.call));

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_checker::ClientNames;
 use stormglass_checker::workloads::{Operation, Outcome};
-use stormglass_sim::activity::Phase;
+use stormglass_checker::{ClientNames, CollectByInsert};
+use stormglass_sim::activity::{Phase, count_operation};
+use stormglass_sim::trace;
 
 use super::{Circumstances, Completeness, check, export};
 use crate::cluster::engine::availability::{self, Attempt, Ending};
@@ -142,7 +143,13 @@ impl RunHistory {
     fn trace_end(&self, call: OpenCall, event: &str) {
         let client = self.client_of(call);
         let number = self.checked.borrow_mut().number(&client);
-        self.stage.world().client_event(number, event, &self.latest.borrow()[&client].text);
+        let text = &self.latest.borrow()[&client].text;
+        if self.rules.has_typed_format && self.operation(call).has_failed() {
+            count_operation(number, event);
+            trace::operation(number, 0, event, text);
+        } else {
+            self.stage.world().client_event(number, event, text);
+        }
         self.note_change(call);
     }
 
@@ -248,7 +255,7 @@ impl RunHistory {
 /// Describes for the recovery rule an operation that has ended at the time `end`.
 pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
     let writes = accesses(operation).into_iter().filter(|it| !matches!(it.verb, Verb::Read | Verb::Lookup));
-    let mut keys = BTreeSet::from_iter(writes.filter_map(|write| write.key));
+    let mut keys: BTreeSet<String> = writes.filter_map(|write| write.key).collect_by_insert();
     if Verb::of(&operation.f) == Verb::Transfer {
         keys.extend(["from", "to"].iter().filter_map(|side| operation.value.get(side)).map(canonical));
     }

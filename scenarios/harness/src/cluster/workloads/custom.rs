@@ -47,6 +47,14 @@ impl<Op: Clone + Debug + 'static, Reply: Debug + 'static> Workload<Op, Reply> {
     /// that the cluster [`converges`](crate::cluster::Cluster::converges). `is_read` says which
     /// operations change nothing. The final read repeats the latest of them, unless you set
     /// [`final_reads`](Workload::final_reads).
+    ///
+    /// ```
+    /// use stormglass_harness::cluster::Workload;
+    ///
+    /// // Each operation adds a new number, and none reads.
+    /// let additions: Workload<u64, ()> = Workload::custom(|draw| draw.unique(), |_| false);
+    /// ```
+    #[doc(alias = "eventual")]
     pub fn custom(draw: impl FnMut(&mut Draw) -> Op + 'static, is_read: fn(&Op) -> bool) -> Self {
         let workload = Workload::new(Unknown { is_read, reply: PhantomData }, draw).distinctive_values();
         let codec = Rc::new(DebugCodec { classify: workload.classify.clone(), records: RefCell::default() });
@@ -77,14 +85,11 @@ impl<Op: Clone + Debug + 'static, Reply: Debug + 'static> Workload<Op, Reply> {
             checker: None,
             level: Level::Linearizable,
             own_claim: Some(claim.to_owned()),
+            budget: None,
+            has_typed_format: false,
             ..self.rules
         };
-        Workload {
-            checking: Checking::Untyped { codec, checker: Some(checker) },
-            rules,
-            budget: None,
-            ..self
-        }
+        Workload { checking: Checking::Untyped { codec, checker: Some(checker) }, rules, ..self }
     }
 }
 

@@ -48,6 +48,9 @@ impl KvOp {
 }
 
 /// A consistency level that allows stale reads. A *session* is the operations on one connection.
+///
+/// Eventual consistency restricts no single read, so it is not a level. Test it with [`Workload::custom`] and
+/// [`converges`](crate::cluster::Cluster::converges).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Consistency {
@@ -71,7 +74,10 @@ impl Workload<KvOp, Option<String>> {
     /// Most operations compete for a few keys. Some keys are written only once, because an overwrite would hide a lost
     /// write. The final reads get every key that was written.
     pub fn kv() -> Self {
-        Workload::translated(Kv::default(), generator(), KvOp::input, KvOp::output)
+        let mut workload =
+            Workload::untyped(generator(), KvCodec, BuiltIn::Model(ModelName::Kv), Level::Linearizable);
+        workload.rules.has_typed_format = true;
+        workload
     }
 
     /// Creates the operations of [`kv`](Workload::kv), and checks them at a weaker level. The final reads must still

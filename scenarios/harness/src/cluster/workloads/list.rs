@@ -1,10 +1,17 @@
 //! Appends and reads on one list.
 
-use stormglass_checker::models::append_list::{self, AppendList};
+use stormglass_checker::format::edn::Value;
+use stormglass_checker::models::Text;
+use stormglass_checker::models::append_list::{AppendList, Input, Output};
+use stormglass_checker::workloads::Operation;
+use stormglass_checker::{Model, Returned};
 
+use super::codec::Codec;
 use super::generator::{Mix, Op};
+use super::kv::request;
 use super::{Encoded, Plain};
 use crate::cluster::Workload;
+use crate::history::{BuiltIn, Level, ModelName};
 
 /// The name of the only list in the history.
 const LIST: &str = "list";
@@ -30,18 +37,53 @@ impl Workload<ListOp, Vec<u64>> {
             Op::AddElement(element) => ListOp::Append { element },
             other => unreachable!("a list has no {other:?}"),
         };
-        let input = |op: &ListOp| match op {
-            ListOp::Read => append_list::Input::Read { key: LIST.into() },
-            ListOp::Append { element } => {
-                append_list::Input::Append { key: LIST.into(), value: element.to_string().into() }
-            }
-        };
-        let output = |op: &ListOp, elements: Vec<u64>| match op {
-            ListOp::Read => {
-                append_list::Output::Elements(elements.iter().map(|it| it.to_string().into()).collect())
-            }
-            ListOp::Append { .. } => append_list::Output::Done,
-        };
-        Workload::translated(AppendList, Encoded::new(Plain::new(Mix::Set), encode), input, output)
+        let generator = Encoded::new(Plain::new(Mix::Set), encode);
+        let mut workload = Workload::untyped(
+            generator,
+            ListCodec,
+            BuiltIn::Model(ModelName::AppendList),
+            Level::Linearizable,
+        );
+        workload.rules.has_typed_format = true;
+        workload
     }
+}
+
+struct ListCodec;
+
+impl Codec<ListOp, Vec<u64>> for ListCodec {
+    fn request(&self, op: &ListOp) -> Operation {
+        match op {
+            ListOp::Read => request("read", LIST, Value::Nil),
+            ListOp::Append { element } => request("append", LIST, Value::Text(element.to_string())),
+        }
+    }
+
+    fn answered(&self, op: &ListOp, elements: &Vec<u64>) -> Result<Operation, &'static str> {
+        let answer = match op {
+            ListOp::Read => Value::List(elements.iter().map(|it| Value::Text(it.to_string())).collect()),
+            ListOp::Append { .. } => Value::Nil,
+        };
+        Ok(self.request(op).ok(0, answer))
+    }
+
+    fn describe(&self, op: &ListOp, reply: Option<&Vec<u64>>) -> String {
+        let output =
+            reply.map(|list| Output::Elements(list.iter().map(|it| it.to_string().into()).collect()));
+        AppendList.describe(&for_model(&self.request(op)).input, output.as_ref()).to_string()
+    }
+}
+
+/// Converts an operation of this workload for the model `append-list`.
+pub(crate) fn for_model(operation: &Operation) -> stormglass_checker::Operation<Input, Output> {
+    let text = |element: &Value| Text::from(element.name().unwrap_or_default());
+    let input = match &operation.value {
+        Value::Nil => Input::Read { key: LIST.into() },
+        element => Input::Append { key: LIST.into(), value: text(element) },
+    };
+    let output = operation.answer().map(|answer| {
+        answer.items().map_or(Output::Done, |list| Output::Elements(list.iter().map(text).collect()))
+    });
+    let returned = operation.returned_at().zip(output).map(|(at, output)| Returned { at, output });
+    stormglass_checker::Operation { client: operation.client, input, call: operation.call, returned }
 }

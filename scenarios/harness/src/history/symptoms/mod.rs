@@ -30,12 +30,12 @@ pub(crate) fn split(mut failure: Failure, history: &[Entry], final_from: Option<
         let read = &history[*read].description;
         failure.violation.witness += &format!("\n{}, for example in: {read:.120}", symptom.sentence());
     }
-    let rest = examples.is_empty().then_some(HistorySymptom::Misordered);
-    examples
-        .into_keys()
-        .chain(rest)
-        .map(|symptom| failure.clone().refined(Identity::History { symptom }))
-        .collect()
+    // `Misordered` is a failure only if no other symptom is, because users' files of known failures list only the others.
+    let mut symptoms = Vec::from_iter(examples.into_keys().filter(|it| *it != HistorySymptom::Misordered));
+    if symptoms.is_empty() {
+        symptoms.push(HistorySymptom::Misordered);
+    }
+    symptoms.into_iter().map(|symptom| failure.clone().refined(Identity::History { symptom })).collect()
 }
 
 /// Adds the wrong reads of one key to `examples`.
