@@ -2,7 +2,7 @@
 
 use super::depth_first::DepthFirst;
 use super::memo::Place;
-use super::states::Step;
+use super::states::Successors;
 use super::used::Used;
 
 /// The deepest dead end of a search.
@@ -78,9 +78,9 @@ impl<const N: usize, U: Used> DepthFirst<'_, N, U> {
             let in_flight = [self.window.reads(base), self.window.writes(base)].concat();
             let legal = in_flight.into_iter().filter(|id| !placed[*id as usize]).find_map(|id| {
                 match self.states.step(state, id, &self.window.operations[id as usize]) {
-                    Step::Nowhere => None,
-                    Step::One(state) => Some((id, state)),
-                    Step::Any(list) => Some((id, self.states.any(list)[0])),
+                    Successors::Nowhere => None,
+                    Successors::One(state) => Some((id, state)),
+                    Successors::Any(list) => Some((id, self.states.any(list)[0])),
                 }
             });
             let Some((id, state)) = legal else { break };

@@ -5,7 +5,7 @@ use super::bounds::WrittenTexts;
 use super::dead_end::Deepest;
 use super::live_values::LiveValues;
 use super::memo::{Memo, Place};
-use super::states::{States, Step};
+use super::states::{States, Successors};
 use super::used::Used;
 use super::window::Window;
 use super::{DeadEnd, Search, Status};
@@ -149,7 +149,8 @@ impl<'a, const N: usize, U: Used> DepthFirst<'a, N, U> {
             for id in self.window.reads(base) {
                 let slot = self.window.slot(*id);
                 if !at.place.ahead.has(slot)
-                    && self.states.step(state, *id, &self.window.operations[*id as usize]) == Step::One(state)
+                    && self.states.step(state, *id, &self.window.operations[*id as usize])
+                        == Successors::One(state)
                 {
                     at.place.ahead.insert(slot);
                     self.trail.push(*id);
@@ -170,9 +171,9 @@ impl<'a, const N: usize, U: Used> DepthFirst<'a, N, U> {
         for id in self.window.writes(at.place.base) {
             let slot = self.window.slot(*id);
             let leads_back = match self.states.step(state, *id, &self.window.operations[*id as usize]) {
-                Step::Nowhere => false,
-                Step::One(next) => next == state,
-                Step::Any(list) => self.states.any(list).contains(&state),
+                Successors::Nowhere => false,
+                Successors::One(next) => next == state,
+                Successors::Any(list) => self.states.any(list).contains(&state),
             };
             if leads_back && !at.place.ahead.has(slot) {
                 at.place.ahead.insert(slot);
@@ -253,15 +254,15 @@ impl<'a, const N: usize, U: Used> DepthFirst<'a, N, U> {
                 id
             };
             let state = match self.states.step(place.state, id, &self.window.operations[id as usize]) {
-                Step::Nowhere => {
+                Successors::Nowhere => {
                     frame.next += 1;
                     continue;
                 }
-                Step::One(state) => {
+                Successors::One(state) => {
                     frame.next += 1;
                     state
                 }
-                Step::Any(list) => {
+                Successors::Any(list) => {
                     let Some(state) = self.states.any(list).get(frame.branch as usize) else {
                         frame.branch = 0;
                         frame.next += 1;

@@ -8,7 +8,7 @@ use crate::verdict::Budget;
 
 /// The states that follow an operation, by number.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum Successors {
     Nowhere,
     One(u32),
     /// The number of a list; see [`States::any`].
@@ -35,7 +35,7 @@ pub(super) struct States<'a> {
     /// The states that follow operations with several outcomes.
     lists: Vec<Vec<u32>>,
     /// Transitions, each with the numbers of state and operation as its key.
-    cache: Vec<(u64, Step)>,
+    cache: Vec<(u64, Successors)>,
 }
 
 const UNUSED: u64 = u64::MAX;
@@ -49,7 +49,7 @@ impl<'a> States<'a> {
         let texts = Texts::of(object, views);
         let spoilers = texts.as_ref().map_or_else(Vec::new, |texts| texts.spoilers(views));
         let states = texts.map_or_else(|| object.states(), |texts| Box::new(texts));
-        let (weight, cache) = (states.weight(), vec![(UNUSED, Step::Nowhere); slots]);
+        let (weight, cache) = (states.weight(), vec![(UNUSED, Successors::Nowhere); slots]);
         Self {
             states,
             weight,
@@ -97,20 +97,20 @@ impl<'a> States<'a> {
     }
 
     /// Returns the states that follow `operation`, which has the number `id`, in `state`.
-    pub(super) fn step(&mut self, state: u32, id: u32, operation: &View) -> Step {
+    pub(super) fn step(&mut self, state: u32, id: u32, operation: &View) -> Successors {
         let key = u64::from(state) << 32 | u64::from(id);
         let slot = self.slot(key);
         if self.cache[slot].0 == key {
             return self.cache[slot].1;
         }
         let step = match self.states.step(state, operation) {
-            Next::Nowhere => Step::Nowhere,
+            Next::Nowhere => Successors::Nowhere,
             Next::One(state) => {
                 if state >= self.end {
                     self.end = state + 1;
                     self.weigh();
                 }
-                Step::One(state)
+                Successors::One(state)
             }
             Next::Any(states) => {
                 self.weigh();
@@ -121,12 +121,12 @@ impl<'a> States<'a> {
                     }
                 }
                 match list[..] {
-                    [] => Step::Nowhere,
-                    [one] => Step::One(one),
+                    [] => Successors::Nowhere,
+                    [one] => Successors::One(one),
                     _ => {
                         self.listed += 2 * size_of::<Vec<u32>>() + size_of_val(&list[..]);
                         self.lists.push(list);
-                        Step::Any((self.lists.len() - 1) as u32)
+                        Successors::Any((self.lists.len() - 1) as u32)
                     }
                 }
             }
@@ -155,9 +155,9 @@ impl<'a> States<'a> {
         let slot = self.slot(key);
         if self.cache[slot].0 != key {
             let outgrown = self.states.outgrown(state, operation);
-            self.cache[slot] = (key, if outgrown { Step::Nowhere } else { Step::One(state) });
+            self.cache[slot] = (key, if outgrown { Successors::Nowhere } else { Successors::One(state) });
         }
-        self.cache[slot].1 == Step::Nowhere
+        self.cache[slot].1 == Successors::Nowhere
     }
 
     /// Returns whether these changes may lead from `state` to the reply to `operation`.
@@ -195,7 +195,7 @@ mod tests {
         let mut states = States::new(&object, &object.views());
         let step =
             |states: &mut States<'_>, from, id: u32| match states.step(from, id, &object.view(id as usize)) {
-                Step::One(to) => to,
+                Successors::One(to) => to,
                 _ => panic!("a deposit must lead to one state"),
             };
         let mut at = step(&mut states, States::INIT, 0);

@@ -58,11 +58,11 @@ fn members<'a>(
     entries: &[Entry<'a>],
     reads: &[Entry<'a>],
 ) -> Result<Vec<Member<'a>>, Malformed> {
-    let (mut members, mut places) = (Vec::new(), FxHashMap::default());
+    let (mut members, mut indices) = (Vec::new(), FxHashMap::default());
     for &add in entries.iter().filter(|entry| entry.f != "read") {
         let element = Element::of(add.written()?);
-        let place = *places.entry(element.clone()).or_insert(members.len());
-        if place == members.len() {
+        let index = *indices.entry(element.clone()).or_insert(members.len());
+        if index == members.len() {
             members.push(Member {
                 element,
                 add,
@@ -73,16 +73,16 @@ fn members<'a>(
                 twice: None,
             });
         }
-        members[place].is_possible |= !add.has_failed();
+        members[index].is_possible |= !add.has_failed();
         if add.is_ok() {
-            members[place].shown_by(add);
+            members[index].shown_by(add);
         }
     }
     run.count("acknowledged", members.iter().filter(|member| member.known.is_some()).count());
     let mut unexpected = FxHashSet::default();
     for (number, &read) in reads.iter().enumerate() {
         for element in read.elements()?.iter().map(Element::of) {
-            let member = places.get(&element).map(|place| &mut members[*place]);
+            let member = indices.get(&element).map(|index| &mut members[*index]);
             let Some(member) = member.filter(|member| member.add.call <= read.end()) else {
                 if unexpected.insert(element.clone()) {
                     run.found(Kind::Unexpected, element.text(), |run| {

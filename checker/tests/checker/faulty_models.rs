@@ -15,7 +15,7 @@ use stormglass_checker::models::stack::{self, Stack};
 use stormglass_checker::models::{Chain, Fifo, Text};
 use stormglass_checker::{Budget, Fault, Model, Next, Role, Seen, decide};
 
-type Step<M> = fn(
+type StepFn<M> = fn(
     &M,
     &<M as Model>::State,
     &<M as Model>::Input,
@@ -26,7 +26,7 @@ type Step<M> = fn(
 enum Wrong<M: Model> {
     Nothing,
     /// Wrong steps.
-    Step(Step<M>),
+    Step(StepFn<M>),
     /// The promise that no operation of unknown outcome is needed.
     NothingNeeded,
     /// The promise that every operation determines the state.

@@ -119,7 +119,7 @@ pub fn run(mut config: Config) -> LocalBoxFuture<'static, Result<(), ServerError
 type Durable = Pin<Box<dyn Future<Output = Option<()>>>>;
 
 /// What others may see of a step when its records are durable.
-struct Step {
+struct PendingEffects {
     durable: Option<Durable>,
     events: Vec<Event>,
     messages: Vec<(u32, Message)>,
@@ -131,7 +131,7 @@ struct Process {
     config: Config,
     node: Rc<RefCell<Node>>,
     journal: Journal<Block>,
-    steps: mpsc::UnboundedSender<Step>,
+    steps: mpsc::UnboundedSender<PendingEffects>,
     has_new_tip: Notify,
 }
 
@@ -186,14 +186,14 @@ impl Process {
         let records: Vec<Block> = records.into_iter().map(|body| body.block.clone()).collect();
         let durable = (!records.is_empty()).then(|| Box::pin(self.journal.force(records)) as Durable);
         // Fails if the node has ended.
-        _ = self.steps.send(Step { durable, events, messages, done });
+        _ = self.steps.send(PendingEffects { durable, events, messages, done });
         is_done
     }
 
     /// Carries out the effects of all steps in their order. A node shows only blocks that it cannot lose.
-    async fn carry_out(&self, mut steps: mpsc::UnboundedReceiver<Step>) -> Infallible {
+    async fn carry_out(&self, mut steps: mpsc::UnboundedReceiver<PendingEffects>) -> Infallible {
         let is_hasty = self.config.rules.bugs.has(Bug::AnnouncesEarly);
-        while let Some(Step { durable, events, messages, done }) = steps.recv().await {
+        while let Some(PendingEffects { durable, events, messages, done }) = steps.recv().await {
             if let Some(durable) = durable.filter(|_| !is_hasty)
                 && durable.await.is_none()
             {

@@ -244,7 +244,7 @@ impl WebServer {
     async fn mark(&self, key: &str, write: WriteId) -> Option<String> {
         let server = route(&self.config.markers, key)?;
         let mark = Mark { key: key.to_owned(), write };
-        self.insist(server, mark).await.ok().map(|()| server.clone())
+        self.send_with_retries(server, mark).await.ok().map(|()| server.clone())
     }
 
     /// Deletes a key from the cluster of this web server. Returns the memcached server that has confirmed it.
@@ -258,12 +258,12 @@ impl WebServer {
             _ = self.ask(server, Delete { markers, ..Delete::default() }).await;
         }
         let first = route(&self.config.cluster, key)?;
-        if self.insist(first, delete.clone()).await.is_ok() {
+        if self.send_with_retries(first, delete.clone()).await.is_ok() {
             return Some(first.clone());
         }
         let (pool, _) = self.replacements(first);
         let server = route(&pool, key)?;
-        self.insist(server, delete).await.ok().map(|()| server.clone())
+        self.send_with_retries(server, delete).await.ok().map(|()| server.clone())
     }
 
     /// Sends a request to a memcached server once.
@@ -272,7 +272,7 @@ impl WebServer {
     }
 
     /// Sends a request to a memcached server a few times: a marker or a delete, which others rely on.
-    async fn insist<R: Request>(&self, server: &str, request: R) -> Result<R::Reply, Unanswered> {
+    async fn send_with_retries<R: Request>(&self, server: &str, request: R) -> Result<R::Reply, Unanswered> {
         let reply = self.config.reply;
         let backoff = Backoff { first: reply / 10, most: reply / 2 };
         retry::call(server, request, Retry { reply, backoff, patience: Some(3 * reply) }, |_| ()).await

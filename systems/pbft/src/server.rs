@@ -110,7 +110,7 @@ pub fn run(config: Config) -> LocalBoxFuture<'static, Result<(), ServerError>> {
 type Copies = Vec<oneshot::Sender<Signed<Reply>>>;
 
 /// What others may see of a step when its records are durable.
-struct Step {
+struct PendingOutput {
     durable: Pin<Box<dyn Future<Output = Option<()>>>>,
     events: Vec<Event>,
     messages: Vec<(u32, Message)>,
@@ -121,7 +121,7 @@ struct Process {
     config: Config,
     replica: Rc<RefCell<Replica>>,
     journal: Journal<Record>,
-    steps: mpsc::UnboundedSender<Step>,
+    steps: mpsc::UnboundedSender<PendingOutput>,
     /// The clients that wait, with the numbers of their requests.
     clients: RefCell<BTreeMap<(PublicKey, u64), Copies>>,
 }
@@ -154,14 +154,14 @@ impl Process {
         if !(events.is_empty() && records.is_empty() && messages.is_empty() && replies.is_empty()) {
             let durable = Box::pin(self.journal.force(records));
             // Fails if the server has ended.
-            _ = self.steps.send(Step { durable, events, messages, replies });
+            _ = self.steps.send(PendingOutput { durable, events, messages, replies });
         }
     }
 
     /// Carries out the effects of all steps in their order. Nothing leaves the replica before its promises are durable.
-    async fn carry_out(&self, mut steps: mpsc::UnboundedReceiver<Step>) -> Infallible {
+    async fn carry_out(&self, mut steps: mpsc::UnboundedReceiver<PendingOutput>) -> Infallible {
         let is_hasty = self.config.settings.bugs.has(Bug::VotesBeforeForce);
-        while let Some(Step { durable, events, messages, replies }) = steps.recv().await {
+        while let Some(PendingOutput { durable, events, messages, replies }) = steps.recv().await {
             if !is_hasty && durable.await.is_none() {
                 break;
             }

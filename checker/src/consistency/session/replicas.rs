@@ -41,14 +41,14 @@ impl Writes {
 }
 
 /// A step of a contradiction, and the guarantees that imply it.
-type Step = (SessionStep, BTreeSet<Guarantee>);
+type ImpliedOrder = (SessionStep, BTreeSet<Guarantee>);
 
 /// Returns steps that contradict each other; `None` if there are none.
 pub(super) fn contradiction(
     program: &Program,
     asked: BTreeSet<Guarantee>,
     fault: SessionFault,
-) -> Option<Vec<Step>> {
+) -> Option<Vec<ImpliedOrder>> {
     let graph = program.order(&asked);
     let held_with = match toposort(&graph, None) {
         Ok(sorted) => held_with(program, &graph, &sorted, &asked, fault),
@@ -136,7 +136,7 @@ struct Checker<'p> {
 }
 
 impl Checker<'_> {
-    fn find(&mut self, fault: SessionFault) -> Option<Vec<Step>> {
+    fn find(&mut self, fault: SessionFault) -> Option<Vec<ImpliedOrder>> {
         for session in 0..self.program.sessions.len() {
             if let Some(step) = self.follow(session, fault) {
                 return Some(vec![step]);
@@ -168,7 +168,7 @@ impl Checker<'_> {
 
     /// Adds the order of writes that the reads of a session imply. Returns a step that is a contradiction by
     /// itself, if there is one.
-    fn follow(&mut self, session: usize, fault: SessionFault) -> Option<Step> {
+    fn follow(&mut self, session: usize, fault: SessionFault) -> Option<ImpliedOrder> {
         let remembers = |guarantee| self.asked.contains(&guarantee);
         let (own, reads) = (remembers(Guarantee::ReadYourWrites), remembers(Guarantee::MonotonicReads));
         let mut known = Writes::default();
@@ -262,7 +262,7 @@ impl Checker<'_> {
 
     /// Returns the step from a write to another, or to a read that saw no write, with the reasons of these
     /// edges.
-    fn explain(&self, earlier: usize, later: Option<usize>, edges: &[Edge]) -> Step {
+    fn explain(&self, earlier: usize, later: Option<usize>, edges: &[Edge]) -> ImpliedOrder {
         let at = |write: usize| self.program.writes[write].0;
         let (mut shown_by, mut guarantees) = (Vec::new(), BTreeSet::new());
         for edge in edges {

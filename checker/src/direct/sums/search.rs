@@ -65,7 +65,7 @@ pub(super) enum Ended {
 
 /// The step that led to a configuration.
 #[derive(Clone, Copy)]
-enum Step {
+enum Transition {
     /// None, or a jump; the numbers of increments used say which.
     Jump,
     /// The completed increment with this entry.
@@ -77,7 +77,7 @@ struct Node {
     at: Configuration,
     jumped: i128,
     parent: u32,
-    step: Step,
+    step: Transition,
     /// The start of its numbers in `used`.
     used: u32,
     /// The next step to try: the operations in flight as increments, then as reads to jump to.
@@ -111,7 +111,7 @@ impl<'t> Search<'t> {
         let mut search =
             Self { timeline, start, nodes, used, entered, waiting, stalled: 0, delay, best: 0, effort: 0 };
         let at = search.with_reads(at, |_| {});
-        search.nodes.push(Node { at, jumped, parent: 0, step: Step::Jump, used: 0, next: 0 });
+        search.nodes.push(Node { at, jumped, parent: 0, step: Transition::Jump, used: 0, next: 0 });
         search.wait(0, false);
         search
     }
@@ -164,9 +164,9 @@ impl<'t> Search<'t> {
         let by = if jumps { operation.value - node.at.sum } else { operation.value };
         node.at.sum += by;
         if jumps {
-            (node.step, node.jumped) = (Step::Jump, node.jumped + by);
+            (node.step, node.jumped) = (Transition::Jump, node.jumped + by);
         } else {
-            node.step = Step::Increment(operation.entry as u32);
+            node.step = Transition::Increment(operation.entry as u32);
             node.at.ahead |= operation.bit;
         }
         let Operation { ceiling, spare, .. } = timeline.operations[base];
@@ -250,12 +250,12 @@ impl<'t> Search<'t> {
         for id in self.way_back(id).collect::<Vec<_>>().into_iter().rev() {
             let node = &self.nodes[id];
             match node.step {
-                Step::Increment(entry) => {
+                Transition::Increment(entry) => {
                     let mut in_flight = self.timeline.in_flight(at.base as usize);
                     at.ahead |= in_flight.find(|of| of.entry == entry as usize).map_or(0, |of| of.bit);
                     order.push(entry as usize);
                 }
-                Step::Jump => {
+                Transition::Jump => {
                     let counts =
                         self.used_by(&self.nodes[node.parent as usize]).iter().zip(self.used_by(node));
                     for (unknown, (before, after)) in self.timeline.unknown.iter().zip(counts) {

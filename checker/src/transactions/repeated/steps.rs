@@ -41,7 +41,7 @@ pub(super) struct Write<'a> {
 }
 
 #[derive(Clone)]
-pub(super) struct Step<'a> {
+pub(super) struct TxnPart<'a> {
     pub(super) txn: usize,
     pub(super) part: Part,
     /// The times of call and return, as far as the level respects them.
@@ -62,7 +62,7 @@ pub(super) struct Key<'a> {
 
 pub(super) struct Steps<'a> {
     /// The steps of committed transactions by return, then those of unknown outcome by call.
-    pub(super) all: Vec<Step<'a>>,
+    pub(super) all: Vec<TxnPart<'a>>,
     /// The number of the former.
     pub(super) required: usize,
     pub(super) keys: Vec<Key<'a>>,
@@ -90,14 +90,14 @@ impl<'a> Steps<'a> {
             }
             let has_snapshot = level.cycles() == Cycles::WithoutAdjacentAntiDependencies;
             if has_snapshot && !step.needs.is_empty() && !step.writes.is_empty() {
-                all.push(Step { part: Part::Snapshot, ..step.clone() });
+                all.push(TxnPart { part: Part::Snapshot, ..step.clone() });
                 (step.part, step.needs) = (Part::Commit, Vec::new());
             }
             all.push(step);
         }
         let mut is_read = vec![false; versions.count];
         all.iter().flat_map(|step| &step.needs).for_each(|need| is_read[need.version] = true);
-        let is_optional = |step: &Step<'_>| history[step.txn].status != Status::Ok;
+        let is_optional = |step: &TxnPart<'_>| history[step.txn].status != Status::Ok;
         let may_be_read = |write: &Write<'_>| write.version.is_none_or(|version| is_read[version]);
         all.retain(|step| !is_optional(step) || step.writes.iter().any(may_be_read));
         all.order_by_key(|step| {
@@ -121,7 +121,7 @@ impl<'a> Steps<'a> {
 }
 
 /// Gives each step the one that must come before it.
-fn link(all: &mut [Step<'_>], history: &[Transaction], level: Level) {
+fn link(all: &mut [TxnPart<'_>], history: &[Transaction], level: Level) {
     let mut firsts: Vec<Option<usize>> = vec![None; history.len()];
     let mut lasts = firsts.clone();
     for (id, step) in all.iter_mut().enumerate() {
@@ -185,7 +185,13 @@ impl<'a> Versions<'a> {
     }
 
     /// Returns a whole transaction as a step. That it sees its own writes was checked before.
-    fn step(&mut self, txn: usize, transaction: &'a Transaction, counts: bool, reads_old: bool) -> Step<'a> {
+    fn step(
+        &mut self,
+        txn: usize,
+        transaction: &'a Transaction,
+        counts: bool,
+        reads_old: bool,
+    ) -> TxnPart<'a> {
         let mut needs = Vec::new();
         let mut writes: BTreeMap<usize, Write<'a>> = BTreeMap::new();
         for op in &transaction.ops {
@@ -212,6 +218,6 @@ impl<'a> Versions<'a> {
             }
         }
         let writes = writes.into_values().collect();
-        Step { txn, part: Part::Whole, call: 0, ret: u64::MAX, after: None, needs, writes }
+        TxnPart { txn, part: Part::Whole, call: 0, ret: u64::MAX, after: None, needs, writes }
     }
 }

@@ -8,7 +8,7 @@ use stormglass_checker::models::Text;
 use stormglass_checker::{Model, Next, Phrase, Seen};
 
 use super::process::Process;
-use super::protocol::{Declaration, Encoded, Step};
+use super::protocol::{Declaration, Encoded, StepReply};
 use super::wording::{self, LONG, shorten};
 
 #[expect(
@@ -128,7 +128,7 @@ impl Dialogue {
     fn remember(
         &mut self,
         question: Question,
-        Step { states, is_permanent, .. }: Step,
+        StepReply { states, is_permanent, .. }: StepReply,
     ) -> Result<Answer, String> {
         const ENTRY: usize = 200;
         if question.is_read && states.iter().any(|next| *next != question.state) {

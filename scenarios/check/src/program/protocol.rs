@@ -30,7 +30,7 @@ pub(super) struct Declaration {
     pub(super) classifies: bool,
     pub(super) describes: bool,
     pub(super) batches: bool,
-    /// Whether refusals may be [permanent](Step::is_permanent).
+    /// Whether refusals may be [permanent](StepReply::is_permanent).
     pub(super) is_monotonic: bool,
 }
 
@@ -64,7 +64,7 @@ pub(super) struct Class {
 }
 
 /// The answer to `step`.
-pub(super) struct Step {
+pub(super) struct StepReply {
     /// Sorted, and without duplicates.
     pub(super) states: Vec<Text>,
     pub(super) reason: Option<String>,
@@ -155,7 +155,7 @@ impl Process {
         Ok(self.text(&answer, "description")?.map(str::to_owned))
     }
 
-    pub(super) fn step(&mut self, state: &str, operation: &Encoded) -> Result<Step, String> {
+    pub(super) fn step(&mut self, state: &str, operation: &Encoded) -> Result<StepReply, String> {
         let [call, comma, reply] = operation.pieces();
         let answer =
             self.ask([r#"{"type":"step","state":"#, state, ",", call, comma, reply, "}"].concat(), &OF_STEP)?;
@@ -167,7 +167,7 @@ impl Process {
         &mut self,
         state: &str,
         operations: impl Iterator<Item = &'a Encoded>,
-    ) -> Result<Vec<Step>, String> {
+    ) -> Result<Vec<StepReply>, String> {
         let objects = Vec::from_iter(operations.map(|operation| operation.pieces().concat()));
         let question =
             [r#"{"type":"batch","state":"#, state, r#","steps":[{"#, &objects.join("},{"), "}]}"].concat();
@@ -181,7 +181,7 @@ impl Process {
             .collect()
     }
 
-    fn step_of(&self, answer: &Value) -> Result<Step, String> {
+    fn step_of(&self, answer: &Value) -> Result<StepReply, String> {
         let states = answer
             .get("states")
             .and_then(Value::items)
@@ -193,6 +193,6 @@ impl Process {
         if is_permanent && !states.is_empty() {
             return Err(self.expected("no state together with \"never\""));
         }
-        Ok(Step { states, is_permanent, reason: self.text(answer, "reason")?.map(str::to_owned) })
+        Ok(StepReply { states, is_permanent, reason: self.text(answer, "reason")?.map(str::to_owned) })
     }
 }

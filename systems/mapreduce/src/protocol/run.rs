@@ -35,7 +35,7 @@ pub struct Cursor {
 
 /// The result of reading a pair.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Step {
+enum ReadOutcome {
     Pair,
     NeedsMore,
     End,
@@ -56,7 +56,7 @@ impl Cursor {
         if let Some((.., next)) = self.pair.take() {
             self.at = next;
         }
-        Ok(self.step()? != Step::NeedsMore)
+        Ok(self.step()? != ReadOutcome::NeedsMore)
     }
 
     /// Returns the current pair; `None` at the end.
@@ -73,11 +73,11 @@ impl Cursor {
         self.buffer.extend_from_slice(bytes);
     }
 
-    fn step(&mut self) -> Result<Step, Damaged> {
+    fn step(&mut self) -> Result<ReadOutcome, Damaged> {
         if self.at == self.buffer.len() && self.whole {
-            return Ok(Step::End);
+            return Ok(ReadOutcome::End);
         }
-        let missing = if self.whole { Err(Damaged(self.at)) } else { Ok(Step::NeedsMore) };
+        let missing = if self.whole { Err(Damaged(self.at)) } else { Ok(ReadOutcome::NeedsMore) };
         let Some((key, after)) = length(&self.buffer, self.at)? else { return missing };
         let Some((value, start)) = length(&self.buffer, after)? else { return missing };
         let ends = start.checked_add(key).and_then(|middle| Some((middle, middle.checked_add(value)?)));
@@ -86,7 +86,7 @@ impl Cursor {
             return missing;
         }
         self.pair = Some((start, middle, next));
-        Ok(Step::Pair)
+        Ok(ReadOutcome::Pair)
     }
 }
 

@@ -169,17 +169,17 @@ mod tests {
     }
 
     #[derive(Debug, Clone)]
-    enum Step {
+    enum Reconfiguration {
         Join(Vec<Gid>),
         Leave(Gid),
         Move(Shard, Gid),
     }
 
-    fn step() -> impl Strategy<Value = Step> {
+    fn step() -> impl Strategy<Value = Reconfiguration> {
         prop_oneof![
-            3 => prop::collection::btree_set(1u64..5, 1..3).prop_map(|gids| Step::Join(gids.into_iter().collect())),
-            2 => (1u64..5).prop_map(Step::Leave),
-            2 => (0usize..5, 1u64..5).prop_map(|(shard, gid)| Step::Move(shard, gid)),
+            3 => prop::collection::btree_set(1u64..5, 1..3).prop_map(|gids| Reconfiguration::Join(gids.into_iter().collect())),
+            2 => (1u64..5).prop_map(Reconfiguration::Leave),
+            2 => (0usize..5, 1u64..5).prop_map(|(shard, gid)| Reconfiguration::Move(shard, gid)),
         ]
     }
 
@@ -189,9 +189,9 @@ mod tests {
             let mut config = Config::empty(5);
             for step in steps {
                 let rule = match step {
-                    Step::Join(gids) => ConfigChange::Join(gids.into_iter().map(|gid| (gid, vec![])).collect()),
-                    Step::Leave(gid) => ConfigChange::Leave(vec![gid]),
-                    Step::Move(shard, gid) => ConfigChange::Move(shard, gid),
+                    Reconfiguration::Join(gids) => ConfigChange::Join(gids.into_iter().map(|gid| (gid, vec![])).collect()),
+                    Reconfiguration::Leave(gid) => ConfigChange::Leave(vec![gid]),
+                    Reconfiguration::Move(shard, gid) => ConfigChange::Move(shard, gid),
                 };
                 let Ok(next) = config.after(&rule, Bugs::NONE, 0) else { continue };
                 prop_assert_eq!(next.num, config.num + 1);

@@ -134,7 +134,7 @@ impl Client {
     }
 
     /// Executes operations until there is an outcome.
-    pub(super) async fn insist(&mut self, ops: &[Op]) -> Vec<Outcome> {
+    pub(super) async fn retry(&mut self, ops: &[Op]) -> Vec<Outcome> {
         loop {
             if let Ok(outcomes) = self.call(ops).await {
                 return outcomes;
@@ -203,7 +203,7 @@ impl Client {
     /// Creates the nodes that all clients use. Then does `count` random things.
     pub(super) async fn work(mut self, count: u64) {
         for path in ["/data", "/queue"] {
-            self.insist(&[Op::Write(vec![create(path, "", false, false)])]).await;
+            self.retry(&[Op::Write(vec![create(path, "", false, false)])]).await;
         }
         let handle = self.handle.clone();
         for _ in handle.steps(0..count) {
@@ -218,7 +218,7 @@ impl Client {
 
     /// Writes and reads below `/data`, each time at another server.
     pub(super) async fn change_servers(mut self, count: u64) {
-        self.insist(&[Op::Write(vec![create("/data", "", false, false)])]).await;
+        self.retry(&[Op::Write(vec![create("/data", "", false, false)])]).await;
         let handle = self.handle.clone();
         for _ in handle.steps(0..count) {
             self.use_data(2).await;
@@ -230,13 +230,13 @@ impl Client {
     /// Waits until the sessions of other clients have ended, and with them the ephemeral nodes. Then keeps a session for
     /// longer than its timeout.
     async fn inspect(mut self) {
-        self.insist(&[Op::Write(vec![create("/queue", "", false, false)])]).await;
+        self.retry(&[Op::Write(vec![create("/queue", "", false, false)])]).await;
         loop {
-            let outcomes = self.insist(&[Op::Write(Vec::new()), read("/queue", true, false)]).await;
+            let outcomes = self.retry(&[Op::Write(Vec::new()), read("/queue", true, false)]).await;
             let Some(Outcome::Found(_, names)) = outcomes.last() else { continue };
             let reads: Vec<Op> =
                 names.iter().map(|name| read(&format!("/queue/{name}"), false, false)).collect();
-            let outcomes = self.insist(&reads).await;
+            let outcomes = self.retry(&reads).await;
             let is_owned =
                 |outcome: &Outcome| matches!(outcome, Outcome::Found(Some(node), _) if node.owner.is_some());
             if !outcomes.iter().any(is_owned) {
@@ -244,9 +244,9 @@ impl Client {
             }
             sleep(TICK).await;
         }
-        self.insist(&[Op::Write(vec![create("/last", "", true, false)])]).await;
+        self.retry(&[Op::Write(vec![create("/last", "", true, false)])]).await;
         let events = self.client.events(SESSION + 5 * TICK).await;
-        let outcomes = self.insist(&[read("/last", false, false)]).await;
+        let outcomes = self.retry(&[read("/last", false, false)]).await;
         let is_there = matches!(outcomes[0], Outcome::Found(Some(_), _));
         self.handle.stage().claim(events.is_ok() && is_there, "a live session does not expire", || {
             format!("the client waited for events: {events:?}; then its ephemeral node was {:?}", outcomes[0])

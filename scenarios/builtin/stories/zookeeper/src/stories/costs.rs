@@ -41,7 +41,7 @@ async fn run(stage: Stage) {
 
     cluster.servers.crash(leader);
     let meter = stored_costs!(&stage).start();
-    cluster.client(|mut client| async move { drop(client.insist(&[set("/node")]).await) });
+    cluster.client(|mut client| async move { drop(client.retry(&[set("/node")]).await) });
     stage.clients_finish(Duration::from_secs(20)).await;
     meter.check("a leader that fails is soon replaced", &["ms"]);
     cluster.servers.restart(leader);
@@ -61,12 +61,12 @@ fn set(path: &str) -> Op {
 /// One client writes and reads through one server, while no other does.
 async fn operations(stage: Stage, mut client: Client, servers: Vec<NodeId>, is_leader: bool) {
     // It opens its session.
-    client.insist(&[Op::Write(vec![create("/node", "", false, false)])]).await;
+    client.retry(&[Op::Write(vec![create("/node", "", false, false)])]).await;
     // A follower passes a write on, and learns from the leader that it is committed.
     let costs = stored_costs!(&stage).disks(&servers).setup(if is_leader { "leader" } else { "follower" });
-    costs.operation("a write", 10, async |_| drop(client.insist(&[set("/node")]).await)).await;
+    costs.operation("a write", 10, async |_| drop(client.retry(&[set("/node")]).await)).await;
     let read = [read("/node", false, false)];
-    costs.operation("a read", 10, async |_| drop(client.insist(&read).await)).await;
+    costs.operation("a read", 10, async |_| drop(client.retry(&read).await)).await;
 }
 
 /// A client leaves its server, so that its next operation first opens a connection to another one. Then it is silent for longer
@@ -74,10 +74,10 @@ async fn operations(stage: Stage, mut client: Client, servers: Vec<NodeId>, is_l
 async fn connect_again(mut client: Client) {
     let (world, stage) = (client.handle.world(), client.handle.stage().clone());
     let requests = || world.counters().kinds.get("Request").map_or(0, |tally| tally.messages);
-    client.insist(&[read("/", false, false)]).await;
+    client.retry(&[read("/", false, false)]).await;
     client.client.disconnect();
     let before = requests();
-    client.insist(&[read("/", false, false)]).await;
+    client.retry(&[read("/", false, false)]).await;
     let sent = requests() - before;
     stage.claim(sent == 2, "a client that has left its server connects to another one", || {
         format!("its next operation took {sent} requests")
@@ -107,13 +107,13 @@ async fn session(stage: &Stage, cluster: &Cluster) {
     let (world, silent_since) = (stage.world(), Rc::new(Cell::new(Duration::ZERO)));
     let since = silent_since.clone();
     cluster.client(move |mut client| async move {
-        client.insist(&[Op::Write(vec![create("/own", "", true, false)])]).await;
+        client.retry(&[Op::Write(vec![create("/own", "", true, false)])]).await;
         since.set(world.now());
     });
     stage.clients_finish(Duration::from_secs(5)).await;
     let watching = stage.clone();
     cluster.client(move |mut client| async move {
-        client.insist(&[read("/own", false, true)]).await;
+        client.retry(&[read("/own", false, true)]).await;
         let events = client.client.events(SESSION * 2).await;
         let lasted = world.now() - silent_since.get();
         let is_right = (SESSION - TICK..=SESSION + TICK * 6).contains(&lasted);

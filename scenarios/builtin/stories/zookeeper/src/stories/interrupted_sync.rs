@@ -55,6 +55,6 @@ async fn run(stage: Stage) {
 async fn write(mut client: Client, round: u64) {
     let data = "x".repeat(5000);
     for number in 0..2 {
-        client.insist(&[Op::Write(vec![create(&format!("/{round}-{number}"), &data, false, false)])]).await;
+        client.retry(&[Op::Write(vec![create(&format!("/{round}-{number}"), &data, false, false)])]).await;
     }
 }
