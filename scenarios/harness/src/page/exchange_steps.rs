@@ -159,10 +159,22 @@ fn payload(run: &Run<'_, '_>, message: &Message, most: usize) -> String {
     match run.trace.detail(message.sent).payload {
         text if message.role != Role::Call => cut(&without_runs(&text), most),
         text if text == "null" => String::new(),
-        text => {
-            let text = values::payload(&text, most);
-            only_name(&text).unwrap_or(&text).to_owned()
-        }
+        text => essence(&values::payload(without_sender(&text), most)).to_owned(),
+    }
+}
+
+/// Removes a first field such as `by {session 3, number 1}`, since the step names the sender and its details have the rest.
+fn without_sender(payload: &str) -> &str {
+    let fields = payload.strip_prefix("by {").and_then(|rest| rest.split_once("}, "));
+    fields.filter(|(sender, _)| !sender.contains(['{', '"'])).map_or(payload, |(_, others)| others)
+}
+
+/// Shortens a bare acknowledgement to `ok`, and `value "9"` to `"9"`.
+fn essence(payload: &str) -> &str {
+    match only_name(payload) {
+        Some("Done" | "Ok") => "ok",
+        Some(name) => name,
+        None => payload.strip_prefix("value ").filter(|it| it.starts_with('"')).unwrap_or(payload),
     }
 }
 
@@ -285,4 +297,18 @@ fn sentence(run: &Run<'_, '_>, exchange: &Exchange) -> String {
     let first = requests[0];
     let rest = if parts.is_empty() { String::new() } else { format!(": {}", parts.join(", ")) };
     format!("{} {}{rest}", trace.called(first.from), action(run, first, &names(&requests)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_payload_keeps_only_its_data() {
+        assert_eq!(essence(without_sender(r#"by {session 3, number 1}, value "9""#)), r#""9""#);
+        assert_eq!(essence("Done (Done null)"), "ok");
+        for whole in ["by {session 3}", r#"by {name "}, "}, key 1"#, "Done (Done 7)", "value 9"] {
+            assert_eq!(essence(without_sender(whole)), whole);
+        }
+    }
 }

@@ -103,20 +103,25 @@ impl Ledger {
         rules.complete(&mut right);
         let ids: Vec<Digest> = block.transactions.iter().map(Transaction::id).collect();
         let is_proven = right == *block && (ids.is_empty() || tree(ids.clone(), 0).0 == header.merkle_root);
-        ensure(is_proven, || "its work is not proven, or not for its transactions".into())?;
+        ensure(is_proven, || "its proof of work is invalid, or does not cover its transactions".into())?;
         let difficulty = self.difficulty(rules, header.previous);
         ensure(header.difficulty == difficulty, || {
-            format!("its difficulty is {}, and {difficulty} is right", header.difficulty)
+            format!("its difficulty is {}; expected: {difficulty}", header.difficulty)
         })?;
         let median = self.median_time(header.previous);
-        ensure(header.time > median, || format!("its time {} is not after {median}", header.time))?;
+        ensure(header.time > median, || {
+            format!("its time {} is not after the median time {median}", header.time)
+        })?;
 
         let count = block.transactions.len();
         ensure((1..=rules.max_transactions).contains(&count), || format!("it has {count} transactions"))?;
         let (mut coins, mut created, mut spent) = ((*before.coins).clone(), 0, 0);
         for (index, transaction) in block.transactions.iter().enumerate() {
             ensure(transaction.reward_of == (index == 0).then_some(height), || {
-                format!("transaction {index} has the reward of {:?}", transaction.reward_of)
+                format!(
+                    "transaction {index} claims the reward for the wrong height: {:?}",
+                    transaction.reward_of
+                )
             })?;
         }
         let transactions: Vec<_> = ids.into_iter().zip(block.transactions.iter().cloned()).collect();
@@ -124,13 +129,13 @@ impl Ledger {
         for (id, transaction) in transactions.iter().skip(1).chain(transactions.first()) {
             let (of_inputs, of_outputs) = execute(rules, height, *id, transaction, &mut coins)?;
             ensure(of_inputs >= of_outputs || transaction.reward_of.is_some(), || {
-                format!("transaction {id} creates {of_outputs} of {of_inputs}")
+                format!("transaction {id} pays out {of_outputs}, but its inputs total {of_inputs}")
             })?;
             (spent, created) = (spent + of_inputs, created + of_outputs);
         }
         let subsidy = rules.subsidy >> (height / rules.halve_every).min(63);
         let most = spent + u128::from(subsidy);
-        ensure(created <= most, || format!("it creates {created}, and {most} are allowed"))?;
+        ensure(created <= most, || format!("it creates {created} in coins, but at most {most} are allowed"))?;
         let work = before.work + u128::from(header.difficulty);
         Ok(Account { header, height, work, transactions, coins: Rc::new(coins), untaken: most - created })
     }
@@ -169,10 +174,12 @@ fn execute(
     })?;
     for input in &transaction.inputs {
         let coin = coins.remove(&input.spends);
-        let coin =
-            coin.ok_or_else(|| format!("transaction {id} spends what does not exist, or no longer"))?;
+        let coin = coin
+            .ok_or_else(|| format!("transaction {id} spends an output that is unknown or already spent"))?;
         let age = coin.reward_of.map_or(u64::MAX, |reward_of| height - reward_of);
-        ensure(age >= rules.maturity, || format!("transaction {id} spends a reward {age} blocks later"))?;
+        ensure(age >= rules.maturity, || {
+            format!("transaction {id} spends a reward that is only {age} blocks old")
+        })?;
         let is_signed = rules.verifier.verify(coin.output.owner, &transaction.spending(), &input.signature);
         ensure(is_signed, || format!("transaction {id} is not signed by the owner of what it spends"))?;
         spent += u128::from(coin.output.value);

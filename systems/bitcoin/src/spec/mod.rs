@@ -44,7 +44,7 @@ fn active(seen: &Observation) -> Option<(&str, Digest, &State)> {
 pub fn blocks_are_valid(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Some((node, tip, _)) = active(seen) else { return Ok(()) };
     match past.ledger().reason(tip) {
-        Some(reason) => Err(format!("{node} has made block {tip} the end of its chain: {reason}")),
+        Some(reason) => Err(format!("{node} adopted the invalid block {tip} as its tip: {reason}")),
         None => Ok(()),
     }
 }
@@ -55,7 +55,7 @@ pub fn most_work(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let best = past.best(node);
     let works = (past.work(tip), past.work(best));
     ensure(works.0 >= works.1, || {
-        format!("the chain of {node} ends with {tip} after work of {}, and {best} has {}", works.0, works.1)
+        format!("the tip of {node} is {tip} with total work {}, but {best} has {}", works.0, works.1)
     })
 }
 
@@ -66,7 +66,10 @@ pub fn work_grows(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Some(before) = past.tip(node).filter(|before| *before != tip) else { return Ok(()) };
     let works = (past.work(before), past.work(tip));
     ensure(works.1 > works.0, || {
-        format!("{node} has left block {before} with work of {} for {tip} with {}", works.0, works.1)
+        format!(
+            "{node} switched from tip {before} (total work {}) to {tip} (total work {})",
+            works.0, works.1
+        )
     })
 }
 
@@ -82,7 +85,7 @@ pub fn coins_follow(past: &Ghost, seen: &Observation) -> Result<(), String> {
         None => Ok(()),
         Some(place) => {
             let (has, right) = (state.coins.get(place), account.coins.get(place));
-            Err(format!("{node} has {has:?} as {place:?} after block {tip}, and {right:?} is right"))
+            Err(format!("{node} has {has:?} for output {place:?} after block {tip}; expected: {right:?}"))
         }
     }
 }
@@ -117,7 +120,7 @@ pub fn accepted_is_deep(past: &Ghost, seen: &Observation) -> Result<(), String> 
     let depth = past.depth(*id);
     ensure(depth >= *demanded, || {
         format!(
-            "a wallet has accepted transaction {id} as {demanded} blocks deep, and it was at most {depth}"
+            "a wallet has accepted transaction {id} as {demanded} blocks deep, but its depth was at most {depth}"
         )
     })
 }
@@ -127,7 +130,7 @@ pub fn wallets_spend_once(_: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Sent { payment, waiting } = seen else { return Ok(()) };
     let spends = |one: &Transaction, place| one.inputs.iter().any(|input| input.spends == place);
     let twice = payment.inputs.iter().find(|input| waiting.iter().any(|other| spends(other, input.spends)));
-    ensure(twice.is_none(), || format!("a wallet spends twice: {twice:?}"))
+    ensure(twice.is_none(), || format!("a wallet spent one output in two pending payments: {twice:?}"))
 }
 
 /// B8: the transactions that wait at a node can all be in the next blocks, in their order: each spends what exists or what an earlier one
@@ -140,7 +143,7 @@ pub fn waiting_is_possible(past: &Ghost, seen: &Observation) -> Result<(), Strin
         for place in transaction.inputs.iter().map(|input| input.spends) {
             let is_coin = state.coins.get(&place).is_some_and(|coin| past.is_mature(coin, tip));
             ensure((is_coin || created.contains(&place)) && spent.insert(place), || {
-                format!("transaction {id} waits at {node}, and cannot spend {place:?} after block {tip}")
+                format!("transaction {id} is pending at {node}, but cannot spend {place:?} after block {tip}")
             })?;
         }
         created

@@ -87,7 +87,7 @@ pub fn commits_are_kept(past: &Ghost, seen: &Observation) -> Result<(), String> 
     let has_all = |server: u32, view: &View| {
         ensure(view.durable >= past.committed(), || {
             format!(
-                "server {server} has {} updates on disk, and {} are committed",
+                "server {server} has {} updates on disk, but {} are committed",
                 view.durable,
                 past.committed()
             )
@@ -154,7 +154,7 @@ pub fn executed_once(past: &Ghost, seen: &Observation) -> Result<(), String> {
         let committed = past.place(version.id).filter(|place| *place <= state.store.committed);
         let pending = state.pending[..at].iter().find(|other| other.id == version.id);
         ensure(committed.is_none() && pending.is_none(), || {
-            format!("server {server} has executed {version:?} before")
+            format!("server {server} executed {version:?} twice")
         })?;
     }
     Ok(())
@@ -165,11 +165,13 @@ pub fn one_chain_per_epoch(past: &Ghost, seen: &Observation) -> Result<(), Strin
     match seen {
         Observation::MasterStarted(chain) => {
             let forgotten = past.chain().filter(|last| last.epoch > chain.epoch);
-            ensure(forgotten.is_none(), || format!("the master started with {chain:?} after {forgotten:?}"))
+            ensure(forgotten.is_none(), || {
+                format!("the master restarted with {chain:?}, and lost the later {forgotten:?}")
+            })
         }
         Observation::Chain(chain) => {
             let other = past.chain_of(chain.epoch).filter(|other| *other != chain);
-            ensure(other.is_none(), || format!("{chain:?} has the epoch of {other:?}"))?;
+            ensure(other.is_none(), || format!("{chain:?} reuses the epoch of {other:?}"))?;
             ensure(!chain.complete().is_empty(), || format!("no server of {chain:?} has all updates"))
         }
         _ => Ok(()),

@@ -51,7 +51,7 @@ pub fn serializable(probe: &Probe, budget: Budget) -> Verdict {
 /// C1: who reads the epoch finds none that is earlier than one which another reader had before.
 pub fn epochs_do_not_decrease(_: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::EpochRead { floor, epoch } = seen else { return Ok(()) };
-    ensure(epoch >= floor, || format!("the epoch was {epoch} after it had been {floor}"))
+    ensure(epoch >= floor, || format!("the epoch went back from {floor} to {epoch}"))
 }
 
 /// C1: an epoch is followed by the next one only when a majority of the servers has stored it. Otherwise a server that is cut off
@@ -59,14 +59,16 @@ pub fn epochs_do_not_decrease(_: &Ghost, seen: &Observation) -> Result<(), Strin
 pub fn epochs_are_stored(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::EpochSpread { servers, epoch } = seen else { return Ok(()) };
     let copies = past.copies(*epoch);
-    ensure(copies > servers / 2, || format!("epoch {epoch} is stored at {copies} of {servers} servers"))
+    ensure(copies > servers / 2, || format!("epoch {epoch} is stored at only {copies} of {servers} servers"))
 }
 
 /// C1: a server that restarts has all epochs for which it has answered.
 pub fn epochs_survive_restarts(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::EpochFound { server, epoch } = seen else { return Ok(()) };
     let stored = past.stored(*server);
-    ensure(*epoch >= stored, || format!("server {server} had stored epoch {stored}, and has {epoch} now"))
+    ensure(*epoch >= stored, || {
+        format!("server {server} had stored epoch {stored}, but now has epoch {epoch}")
+    })
 }
 
 /// C2: a transaction commits in no earlier epoch than those whose writes it has read or overwritten, and those that have read
@@ -75,7 +77,7 @@ pub fn epochs_follow_conflicts(past: &Ghost, seen: &Observation) -> Result<(), S
     let Some((tid, epoch)) = past.committed(seen) else { return Ok(()) };
     let latest = past.floor(tid);
     ensure(epoch >= latest, || {
-        format!("{tid} committed in epoch {epoch}, after one of {latest} that had its keys")
+        format!("{tid} committed in epoch {epoch}, after a conflicting transaction of epoch {latest}")
     })
 }
 
@@ -85,7 +87,9 @@ pub fn snapshots_do_not_change(past: &Ghost, seen: &Observation) -> Result<(), S
     let changed = past.appends(tid).find(|(key, _)| past.last_read(key) > epoch);
     changed.map_or(Ok(()), |(key, _)| {
         let before = past.last_read(key);
-        Err(format!("{tid} changed {key:?} in epoch {epoch}, after a read of what was before {before}"))
+        Err(format!(
+            "{tid} changed {key:?} in epoch {epoch}, after a read of the snapshot before epoch {before}"
+        ))
     })
 }
 
@@ -94,7 +98,7 @@ pub fn snapshots_are_exact(past: &Ghost, seen: &Observation) -> Result<(), Strin
     let Observation::Read { before, key, found } = seen else { return Ok(()) };
     let expected = past.list(key, *before);
     ensure(*found == expected, || {
-        format!("a read of {key:?} before {before} found {found:?}, not {expected:?}")
+        format!("a read of {key:?} before epoch {before} found {found:?}, not {expected:?}")
     })
 }
 
@@ -103,7 +107,7 @@ pub fn decisions_are_final(past: &Ghost, seen: &Observation) -> Result<(), Strin
     let Some((tid, decision)) = past.decided(seen) else { return Ok(()) };
     let before = past.decision(tid).unwrap_or(decision);
     ensure(before == decision || past.is_forgotten(tid), || {
-        format!("the decision about {tid} was {before:?}, and is {decision:?} now")
+        format!("the decision on {tid} changed from {before:?} to {decision:?}")
     })
 }
 
@@ -128,7 +132,7 @@ pub fn commits_are_remembered(past: &Ghost, seen: &Observation) -> Result<(), St
     let Observation::Decided { ended, .. } = seen else { return Ok(()) };
     match ended.iter().find(|tid| past.is_in_doubt(**tid)) {
         None => Ok(()),
-        Some(tid) => Err(format!("the commit of {tid} was forgotten, but a range does not know it")),
+        Some(tid) => Err(format!("the commit of {tid} was forgotten before every range had learned of it")),
     }
 }
 
@@ -137,7 +141,7 @@ pub fn waits_are_ordered(past: &Ghost, seen: &Observation) -> Result<(), String>
     let Observation::Locks(Lock { tid, keys, may_wait: true }) = seen else { return Ok(()) };
     let mut last = past.last_lock(*tid);
     for (key, _) in keys {
-        ensure(last < Some(key), || format!("{tid} may wait for {key:?}, but has asked for {last:?}"))?;
+        ensure(last < Some(key), || format!("{tid} requested locks out of order: {key:?} after {last:?}"))?;
         last = Some(key);
     }
     Ok(())
@@ -175,7 +179,9 @@ pub fn commits_are_within_leases(past: &Ghost, seen: &Observation) -> Result<(),
 pub fn leases_are_extended(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Some((range, Command::Lease { holder, until, .. })) = past.command(seen) else { return Ok(()) };
     let vain = past.vain(range, *holder, *until);
-    ensure(vain < 3, || format!("range {range} has got a lease until {until} or later {vain} times"))
+    ensure(vain < 3, || {
+        format!("range {range} renewed its lease {vain} times without extending it past epoch {until}")
+    })
 }
 
 /// C10: all servers of a range have the same state after the same command, also if they have read it from a snapshot.

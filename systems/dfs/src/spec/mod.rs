@@ -32,7 +32,9 @@ pub fn calls_are_executed_once(past: &Ghost, seen: &Observation) -> Result<(), S
 pub fn replies_survive_crashes(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Started { last } = seen else { return Ok(()) };
     let replied = past.replied();
-    ensure(*last >= replied, || format!("the server has {last} changes, and had replied to change {replied}"))
+    ensure(*last >= replied, || {
+        format!("the server has only {last} changes, but had acknowledged change {replied}")
+    })
 }
 
 /// F3: a copy that a client uses without asking is the last version.
@@ -56,5 +58,7 @@ pub fn one_writer_or_many_readers(past: &Ghost, seen: &Observation) -> Result<()
         )
     };
     let other = past.holders(*page).find(|(other, access)| other != node && excludes(*access));
-    ensure(other.is_none(), || format!("node {node} has {access:?} access to page {page}, besides {other:?}"))
+    ensure(other.is_none(), || {
+        format!("node {node} has {access:?} access to page {page}, which conflicts with {other:?}")
+    })
 }

@@ -49,11 +49,11 @@ pub fn versions_follow_from_puts(past: &Ghost, seen: &Observation) -> Result<(),
         let holder = holder(seen);
         match expected.is_subset(&found) {
             true => format!(
-                "{holder} still holds {} for key {key:?}, which a put that it knows has replaced",
+                "{holder} still holds {} for key {key:?}, although it knows a put that replaced it",
                 names(found.difference(&expected))
             ),
             false => format!(
-                "{holder} has lost {} for key {key:?}, which no put that it knows has replaced",
+                "{holder} has lost {} for key {key:?}, although it knows no put that replaced it",
                 names(expected.difference(&found))
             ),
         }
@@ -64,7 +64,7 @@ pub fn versions_follow_from_puts(past: &Ghost, seen: &Observation) -> Result<(),
 pub fn puts_have_different_identities(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Coordinated { key, dot, .. } = seen else { return Ok(()) };
     ensure(!past.is_put(key, *dot), || {
-        format!("two different puts for key {key:?} are both {}", past.name(*dot))
+        format!("two different puts for key {key:?} have the same version, {}", past.name(*dot))
     })
 }
 
@@ -78,7 +78,7 @@ pub fn accepted_puts_are_on_disks(past: &Ghost, seen: &Observation) -> Result<()
     ensure(count + past.lost_disks() >= *wanted, || {
         let (put, nodes) = (past.name(*dot), list(nodes));
         format!(
-            "{put} for key {key:?} is accepted after answers of {nodes}, but it is on {count} of the {wanted} disks that it needs"
+            "{put} for key {key:?} was accepted after replies from {nodes}, but is on only {count} of the required {wanted} disks"
         )
     })
 }
@@ -91,7 +91,7 @@ pub fn deleted_objects_are_elsewhere(past: &Ghost, seen: &Observation) -> Result
     ensure(count + past.lost_disks() >= *copies, || {
         let known = past.latest(context);
         format!(
-            "{node} deletes key {key:?}, of which it knows {known}, but that is on {count} of the {copies} other disks that it needs"
+            "{node} deleted key {key:?} ({known}), which is on only {count} of the required {copies} other disks"
         )
     })
 }
@@ -113,7 +113,7 @@ pub fn replies_survive_crashes(past: &Ghost, seen: &Observation) -> Result<(), S
         let found = contexts.get(key).map_or(0, |found| found.last(*id));
         ensure(found >= number, || {
             format!(
-                "after a restart {node} has forgotten its put {number} for key {key:?}, which others have; it counts on from {found}"
+                "after a restart {node} has forgotten its put {number} for key {key:?}, which others have; its counter is back at {found}"
             )
         })?;
     }
@@ -161,7 +161,7 @@ pub fn nodes_keep_their_numbers(past: &Ghost, seen: &Observation) -> Result<(), 
     let known = past.number(node);
     ensure(known.is_none_or(|known| known == *number), || {
         format!(
-            "{node} marks its puts with {number} instead of {}, although it has deleted none",
+            "{node} changed its writer id from {} to {number}, although it deleted none of its puts",
             known.unwrap_or_default()
         )
     })

@@ -45,7 +45,7 @@ pub fn one_owner(past: &Ghost, seen: &Observation) -> Result<(), String> {
     match past.overlap(*group, range) {
         None => Ok(()),
         Some((other, theirs)) => {
-            Err(format!("group {group} serves the keys {range:?}, and group {other} the keys {theirs:?}"))
+            Err(format!("group {group} serves the keys {range:?}, which overlap {theirs:?} of group {other}"))
         }
     }
 }
@@ -153,7 +153,7 @@ pub fn conditions_hold(past: &Ghost, seen: &Observation) -> Result<(), String> {
 pub fn reads_find_earlier_states(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::ReadEarlier { key, list } = seen else { return Ok(()) };
     let is_known = list.is_empty() || past.item(key).is_some_and(|item| item.lists.contains(list));
-    ensure(is_known, || format!("a read of {key:?} found {list:?}, which it never was"))
+    ensure(is_known, || format!("a read of {key:?} found {list:?}, a value that the key never had"))
 }
 
 /// D10: global admission control gives away no more than the provisioned throughput.
@@ -172,7 +172,7 @@ pub fn shares_fit(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let entitled = past.entitled(*group, *share);
     ensure(entitled < 1.001 || !past.is_new(seen), || {
         format!(
-            "partitions are entitled to {entitled} of the throughput, now that group {group} has 1/{share}"
+            "the partitions have {entitled} times the table's throughput, now that group {group} has 1/{share}"
         )
     })
 }

@@ -18,7 +18,11 @@ pub fn the_larger_part_goes_on(past: &Ghost, seen: &Observation) -> Result<(), S
     }
     let kept = before.keys().filter(|machine| next.machines.contains_key(machine)).count();
     ensure(2 * kept > before.len() || 2 * next.machines.len() >= before.len(), || {
-        format!("of the members {:?} only {:?} are to remain", before.keys(), next.machines.keys())
+        format!(
+            "too few of the members {:?} remain in the next configuration: {:?}",
+            before.keys(),
+            next.machines.keys()
+        )
     })
 }
 
@@ -54,25 +58,28 @@ pub fn leases_are_outwaited(past: &Ghost, seen: &Observation) -> Result<(), Stri
     let mut granted = past.granted(next.manager).filter(|(machine, _)| !next.machines.contains_key(machine));
     let left = granted.find(|(_, granted)| *at < end(*granted));
     ensure(left.is_none(), || {
-        format!("configuration {} at {at:?}: left out with a lease: {left:?}", next.id)
+        format!("configuration {} at {at:?} removed a machine whose lease was still valid: {left:?}", next.id)
     })?;
     let heard = past.heard(next.manager);
     ensure(heard.is_none_or(|heard| *at >= end(end(heard))), || {
-        format!("configuration {} at {at:?}: its manager heard the one before at {heard:?}", next.id)
+        format!(
+            "configuration {} began too early, at {at:?}: its manager heard from the previous one at {heard:?}",
+            next.id
+        )
     })
 }
 
 /// F9: only a member replaces the configuration, and only by another one that has it, too.
 pub fn changes_have_a_reason(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Proposed(next) = seen else { return Ok(()) };
-    ensure(next.machines.contains_key(&next.manager), || format!("the manager is no member: {next:?}"))?;
+    ensure(next.machines.contains_key(&next.manager), || format!("the manager is not a member: {next:?}"))?;
     let committed = past.configuration();
     if committed.id == 0 || next.id <= committed.id {
         return Ok(());
     }
     let mut before = past.proposed().chain([committed]).filter(|before| before.id + 1 == next.id);
     ensure(before.any(|before| before.machines.contains_key(&next.manager)), || {
-        format!("machine {} proposes configuration {}, and is no member", next.manager, next.id)
+        format!("machine {} proposes configuration {}, but is not a member", next.manager, next.id)
     })?;
     let content = |one: &Configuration| (one.manager, one.machines.clone(), one.regions.clone());
     let is_only = past.proposed().next().is_none();
@@ -94,6 +101,9 @@ pub fn members_repeat_stamps(past: &Ghost, seen: &Observation) -> Result<(), Str
     let Observation::Renewed { manager, request, lease } = seen else { return Ok(()) };
     let seen = request.seen.filter(|_| request.config == lease.config);
     ensure(seen.is_none_or(|seen| past.has_told(*manager, request, seen)), || {
-        format!("machine {} says {seen:?} to manager {manager}, which never told it that", request.machine)
+        format!(
+            "machine {} echoed the timestamp {seen:?}, which manager {manager} never sent it",
+            request.machine
+        )
     })
 }

@@ -50,7 +50,9 @@ pub fn configurations_are_in_order(past: &Ghost, seen: &Observation) -> Result<(
     ensure(next.id > before, || format!("configuration {} was committed after {before}", next.id))?;
     let is_member = |machine| next.machines.contains_key(&machine);
     let has_members = |region| next.replicas(region).count() > 0 && next.replicas(region).all(is_member);
-    ensure((0..next.regions.len() as u32).all(has_members), || format!("a region is at no member: {next:?}"))
+    ensure((0..next.regions.len() as u32).all(has_members), || {
+        format!("a region has no replica on any member: {next:?}")
+    })
 }
 
 /// F2: one transaction writes each version of an object, and the versions have no gaps.
@@ -67,7 +69,7 @@ pub fn a_version_has_one_writer(past: &Ghost, seen: &Observation) -> Result<(), 
         });
     }
     ensure(*version == 1 || past.writer(key, version - 1).is_some(), || {
-        format!("{tid} wrote version {version} of {key:?}, and none the version before")
+        format!("{tid} wrote version {version} of {key:?}, but the previous version was never written")
     })
 }
 
@@ -79,7 +81,7 @@ pub fn answers_are_durable(past: &Ghost, seen: &Observation) -> Result<(), Strin
     let missing = expected.find(|backup| !backups.contains(backup));
     ensure(missing.is_none() && !primaries.is_empty(), || {
         format!(
-            "the client of {tid} has its answer; backups with the record: {backups:?}, primaries: {primaries:?}"
+            "{tid} was acknowledged while its record was only on backups {backups:?} and primaries {primaries:?}"
         )
     })
 }
@@ -99,16 +101,14 @@ pub fn decisions_are_final(past: &Ghost, seen: &Observation) -> Result<(), Strin
         Observation::Applied { applied: Applied { tid, key, .. }, config, .. }
             if past.is_current(*config) =>
         {
-            ensure(past.outcome(*tid) != Some(false), || {
-                format!("{tid} was aborted, and has written {key:?}")
-            })
+            ensure(past.outcome(*tid) != Some(false), || format!("{tid} was aborted, but wrote {key:?}"))
         }
         Observation::Committed { tid, .. } => ensure(past.outcome(*tid) != Some(false), || {
-            format!("{tid} was aborted, and its client hears otherwise")
+            format!("{tid} was aborted, but its client was told that it committed")
         }),
         Observation::Decided { tid, commits, votes } => {
             ensure(past.outcome(*tid).is_none_or(|before| before == *commits), || {
-                format!("after another decision on {tid}, the votes {votes:?} gave {commits}")
+                format!("the votes {votes:?} reversed the decision on {tid} to commit = {commits}")
             })
         }
         _ => Ok(()),

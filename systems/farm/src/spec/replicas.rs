@@ -23,7 +23,7 @@ pub fn effects_are_known(past: &Ghost, seen: &Observation) -> Result<(), String>
 pub fn open_transactions_are_locked(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Activated { machine, region } = seen else { return Ok(()) };
     let free = past.look(*machine, |memory| free_key(memory, memory.regions().get(region)?));
-    ensure(free.is_none(), || format!("machine {machine} opened region {region}; not locked: {free:?}"))
+    ensure(free.is_none(), || format!("machine {machine} opened region {region} without locking {free:?}"))
 }
 
 /// Returns an object that is not locked, although an interrupted transaction may still write it.
@@ -55,7 +55,7 @@ pub fn replicas_know_the_same(past: &Ghost, seen: &Observation) -> Result<(), St
         let other = votes(backup);
         // A machine can have the next configuration already.
         ensure(config(&other) != config(&own) || other == own, || {
-            format!("region {region}: machine {machine} votes {own:?}, and {backup} {other:?}")
+            format!("region {region}: machine {machine} votes {own:?}, but backup {backup} votes {other:?}")
         })?;
     }
     Ok(())
@@ -86,7 +86,9 @@ impl Ghost {
             });
             (is_right != Some(true)).then(|| {
                 let replica = self.look(machine, |memory| memory.regions().get(&region).cloned());
-                format!("machine {machine} has of region {region}: {replica:?}; its primary has {objects:?}")
+                format!(
+                    "machine {machine} has {replica:?} in region {region}, but its primary has {objects:?}"
+                )
             })
         })
     }

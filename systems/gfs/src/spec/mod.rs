@@ -63,7 +63,7 @@ pub fn same_order(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Applied { server, chunk, version, mutation, bytes } = seen else { return Ok(()) };
     let ordered = past.ordered.get(&(*chunk, *version, mutation.serial));
     ensure(ordered == Some(&(*mutation, bytes.clone())), || {
-        format!("{server} has applied {mutation:?} to chunk {chunk}, and the primary has ordered {ordered:?}")
+        format!("{server} has applied {mutation:?} to chunk {chunk}, but the primary ordered {ordered:?}")
     })?;
     let last = past.replica(server, *chunk).map_or((0, 0), |replica| replica.last);
     ensure(last < (*version, mutation.serial), || {
@@ -82,11 +82,11 @@ pub fn answered_data_are_everywhere(past: &Ghost, seen: &Observation) -> Result<
         return Ok(());
     };
     ensure(region.end() <= past.chunk_size, || {
-        format!("data at offset {offset} of chunk {chunk} continue after its end")
+        format!("data at offset {offset} of chunk {chunk} extend past the end of the chunk")
     })?;
     for (server, replica) in past.current(*chunk) {
         ensure(region.is_in(&replica.data), || {
-            format!("{server} lacks data at offset {offset} of chunk {chunk} that were answered")
+            format!("{server} lacks acknowledged data at offset {offset} of chunk {chunk}")
         })?;
     }
     Ok(())
@@ -127,11 +127,13 @@ pub fn the_log_is_kept(past: &Ghost, seen: &Observation) -> Result<(), String> {
         let granted = past.leases.get(chunk).map_or(0, |lease| lease.version);
         ensure(state.version >= granted, || {
             format!(
-                "the master knows version {} of chunk {chunk}, and has granted version {granted}",
+                "the master knows version {} of chunk {chunk}, but had granted version {granted}",
                 state.version
             )
         })?;
-        ensure(!past.orphans.contains(chunk), || format!("chunk {chunk} was collected, and a file has it"))?;
+        ensure(!past.orphans.contains(chunk), || {
+            format!("chunk {chunk} was garbage-collected while a file still used it")
+        })?;
     }
     Ok(())
 }
@@ -153,7 +155,7 @@ pub fn reads_return_what_was_written(past: &Ghost, seen: &Observation) -> Result
 pub fn snapshots_do_not_change(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Ordered { server, chunk, .. } = seen else { return Ok(()) };
     let files = past.metadata.chunk(*chunk).map_or(0, |chunk| chunk.files.len());
-    ensure(files < 2, || format!("{server} changes chunk {chunk}, which {files} files have"))
+    ensure(files < 2, || format!("{server} changes chunk {chunk}, which {files} files share"))
 }
 
 /// G9: a master that reads a checkpoint knows the same as the one that has written it.
@@ -162,7 +164,7 @@ pub fn checkpoints_have_everything(_: &Ghost, seen: &Observation) -> Result<(), 
     let mut kept = Metadata::default();
     metadata.checkpoint().into_iter().for_each(|record| kept.replay(record));
     let is_same = kept.checkpoint() == metadata.checkpoint() && kept.chunks() == metadata.chunks();
-    ensure(is_same, || format!("the master knows {metadata:?}, and its checkpoint has {kept:?}"))
+    ensure(is_same, || format!("the master knows {metadata:?}, but its checkpoint has {kept:?}"))
 }
 
 /// G10: each lease has a version of its own, and all its replicas have that, so that they refuse mutations of earlier leases. One may
@@ -173,7 +175,7 @@ pub fn leases_are_for_current_replicas(past: &Ghost, seen: &Observation) -> Resu
     let mut known = replicas.iter().filter_map(|server| past.replica(server, *chunk));
     ensure(last < *version && known.all(|replica| replica.version == *version), || {
         format!(
-            "the lease {version} of chunk {chunk} is for {replicas:?}; the last one was {last}, or one lacks the version"
+            "the lease of chunk {chunk} has version {version}, which is not above {last} or not on all of {replicas:?}"
         )
     })
 }

@@ -60,7 +60,7 @@ pub fn backups_follow_the_primary(past: &Ghost, seen: &Observation) -> Result<()
         })?;
         let found = primary.map(|primary| past.update(primary, number));
         ensure(found.is_none_or(|found| found == Some(version)), || {
-            format!("server {server} has {version:?}, and its primary {found:?}")
+            format!("server {server} has {version:?}, but its primary has {found:?}")
         })?;
     }
     Ok(())
@@ -105,7 +105,7 @@ pub fn commits_are_kept(past: &Ghost, seen: &Observation) -> Result<(), String> 
             };
             let other = config.servers.iter().find(|server| !has_begun(server));
             ensure(other.is_none(), || {
-                format!("{config:?} is written, but {other:?} lacks committed updates")
+                format!("{config:?} was stored while server {other:?} lacked committed updates")
             })
         }
         Observation::Server { server, state } => {
@@ -135,7 +135,7 @@ pub fn configs_are_in_order(past: &Ghost, seen: &Observation) -> Result<(), Stri
         let is_source = epoch < next && old.is_some_and(|old| old.servers.contains(server));
         return ensure(is_source, || {
             format!(
-                "epoch {next} begins with the state of server {server} in epoch {epoch}, and before it there was {old:?}"
+                "epoch {next} begins with the state of server {server} in epoch {epoch}, but the previous configuration was {old:?}"
             )
         });
     }
@@ -193,7 +193,7 @@ pub fn executed_once(past: &Ghost, seen: &Observation) -> Result<(), String> {
         let committed = past.place(version.id).filter(|place| *place != version.number);
         let pending = state.pending[..at].iter().find(|other| other.id == version.id);
         ensure(committed.is_none() && pending.is_none(), || {
-            format!("server {server} has executed {version:?} before")
+            format!("server {server} executed {version:?} twice")
         })?;
     }
     Ok(())

@@ -54,7 +54,7 @@ pub fn chunks_are_shared_within_a_root(past: &Ghost, seen: &Observation) -> Resu
     for (content, name) in chunks.iter().zip(names) {
         let earlier = past.name(*root, content);
         ensure(earlier.is_none_or(|earlier| earlier == *name), || {
-            format!("a chunk with {content:?} is {name:?} in root {root}, and was {earlier:?}")
+            format!("a chunk with {content:?} is named {name:?} in root {root}, but was named {earlier:?}")
         })?;
     }
     for (other, earlier) in past.names(layers) {
@@ -71,7 +71,7 @@ pub fn chunks_are_shared_within_a_root(past: &Ghost, seen: &Observation) -> Resu
 pub fn workers_keep_what_names_say(_: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Kept { name, sealed } = seen else { return Ok(()) };
     let found = chunk::name(sealed);
-    ensure(found == *name, || format!("a worker keeps chunk {found:?} as {name:?}"))
+    ensure(found == *name, || format!("a worker caches chunk {found:?} under the name {name:?}"))
 }
 
 /// L5: an origin that restarts has all images that it has accepted, or given to a worker.
@@ -81,7 +81,7 @@ pub fn images_survive_crashes(past: &Ghost, seen: &Observation) -> Result<(), St
     let lost =
         accepted.find(|(function, version)| versions.get(*function).is_none_or(|found| found < version));
     ensure(lost.is_none(), || {
-        format!("the origin has lost an image: {lost:?} was accepted, and it has {versions:?}")
+        format!("the origin has lost an image: {lost:?} was accepted, but it has only {versions:?}")
     })
 }
 

@@ -47,10 +47,12 @@ pub fn commits_are_kept(past: &Ghost, seen: &Observation) -> Result<(), String> 
     match seen {
         Observation::Committed(Commit { number, update }) => {
             let before = past.number_of(update.id);
-            ensure(before.is_none(), || format!("{update:?} is commit {number}, and was commit {before:?}"))
+            ensure(before.is_none(), || {
+                format!("{update:?} was committed twice, as {before:?} and as {number}")
+            })
         }
         Observation::Opened { region: 0, last, .. } => ensure(*last >= past.seen(), || {
-            format!("the master has {last} commits, and others have seen commit {}", past.seen())
+            format!("the master has only {last} commits, but others have seen commit {}", past.seen())
         }),
         Observation::Applied { region, commit } => {
             let written = past.commit(commit.number);
@@ -81,7 +83,7 @@ pub fn one_lease_at_a_time(past: &Ghost, seen: &Observation) -> Result<(), Strin
     ensure(!past.was_granted(server, *lease), || format!("{server} granted lease {lease} a second time"))?;
     let other = past.lease(server, key).filter(|(_, until)| at < until);
     ensure(other.is_none(), || {
-        format!("{server} granted a second lease of {key:?} at {at:?}, beside {other:?}")
+        format!("{server} granted a second lease of {key:?} at {at:?}, while {other:?} was valid")
     })
 }
 
@@ -90,7 +92,7 @@ pub fn deleted_rows_do_not_return(past: &Ghost, seen: &Observation) -> Result<()
     let check = |server: &str, key: &str, version: u64, through: u64| {
         let latest = past.last_commit(key, through);
         ensure(version >= latest, || {
-            format!("{server} has {key:?} of commit {version}, and has deleted it for commit {latest}")
+            format!("{server} has {key:?} of commit {version}, although commit {latest} invalidated it")
         })
     };
     match seen {
@@ -110,7 +112,7 @@ pub fn deletes_follow_commits(past: &Ghost, seen: &Observation) -> Result<(), St
     let deleted = past.deleted_in(*region);
     ensure(*last >= deleted, || {
         format!(
-            "the database of region {region} has {last} commits, and has sent deletes for commit {deleted}"
+            "the database of region {region} has only {last} commits, but sent deletes for commit {deleted}"
         )
     })
 }
@@ -130,6 +132,6 @@ pub fn cold_clusters_wait(past: &Ghost, seen: &Observation) -> Result<(), String
     let Observation::Stored { server, set, at } = seen else { return Ok(()) };
     let until = past.held_until(server, &set.key);
     ensure(!set.is_copy || *at >= until, || {
-        format!("{server} took a copy of {:?} at {at:?}, and should have waited until {until:?}", set.key)
+        format!("{server} took a copy of {:?} at {at:?}, but should have waited until {until:?}", set.key)
     })
 }

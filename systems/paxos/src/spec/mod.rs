@@ -65,14 +65,13 @@ pub fn acceptors_keep_promises(past: &Ghost, seen: &Observation) -> Result<(), S
     let Some(known) = past.known(*server) else { return Ok(()) };
     let (before, compacted) = (&known.memory, memory.snapshot.slot_out);
     ensure(memory.promised >= before.promised, || {
-        format!("s{server} had promised ballot {}, and then {}", before.promised, memory.promised)
+        format!("s{server} lowered its promise from ballot {} to {}", before.promised, memory.promised)
     })?;
     let is_compacted = memory.accepted.range(..compacted).next().is_none();
     let grows = compacted >= before.snapshot.slot_out && *slot_out >= known.slot_out.max(compacted);
     ensure(is_compacted && grows, || {
         format!(
-            "s{server} knew all decisions before slot {}, and then those before {slot_out}, of which its snapshot \
-             has those before {compacted}",
+            "s{server} lost decisions or compacted wrongly: its next slot went from {} to {slot_out}, and its snapshot ends before {compacted}",
             known.slot_out
         )
     })?;
@@ -80,7 +79,7 @@ pub fn acceptors_keep_promises(past: &Ghost, seen: &Observation) -> Result<(), S
     for (slot, (ballot, _)) in kept {
         let now = memory.accepted.get(slot).map(|(ballot, _)| *ballot);
         ensure(now.is_some_and(|now| now >= *ballot), || {
-            format!("s{server} had accepted ballot {ballot} in slot {slot}, and then has {}", shown(now))
+            format!("s{server} had accepted ballot {ballot} in slot {slot}, but now has {}", shown(now))
         })?;
     }
     let new = memory.accepted.iter().filter(|(slot, accepted)| before.accepted.get(slot) != Some(accepted));
@@ -163,7 +162,7 @@ pub fn acceptors_remember(past: &Ghost, seen: &Observation) -> Result<(), String
     let Observation::Started { server, memory, .. } = seen else { return Ok(()) };
     let Some(known) = past.known(*server) else { return Ok(()) };
     ensure(memory.promised >= known.promised, || {
-        format!("s{server} had promised ballot {}, and remembers {}", known.promised, memory.promised)
+        format!("s{server} had promised ballot {}, but remembers {}", known.promised, memory.promised)
     })?;
     let limit = Ballot { round: u64::MAX, leader: u64::MAX };
     past.slots().filter(|slot| *slot >= memory.snapshot.slot_out).try_for_each(|slot| {
@@ -173,7 +172,7 @@ pub fn acceptors_remember(past: &Ghost, seen: &Observation) -> Result<(), String
         let remembered = remembered.map(|(ballot, _)| *ballot);
         ensure(remembered >= told, || {
             let (told, remembered) = (shown(told), shown(remembered));
-            format!("s{server} had accepted {told} in slot {slot}, and remembers {remembered}")
+            format!("s{server} had accepted {told} in slot {slot}, but remembers {remembered}")
         })
     })
 }
@@ -188,7 +187,7 @@ pub fn promises_are_complete(past: &Ghost, seen: &Observation) -> Result<(), Str
     let first = snapshot.as_ref().map_or(prepare.slot_out, |snapshot| snapshot.slot_out);
     ensure(snapshot.is_none() || first > prepare.slot_out, || {
         format!(
-            "s{server} sent a snapshot before slot {first} to a server that lacks those from {} on",
+            "s{server} sent a snapshot that ends before slot {first} to a server that is already at slot {}",
             prepare.slot_out
         )
     })?;
@@ -198,7 +197,7 @@ pub fn promises_are_complete(past: &Ghost, seen: &Observation) -> Result<(), Str
         reported.map_or(Ok(()), |pvalue| is_proposed(past, slot, pvalue.ballot, &pvalue.value))?;
         let reported = reported.map(|pvalue| pvalue.ballot);
         ensure(reported >= has, || {
-            format!("s{server} had accepted {} in slot {slot}, and reports {}", shown(has), shown(reported))
+            format!("s{server} had accepted {} in slot {slot}, but reports {}", shown(has), shown(reported))
         })
     })
 }
@@ -208,7 +207,7 @@ pub fn snapshots_are_rare(past: &Ghost, seen: &Observation) -> Result<(), String
     let Observation::Compacted { server, least } = seen else { return Ok(()) };
     let bytes = past.known(*server).map_or(0, |known| known.bytes);
     ensure(bytes >= *least, || {
-        format!("s{server} replaced {bytes} bytes of commands by a snapshot, and {least} were needed")
+        format!("s{server} took a snapshot after {bytes} bytes of commands, below the threshold of {least}")
     })
 }
 
@@ -239,7 +238,7 @@ pub fn ballots_rise(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Asked { server, ballot, is_granted, .. } = seen else { return Ok(()) };
     let heard = past.known(*server).map_or(Ballot::default(), |known| known.heard);
     ensure(ballot.leader != *server || (*is_granted && ballot.round > heard.round), || {
-        format!("s{server} began ballot {ballot}, had heard of {heard}, and promised it: {is_granted}")
+        format!("s{server} began ballot {ballot}, which is not above {heard} or lacks its own promise")
     })
 }
 

@@ -46,7 +46,10 @@ pub fn one_order(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let known = past.batch(*seq);
     ensure(known.is_none_or(|known| known == batch), || {
         let known = known.map(requests).unwrap_or_default();
-        format!("replica {replica} executed {} as number {seq}, and others {known}", requests(batch))
+        format!(
+            "replica {replica} executed {} at sequence number {seq}, but others executed {known}",
+            requests(batch)
+        )
     })
 }
 
@@ -55,7 +58,7 @@ pub fn prepared_once(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Replica(replica, Event::Voted(vote, ..)) = seen else { return Ok(()) };
     let other = past.prepared(vote.view, vote.seq).filter(|(_, digest)| *digest != vote.digest);
     ensure(vote.phase != Phase::Commit || other.is_none(), || {
-        format!("replica {replica} has prepared another batch than {other:?}: {vote}")
+        format!("replica {replica} prepared a batch that conflicts with {other:?}: {vote}")
     })
 }
 
@@ -82,9 +85,11 @@ pub fn one_vote(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Vote { view, digest, .. } = vote;
     let (before, left) = (past.vote(*replica, vote), past.left(*replica));
     ensure(before.is_none_or(|before| before == *digest), || {
-        format!("replica {replica} voted for {before:?} before: {vote}")
+        format!("replica {replica} contradicted its vote for {before:?}: {vote}")
     })?;
-    ensure(*view >= left, || format!("replica {replica} has left the views before {left}: {vote}"))
+    ensure(*view >= left, || {
+        format!("replica {replica} voted in an old view after moving to view {left}: {vote}")
+    })
 }
 
 /// P5: when a checkpoint is stable, more replicas have it than can fail, so that others can get it.
@@ -92,7 +97,7 @@ pub fn stable_is_shared(past: &Ghost, seen: &Observation) -> Result<(), String> 
     let Observation::Replica(replica, Event::Stable(checkpoint)) = seen else { return Ok(()) };
     let holders = past.holders(checkpoint);
     ensure(holders > past.faulty(), || {
-        format!("replica {replica} calls {checkpoint:?} stable, which {holders} honest replicas have")
+        format!("replica {replica} calls {checkpoint:?} stable, but only {holders} honest replicas have it")
     })
 }
 
@@ -101,7 +106,7 @@ pub fn states_are_equal(past: &Ghost, seen: &Observation) -> Result<(), String> 
     let Observation::Replica(replica, Event::Taken(checkpoint)) = seen else { return Ok(()) };
     let other = past.state_at(checkpoint.seq).filter(|digest| *digest != checkpoint.digest);
     ensure(other.is_none(), || {
-        format!("replica {replica} has {checkpoint:?}, and another one the state {other:?}")
+        format!("replica {replica} has {checkpoint:?}, but another replica has the state {other:?}")
     })
 }
 
@@ -110,7 +115,7 @@ pub fn replies_are_right(past: &Ghost, seen: &Observation) -> Result<(), String>
     let Observation::Accepted(client, timestamp, result) = seen else { return Ok(()) };
     let expected = past.result(*client, *timestamp);
     ensure(expected == Some(result), || {
-        format!("client {client:?} accepted {result:?} for request {timestamp}; right is {expected:?}")
+        format!("client {client:?} accepted {result:?} for request {timestamp}; expected: {expected:?}")
     })
 }
 
@@ -118,7 +123,7 @@ pub fn replies_are_right(past: &Ghost, seen: &Observation) -> Result<(), String>
 pub fn in_window(_: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Replica(replica, Event::Voted(vote, low, high)) = seen else { return Ok(()) };
     ensure(vote.seq > *low && vote.seq <= *high, || {
-        format!("replica {replica} may use numbers after {low} and up to {high}: {vote}")
+        format!("replica {replica} voted outside its watermarks {low} and {high}: {vote}")
     })
 }
 
@@ -136,7 +141,7 @@ pub fn requests_are_real(past: &Ghost, seen: &Observation) -> Result<(), String>
 pub fn liars_change_no_view(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Replica(replica, Event::Left(view, is_late)) = seen else { return Ok(()) };
     ensure(*is_late || past.last_left() >= *view, || {
-        format!("replica {replica} leaves its view for {view}, to which no honest replica wanted to change")
+        format!("replica {replica} moved to view {view}, which no honest replica had requested")
     })
 }
 

@@ -34,7 +34,7 @@ pub fn replicas_keep_the_latest(past: &Ghost, seen: &Observation) -> Result<(), 
     let Observation::Kept { replica, key, content, .. } = seen else { return Ok(()) };
     let before = past.kept(*replica).and_then(|kept| kept.get(key));
     ensure(before.is_none_or(|before| before <= content), || {
-        format!("replica {replica} has {content:?} as {key:?}, after {before:?}")
+        format!("replica {replica} has {content:?} for {key:?}, after {before:?}")
     })
 }
 
@@ -47,7 +47,7 @@ pub fn objects_follow_from_their_changes(past: &Ghost, seen: &Observation) -> Re
     ensure(wrong.is_none(), || {
         let object = wrong.map(String::as_str).unwrap_or_default();
         let (found, expected) = (state.value(object), past.value(object, &state.version));
-        format!("replica {replica} has {found:?} as {object:?}, but its changes lead to {expected:?}")
+        format!("replica {replica} has {found:?} for {object:?}, but its changes lead to {expected:?}")
     })
 }
 
@@ -55,7 +55,7 @@ pub fn objects_follow_from_their_changes(past: &Ghost, seen: &Observation) -> Re
 pub fn requests_are_executed_once(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Changed { id, dot, .. } = seen else { return Ok(()) };
     let before = past.executed(*id);
-    ensure(before.is_none(), || format!("{id:?} was executed as {before:?} and as {dot:?}"))
+    ensure(before.is_none(), || format!("{id:?} was executed twice, as {before:?} and as {dot:?}"))
 }
 
 /// Q5: a client never sees a state without something that it has seen before.

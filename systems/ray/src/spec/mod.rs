@@ -56,14 +56,16 @@ pub fn programs_have_their_result(_: &Ghost, seen: &Observation) -> Result<(), S
     let Observation::Returned(program, result) = seen else { return Ok(()) };
     let expected = program.expected();
     ensure(*result == expected, || {
-        format!("{program:?} has the result {result:?}, and without tasks {expected:?}")
+        format!("{program:?} returned {result:?}, but a sequential run returns {expected:?}")
     })
 }
 
 /// Y5: a worker begins no task while as many run there as it executes at the same time.
 pub fn workers_keep_their_limit(_: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Began { object, running, slots } = seen else { return Ok(()) };
-    ensure(running < slots, || format!("a worker began to compute {object:?} beside {running} other tasks"))
+    ensure(running < slots, || {
+        format!("a worker began to compute {object:?} while running {running} other tasks")
+    })
 }
 
 /// Y6: a value is computed again, and a program begins again, only if a worker has failed.

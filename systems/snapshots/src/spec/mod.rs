@@ -51,7 +51,7 @@ pub fn channels_hold_what_was_on_its_way(past: &Ghost, seen: &Observation) -> Re
             let found: Vec<u64> = channel.map(|(number, _)| *number).collect();
             ensure(found == expected, || {
                 format!(
-                    "{id:?} has transfers {found:?} from branch {from} to {to}; {expected:?} were on their way"
+                    "{id:?} has transfers {found:?} from branch {from} to {to}; {expected:?} were in flight"
                 )
             })?;
         }
@@ -65,7 +65,7 @@ pub fn money_is_conserved(past: &Ghost, seen: &Observation) -> Result<(), String
     let found: u64 = snapshot.values().map(Part::total).sum();
     ensure(found == past.opened(), || {
         format!(
-            "snapshot {} of branch {} has {found} in all, but the branches began with {}",
+            "snapshot {} of branch {} has a total of {found}, but the branches began with {}",
             id.number,
             id.branch,
             past.opened()
@@ -85,7 +85,7 @@ pub fn vectors_count_what_happened_before(past: &Ghost, seen: &Observation) -> R
     let is_right =
         vector.counts().all(|(branch, count)| expected.get(&branch).copied().unwrap_or(0) == count);
     ensure(is_right, || {
-        format!("an event of branch {branch} has the clock {vector:?}; {expected:?} happened")
+        format!("an event of branch {branch} has the clock {vector:?} instead of {expected:?}")
     })
 }
 
@@ -101,7 +101,9 @@ pub fn hybrid_times_follow_causes(past: &Ghost, seen: &Observation) -> Result<()
     let last = past.last_time(*branch).max(cause);
     let limits = *now..=past.highest_clock().max(*now);
     ensure(last.is_none_or(|last| time > last) && limits.contains(&time.physical), || {
-        format!("an event of branch {branch} has {time:?} after {last:?}, with physical clocks of {limits:?}")
+        format!(
+            "an event of branch {branch} has the time {time:?}, but must be after {last:?} and within {limits:?}"
+        )
     })
 }
 

@@ -47,7 +47,10 @@ pub fn timestamps_increase(past: &Ghost, seen: &Observation) -> Result<(), Strin
     let Some((group, lease, timestamp)) = past.assigned(seen) else { return Ok(()) };
     let last = past.group(group).last;
     ensure(last < timestamp && timestamp <= lease.until, || {
-        format!("group {group} assigned {timestamp} after {last}, in a lease until {}", lease.until)
+        format!(
+            "group {group} assigned the timestamp {timestamp}; the previous one was {last}, and its lease ends at {}",
+            lease.until
+        )
     })
 }
 
@@ -161,7 +164,7 @@ pub fn replicas_agree(past: &Ghost, seen: &Observation) -> Result<(), String> {
 pub fn identities_are_new(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Began(tid) = seen else { return Ok(()) };
     let last = past.last_commit(tid.client);
-    ensure(!past.has_begun(*tid), || format!("two transactions have the identity {tid}"))?;
+    ensure(!past.has_begun(*tid), || format!("two transactions have the id {tid}"))?;
     ensure(tid.begun > last, || {
         format!(
             "transaction {tid} has the start time {}, but its client had already committed at {last}",

@@ -85,14 +85,14 @@ pub fn forks_never_join(past: &Ghost, seen: &Observation) -> Result<(), String> 
     for (user, last) in &version.seen {
         let known = past.version(&last.digest);
         let unknown =
-            || format!("{version} has seen operation {} of user {user}, which is none", last.number);
+            || format!("{version} has seen operation {} of user {user}, which does not exist", last.number);
         history.push(known.ok_or_else(unknown)?);
     }
     history.sort_by_key(|version| version.position());
     let parted = history.windows(2).find(|pair| !past.includes(pair[1], pair[0]));
     ensure(parted.is_none(), || {
         let others = parted.map(|pair| format!("{} and {}", pair[0], pair[1])).unwrap_or_default();
-        format!("{version} is in one history with {others}, which had parted")
+        format!("{version} joins {others}, which are on different forks")
     })
 }
 
@@ -112,7 +112,7 @@ pub fn fetches_see_the_last(past: &Ghost, seen: &Observation) -> Result<(), Stri
 /// U6: a user accuses only a server that lies.
 pub fn no_false_alarm(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Alarm(user, alarm) = seen else { return Ok(()) };
-    ensure(past.lies(), || format!("user {user} says of an honest server: {alarm}"))
+    ensure(past.lies(), || format!("user {user} accused an honest server: {alarm}"))
 }
 
 /// U7: a user whom the server has deceived does not use it again.
@@ -122,7 +122,7 @@ pub fn alarms_are_final(past: &Ghost, seen: &Observation) -> Result<(), String> 
         Observation::Signed(structure) => structure.version.user,
         _ => return Ok(()),
     };
-    ensure(!past.is_alarmed(user), || format!("user {user} goes on with a server that has lied to it"))
+    ensure(!past.is_alarmed(user), || format!("user {user} did not detect that the server lied to it"))
 }
 
 /// U8: a user reads a change only after its author has signed it, and with it the same history.
@@ -144,7 +144,7 @@ pub fn talks_reveal_forks(past: &Ghost, seen: &Observation) -> Result<(), String
     let Some(own) = past.last(*user) else { return Ok(()) };
     let is_one = |one: &Version, other: &Version| past.includes(one, other) || past.includes(other, one);
     ensure(is_one(own, shown), || {
-        format!("user {user}, who had done {own}, has accepted {shown}, which is of another history")
+        format!("user {user} accepted {shown}, which is on another fork than its own {own}")
     })
 }
 

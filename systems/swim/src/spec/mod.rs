@@ -31,7 +31,7 @@ pub fn members_raise_their_own_incarnation(past: &Ghost, seen: &Observation) -> 
     let Observation::Learned { by, update, .. } = seen else { return Ok(()) };
     let own = past.incarnation(&update.member);
     ensure(*by == update.member || Some(update.status.incarnation) <= own, || {
-        format!("{by} has heard {update:?}, but the member is at {own:?}")
+        format!("{by} has heard {update:?}, but the member's incarnation is only {own:?}")
     })
 }
 
@@ -40,7 +40,7 @@ pub fn newer_updates_win(past: &Ghost, seen: &Observation) -> Result<(), String>
     let Observation::Learned { by, update, .. } = seen else { return Ok(()) };
     let known = past.known(by, &update.member);
     ensure(known.is_none_or(|known| known < update.status), || {
-        format!("{by} believes {update:?} after {known:?}")
+        format!("{by} replaced {known:?} with {update:?}")
     })
 }
 
@@ -50,7 +50,7 @@ pub fn incarnations_outlive_crashes(past: &Ghost, seen: &Observation) -> Result<
     let Observation::Started { member, incarnation } = seen else { return Ok(()) };
     let before = past.incarnation(member);
     ensure(before < Some(*incarnation) || past.has_lost_disk(member), || {
-        format!("{member} starts with {incarnation:?} after {before:?}")
+        format!("{member} restarted with {incarnation:?}, but had already used {before:?}")
     })
 }
 
@@ -85,7 +85,7 @@ pub fn all_are_probed_in_turn(past: &Ghost, seen: &Observation) -> Result<(), St
     let forgotten =
         past.longest_without_probe(by).filter(|(_, probes)| *probes >= 2 * past.largest(by) as u64);
     ensure(forgotten.is_none(), || {
-        format!("{by} has not probed the first of {forgotten:?} in that many periods")
+        format!("{by} left a member unprobed for too long; member and periods: {forgotten:?}")
     })
 }
 
@@ -102,5 +102,5 @@ pub fn new_updates_go_first(past: &Ghost, seen: &Observation) -> Result<(), Stri
     let Observation::Sent { by, updates } = seen else { return Ok(()) };
     let Some(old) = updates.iter().find(|update| past.sent(by, update) > 0) else { return Ok(()) };
     let left_out = past.latest(by).find(|update| past.sent(by, update) == 0 && !updates.contains(update));
-    ensure(left_out.is_none(), || format!("{by} sends {old:?} again, and has not yet sent {left_out:?}"))
+    ensure(left_out.is_none(), || format!("{by} sends {old:?} again before it has sent {left_out:?}"))
 }

@@ -137,7 +137,7 @@ pub fn within_window(past: &Ghost, seen: &Observation) -> Result<(), String> {
 pub fn one_connection(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Accepted { connection, request } = seen else { return Ok(()) };
     ensure(!past.open.contains_key(request), || {
-        format!("request {request:x} opened {connection:x}, and {:x} is open", past.open[request])
+        format!("request {request:x} opened {connection:x} while {:x} was still open", past.open[request])
     })
 }
 
@@ -146,14 +146,14 @@ pub fn closed_after_delivery(past: &Ghost, seen: &Observation) -> Result<(), Str
     let Observation::Closed { connection, side } = seen else { return Ok(()) };
     let written = past.end(*connection, *side).map_or(0, |end| end.written.len());
     let kept = past.end(*connection, side.other()).map_or(0, |end| end.kept.len());
-    ensure(written == kept, || format!("the {side:?} wrote {written} messages, and {kept} have arrived"))
+    ensure(written == kept, || format!("the {side:?} wrote {written} messages, but {kept} arrived"))
 }
 
 /// T5: an acknowledged message is kept for the reader.
 pub fn acknowledged_is_kept(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Acknowledged { connection, side, number } = seen else { return Ok(()) };
     let is_kept = past.end(*connection, side.other()).is_some_and(|end| end.kept.contains(number));
-    ensure(is_kept, || format!("message {number} of the {side:?} was acknowledged, and is not kept"))
+    ensure(is_kept, || format!("message {number} of the {side:?} was acknowledged, but not stored"))
 }
 
 impl Ghost {

@@ -31,7 +31,7 @@ pub fn output_waits_for_the_backup(past: &Ghost, seen: &Observation) -> Result<(
     let Some(view) = past.host(*host) else { return Ok(()) };
     let received = past.received(view.generation);
     ensure(view.other.is_none() || *entry <= received, || {
-        format!("host {host} sent the output of entry {entry}; its backup has those up to {received}")
+        format!("host {host} sent the output of entry {entry}; its backup has entries only up to {received}")
     })
 }
 
@@ -42,7 +42,7 @@ pub fn one_host_goes_on(past: &Ghost, seen: &Observation) -> Result<(), String> 
             let other = past.winner(test.generation).filter(|other| *other != test.host);
             ensure(other.is_none(), || {
                 format!(
-                    "host {} won generation {} after host {} had",
+                    "host {} won generation {}, which host {} had already won",
                     test.host,
                     test.generation,
                     or_none(other)
@@ -68,7 +68,7 @@ pub fn replay_is_exact(past: &Ghost, seen: &Observation) -> Result<(), String> {
     let Observation::Host { host, state } = seen else { return Ok(()) };
     let other = past.machine(state.generation, state.machine.executed);
     ensure(state.role == Role::Free || other.is_none_or(|other| *other == state.machine), || {
-        format!("host {host} has {:?}, and the other had {other:?}", state.machine)
+        format!("host {host} has {:?}, but its peer had {other:?} at that entry", state.machine)
     })
 }
 
@@ -79,7 +79,9 @@ pub fn failures_keep_the_output(past: &Ghost, seen: &Observation) -> Result<(), 
     let is_new = state.role == Role::Primary && !was_primary;
     ensure(!is_new || state.machine.executed >= past.released(), || {
         let (executed, released) = (state.machine.executed, past.released());
-        format!("host {host} goes on after entry {executed}, but the output of entry {released} was sent")
+        format!(
+            "host {host} resumed from entry {executed}, but the output of entry {released} was already sent"
+        )
     })
 }
 
@@ -95,7 +97,10 @@ pub fn the_disk_is_of_one_execution(past: &Ghost, seen: &Observation) -> Result<
     let known = past.write(write.number);
     let is_next = write.number == past.written() + 1;
     ensure(known.map_or(is_next, |known| known == write), || {
-        format!("{write:?} follows {} writes, of which it replaces {known:?}", past.written())
+        format!(
+            "{write:?} is out of sequence after {} writes; under its number the disk has {known:?}",
+            past.written()
+        )
     })?;
     let machine = past.after(write.entry).filter(|_| known.is_none());
     let has_written = |machine: &Machine| {
@@ -103,7 +108,7 @@ pub fn the_disk_is_of_one_execution(past: &Ghost, seen: &Observation) -> Result<
         machine.objects.get(key) == Some(object)
             && [object.clock, object.ticks] == [machine.clock, machine.ticks]
     };
-    ensure(machine.is_none_or(has_written), || format!("{write:?} is not what {machine:?} has"))
+    ensure(machine.is_none_or(has_written), || format!("{write:?} does not match the state {machine:?}"))
 }
 
 /// V6: the machine never reads an earlier time than before, whichever host runs it.

@@ -61,8 +61,8 @@ pub fn logs_match(past: &Ghost, seen: &Observation) -> Result<(), String> {
         };
         ensure(before < txn.zxid && is_next && is_known, || {
             let why = match past.txns.get(&txn.zxid) {
-                _ if before >= txn.zxid => "the numbers do not grow".to_owned(),
-                _ if !is_next => "a write of the session that is not earlier comes before it".to_owned(),
+                _ if before >= txn.zxid => "the zxids do not increase".to_owned(),
+                _ if !is_next => "it repeats or reorders a write of its session".to_owned(),
                 Some(known) if known.before != before => {
                     format!("in another log it follows {}", number(known.before))
                 }
@@ -91,7 +91,7 @@ pub fn commits_are_final(past: &Ghost, seen: &Observation) -> Result<(), String>
     ensure(is_right, || {
         let why = match () {
             () if applied <= committed => {
-                format!("the others have passed over it on the way to {}", number(committed))
+                format!("the others skipped it and committed {}", number(committed))
             }
             () if copies < server.quorum => {
                 format!("it is on the disks of {copies} servers, and a quorum is {}", server.quorum)
@@ -196,7 +196,7 @@ pub fn answers_are_right(past: &Ghost, seen: &Observation) -> Result<(), String>
                 format!("its counters or its owner are wrong: {outcome:?} instead of {expected:?}")
             }
             Some(expected) => format!("the result there is {}", words::outcome(expected)),
-            None => "that is no transaction for this call".to_owned(),
+            None => "that transaction does not fit this call".to_owned(),
         };
         let (session, asked, got) = (origin.session, words::op(op), words::outcome(outcome));
         format!(

@@ -47,7 +47,7 @@ fn check_rewards(cluster: &Cluster) {
     });
     cluster.stage.claim(unfair.is_none(), "miners take their rewards, and share them", || {
         let of = |Account { untaken, transactions, .. }: Account| {
-            format!("a miner left {untaken}, and took {:?}", transactions.first())
+            format!("a miner omitted {untaken}, but included {:?}", transactions.first())
         };
         unfair.map(of).unwrap_or_default()
     });
@@ -114,6 +114,6 @@ async fn check_proof(cluster: &Cluster, node: usize) {
         blocks.iter().skip(common + 1).take(MAX_HEADERS).map(|(_, account)| account.header).collect();
     let right = Proof { headers, place: cluster.ghost(|ghost| ghost.ledger().place(tip, transaction)) };
     cluster.stage.claim(proof == right, "nodes prove where transactions are", || {
-        format!("asked for {transaction} and what follows block {common}, node {node} gives {proof:?}; right is {right:?}")
+        format!("asked for {transaction} and what follows block {common}, node {node} gives {proof:?}; expected: {right:?}")
     });
 }

@@ -63,9 +63,9 @@ async fn run_selfish_miner(stage: Stage) {
         }
         // It has asked for none, so that this would be the announcement of a block that is kept back.
         let is_empty = peer.take().contains(&Message::Headers(Vec::new()));
-        watched
-            .stage
-            .claim(!is_empty, "nodes announce only blocks", || "one has announced nothing".to_owned());
+        watched.stage.claim(!is_empty, "nodes announce only blocks", || {
+            "a node sent an empty announcement".to_owned()
+        });
     });
     for _ in 0..100 {
         let tip = cluster.tip(1);

@@ -135,7 +135,9 @@ impl Bank {
         let (took, asked) = (self.stage.world().now() - start, self.says.borrow().asked);
         // It waits 500 ms for each answer, and 100 ms before the next question.
         let is_right = balance.is_err() && took >= Duration::from_secs(5) && asked == [4, 5];
-        self.claim(is_right, || format!("asked {asked:?} times in {took:?}, it has {balance:?}"));
+        self.claim(is_right, || {
+            format!("the wallet sent {asked:?} requests in {took:?}, and returned {balance:?}")
+        });
     }
 
     /// Both refuse a payment. At the fourth time the wallet gives it up, and can spend its coins again.
@@ -149,7 +151,7 @@ impl Bank {
         let sent = std::mem::take(&mut self.says.borrow_mut().submitted).map(|sent| sent.len());
         let is_right = paid == Err(PayError::Void) && balance == Ok(all) && sent == [4, 4];
         self.claim(is_right, || {
-            format!("refused {sent:?} times, the payment is {paid:?}; {balance:?} are left of {all}")
+            format!("after {sent:?} refusals, the payment returned {paid:?}; {balance:?} are left of {all}")
         });
     }
 
@@ -181,11 +183,13 @@ impl Bank {
             let is_new = second.as_ref().is_some_and(|it| it.inputs[0].spends != first.inputs[0].spends);
             let is_right =
                 is_new && !after.is_empty() && after.iter().all(|payment| Some(payment) == second.as_ref());
-            self.claim(is_right, || format!("it still sends {after:?}, although {first:?} is deep"));
+            self.claim(is_right, || {
+                format!("the wallet still sends {after:?}, although {first:?} is confirmed")
+            });
             second
         };
         let ((), second) = futures::join!(pay, watch);
-        self.claim(!is_paid.get(), || format!("it believes in {second:?}, which no block has"));
+        self.claim(!is_paid.get(), || format!("the wallet accepted {second:?}, which is in no block"));
     }
 
     /// Lets a wallet wait for a payment while the nodes tell one lie after the other, and the truth at last.
@@ -216,13 +220,15 @@ impl Bank {
             for place in false_places {
                 says.borrow_mut().places.insert(id, place.clone());
                 sleep(Duration::from_millis(600)).await;
-                self.claim(ended.get().is_none(), || format!("it believes that {id} is at {place:?}"));
+                self.claim(ended.get().is_none(), || {
+                    format!("the wallet accepted that {id} is at {place:?}")
+                });
             }
             says.borrow_mut().places.insert(id, right);
             // Also a right proof is worth nothing from a node with wrong headers.
             says.borrow_mut().headers.push(unproven);
             sleep(Duration::from_millis(600)).await;
-            self.claim(ended.get().is_none(), || "it believes a node that gives a wrong header".to_owned());
+            self.claim(ended.get().is_none(), || "the wallet accepted an invalid header".to_owned());
             says.borrow_mut().headers.pop();
             let start = self.stage.world().now();
             sleep(Duration::from_millis(400)).await;
@@ -252,7 +258,7 @@ impl Bank {
         let grow = async {
             sleep(Duration::from_millis(600)).await;
             self.claim(ended.get().is_none(), || {
-                format!("it believes in {place:?}, which is not in its chain")
+                format!("the wallet accepted {place:?}, which is not in its chain")
             });
             self.mine(Vec::new());
             sleep(Duration::from_millis(300)).await;
@@ -263,7 +269,9 @@ impl Bank {
         says.borrow_mut().proofs = 0;
         let confirmed = self.wallet(2, 60).confirm(id).await;
         let is_right = confirmed == Ok(()) && says.borrow().proofs == 1;
-        self.claim(is_right, || format!("{confirmed:?} after {} questions", says.borrow().proofs));
+        self.claim(is_right, || {
+            format!("the wallet returned {confirmed:?} after {} requests", says.borrow().proofs)
+        });
         let again = wallet.confirm(id).await;
         let known = says.borrow().known.clone();
         let right: Vec<Digest> = self.author.ledger.chain(self.tip).map(|(id, _)| id).collect();

@@ -15,7 +15,7 @@ impl Talk {
         let reply = rpc::call(node, &submit, Duration::from_secs(1)).await;
         let is_accepted = matches!(reply, Ok(Ok(())));
         self.cluster.stage.claim(is_accepted == is_right, "nodes say whether a payment is possible", || {
-            format!("payment {} got {reply:?}, although it is {is_right} that it is possible", payment.id())
+            format!("payment {} got {reply:?}; expected: accepted = {is_right}", payment.id())
         });
     }
 
@@ -68,7 +68,7 @@ impl Talk {
         let coins = rpc::call(node, &owner, Duration::from_secs(1)).await.unwrap_or_default();
         let is_right = coins.len() == right.len() && coins.iter().all(|coin| right.contains(coin));
         self.cluster.stage.claim(is_right, "a node names no coin that a payment spends", || {
-            format!("it names {coins:?}, and {right:?} is right")
+            format!("it names {coins:?}; expected: {right:?}")
         });
     }
 }

@@ -95,7 +95,7 @@ impl Talk {
                 let list = |messages: &[Message]| {
                     messages.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
                 };
-                format!("{when}, a peer got [{}]; right is [{}]", list(&got), list(&expected))
+                format!("{when}, a peer got [{}]; expected: [{}]", list(&got), list(&expected))
             });
         }
     }
@@ -128,7 +128,7 @@ impl Talk {
             let questions = other.questions();
             let expected = if is_known { vec![] } else { vec![vec![id, first]] };
             self.cluster.stage.claim(questions == expected, "a node asks who may have more", || {
-                format!("it asked {questions:?}, and {expected:?} is right")
+                format!("it asked {questions:?}; expected: {expected:?}")
             });
         }
     }
@@ -195,7 +195,7 @@ impl Talk {
             sleep(Duration::from_millis(5)).await;
             let count = peer.questions().len();
             self.cluster.stage.claim(count == usize::from(is_asked), "a node waits for an answer", || {
-                format!("{count} questions for headers came {after} ms later")
+                format!("{count} requests for headers came {after} ms later")
             });
         };
         asks(600, false).await;

@@ -102,7 +102,7 @@ impl Judge {
     async fn expect(&self, block: &Block, expected: Answer, what: &str) {
         let found = self.offer(block).await;
         self.cluster.stage.claim(found == expected, "a node follows the rules", || {
-            format!("{block} {what}; the node {found:?} it, and {expected:?} is right")
+            format!("{block} {what}; the node's answer was {found:?} instead of {expected:?}")
         });
     }
 
@@ -119,7 +119,7 @@ impl Judge {
             answer().await;
             let is_accepted = self.cluster.tip(0) == block.header.id();
             self.cluster.stage.claim(is_accepted, "a copy with a mistake condemns no block", || {
-                format!("the node does not accept {block} after a wrong copy")
+                format!("the node does not accept {block} after an invalid copy of it")
             });
         } else {
             self.expect(&block, Answer::Accepts, &format!("is right (kind {kind})")).await;
@@ -200,7 +200,7 @@ impl Judge {
         let wanted = vec![Message::GetData(blocks.iter().map(|block| block.header.id()).collect())];
         let got = self.peer.take();
         self.cluster.stage.claim(got == wanted, "a node asks for the blocks of a longer chain", || {
-            format!("it sent {got:?}, and {wanted:?} is right")
+            format!("it sent {got:?}; expected: {wanted:?}")
         });
         let mut messages: Vec<Message> = blocks.iter().cloned().map(Message::Block).collect();
         self.stream.shuffle(&mut messages);
@@ -223,7 +223,7 @@ impl Judge {
         self.offer_chain(&[first.clone(), second, third.clone()]).await;
         let stage = &self.cluster.stage;
         stage.claim(self.cluster.tip(0) == self.tip, "a node returns to its chain", || {
-            format!("it has left block {} for a chain with a wrong one", self.tip)
+            format!("the node switched from block {} to a chain with an invalid block", self.tip)
         });
         self.expect(&other, Answer::Ignores, "follows a wrong block").await;
         self.expect(&third, Answer::Ignores, "was refused before").await;
@@ -242,7 +242,7 @@ impl Judge {
         self.tip = self.author.keep(&third);
         self.offer_chain(&[first, second, third]).await;
         self.cluster.stage.claim(self.cluster.tip(0) == self.tip, "a node follows the longer chain", || {
-            format!("it has not left its own one for block {}", self.tip)
+            format!("the node did not switch from its own block to block {}", self.tip)
         });
     }
 }

@@ -67,7 +67,7 @@ async fn run(stage: Stage) {
             locked.push(lock(tid, key, writes).await.is_some());
         }
         work.claim(locked == [false, false, true, true], "only what is in doubt is locked", || {
-            format!("a write of what it has read, a read of what it writes, two others: {locked:?}")
+            format!("locks granted (write of its read key, read of its written key, two without conflict): {locked:?}")
         });
         _ = rpc::call(SERVER, &Finish { tid, decision: Decision::Abort }, LIMIT).await;
     });

@@ -187,7 +187,9 @@ async fn deposed(stage: Stage) {
     let finish = Finish { tid: Tid { client: 1, number: 1 }, decision: Decision::Commit(epoch) };
     let reply = rpc::call(format!("{}:7000", world.name(former)), &finish, Duration::from_secs(1)).await;
     stage.claim(!matches!(reply, Ok(Reply::Done(()))), "a deposed leader confirms no later commit", || {
-        format!("it has confirmed one in epoch {epoch}, and the store may now forget the decision")
+        format!(
+            "the deposed leader confirmed a commit in epoch {epoch}, so the store may now forget the decision"
+        )
     });
     world.heal();
     cluster.finish(Duration::from_secs(30)).await;

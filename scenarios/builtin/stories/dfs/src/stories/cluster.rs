@@ -94,7 +94,7 @@ async fn change_own_file(handle: &ClientHandle, client: &mut Client) {
         match handle.perform(text.clone(), client.change(path, action)).await {
             Ok(is_done) => {
                 let claim = "each call has the result of its first execution";
-                handle.stage().claim(is_done, claim, || format!("{text} was refused, but it is possible"));
+                handle.stage().claim(is_done, claim, || format!("{text} was refused, although it is valid"));
             }
             // It may be executed later, or never.
             Err(_) => return,

@@ -170,7 +170,7 @@ impl Cluster {
         sleep(PERIOD * 8).await;
         let more = self.sent(&["Hashes"]) - before;
         self.stage.claim(more == 0, "equal nodes find no difference", || {
-            format!("all have the same, and they have asked for {more} parts of hash trees")
+            format!("the nodes have equal data, but requested {more} parts of hash trees")
         });
     }
 

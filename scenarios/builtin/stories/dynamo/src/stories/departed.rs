@@ -82,7 +82,7 @@ async fn check_owners(cluster: &Cluster) {
         let found: String =
             (0..=REPLICAS).filter(|index| !has(index)).map(|index| index.to_string()).collect();
         cluster.stage.claim(found == absent.to_string(), "each key belongs to certain nodes", || {
-            format!("key {key} is not at {found}, and should not be at {absent}")
+            format!("key {key} is missing on nodes {found}, but should be missing only on node {absent}")
         });
     }
 }

@@ -51,7 +51,7 @@ async fn run(stage: Stage) {
         world.links(LinkConfig::default());
         let found = cluster.client(&[reader], None).get(key).await.unwrap_or_default();
         stage.claim(found.values() == ["other", "value"], "a reader gets each value once", || {
-            format!("of {key:?}, it got {found:?}")
+            format!("a read of {key:?} returned {found:?}")
         });
     }
 }

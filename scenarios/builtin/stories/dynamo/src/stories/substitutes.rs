@@ -122,10 +122,10 @@ async fn put_and_get(cluster: &Cluster, key: &str, [writer, reader]: [usize; 2])
     let found = cluster.client(&[reader], None).get(key).await.unwrap_or_default();
     let (put, get) = (written - start, world.now() - written);
     cluster.stage.claim(put < TIMEOUT && get < TIMEOUT, "no client waits for nodes that are known to have failed", || {
-        format!("of {key:?}, a put through node {writer} took {put:?}, and a read through node {reader} {get:?}")
+        format!("a put of {key:?} through node {writer} took {put:?}, and a read through node {reader} {get:?}")
     });
     cluster.stage.claim(found.values() == [key], "a read finds the put before it", || {
-        format!("of {key:?}, node {reader} has found {found:?}")
+        format!("node {reader} found {found:?} for {key:?}")
     });
 }
 

@@ -62,7 +62,7 @@ async fn read_both(cluster: &Cluster) {
             let found = client.transact_get(&["a", "d"]).await.unwrap_or_default();
             let is_whole = matches!(&found[..], [first, second] if first.len() == second.len());
             client.handle.stage().claim(is_whole, "a read of both finds whole transactions", || {
-                format!("both items are always written together, and these were read: {found:?}")
+                format!("both items are always written together, but a read returned {found:?}")
             });
         }
     });

@@ -57,7 +57,7 @@ async fn next_configuration(cluster: &Cluster, limit: u64) {
     }
     let took = world.now() - start;
     let claim = "the configuration soon changes";
-    cluster.stage.claim(took <= limit, claim, || format!("{took:?}, and not {limit:?}"));
+    cluster.stage.claim(took <= limit, claim, || format!("it took {took:?}; expected: {limit:?}"));
 }
 
 /// The manager fails, and the others try to replace it one after the other, each half a lease later. What members ask the new one is

@@ -78,7 +78,7 @@ impl Run<'_> {
 
     fn equals<T: PartialEq + std::fmt::Debug>(&self, claim: &'static str, found: &T, expected: &T) {
         self.stage.claim(found == expected, claim, || {
-            format!("{found:?}, and {expected:?} is right; the replicas are {:?}", self.known)
+            format!("{found:?}; expected: {expected:?}; the replicas are {:?}", self.known)
         });
     }
 

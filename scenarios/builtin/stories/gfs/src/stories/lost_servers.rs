@@ -102,7 +102,7 @@ fn check_balance(cluster: &Cluster) {
     });
     let (is_balanced, found) = found.unwrap_or_default();
     cluster.stage.claim(is_balanced, "replicas and leases are spread over the chunkservers", || {
-        format!("they have so many: {found}")
+        format!("the counts by chunkserver are {found}")
     });
 }
 

@@ -199,7 +199,11 @@ impl Cluster {
         self.stage.claim(
             read <= most as u64 || self.commits() != commits,
             "one database has all that a reader needs",
-            || format!("to fill empty caches, databases were read {read} times, and {most} times are enough"),
+            || {
+                format!(
+                    "to fill empty caches, databases were read {read} times, but at most {most} are expected"
+                )
+            },
         );
     }
 

@@ -58,7 +58,7 @@ async fn run(stage: Stage) {
                 stage.claim(
                     found.as_ref() == Some(&value),
                     "a web server of a cold cluster reads its write",
-                    || format!("it found {found:?} for {key:?}, and has written {value:?}"),
+                    || format!("it found {found:?} for {key:?} after writing {value:?}"),
                 );
             }
         }

@@ -69,7 +69,7 @@ async fn check_markers(cluster: &Cluster, far: &mut WebServer) {
     arrive(cluster).await;
     let is_marked = rpc::call("markers1:7000", &IsMarked { key: "key".to_owned() }, SOON).await;
     cluster.stage.claim(is_marked == Ok(false), "the marker of each write is removed", || {
-        format!("whether one is left: {is_marked:?}")
+        format!("the query for a remaining marker returned {is_marked:?}")
     });
 }
 

@@ -54,7 +54,7 @@ async fn run(stage: Stage) {
             };
             let found = state.borrow().value.clone();
             handle.stage().claim(done && found == expected, "each operation is done once, or is not certain", || {
-                format!("operation {number}: the value is {found:?}, and {expected:?} is right; result as expected: {done}")
+                format!("operation {number}: the value is {found:?}; expected: {expected:?}; result as expected: {done}")
             });
             let inside = state.borrow().entry;
             handle.stage().claim(inside.is_none(), "the client leaves", || format!("it is still inside: {inside:?}"));

@@ -158,7 +158,7 @@ impl Group<'_> {
     fn check_end(&self) {
         let waiting = self.members.iter().filter(|member| member.left > 0).count();
         self.stage.claim(waiting == 0, "all members enter", || {
-            format!("{:?}: {waiting} members wait, and no message is on its way", self.algorithm)
+            format!("{:?}: {waiting} members wait, but no message is in flight", self.algorithm)
         });
         let count = self.members.len() as u64;
         // The least numbers are known for some groups.

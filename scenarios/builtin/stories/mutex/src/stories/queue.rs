@@ -77,11 +77,11 @@ async fn run(stage: Stage) {
             let inside = (0..clients).find_map(|client| Some((client, member.token_of(id(client))?)));
             let is_right = inside.map(|(client, _)| client) == expected.inside.map(|(client, _)| client);
             stage.claim(is_right, "clients enter in turn", || {
-                format!("{algorithm:?}: {inside:?} is inside at {now:?}, and {expected:?} is right")
+                format!("{algorithm:?}: {inside:?} is inside at {now:?}; expected: {expected:?}")
             });
             let due = expected.inside.map(|(_, until)| until);
             stage.claim(member.deadline() == due, "a turn ends with its lease", || {
-                format!("{algorithm:?}: something is due at {:?}, and {due:?} is right", member.deadline())
+                format!("{algorithm:?}: something is due at {:?}; expected: {due:?}", member.deadline())
             });
             let is_new = inside.is_some() && inside != last;
             stage.claim(

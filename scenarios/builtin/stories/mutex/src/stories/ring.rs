@@ -254,7 +254,7 @@ impl Ring<'_> {
         self.stage.claim(is_right, "one token passes the ring", || {
             let (tokens, votes) = (self.tokens, self.votes);
             format!(
-                "{:?}: {tokens} messages with a token in the time of {passes}, and {votes} for elections",
+                "{:?}: {tokens} token messages instead of {passes}, and {votes} election messages",
                 self.algorithm
             )
         });

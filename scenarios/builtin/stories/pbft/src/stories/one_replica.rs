@@ -307,7 +307,7 @@ impl Trial {
         let told: Vec<Status> = self.others.take().into_iter().flat_map(|got| got.statuses).collect();
         let right = vec![self.status(REAL, self.seq); 3];
         self.others.stage.claim(told == right, "a replica says how far it is", || {
-            format!("in 3 s it said {told:?}, and {right:?} is right")
+            format!("in 3 s it said {told:?}; expected: {right:?}")
         });
     }
 }

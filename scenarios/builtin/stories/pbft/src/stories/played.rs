@@ -144,7 +144,7 @@ impl Others {
                 let list =
                     |all: &[Message]| all.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
                 let is_same = if list(&got) == list(expected) { ", which differ in details" } else { "" };
-                format!("{when}, replica {id} got [{}]; right is [{}]{is_same}", list(&got), list(expected))
+                format!("{when}, replica {id} got [{}]; expected: [{}]{is_same}", list(&got), list(expected))
             });
         }
     }

@@ -27,7 +27,7 @@ impl Trial {
         let right = self.others.sign(REAL, self.reply_to(&waiting));
         let replied = reply.borrow_mut().take();
         self.others.stage.claim(replied.as_ref() == Some(&right), "a client gets its reply", || {
-            format!("it got {replied:?}, and {right:?} is right")
+            format!("it got {replied:?}; expected: {right:?}")
         });
         self.join(&stable, new, &waiting).await;
         self.enter_view(&stable, &waiting).await;
@@ -101,7 +101,7 @@ impl Trial {
         self.others.stage.claim(
             is_patient && reminded == [2, 0, 0, 0],
             "a replica reminds the primary",
-            || format!("the others got {reminded:?} requests, and it has patience: {is_patient}"),
+            || format!("the others got {reminded:?} requests; sent nothing else: {is_patient}"),
         );
         sleep(Duration::from_millis(200)).await;
         let prepared = vec![self.others.prepared(0, self.seq + 1, ten, &[REAL, 2])];

@@ -98,7 +98,7 @@ impl Client {
         for (from, to, amount, is_possible) in transfers {
             let sent = self.client.send(from, to, amount).await;
             self.handle.stage().claim(sent == Ok(is_possible), "a branch sends what it has", || {
-                format!("whether branch {from} could send {amount}: {sent:?}, and {is_possible} is right")
+                format!("sending {amount} from branch {from} returned {sent:?} instead of {is_possible}")
             });
         }
     }

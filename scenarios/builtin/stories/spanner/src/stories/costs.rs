@@ -79,7 +79,7 @@ pub(super) async fn read_past(client: &mut Client, ago: Duration) {
     }
     let sent = sent(&world)[4] - before;
     client.handle.stage().claim(sent == 6, "any server can read the past", || {
-        format!("{sent} messages for 6 reads of what was {ago:?} ago")
+        format!("{sent} messages for 6 reads of a snapshot from {ago:?} ago")
     });
 }
 

@@ -106,7 +106,7 @@ async fn blocked(stage: Stage) {
     });
     let ended = ended.map(|ended| ended.get());
     stage.claim(ended == [false, false, true], "only the keys of a transaction in doubt are locked", || {
-        format!("others have written what it has read, what it writes, and another key: {ended:?}")
+        format!("writes completed (to its read key, to its written key, to another key): {ended:?}")
     });
     let has_read = Rc::new(Cell::new(false));
     let (read, [_, written, _]) = (has_read.clone(), own);

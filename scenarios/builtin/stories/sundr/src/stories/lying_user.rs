@@ -59,7 +59,7 @@ async fn lie(stage: &Stage, liar: &Liar, config: &Config) {
             }
             let is_done = call("server", Commit { structure: end.clone(), tables: Vec::new() }).await;
             stage.claim(is_done == mistake.is_none(), "the server accepts right operations only", || {
-                format!("it said {is_done} about {:?}, whose mistake is {mistake:?}", end.value)
+                format!("the server replied {is_done} to {:?}, whose defect is {mistake:?}", end.value)
             });
             if is_done {
                 last = end.value.version.vector().remove(&liar.user);

@@ -46,6 +46,6 @@ async fn run(stage: Stage) {
 fn trusts_all(cluster: &Cluster) {
     let given_up = cluster.ghost(|ghost| ghost.given_up().cloned());
     cluster.stage.claim(given_up.is_none(), "a member that contradicts is not given up", || {
-        format!("a member was declared faulty, and was alive: {given_up:?}")
+        format!("a member was declared faulty although it was alive: {given_up:?}")
     });
 }

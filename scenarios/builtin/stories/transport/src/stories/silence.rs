@@ -53,7 +53,7 @@ async fn converse(stage: Stage, config: Config, server: NodeId) {
         format!("{idle} datagrams were sent in 100 epochs")
     });
     stage.claim(is_open(&connection).await, "an idle connection stays open", || {
-        "the client lost a connection to a server that was there".to_owned()
+        "the client lost a connection to a server that was up".to_owned()
     });
     let longest = vec![7; LONGEST];
     let refuses = connection.write(vec![7; LONGEST + 1]).await.is_err();

@@ -41,7 +41,7 @@ async fn run(stage: Stage) {
     let after = epoch(&cluster, "second", before).await;
     let passed = world.starts(cluster.coordinators[0]) - starts;
     stage.claim(after == before + passed, "each start of a coordinator has a number", || {
-        format!("it was {before}, and is {after} after {passed} more")
+        format!("the epoch went from {before} to {after} in {passed} restarts")
     });
     cluster.finish(Duration::from_secs(10)).await;
 }
@@ -71,7 +71,7 @@ async fn lose_each(mut client: Client) {
                 .iter()
                 .all(|(ending, took)| matches!(ending, Some(Ending::Committed { .. })) && *took <= limit);
             client.handle.stage().claim(is_right, "a lost message only delays a transaction", || {
-                format!("without one {kind} (reply: {is_reply}) two transactions ended so: {found:?}")
+                format!("after one lost {kind} (reply: {is_reply}), two transactions ended with {found:?}")
             });
         }
     }
@@ -94,7 +94,7 @@ async fn abort(mut client: Client) {
             && took <= Duration::from_millis(80);
         client.handle.stage().claim(is_right, "an aborted transaction is soon over", || {
             format!(
-                "without votes one ended with {ending:?}; the next one took {took:?} and ended with {next:?}"
+                "without votes, a transaction ended with {ending:?}; the next one took {took:?} and ended with {next:?}"
             )
         });
     }

@@ -96,7 +96,7 @@ async fn cut_off_leader(cluster: &Cluster) {
     sleep(TICK * 12).await;
     let serves = cluster.probe.ghost(|ghost| ghost.is_serving(leader as u32)).unwrap_or_default();
     cluster.stage.claim(!serves, "a server without a quorum answers no clients", || {
-        format!("server {leader} does after 12 ticks")
+        format!("server {leader} still serves clients after 12 ticks")
     });
     cluster.servers.reconnect(leader);
     sleep(TICK * 12).await;
