@@ -65,6 +65,12 @@ pub trait Ghost: Default + 'static {
     fn describe(_op: &Self::Op, _outcome: Option<&Self::Outcome>) -> String {
         String::new()
     }
+
+    /// Describes an election, a commit or the like for `--logs`, with the reporting node as the implied subject.
+    /// A node that repeats its previous text logs nothing.
+    fn milestone(_seen: &Self::Observation) -> Option<String> {
+        None
+    }
 }
 
 /// Returns an error with the text of `otherwise` unless the condition `holds`.
@@ -273,6 +279,11 @@ impl<G: Ghost> Shared<G> {
         // their order.
         let now = (self.clock)();
         let state = &mut *self.state.borrow_mut();
+        if trace::is_written()
+            && let Some(text) = G::milestone(&seen)
+        {
+            trace::state("progress", text);
+        }
         if let Err(violation) = state.ghost.observe(seen) {
             state.violation.get_or_insert((now, violation));
         }

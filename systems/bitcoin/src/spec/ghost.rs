@@ -177,6 +177,11 @@ impl probe::Ghost for Ghost {
         }
     }
 
+    fn milestone(seen: &Observation) -> Option<String> {
+        let Observation::Node(_, Event::Active(tip, _)) = seen else { return None };
+        Some(format!("adopts block {tip} as its tip"))
+    }
+
     fn returned(_: &Op, _: &Digest) -> Observation {
         Observation::Paid
     }

@@ -165,6 +165,11 @@ impl probe::Ghost for Ghost {
         }
     }
 
+    fn milestone(seen: &Observation) -> Option<String> {
+        let Observation::Chain(chain) = seen else { return None };
+        Some(format!("stores the chain {:?} of epoch {}", chain.servers, chain.epoch))
+    }
+
     fn returned(op: &Op, _: &Option<String>) -> Observation {
         Observation::Returned(op.clone())
     }

@@ -330,6 +330,14 @@ impl probe::Ghost for Ghost {
         }
     }
 
+    fn milestone(seen: &Observation) -> Option<String> {
+        Some(match seen {
+            Observation::Leads { range, term } => format!("leads range {range} in term {term}"),
+            Observation::Decided { tid, decision, .. } => format!("records {decision:?} for {tid}"),
+            _ => return None,
+        })
+    }
+
     fn returned(_: &Vec<Op>, _: &Ending) -> Observation {
         Observation::Returned
     }

@@ -257,6 +257,14 @@ impl probe::Ghost for Ghost {
         }
     }
 
+    fn milestone(seen: &Observation) -> Option<String> {
+        Some(match seen {
+            Observation::Configured(next) => format!("commits configuration {} as its manager", next.id),
+            Observation::Committed { tid, .. } => format!("commits {tid}"),
+            _ => return None,
+        })
+    }
+
     fn returned(_: &Vec<Op>, outcome: &Ending) -> Observation {
         Observation::Returned(outcome.clone())
     }

@@ -311,6 +311,11 @@ impl probe::Ghost for Ghost {
         }
     }
 
+    fn milestone(seen: &Observation) -> Option<String> {
+        let Observation::Granted { chunk, version, .. } = seen else { return None };
+        Some(format!("grants a lease on chunk {chunk}, version {version}"))
+    }
+
     fn returned(op: &Op, outcome: &Outcome) -> Observation {
         Observation::Returned(op.clone(), outcome.clone())
     }

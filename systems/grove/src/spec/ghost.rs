@@ -231,6 +231,14 @@ impl probe::Ghost for Ghost {
         }
     }
 
+    fn milestone(seen: &Observation) -> Option<String> {
+        Some(match seen {
+            Observation::Begun { epoch, .. } => format!("begins epoch {epoch}"),
+            Observation::Sealed { epoch, .. } => format!("seals epoch {epoch}"),
+            _ => return None,
+        })
+    }
+
     fn returned(op: &Op, _: &Option<String>) -> Observation {
         Observation::Returned(op.clone())
     }

@@ -149,6 +149,14 @@ impl probe::Ghost for Ghost {
         }
     }
 
+    fn milestone(seen: &Observation) -> Option<String> {
+        Some(match seen {
+            Observation::Entered { token, .. } => format!("enters the critical section with token {token}"),
+            Observation::Follows { coordinator: Some(id), .. } => format!("follows coordinator {id}"),
+            _ => return None,
+        })
+    }
+
     fn returned(op: &Op, _: &Option<String>) -> Observation {
         Observation::Returned(op.clone())
     }

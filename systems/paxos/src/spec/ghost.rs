@@ -380,6 +380,15 @@ impl probe::Ghost for Ghost {
         }
     }
 
+    fn milestone(seen: &Observation) -> Option<String> {
+        Some(match seen {
+            Observation::Prepared { ballot } => format!("runs for leader with ballot {ballot}"),
+            Observation::Executed { slot, .. } => format!("executes slot {slot}"),
+            Observation::Restored { slot_out, .. } => format!("restores a snapshot before slot {slot_out}"),
+            _ => return None,
+        })
+    }
+
     fn returned(op: &Infallible, _: &Infallible) -> Observation {
         match *op {}
     }

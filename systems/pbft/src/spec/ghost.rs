@@ -196,6 +196,15 @@ impl probe::Ghost for Ghost {
         }
     }
 
+    fn milestone(seen: &Observation) -> Option<String> {
+        Some(match seen {
+            Observation::Replica(_, Event::Left(view, _)) => format!("requests a change to view {view}"),
+            Observation::Replica(_, Event::Entered(view, ..)) => format!("enters view {view}"),
+            Observation::Replica(_, Event::Executed(seq, ..)) => format!("executes batch {seq}"),
+            _ => return None,
+        })
+    }
+
     fn returned(_: &Op, _: &Option<String>) -> Observation {
         Observation::Returned
     }

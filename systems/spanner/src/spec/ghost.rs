@@ -332,6 +332,11 @@ impl probe::Ghost for Ghost {
         }
     }
 
+    fn milestone(seen: &Observation) -> Option<String> {
+        let Observation::Finished(tid, at) = seen else { return None };
+        Some(format!("learns that {tid} committed at {at}"))
+    }
+
     fn returned(_: &Vec<Op>, ending: &Ending) -> Observation {
         Observation::Returned(ending.clone())
     }

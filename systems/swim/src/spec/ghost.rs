@@ -216,6 +216,11 @@ impl probe::Ghost for Ghost {
         }
     }
 
+    fn milestone(seen: &Observation) -> Option<String> {
+        let Observation::Learned { update, .. } = seen else { return None };
+        Some(format!("marks {} as {:?}", update.member, update.status.state))
+    }
+
     fn returned(_: &(), (): &()) -> Observation {
         Observation::Reachable(false)
     }

@@ -239,6 +239,14 @@ impl probe::Ghost for Ghost {
         }
     }
 
+    fn milestone(seen: &Observation) -> Option<String> {
+        Some(match seen {
+            Observation::Voted { tid, vote, .. } => format!("votes {vote:?} on {tid}"),
+            Observation::Decided { tid, decision } => format!("decides {decision:?} for {tid}"),
+            _ => return None,
+        })
+    }
+
     fn returned(_: &Vec<Op>, outcome: &Ending) -> Observation {
         Observation::Returned(outcome.clone())
     }

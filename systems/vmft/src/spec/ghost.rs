@@ -171,6 +171,11 @@ impl probe::Ghost for Ghost {
         }
     }
 
+    fn milestone(seen: &Observation) -> Option<String> {
+        let Observation::Won(winner) = seen else { return None };
+        Some(format!("lets host {} go live in generation {}", winner.host, winner.generation))
+    }
+
     fn returned(op: &Op, _: &Option<String>) -> Observation {
         Observation::Returned(op.clone())
     }

@@ -124,6 +124,10 @@ impl Server {
         }
     }
 
+    pub(crate) fn is_leader(&self) -> bool {
+        self.leading.is_some()
+    }
+
     /// Lets a tick pass. What may be lost is sent again.
     pub(crate) fn tick(&mut self) {
         self.idle += 1;

@@ -163,6 +163,16 @@ impl probe::Ghost for Ghost {
         }
     }
 
+    fn milestone(seen: &Observation) -> Option<String> {
+        let Observation::Stepped(server) = seen else { return None };
+        let server = server.borrow();
+        let role = if server.is_leader() { "leads" } else { "follows" };
+        let applied = super::words::zxid(server.history.applied);
+        server
+            .is_serving
+            .then(|| format!("{role} in epoch {}, and has applied up to {applied}", server.current))
+    }
+
     fn returned(call: &(Origin, Op), answer: &(Zxid, Outcome)) -> Observation {
         Observation::Returned(call.clone(), answer.clone())
     }
