@@ -102,7 +102,7 @@ fn candidates(against: ModelName, returned: &[Fields]) -> Vec<Value> {
         }
         _ => return values(returned),
     };
-    state.into_iter().collect()
+    state.into_iter().collect_by_insert()
 }
 
 /// Returns the first values that reads returned and compare-and-sets found.

@@ -284,10 +284,11 @@ fn seen<M: Lines>(read: &OperationOf<M>) -> Option<Value> {
 pub(super) fn state(fields: &Fields) -> Option<Value> {
     let value = fields.output.clone().filter(|_| matches!(fields.op.as_str(), "get" | "read"))?;
     match fields.version.and_then(|version| i64::try_from(version).ok()) {
-        Some(version) => Some(Value::Map(BTreeMap::from([
-            ("value".to_owned(), value),
-            ("version".to_owned(), Value::Number(version)),
-        ]))),
+        Some(version) => Some(Value::Map(
+            [("value".to_owned(), value), ("version".to_owned(), Value::Number(version))]
+                .into_iter()
+                .collect_by_insert(),
+        )),
         None => Some(value),
     }
 }

@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
+use stormglass_checker::Sort;
 use stormglass_harness::internal::{Hashes, UNREADABLE, hash_text, recording};
 use stormglass_sim::inputs;
 
@@ -56,6 +57,6 @@ fn hash_tree(path: &Path, room: &mut u64) -> io::Result<String> {
             parts.push(format!("{}/{}", entry.file_name().display(), hash_tree(&entry.path(), room)?));
         }
     }
-    parts.sort();
+    parts.order();
     Ok(hash_text(parts.join("/").as_bytes()))
 }

@@ -99,11 +99,11 @@ impl Part {
 fn read(text: &[u8]) -> Result<(CampaignResult, Option<u64>), String> {
     let content: Value = from_bytes(text).map_err(|error| error.to_string())?;
     if content.get("tallies").is_none() {
-        let result = CampaignResult::read(content)?;
+        let result = CampaignResult::read(text)?;
         let done = result.incomplete.is_some().then(|| result.unfinished.values().sum());
         return Ok((result, done));
     }
-    let state = State::read(content)?;
+    let state = State::read(text)?;
     Ok((state.result(), Some(state.done())))
 }
 

@@ -13,6 +13,7 @@ use crate::outcome::{Verdict, is_default};
 use crate::source_coverage::{self, Coverage};
 use crate::story::Story;
 use crate::support::error::CommandError;
+use crate::support::json::from_bytes;
 use crate::support::terminal::print_note;
 
 /// The result of a campaign, or of one shard of it.
@@ -195,9 +196,9 @@ impl CampaignResult {
     }
 
     /// Reads a result from the content of its file.
-    pub(super) fn read(content: Value) -> Result<CampaignResult, String> {
-        ensure_known(&content)?;
-        let result: CampaignResult = serde_json::from_value(content).map_err(|error| error.to_string())?;
+    pub(super) fn read(content: &[u8]) -> Result<CampaignResult, String> {
+        ensure_known(&from_bytes::<Value>(content).map_err(|error| error.to_string())?)?;
+        let result: CampaignResult = from_bytes(content).map_err(|error| error.to_string())?;
         if !result.stories.iter().all(StoryTally::is_consistent) {
             Err("its failures do not agree with its counts of runs".to_owned())
         } else if result.plan.matches(&result.stories) {
@@ -269,7 +270,7 @@ mod tests {
     #[test]
     fn a_result_without_one_of_its_stories_is_rejected() {
         let whole = result(None, [1, 1]);
-        let read = |result: &CampaignResult| CampaignResult::read(serde_json::to_value(result).unwrap());
+        let read = |result: &CampaignResult| CampaignResult::read(&serde_json::to_vec(result).unwrap());
         assert_eq!(read(&whole), Ok(whole.clone()));
         let less = CampaignResult { stories: whole.stories[..1].to_vec(), ..whole.clone() };
         assert!(read(&less).is_err_and(|error| error.contains("not those of its stories")));

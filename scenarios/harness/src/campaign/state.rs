@@ -91,8 +91,7 @@ impl State {
     pub(super) fn load(path: &Path) -> Result<State, CommandError> {
         let shown = path.display();
         let text = fs::read(path).map_err(|error| CommandError::usage(format!("{shown}: {error}")))?;
-        let state = from_bytes(&text).map_err(|error| error.to_string());
-        let mut state = state.and_then(State::read).map_err(|error| {
+        let mut state = State::read(&text).map_err(|error| {
             CommandError::usage(format!("{shown}: not the state of a campaign ({error}); remove it"))
         })?;
         state.since = Some(Stopwatch::start());
@@ -100,9 +99,9 @@ impl State {
     }
 
     /// Reads a state from the content of its file.
-    pub(super) fn read(content: Value) -> Result<State, String> {
-        ensure_known(&content)?;
-        let state: State = serde_json::from_value(content).map_err(|error| error.to_string())?;
+    pub(super) fn read(content: &[u8]) -> Result<State, String> {
+        ensure_known(&from_bytes::<Value>(content).map_err(|error| error.to_string())?)?;
+        let state: State = from_bytes(content).map_err(|error| error.to_string())?;
         if state.plan.matches(&state.tallies) && state.tallies.iter().all(StoryTally::is_consistent) {
             Ok(state)
         } else {

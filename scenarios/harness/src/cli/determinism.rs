@@ -117,8 +117,13 @@ impl Determinism {
     }
 
     fn print_incomparable(&self, outcome: &RunResult) -> Result<(), CommandError> {
+        // `json!` would compile another serializer for every type in a result.
+        #[derive(serde::Serialize)]
+        struct Incomparable<'a> {
+            not_compared: &'a RunResult,
+        }
         if self.json {
-            return Ok(print_json(&serde_json::json!({ "not_compared": outcome }))?);
+            return Ok(print_json(&Incomparable { not_compared: outcome })?);
         }
         print_line(&crate::report::failure(outcome, &outcome.reference()))?;
         Ok(print_line(&format!("{}: this run did not reach its end", "NOT COMPARED".yellow().bold()))?)

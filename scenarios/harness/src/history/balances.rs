@@ -74,7 +74,8 @@ fn is_sum(differences: Vec<i128>, mut transfers: Vec<Transfer>) -> Option<bool> 
         bounds[transfer.from].start -= transfer.amount;
         bounds[transfer.to].end += transfer.amount;
     }
-    let mut candidates = BTreeSet::from([differences]);
+    let mut candidates = BTreeSet::new();
+    candidates.insert(differences);
     let mut work_left = MAX_WORK;
     for transfer in transfers {
         work_left = work_left.checked_sub(candidates.len() * accounts)?;
@@ -92,17 +93,17 @@ fn is_sum(differences: Vec<i128>, mut transfers: Vec<Transfer>) -> Option<bool> 
 /// Parses a read's result into balances by account name. The result is either a map, or a list
 /// whose indices are the account names.
 fn balances(seen: &Value) -> Option<BTreeMap<String, i128>> {
-    match seen {
-        Value::Map(entries) => {
-            entries.iter().map(|(name, balance)| Some((canonical(name), number(balance)?))).collect()
+    let mut balances = BTreeMap::new();
+    if let Value::Map(entries) = seen {
+        for (name, balance) in entries {
+            balances.insert(canonical(name), number(balance)?);
         }
-        _ => seen
-            .items()?
-            .iter()
-            .enumerate()
-            .map(|(at, balance)| Some((at.to_string(), number(balance)?)))
-            .collect(),
+    } else {
+        for (index, balance) in seen.items()?.iter().enumerate() {
+            balances.insert(index.to_string(), number(balance)?);
+        }
     }
+    Some(balances)
 }
 
 fn number(value: &Value) -> Option<i128> {

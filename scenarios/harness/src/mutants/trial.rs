@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
+use stormglass_checker::Sort;
 use stormglass_sim::Schedule;
 
 use super::{Mutant, Run, Saved};
@@ -163,7 +164,7 @@ fn plan(runs: &[Run], mutant: u32, most: usize) -> Vec<usize> {
             (*round, run.events, index)
         })
         .collect();
-    plan.sort_unstable();
+    plan.order();
     plan.into_iter().take(most).map(|(.., index)| index).collect()
 }
 

@@ -241,7 +241,7 @@ fn sentence(run: &Run<'_, '_>, exchange: &Exchange) -> String {
     let answer = |request: &Message| request.answer.map(|answer| &messages.all[answer]);
     let names = |some: &[&Message]| {
         let mut names: Vec<&str> = some.iter().map(|message| trace.called(message.to)).collect();
-        names.sort_unstable();
+        names.order();
         list(&names)
     };
     let all_that = |test: &dyn Fn(&Message) -> bool| -> Vec<&Message> {

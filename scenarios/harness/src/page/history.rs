@@ -141,7 +141,7 @@ impl HistoryPage<'_> {
             // Operations that touch are concurrent, so calls come first.
             moments.extend(returned.map(|at| (at.saturating_sub(start), is_fault, true, index)));
         }
-        moments.sort_unstable();
+        moments.order();
         let mut of: BTreeMap<usize, (usize, Option<usize>)> = BTreeMap::new();
         for (event, (_, _, is_return, index)) in moments.iter().enumerate() {
             let entry = of.entry(*index).or_insert((event, None));

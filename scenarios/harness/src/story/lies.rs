@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::rc::Rc;
 
+use stormglass_checker::CollectByInsert;
 use stormglass_sim::chance::{Ratio, Stream};
 
 use crate::Stage;
@@ -70,7 +71,8 @@ impl Lies {
         stream("lies").shuffle(&mut liars);
         liars.truncate(count);
         let habit = |receiver: &String| (receiver.clone(), draw(stream(&format!("lies/{receiver}"))));
-        let habits: BTreeMap<_, _> = nodes.iter().filter(|node| !liars.contains(node)).map(habit).collect();
+        let habits: BTreeMap<_, _> =
+            nodes.iter().filter(|node| !liars.contains(node)).map(habit).collect_by_insert();
         let others = draw(stream("lies"));
         if !liars.is_empty() {
             stage.add_weather(format!("Byzantine nodes: {}", liars.join(", ")));

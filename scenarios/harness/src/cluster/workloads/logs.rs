@@ -5,6 +5,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use stormglass_checker::CollectByInsert;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{self, Operation, Outcome};
 
@@ -87,7 +88,11 @@ impl Logs {
     pub fn new(values: Values) -> Logs {
         let mut generator = Generator::new(Shape::for_adapters(Mix::Kafka));
         generator.values = values;
-        Logs { generator, acknowledged: [(0, BTreeSet::new())].into(), consumers: BTreeMap::new() }
+        Logs {
+            generator,
+            acknowledged: std::iter::once((0, BTreeSet::new())).collect_by_insert(),
+            consumers: BTreeMap::new(),
+        }
     }
 
     fn send(&mut self, op: Op) -> LogOp {

@@ -9,6 +9,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{Read, Seek, SeekFrom};
 use std::ops::Range;
 
+use stormglass_checker::Sort;
 use stormglass_sim::guard;
 
 use super::rerun::{CALL, REQUEST};
@@ -26,7 +27,7 @@ pub(super) fn fingerprint<F: ?Sized>(closure: &F, path: &str) -> Option<u64> {
     let mut hasher = DefaultHasher::new();
     let mut environment =
         Vec::from_iter(std::env::vars_os().filter(|(name, _)| name != CALL && name != REQUEST));
-    environment.sort();
+    environment.order();
     environment.hash(&mut hasher);
 
     let start = std::hint::black_box(std::ptr::from_ref(closure)).expose_provenance();

@@ -6,6 +6,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
+use stormglass_checker::Sort;
 use stormglass_sim::Seed;
 
 use super::failure::Failure;
@@ -186,7 +187,7 @@ fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<Kept>, CommandError> 
         notes.sort();
         notes.iter().for_each(|note| print_note(printable(note)));
     }
-    corpus.sort_by(|one, other| one.path.cmp(&other.path));
+    corpus.order_by_key(|it| it.path.clone());
     Ok(corpus)
 }
 
