@@ -90,6 +90,7 @@ impl FileResult {
                 operations: self.named_operations(),
                 order: self.order.clone(),
                 culprit: self.counterexample.as_ref().map(|found| found.culprit),
+                ..Contradiction::default()
             },
             entries: std::mem::take(&mut self.entries),
         }

@@ -3,8 +3,9 @@ use stormglass_checker::workloads::Operation;
 
 use super::*;
 
-/// Examines consecutive operations: `add 1`, `put 1`, `refused 1`, `get 1`, or `read 1 2` for a list.
+/// Examines consecutive operations: `add 1`, `put 1`, `refused 1`, `get 1`, or `read 1 2` for a list. A witness may follow `: `.
 fn dispute(history: &str, named: &[usize]) -> Dispute {
+    let (history, witness) = history.split_once(": ").unwrap_or((history, ""));
     let operation = |(text, call): (&str, u64)| {
         let mut words = text.split(' ');
         let verb = words.next().unwrap();
@@ -17,7 +18,7 @@ fn dispute(history: &str, named: &[usize]) -> Dispute {
         }
     };
     let history = Vec::from_iter(history.split(", ").zip((0..).step_by(10)).map(operation));
-    Dispute::of_workload(&history, Contradiction::among(named.to_vec()))
+    Dispute::of_workload(&history, Contradiction::among(named.to_vec()).described_by(witness))
 }
 
 #[test]
@@ -26,6 +27,8 @@ fn the_disputed_value_comes_with_its_write_and_its_first_wrong_read() {
         ("add 1, add 2, read 1 2, read 1, add 3, read 1 3", &[2, 5][..], "2", Some(1), 3),
         ("add 1, refused 2, read 1 2", &[1, 2], "2", Some(1), 2),
         ("add 1, add 2, read 1 2 2", &[2], "2", Some(1), 2),
+        ("add 1234567890, add 1987654320, read: 1987654320 is lost", &[2], "1987654320", Some(1), 2),
+        ("add 1, add 2, read: 2 writes are lost", &[2], "1", Some(0), 2),
         ("add 1, read 1 9", &[1], "9", None, 1),
         ("put 1, append 2, append 3, get 12", &[0, 2, 3], "3", Some(2), 3),
         ("put 1, put 2, put 3, get 3, get 2", &[1, 2, 4], "3", Some(2), 4),

@@ -75,8 +75,12 @@ impl Keys {
     pub(super) fn disputed(&self, named: &Contradiction) -> Option<Disputed> {
         let mut examined = Vec::from_iter(named.operations.iter().rev().take(MAX_EXAMINED).copied());
         examined.extend(named.culprit);
+        // A short value could be mistaken for a count, a key or a time in the headline.
+        let is_quoted = |it: &Candidate<'_>| is_recognisable(it.value) && named.headline.contains(it.value);
+        let candidates =
+            self.0.keys.iter().flat_map(|(name, key)| key.candidates(name.as_deref(), &examined));
         let best =
-            self.0.keys.iter().flat_map(|(name, key)| key.candidates(name.as_deref(), &examined)).min()?;
+            candidates.min_by(|one, other| is_quoted(other).cmp(&is_quoted(one)).then(one.cmp(other)))?;
         let key = &self.0.keys[&best.key.map(Into::into)];
         let similar =
             self.0.keys.values().flat_map(|key| &key.writes).filter(|it| it.value.contains(best.value));

@@ -70,6 +70,9 @@ pub struct Contradiction {
     pub order: Vec<usize>,
     /// The operation whose result cannot be explained, if the check singles one out.
     pub culprit: Option<usize>,
+    /// The first line of the witness. A report prefers to follow a value that it quotes.
+    #[serde(skip)]
+    pub headline: String,
 }
 
 impl Contradiction {
@@ -79,7 +82,11 @@ impl Contradiction {
 
     pub fn of(found: &Counterexample) -> Contradiction {
         let Counterexample { operations, explained: order, culprit, .. } = found.clone();
-        Contradiction { operations, order, culprit: Some(culprit) }
+        Contradiction { operations, order, culprit: Some(culprit), headline: String::new() }
+    }
+
+    pub(crate) fn described_by(self, witness: &str) -> Contradiction {
+        Contradiction { headline: witness.lines().next().unwrap_or_default().to_owned(), ..self }
     }
 }
 

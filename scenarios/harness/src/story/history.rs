@@ -230,8 +230,8 @@ impl<M: Model> History<M> {
             }
             decision
         });
-        if let Conclusion::Violated(_) = decision.conclusion {
-            keep(Dispute::new(&decision.entries, decision.contradiction.clone()));
+        if let Conclusion::Violated(witness) = &decision.conclusion {
+            keep(Dispute::new(&decision.entries, decision.contradiction.clone().described_by(witness)));
         }
         decision.failures(&CheckRules::new(Producer::RustTest, None, Level::Linearizable), final_from)
     }

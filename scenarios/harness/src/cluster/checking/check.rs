@@ -74,8 +74,10 @@ pub fn check(
     let mut decision = checker(&checked);
     let has_scans = rules.model() == Some(ModelName::Kv) && rules.claims_linearizability();
     let mut dispute = None;
-    if matches!(decision.conclusion, Conclusion::Violated(_)) && rules.producer != Producer::File {
-        let named = std::mem::take(&mut decision.contradiction);
+    if let Conclusion::Violated(witness) = &decision.conclusion
+        && rules.producer != Producer::File
+    {
+        let named = std::mem::take(&mut decision.contradiction).described_by(witness);
         decision.remarks.extend(scans::remark_on_parts(&named.operations, &checked).filter(|_| has_scans));
         // Only the model tells a list from a set.
         let is_list = rules.model() == Some(ModelName::AppendList) && decision.entries.len() == checked.len();
@@ -188,7 +190,10 @@ impl Assessment {
             }
             self.further.push(failure);
             self.dispute.get_or_insert_with(|| {
-                Dispute::of_workload(history, Contradiction::among(anomaly.operations))
+                Dispute::of_workload(
+                    history,
+                    Contradiction::among(anomaly.operations).described_by(&anomaly.sentence),
+                )
             });
             self.is_decided = true;
         }
