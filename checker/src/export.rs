@@ -10,6 +10,7 @@ pub use crate::callers::with_callers;
 use crate::client_names::ClientNames;
 
 /// A history that was checked.
+#[non_exhaustive]
 pub struct Export {
     /// The arguments with which `stormglass check` repeats the check; `None` if the model is not built in.
     pub arguments: Option<Vec<String>>,
@@ -19,7 +20,8 @@ pub struct Export {
     pub calls: Vec<u64>,
     /// The names of the clients, which the lines number.
     pub clients: ClientNames,
-    pub(crate) is_violated: bool,
+    /// Whether its check has found a violation.
+    pub is_violated: bool,
 }
 
 thread_local! {

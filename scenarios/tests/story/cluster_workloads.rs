@@ -68,6 +68,42 @@ async fn serve<Op: Clone + 'static, Reply: 'static>(
     cluster.run(workload, call).await;
 }
 
+#[story(edition = 2, seeds = 2, from = 1, native = true, catches = ["forgets-and-hangs", "other-history"])]
+async fn registers(stage: Stage) {
+    use stormglass::checker::models::register::{Input, Output, Register};
+    if stage.bug() == Some("other-history") {
+        let history = stage.history(Register);
+        history.record("a", Input::write("x", "1"), async { Some(Output::Done) }).await;
+        history.record("a", Input::read("x"), async { Some(Output::Value(None)) }).await;
+    }
+    let mut data = BTreeMap::<String, String>::new();
+    let mut final_reads = 0;
+    serve(stage, Workload::kv(), move |stage, _, op| match op {
+        _ if stage.bug() == Some("forgets-and-hangs") && is_final(stage) => {
+            final_reads += 1;
+            if final_reads > 6 { Err(OpError::Unknown) } else { Ok(None) }
+        }
+        KvOp::Get { key } => Ok(data.get(&key).cloned()),
+        KvOp::Put { key, value } => Ok(data.insert(key, value)),
+    })
+    .await;
+}
+
+#[test]
+fn unfinished_final_reads_show_a_loss() {
+    let folder = tempfile::tempdir().unwrap();
+    let words = "stormglass run story/cluster_workloads/registers:1:forgets-and-hangs --json";
+    run(folder.path(), &Vec::from_iter(words.split(' '))).has(1, &[r#""symptom": "lost""#]);
+}
+
+#[test]
+fn the_violated_history_is_exported() {
+    let folder = tempfile::tempdir().unwrap();
+    let words = "stormglass run story/cluster_workloads/registers:1:other-history --history h";
+    run(folder.path(), &Vec::from_iter(words.split(' '))).has(1, &[]);
+    assert!(std::fs::read_to_string(folder.path().join("h")).unwrap().contains("--model register"));
+}
+
 const STORE_BUGS: [&str; 9] = [
     "no-delete",
     "blind-cas",

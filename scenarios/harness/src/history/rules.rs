@@ -20,8 +20,9 @@ pub struct CheckRules {
     pub own_claim: Option<String>,
     /// The most states that a search may explore, if that is not the checker's default.
     pub budget: Option<u64>,
-    /// Whether the history is stored like a [`History`](crate::History): its export numbers the clients, and the run's
-    /// digest omits failed operations. Users' findings and scripts rely on that for `Workload::kv` and `Workload::list`.
+    /// Whether the history is stored like a [`History`](crate::History): its export numbers the clients, the run's
+    /// digest omits failed operations, and unfinished final reads can show a loss.
+    /// Users' findings and scripts rely on that for `Workload::kv` and `Workload::list`.
     pub has_typed_format: bool,
 }
 

@@ -159,6 +159,15 @@ fn prepare(
     sim
 }
 
+/// Chooses between the file that a cluster test has kept for `--history` and the history of the final checks.
+fn choose_history(record: &mut Record, checked: Option<export::Export>) {
+    if let Some(checked) = checked
+        && (record.history.is_none() || record.prefers_violated_history && checked.is_violated)
+    {
+        record.history = Some(trace_end::history_file(checked));
+    }
+}
+
 fn perform(
     story: &Story,
     unit: &Unit,
@@ -196,8 +205,7 @@ fn perform(
     let mut check = || failures = self::failures(&record, &ran.findings);
     if unit.traces_history && profile.has_code_in_worker() {
         let checked = export::capture(check);
-        let history = &mut record.borrow_mut().history;
-        *history = history.take().or(checked.map(trace_end::history_file));
+        choose_history(&mut record.borrow_mut(), checked);
     } else {
         check();
     }

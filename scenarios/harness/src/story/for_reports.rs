@@ -34,6 +34,12 @@ impl Stage {
         let is_wanted = self.record.borrow().wants_history;
         let history = is_wanted.then(file);
         self.record.borrow_mut().history = history;
+        self.record.borrow_mut().prefers_violated_history = false;
+    }
+
+    /// Lets a violated history of the story replace the file that was just kept.
+    pub(crate) fn prefer_violated_history(&self) {
+        self.record.borrow_mut().prefers_violated_history = true;
     }
 
     #[doc(hidden)]

@@ -72,6 +72,8 @@ pub(crate) struct Record {
     pub(crate) wants_history: bool,
     /// The file for `--history`.
     pub(crate) history: Option<String>,
+    /// Whether another history of the story replaces that file if it is violated.
+    pub(crate) prefers_violated_history: bool,
     pub(crate) converged: Option<Duration>,
     /// When a schedule that was not fair was replaced by the default; zero if none was.
     pub(super) fair_from: Duration,

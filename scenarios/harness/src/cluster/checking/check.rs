@@ -32,6 +32,8 @@ pub enum Completeness {
 pub struct Circumstances {
     pub(super) completeness: Completeness,
     pub(super) storm_ended_at: Option<u64>,
+    /// The time from which reads show the final state, even if some have no answer. Without it, the operations decide.
+    pub(super) final_from: Option<u64>,
     /// What was wrong with scans that the history has only as gets.
     pub(super) wrong_scans: WrongScans,
 }
@@ -87,7 +89,8 @@ pub fn check(
         });
     }
     let is_unusable = matches!(decision.conclusion, Conclusion::Failed(_));
-    let final_from = final_reads_from(&history.operations, circumstances);
+    let final_from =
+        circumstances.final_from.or_else(|| final_reads_from(&history.operations, circumstances));
     let mut assessment = Assessment { dispute, ..Assessment::of(decision, rules, final_from) };
     if is_unusable {
         return assessment;

@@ -31,6 +31,10 @@ pub struct HistoryNote {
     /// The times at which each client called its final reads.
     #[serde(default)]
     pub final_reads: BTreeMap<String, BTreeSet<u64>>,
+    /// The time at which the final reads began. It replaces `final_reads` if the lines number the clients, because earlier
+    /// versions refuse that combination.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub final_from: Option<u64>,
     /// The anomalies that the story tolerates.
     #[serde(default)]
     pub allow: Vec<String>,
@@ -58,6 +62,7 @@ pub(super) fn write(history: &Recorder, rules: &CheckRules, circumstances: &Circ
         operations: 0,
         may_lag: circumstances.completeness != Completeness::Settled,
         final_reads: BTreeMap::new(),
+        final_from: circumstances.final_from,
         allow: rules.allowed(),
         extra_entry,
         unsorted_scan: unsorted,
@@ -70,7 +75,8 @@ pub(super) fn write(history: &Recorder, rules: &CheckRules, circumstances: &Circ
     }
     let mut lines = String::new();
     for operation in rules.convert(&history.operations).iter() {
-        if let Some(client) = history.clients.get(operation.client).filter(|_| operation.is_final) {
+        let is_listed = operation.is_final && !rules.has_typed_format;
+        if let Some(client) = history.clients.get(operation.client).filter(|_| is_listed) {
             note.final_reads.entry(client.to_owned()).or_default().insert(operation.call);
         }
         let prefix = if operation.has_failed() && operation.f != "txn" { FAILED } else { "" };
@@ -123,6 +129,7 @@ impl HistoryNote {
                 (true, false) => Completeness::Settled,
             },
             storm_ended_at: self.storm_ended_at,
+            final_from: self.final_from,
             wrong_scans: WrongScans {
                 extra_entry: self.extra_entry.clone(),
                 unsorted: self.unsorted_scan.clone(),

@@ -230,14 +230,24 @@ impl RunHistory {
             true if self.is_overdue.get() => Completeness::Settled,
             true => Completeness::MayLag,
         };
-        let circumstances =
-            Circumstances { storm_ended_at: self.stage.storm_ended_at(), ..completeness.into() };
+        let final_from = self.answers.borrow().final_from.filter(|_| self.rules.has_typed_format);
+        let circumstances = Circumstances {
+            storm_ended_at: self.stage.storm_ended_at(),
+            final_from: final_from.map(|time| time.as_nanos() as u64),
+            ..completeness.into()
+        };
         let history = self.checked.borrow();
         self.stage.keep_history(|| export::write(&history, &self.rules, &circumstances));
         let has_answers = history.operations.iter().any(|operation| operation.answer().is_some());
         let Some(checker) = self.checker.as_ref().filter(|_| has_answers) else { return Vec::new() };
-        check(&history, &self.rules, &circumstances, &mut |it| checker(&self.rules, it, &history.clients))
-            .record(&self.stage, &self.rules)
+        let failures = check(&history, &self.rules, &circumstances, &mut |it| {
+            checker(&self.rules, it, &history.clients)
+        })
+        .record(&self.stage, &self.rules);
+        if failures.is_empty() && self.rules.has_typed_format {
+            self.stage.prefer_violated_history();
+        }
+        failures
     }
 
     /// Summarizes the answered reads and writes, from which the verdict decides whether the run has tested enough.
