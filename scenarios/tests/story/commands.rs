@@ -80,6 +80,9 @@ fn gdb_stops_on_a_node_at_a_time() {
         assert!(!ran.text.contains("db2 ticks 3"), "{}", ran.text);
     }
     debug("tasks_tick", "--node db3").has(0, &["no Rust code of a node called 'db3'"]);
+    let line = "stormglass debug story/commands/processes_tick:1 --node db2 --at 2.5s -- -batch -ex continue";
+    let ran = run(folder.path(), &Vec::from_iter(line.split(' '))).has(0, &["db2 ticks 4"]);
+    assert!(!ran.text.contains("no Rust code"), "{}", ran.text);
 }
 
 async fn tick() {

@@ -15,19 +15,20 @@ use crate::{NodeId, guard};
 struct Moment {
     node: Option<String>,
     time: Duration,
+    /// It is on the heap, because each linked process has its own copy of a static variable.
+    has_stopped: Box<AtomicBool>,
 }
 
 static MOMENT: OnceLock<Moment> = OnceLock::new();
-static HAS_STOPPED: AtomicBool = AtomicBool::new(false);
 
 /// Chooses the moment for the one run of this process. Without a name, any node will do.
 pub fn stop_at(node: Option<String>, time: Duration) {
-    MOMENT.get_or_init(|| Moment { node, time });
+    MOMENT.get_or_init(|| Moment { node, time, has_stopped: Box::default() });
 }
 
 /// Returns whether the run has reached its moment.
 pub fn has_stopped() -> bool {
-    HAS_STOPPED.load(Relaxed)
+    MOMENT.get().is_some_and(|moment| moment.has_stopped.load(Relaxed))
 }
 
 /// The function on which `stormglass debug` sets its breakpoint.
@@ -35,7 +36,9 @@ pub fn has_stopped() -> bool {
 // SAFETY: nothing else has this name.
 #[unsafe(no_mangle)]
 extern "C" fn stormglass_moment() {
-    HAS_STOPPED.store(true, Relaxed);
+    if let Some(moment) = MOMENT.get() {
+        moment.has_stopped.store(true, Relaxed);
+    }
 }
 
 /// Stops if this is the moment. The calling thread is about to run code of `node`.
