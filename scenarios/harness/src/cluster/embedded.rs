@@ -42,6 +42,7 @@ impl Cluster {
     /// The functions of `run`, `setup`, `action` and so on then run in that process, and get the handle. Each call has a
     /// thread of its own, so it may block. If the process dies during an operation, the outcome is unknown. A
     /// [graceful restart](Kind::Restarts) waits for the calls, and then drops or [closes](Cluster::close) the handle.
+    /// The tokio runtime then shuts down, so a thread that still uses its timers panics.
     ///
     /// All these functions return an [`OpError`], to which `?` converts any other error. So write `Ok(open()?)`.
     ///
@@ -59,7 +60,9 @@ impl Cluster {
         count: u64,
         open: impl AsyncFn(u64) -> Result<H, OpError> + Send + Sync + 'static,
     ) -> Cluster<Embedded<H>> {
-        let (open, library) = (Arc::new(open), Arc::new(Library::new()));
+        // In earlier findings, a graceful stop kills the process.
+        let stops_gracefully = self.stage.rules().format >= 8;
+        let (open, library) = (Arc::new(open), Arc::new(Library::new(stops_gracefully)));
         let (group, shared) = (name.to_owned(), library.clone());
         let mut cluster = self.processes(name, count, move |number| {
             let (open, library, host) = (open.clone(), shared.clone(), format!("{group}{number}"));

@@ -19,7 +19,7 @@ use super::engine::{
     Plan, RESTART, Server, SprintLimits, Work,
 };
 use super::member::members;
-use super::workload::{Tally, Workload};
+use super::workload::{Checking, Tally, Workload};
 use super::{Cluster, Connections};
 use crate::history::Level;
 use crate::outcome::{Verdict, Violation};
@@ -104,9 +104,12 @@ fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> Plan {
     let is_plain = !workload.may_block && workload.rules.own_claim.is_none();
     let sprints = match cluster.connections {
         // Each overlap of operations can multiply the states of a user's model, such as a queue.
-        _ if !is_plain => SprintLimits { clients: 1, ..SprintLimits::DEFAULT },
-        Connections::LoneLibrary => SprintLimits { operations: ENGINE_OPERATIONS, ..SprintLimits::DEFAULT },
-        _ => SprintLimits::DEFAULT,
+        _ if matches!(workload.checking, Checking::Model(_)) => None,
+        _ if !is_plain => Some(SprintLimits { clients: 1, ..SprintLimits::DEFAULT }),
+        Connections::LoneLibrary => {
+            Some(SprintLimits { operations: ENGINE_OPERATIONS, ..SprintLimits::DEFAULT })
+        }
+        _ => Some(SprintLimits::DEFAULT),
     };
     Plan {
         storm: cluster.weather.lasts.1,
@@ -117,7 +120,10 @@ fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> Plan {
         weights: engine::Weights::default(),
         sprints,
         // The weaker levels compare the final reads of the clients, and earlier findings replay with all reads.
+        // With several groups, the first may be a proxy that sends each client to another replica.
         reads_once_per_server: is_plain
+            && cluster.groups.len() == 1
+            && workload.final_reads.is_none()
             && workload.rules.level == Level::Linearizable
             && cluster.connections != Connections::Sessions
             && cluster.stage.rules().format >= 8,

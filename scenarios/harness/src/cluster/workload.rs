@@ -91,7 +91,8 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
     /// Creates a workload from your own model, and a function that draws one of its operations.
     ///
     /// The final reads repeat the latest [read-only](Model::read_only) operation of each [key](Model::key), unless you set
-    /// them with [`final_reads`](Workload::final_reads).
+    /// them with [`final_reads`](Workload::final_reads). Clients always pause between these operations, because
+    /// many overlaps would exhaust the [`budget`](Workload::budget).
     ///
     /// ```
     /// use stormglass_harness::checker::models::counter::{Counter, Input};

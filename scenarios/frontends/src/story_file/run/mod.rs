@@ -132,7 +132,7 @@ fn plan(setup: &Setup) -> Plan {
         progress: setup.progress,
         strictness: setup.strictness,
         weights: Weights { read_percent: setup.weights.read_percent, is_steady: setup.weights.is_steady },
-        sprints: SprintLimits::DEFAULT,
+        sprints: Some(SprintLimits::DEFAULT),
         reads_once_per_server: false,
     }
 }

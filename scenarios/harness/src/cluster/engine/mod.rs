@@ -74,8 +74,8 @@ pub struct Plan {
     pub progress: Option<Duration>,
     /// The mix of generated operations.
     pub weights: Weights,
-    /// How much load may be added to the clients' usual pace.
-    pub sprints: SprintLimits,
+    /// How much load may be added to the clients' usual pace. With `None`, there are no volleys either.
+    pub sprints: Option<SprintLimits>,
     /// Whether one client's final reads are enough for each server, because clients have no state of their own.
     pub reads_once_per_server: bool,
     /// How the test treats what may or may not be a bug.

@@ -105,8 +105,8 @@ impl Pacer {
             let (world, Plan { storm, weights, sprints, .. }) = (self.stage.world(), self.plan);
             let schedule = Schedule::draw(world, storm, weights);
             // Findings of earlier formats replay with the load that they had.
-            let has_peaks = !weights.is_steady && self.stage.rules().format >= 8;
-            Variation { schedule, peaks: has_peaks.then(|| Peaks::draw(world, storm, sprints)).flatten() }
+            let limits = sprints.filter(|_| !weights.is_steady && self.stage.rules().format >= 8);
+            Variation { schedule, peaks: limits.and_then(|limits| Peaks::draw(world, storm, limits)) }
         })
     }
 
