@@ -144,3 +144,40 @@ pub(crate) fn widen(faults: &mut [Applied], margin: Duration) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::weather::Shape;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn crash(server: usize, at: u32) -> Applied {
+        Applied {
+            storm: 0,
+            kind: Kind::Crashes,
+            after: None,
+            at: SECOND * at,
+            until: None,
+            end: SECOND * (at + 1),
+            targets: vec![server],
+            ranking: Vec::new(),
+            leader: None,
+            is_leader_named: false,
+            episode: 0,
+            random: 0,
+            shape: Shape::default(),
+            divides_clients: false,
+            command: None,
+            is_at_crash_point: false,
+        }
+    }
+
+    #[test]
+    fn a_fault_grows_until_shortly_before_the_next_one_on_its_server() {
+        let mut faults = [crash(0, 1), crash(1, 4), crash(0, 9)];
+        assert!(bridge(&mut faults, SECOND));
+        assert!(!bridge(&mut faults, SECOND));
+        assert_eq!(faults.map(|it| it.end.as_secs()), [8, 5, 10]);
+    }
+}

@@ -54,7 +54,9 @@ function head() {
   if (data.clues.length) clues();
   faults(view);
   const losses = run.steps.filter(step => step.look === 'loss' && step.first <= run.end).slice(-3);
-  if (losses.length && !data.cluster?.is_explained_by_trail && !timeline?.trails[0]?.has_copies) fact('Lost', ...losses.map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text.replace(' power loss:', ''))));
+  // These trails name only the losses that have to do with the failure.
+  const trailHasLosses = data.cluster?.is_explained_by_trail || timeline?.trails[0]?.has_copies || timeline?.trails[0]?.subject === 'ending';
+  if (losses.length && !trailHasLosses) fact('Lost', ...losses.map(step => element('button', { class: 'chip', click: () => reveal(view, step) }, step.text.replace(' power loss:', ''))));
   if (data.waits.length && !data.cluster) fact('Waiting', longList(data.waits.map(wait => element('li', {}, wait)), 3, 'more task'));
   if (data.silence && !data.cluster) fact('Cut off', element('span', { class: 'unheard' }, data.silence, '. The run passes if the messages arrive. Missed events are shaded.'));
   if (run.cycle) fact('Because', ...run.cycle.map(([from, , why]) => element('div', {}, element('button', { class: 'chip', click: () => reveal(view, stepOf(view, from)) }, why))));

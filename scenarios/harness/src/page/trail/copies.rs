@@ -15,6 +15,9 @@ use crate::page::words::list;
 
 const NO_OTHER: &str = "it is found in no other file there";
 
+/// The words of a removal that does not name the fault which closed the file.
+pub(super) const LOST_WITH_UNLINKED: &str = "is lost with the unlinked";
+
 /// The files of one server that have the value, by inode.
 type Files<'a> = BTreeMap<u64, &'a Sighting>;
 
@@ -226,7 +229,7 @@ impl<'a> Copies<'a> {
             return (!after.is_empty() && !is_durable(before)).then(|| row(Rank::Notable, text));
         }
         let text = if dropped.iter().all(|it| it.unlinked != 0) {
-            format!("{name} is lost with the unlinked {lost}")
+            format!("{name} {LOST_WITH_UNLINKED} {lost}")
         } else if dropped.iter().all(|it| it.synced == 0) {
             format!("the power loss drops the unsynced {name} from {lost}")
         } else if dropped.iter().all(|it| it.synced != 0 && it.durable == 0) {
@@ -328,7 +331,7 @@ fn removal(cause: Cause, name: &str, file: &Sighting) -> String {
         Cause::Deletion => format!("deletes {path}, which had {name}"),
         Cause::Truncation => format!("truncates {path}, which removes {name}"),
         Cause::Write => format!("overwrites {name} in {path}"),
-        _ if file.unlinked != 0 => format!("{name} is lost with the unlinked {path}"),
+        _ if file.unlinked != 0 => format!("{name} {LOST_WITH_UNLINKED} {path}"),
         Cause::PowerLoss | Cause::Sync | Cause::Unknown => format!("{name} is no longer found in {path}"),
     }
 }

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 use stormglass_checker::Sort;
 
-use super::copies::Copies;
+use super::copies::{Copies, LOST_WITH_UNLINKED};
 use super::duplicates::duplications;
 use super::operations::{Operation, has_content, operations, servers};
 use super::rows::{Rank, Row};
@@ -78,10 +78,7 @@ pub(in crate::page) fn disputed_trail(
     removals.iter_mut().for_each(|row| row.remarks.extend(warning_near(logs, row)));
     steps.order_by_key(|row| (row.rank == Rank::Mention, !scene.events.contains(&row.event)));
     let mut faults = scene.faults(&servers);
-    // The row of a removal already names the power loss or the wipe that caused it.
-    repeats.extend(
-        faults.extract_if(.., |fault| removals.iter().any(|it| (it.node, it.at) == (fault.node, fault.at))),
-    );
+    repeats.extend(faults.extract_if(.., |fault| removals.iter().any(|it| names_fault(it, fault))));
     let mut lines = scene.log_lines(logs);
     lines.retain(|line| !removals.iter().flat_map(|it| &it.remarks).any(|it| *it == line.text));
     for row in removals.iter_mut().chain(lines.iter_mut().filter(|it| it.rank == Rank::Notable)) {
@@ -117,6 +114,11 @@ pub(in crate::page) fn disputed_trail(
         has_copies: !run.trace.sightings.is_empty(),
         note,
     })
+}
+
+/// Returns whether the row of a removal already names the power loss or the wipe that caused it.
+fn names_fault(removal: &Row, fault: &Row) -> bool {
+    (removal.node, removal.at) == (fault.node, fault.at) && !removal.text.contains(LOST_WITH_UNLINKED)
 }
 
 /// Decides whether a violated history has to do with the failure, if that is another one.

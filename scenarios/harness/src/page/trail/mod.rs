@@ -43,7 +43,8 @@ const MAX_MENTIONS: usize = 500;
 const LAST_LINES: usize = 3;
 
 /// What a trail is about.
-#[derive(Clone, Copy, Default, PartialEq)]
+#[derive(Clone, Copy, Default, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
 pub(super) enum Subject {
     /// A value in the message of the failure.
     #[default]
@@ -58,7 +59,6 @@ pub(super) enum Subject {
 
 #[derive(Default, Serialize)]
 pub(super) struct Trail {
-    #[serde(skip)]
     pub(super) subject: Subject,
     /// The value being followed. If the failure names no value, this is `None` and the trail shows
     /// only the last faults.

@@ -153,9 +153,15 @@ impl Sample {
         edited(unit, |script| script.final_restart = self.script.final_restart)
     }
 
+    /// Returns whether the run has faults other than its steps and its final restart.
+    fn has_background_faults(&self) -> bool {
+        self.size.faults() > self.steps.len() + usize::from(self.script.final_restart.is_some())
+    }
+
     /// Draws how many steps a variation keeps, so that it has fewer faults.
     fn draw_count(&self, dice: &mut Dice) -> usize {
-        let most = self.steps.len().min(self.size.faults().saturating_sub(1)).min(WINDOW);
+        let most = self.steps.len().saturating_sub(usize::from(!self.has_background_faults()));
+        let most = most.min(self.size.faults().saturating_sub(1)).min(WINDOW);
         most.min(1 + below(dice, most).max(below(dice, most.min(4))))
     }
 
@@ -203,7 +209,7 @@ impl Sample {
             steps.retain(|it| it.kind != kind);
             return steps;
         }
-        let least = usize::from(self.size.faults() <= steps.len());
+        let least = usize::from(!self.has_background_faults());
         for _ in 0..steps.len().min(least + below(dice, steps.len() / 3 + 1)) {
             steps.remove(below(dice, steps.len()));
         }
@@ -215,7 +221,7 @@ impl Sample {
         self.script.planned_length() / 10
     }
 
-    /// Returns a run whose storm begins and ends with these steps, and that mostly has no other faults.
+    /// Returns a run whose storm ends with these steps. Mostly it begins with them too, and has no other faults.
     fn moved_forward(&self, mut steps: Vec<Applied>, dice: &mut Dice) -> Unit {
         let beat = self.beat();
         let is_bridged = steps.len() < self.steps.len() && dice.percent(35) && bridge(&mut steps, beat);
@@ -229,24 +235,41 @@ impl Sample {
             extra_timeout: draw(&[0, 50, 100]),
         };
         let tail = draw(&[30, 80]);
-        close_gaps(&mut steps, gaps);
+        // Some failures need what servers only do after a while, such as taking a snapshot.
+        let is_similar = self.steps.len() <= WINDOW || 2 * steps.len() > self.steps.len();
+        let keeps_times = dice.percent(if is_similar { 25 } else { 10 });
+        if !keeps_times {
+            close_gaps(&mut steps, gaps);
+        }
         if dice.percent(25) {
             widen(&mut steps, beat / 3);
         }
         let end = steps.iter().map(|it| it.end).max().unwrap_or(self.length() / 2) + tail;
         // A restart at the end can stand in for the crashes that only showed what was wrong on a disk.
         let may_restart = self.record.unit.rules.strategy.final_restart > 0
-            && steps.len() + 1 < self.size.faults()
             && self.steps.iter().any(|it| it.kind.restarts());
-        let has_other_faults =
-            self.size.faults() > self.steps.len() + usize::from(self.script.final_restart.is_some());
-        let keeps_rates = has_other_faults && dice.percent(25);
+        let has_room_for_restart = steps.len() + 1 < self.size.faults();
+        let keeps_rates = self.has_background_faults() && dice.percent(self.percent_with_rates());
         let seed = if dice.percent(40) { 0 } else { below(dice, u32::MAX as usize) };
         edited(self.with_steps(steps, seed), |script| {
             script.end_at(end);
             script.retain_background(|| keeps_rates && dice.percent(70));
-            script.final_restart = script.final_restart.or((may_restart && dice.percent(50)).then_some(0));
+            script.final_restart = script
+                .final_restart
+                .or((may_restart && dice.percent(50)).then_some(0))
+                .filter(|_| has_room_for_restart);
         })
+    }
+
+    /// Returns how many of a hundred variations keep some rates. If few faults remain, each is likely to be necessary.
+    fn percent_with_rates(&self) -> u64 {
+        if self.steps.is_empty() {
+            100
+        } else if self.size.faults() <= WINDOW {
+            50
+        } else {
+            25
+        }
     }
 
     /// Returns a run with the same settings, clients and operations. The seed 0 stands for the run's own.
