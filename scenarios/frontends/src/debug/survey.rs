@@ -7,7 +7,9 @@ use std::fs::File;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use stormglass_harness::internal::{CommandError, DebugRequest, failure_details, printable, span};
+use stormglass_harness::internal::{
+    CommandError, DebugRequest, failure_details, print_note, printable, span,
+};
 use stormglass_sim::process::debugger::{Debuggee, Description, Ending, Observer, ProcessId, Traps};
 
 /// Activity is counted in intervals of this length, so that a server outranks a script that is briefly busy.
@@ -163,9 +165,19 @@ fn of_node<'a>(
 fn first_process<'a>(of_node: &[&'a Process], request: &DebugRequest<'_>) -> Result<&'a Process, String> {
     let named =
         of_node.iter().copied().filter(|it| request.process.as_ref().is_none_or(|name| it.is_called(name)));
-    let Some(Process { description, .. }) = named.clone().max_by_key(|it| it.rank()) else {
+    let Some(busiest) = named.clone().max_by_key(|it| it.rank()) else {
         let programs = listed(of_node.iter().map(|it| program_name(&it.description)));
         return Err(format!("--process: the node runs {programs}"));
+    };
+    // A script may fail after its busiest program has ended.
+    let later = named.clone().filter(|it| it.last_seen >= request.at);
+    let description = match later.clone().max_by_key(|it| it.rank()) {
+        Some(other) if later.clone().all(|it| it.description.program != busiest.description.program) => {
+            let name = program_name(&busiest.description);
+            print_note(printable(&format!("{name} has already ended; an earlier `--at` shows it")));
+            &other.description
+        }
+        _ => &busiest.description,
     };
     let candidates = named.filter(|it| it.description.program == description.program);
     let remaining = candidates.clone().filter(|it| it.last_seen >= request.at);

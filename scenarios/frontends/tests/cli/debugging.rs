@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use crate::Test;
 use crate::executables::story;
 use crate::image_files::{ARCHITECTURE, Project, archive};
-use crate::shell::{Finished, call, command, finish};
+use crate::shell::{AS_COMMAND, Finished, call, command, finish};
 
 pub(crate) const TESTS: &[Test] = &[
     ("debugging::gdb_follows_a_restart_to_the_planted_line", gdb_follows_a_restart_to_the_planted_line),
@@ -21,6 +21,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("debugging::a_rust_executable_is_debugged_too", a_rust_executable_is_debugged_too),
     ("debugging::another_debugger_connects_and_cannot_write", another_debugger_connects_and_cannot_write),
     ("debugging::an_image_has_its_own_symbols", an_image_has_its_own_symbols),
+    ("debugging::the_command_of_a_report_works", the_command_of_a_report_works),
     ("debugging::cores_show_the_moment", cores_show_the_moment),
     ("debugging::a_wrong_request_names_the_choices", a_wrong_request_names_the_choices),
     ("debugging::the_guide_leads_to_the_line", the_guide_leads_to_the_line),
@@ -53,8 +54,9 @@ fn can_debug() -> Option<()> {
 /// Saves the first failure of `s.toml` as `f.json`.
 fn find(folder: &Path) {
     call(folder, "fuzz s.toml --from 1 --fail-fast --jobs 1 --findings .").code(1);
-    let mut files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let finding = files.find(|path| path.extension().is_some_and(|it| it == "json")).unwrap();
+    let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    // A second run may have failed too, and a folder lists its files in any order.
+    let finding = files.filter(|path| path.extension().is_some_and(|it| it == "json")).min().unwrap();
     fs::rename(finding, folder.join("f.json")).unwrap();
 }
 
@@ -161,8 +163,10 @@ fn another_debugger_connects_and_cannot_write() {
     gdb.code(0).stderr("Cannot access memory").stderr("Could not write register").stdout("$1 = 0");
     assert!(String::from_utf8_lossy(&server.wait_with_output().unwrap().stdout).contains("as recorded"));
     // Ctrl-C at gdb's prompt also reaches its parent.
-    debug(&folder, "--node db1", "shell kill -INT $(cut -d' ' -f4 /proc/$PPID/stat); print limit")
-        .stdout("$1 = 10");
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"export DEBUG_PID=$$; exec "$0" debug f.json --node db1 -- "$@""#]);
+    shell.arg(std::env::current_exe().unwrap()).args(batch("shell kill -INT $DEBUG_PID; print limit"));
+    finish(shell.env(AS_COMMAND, "1").current_dir(&folder)).code(1).stdout("$1 = 10").stdout("as recorded");
 }
 
 fn an_image_has_its_own_symbols() {
@@ -185,6 +189,17 @@ fn an_image_has_its_own_symbols() {
     let mut debug = command(project.path(), "debug s.toml:1 --at 0s --");
     debug.env("STORMGLASS_CACHE", project.path().join("cache")).args(batch("break own; continue; backtrace"));
     assert_in_order(&finish(&mut debug), &["own (number=42)", "in main"]);
+}
+
+/// The busiest program, which is the inner shell, ends long before the failure.
+fn the_command_of_a_report_works() {
+    let toml = "[[client]]\nname = 'c'\nrun = ['sh', 'c.sh']";
+    let script = "bash -c 'for n in 1 2 3 4 5 6 7 8 9; do sleep 0.1; done'; sleep 1; exit 3";
+    let Some(folder) = can_debug().and_then(|()| story(toml, script)) else { return };
+    let report = call(folder.path(), "replay s.toml:1").code(1).out;
+    let (_, options) = report.lines().find_map(|line| line.split_once(" debug ")).unwrap();
+    let ran = finish(command(folder.path(), &format!("debug {options} --")).args(batch("continue")));
+    ran.code(1).stderr("bash has already ended").stdout("exit code 3");
 }
 
 fn cores_show_the_moment() {
