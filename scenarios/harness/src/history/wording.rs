@@ -14,6 +14,8 @@ impl CheckRules {
         let subject = self.checker.map_or_else(|| "model program".to_owned(), BuiltIn::name);
         match (&self.own_claim, self.own_workload()) {
             (Some(claim), _) => format!("the history ({claim})"),
+            // The name is a key in released JSON results.
+            _ if self.has_typed_format => "the history (linearizable)".to_owned(),
             (_, Some(_)) => format!("the history ({subject})"),
             _ => format!("the history ({subject}, {})", self.level.name()),
         }
