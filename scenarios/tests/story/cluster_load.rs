@@ -40,7 +40,7 @@ async fn run_map(cluster: Cluster, admit: impl Fn(u64, &KvOp) -> Result<(), OpEr
 }
 
 /// The server fails if it gets 20 operations within 10 ms during the storm, which a set pause prevents.
-#[story(edition = 2, seeds = 10, native = true, catches = ["default-pause"])]
+#[story(edition = 2, from = 1, seeds = 10, native = true, catches = ["default-pause"])]
 async fn flood(stage: Stage) {
     let (cluster, calls) = (idle_servers(&stage), RefCell::new(Vec::new()));
     let cluster = if stage.bug().is_none() { cluster.pause(SECOND / 5) } else { cluster };
@@ -60,7 +60,7 @@ fn most_seeds_have_a_sprint() {
 }
 
 /// With the bug, ten microseconds pass between the comparison and the write. The set pause leaves only volleys.
-#[story(edition = 2, seeds = 2, native = true, catches = ["not-atomic"])]
+#[story(edition = 2, from = 1, seeds = 2, native = true, catches = ["not-atomic"])]
 async fn race(stage: Stage) {
     let (map, is_atomic) = (RefCell::new(BTreeMap::new()), stage.bug().is_none());
     let call = async move |_, op| match op {
@@ -84,7 +84,7 @@ fn volleys_show_a_short_race() {
 }
 
 /// Only the leader answers, so the other clients need not repeat the final reads. The first key finds that leader.
-#[story(edition = 2, seeds = 3, native = true)]
+#[story(edition = 2, from = 1, seeds = 3, native = true)]
 async fn a_server_is_read_back_once(stage: Stage) {
     let (world, reads) = (stage.world(), Rc::new(RefCell::new(BTreeMap::<String, u64>::new())));
     let (counted, latest) = (reads.clone(), Cell::new(Duration::ZERO));
@@ -129,7 +129,7 @@ impl Drop for Cache {
     }
 }
 
-#[story(edition = 2, seeds = 1)]
+#[story(edition = 2, from = 1, seeds = 1)]
 async fn dropped(stage: Stage) {
     let weather = Weather::lasting(2 * SECOND, 2 * SECOND).partitions().links().with(Kind::Restarts);
     stage
@@ -148,7 +148,7 @@ fn a_lone_library_is_stopped_gracefully_and_gets_no_network_faults() {
     assert_eq!(Vec::from_iter(tally["tested"]["faults"].as_object().unwrap().keys()), ["graceful stop"]);
 }
 
-#[story(edition = 2, seeds = 3, catches = ["forgets", "fails"])]
+#[story(edition = 2, from = 1, seeds = 3, catches = ["forgets", "fails"])]
 async fn closed(stage: Stage) {
     let (forgets, fails) = (stage.bug() == Some("forgets"), stage.bug() == Some("fails"));
     let cluster =

@@ -16,7 +16,8 @@ use stormglass::{Stage, story};
 /// Returns a time that depends on all that an earlier run could leave behind, and leaves more.
 fn fingerprint(seed: u64) -> Duration {
     static CALLS: AtomicU64 = AtomicU64::new(0);
-    let blocks = [1, 100, 5000 + seed as usize, 200_000].map(|size| black_box(vec![0_u8; size]).leak());
+    let blocks =
+        [1, 100, 5000 + seed as usize % 5000, 200_000].map(|size| black_box(vec![0_u8; size]).leak());
     let addresses = blocks.map(|block| {
         assert_eq!(std::mem::replace(&mut block[block.len() / 2], 1), 0);
         block.as_ptr().addr()

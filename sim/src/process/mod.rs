@@ -227,7 +227,7 @@ impl World {
     /// - The variables of shared libraries are common to all processes.
     /// - What a crashed process has allocated is not freed, since others may have it. At the restart, blocks of a megabyte or more
     ///   move from RAM to a temporary file, if they are glibc's.
-    /// That memory does not count against `--memory`, but a run is undecided if it fills more RAM than that.
+    ///   That memory does not count against `--memory`, but a run is undecided if it fills more RAM than that.
     /// - Descriptors are numbered from 128, and no two processes use the same number: values that they exchange may contain one.
     ///
     /// On platforms where [`guard::COVERED`] is false, the run ends with a finding that says so.

@@ -236,7 +236,9 @@ fn a_pass_has_five_lines_with_corpus_and_coverage() {
     call(folder, "shrink s.toml:1 --budget 30 -j1 -o corpus/f.json").code(1);
     fs::write(folder.join("c.sh"), "sleep 2").unwrap();
     let ran = call(folder, "fuzz s.toml --from 0 --seeds 2 -j1 --corpus corpus --coverage c.info").code(0);
-    assert_eq!(ran.out.lines().chain(ran.err.lines()).count(), 5, "{}{}", ran.out, ran.err);
+    let lines =
+        ran.out.lines().chain(ran.err.lines()).filter(|line| !line.starts_with("warning: not covered"));
+    assert_eq!(lines.count(), 5, "{}{}", ran.out, ran.err);
     ran.stdout("checked: ")
         .stdout("functions ran")
         .stdout("never tested: ")

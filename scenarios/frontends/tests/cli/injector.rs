@@ -87,7 +87,7 @@ fn an_old_finding_of_unchanged_programs_is_not_fixed() {
     run["fall"] = serde_json::json!({"oracle": "always", "claim": "it works", "witness": ""});
     let finding = serde_json::json!({"format": 5, "stormglass": "0.2.1", "story": "s.toml", "seed": 1, "expected": run});
     fs::write(folder.path().join("f.json"), finding.to_string()).unwrap();
-    call(folder.path(), "replay f.json --tries 2").code(3).stdout("those that had the failure");
+    call(folder.path(), "replay f.json --tries 2").code(3).stdout("have not changed since the failure");
     call(folder.path(), "replay f.json --tries 0").code(3).stderr("its programs are unchanged");
 }
 

@@ -161,7 +161,7 @@ impl Coverage {
         }
         let groups =
             Vec::from_iter(by_reason.iter().map(|(why, names)| format!("{} ({why})", names.join(", "))));
-        text.extend((!groups.is_empty()).then(|| format!("; not covered: {}", groups.join("; "))));
+        text.extend((!groups.is_empty()).then(|| format!("\nwarning: not covered: {}", groups.join("; "))));
         text
     }
 

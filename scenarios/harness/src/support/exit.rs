@@ -1,6 +1,6 @@
 //! Turns the result of a command into an exit code.
 
-use std::io::Write;
+use std::io::{self, IsTerminal, Write};
 use std::process::ExitCode;
 
 use super::error::{CommandError, CommandResult};
@@ -27,7 +27,10 @@ pub(crate) fn report_error(result: CommandResult) -> u8 {
         Err(CommandError::Usage(text) | CommandError::NoStory { text, .. }) => (USAGE, text),
         Err(CommandError::Internal(text)) => (INTERNAL, text),
     };
+    let text = format!("stormglass: {text}");
+    // In a log, an error stays on one line, where scripts can search for it.
+    let text = if io::stderr().is_terminal() { wrapped_error(&text) } else { text };
     // Stderr may be closed.
-    _ = writeln!(anstream::stderr().lock(), "{}", wrapped_error(&format!("stormglass: {text}")));
+    _ = writeln!(anstream::stderr().lock(), "{text}");
     code
 }

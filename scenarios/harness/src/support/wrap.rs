@@ -20,7 +20,8 @@ pub(crate) fn wrapped_error(text: &str) -> String {
     let is_prose = |clause: &str| !clause.contains(['/', '\\']) && !clause.contains(" --");
     let line = |line: &str| {
         let is_verbatim = line.starts_with([' ', '|']) && !line.starts_with("    ") || line.contains(" | ");
-        if is_verbatim { line.to_owned() } else { wrapped_at(line, 0, is_prose) }
+        let is_setting = line.split(' ').nth(1) == Some("=");
+        if is_verbatim || is_setting { line.to_owned() } else { wrapped_at(line, 0, is_prose) }
     };
     Vec::from_iter(text.lines().map(line)).join("\n")
 }
@@ -76,6 +77,8 @@ mod tests {
         let command = format!("  stormglass run{}", " a, b".repeat(30));
         let wrapped = wrapped_error(&format!("{path}: not found\n{command}"));
         assert_eq!(wrapped, format!("{path}:\n    not found\n{command}"));
+        let setting = format!("ignore = [{}]", ["\"a\""; 40].join(", "));
+        assert_eq!(wrapped_error(&setting), setting);
         assert!(wrapped_error(&"word ".repeat(50)).lines().all(|line| line.len() <= WIDTH));
     }
 
