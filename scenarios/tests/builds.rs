@@ -86,10 +86,9 @@ fn the_demo_shows_commands_that_print_what_it_shows() {
         |line: &str| line.chars().count() <= 100 || line.contains("stormglass ") || line.contains("out/");
     assert!(printed.lines().all(fits), "{printed}");
     // A walk finds the bug, and its faults wait for writes until the shrinker detaches them.
-    assert!(
-        [" → 2\n", " → 3\n"].iter().any(|few| printed.contains(few)) || !cfg!(feature = "raft"),
-        "{printed}"
-    );
+    let operations = printed.split_once(", operations ").and_then(|(_, rest)| rest.split([',', '\n']).next());
+    let are_few = operations.is_some_and(|it| it.ends_with(" → 2") || it.ends_with(" → 3"));
+    assert!(are_few || !cfg!(feature = "raft"), "{printed}");
     let report = std::fs::read_to_string(folder.path().join("out/demo.html")).unwrap();
 
     // Only the real time of a campaign differs.
