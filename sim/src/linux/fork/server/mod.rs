@@ -87,7 +87,7 @@ impl ForkServer {
     }
 
     /// Does the same in the fork that waits, or in a new one that may wait afterwards. Only its memory is restored in
-    /// between, so the answer should change nothing else, as in a [trial](super::trial).
+    /// between, so the answer should change nothing else, as in a trial run.
     pub fn in_reused_fork(&self, limit: Duration, request: &[u8]) -> Result<Vec<u8>, ForkError> {
         self.ask(if self.has_waiting_fork() { AGAIN } else { FORK_FOR_REUSE }, limit, request)
     }
