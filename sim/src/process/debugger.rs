@@ -39,7 +39,7 @@ pub struct Traps {
     /// Whether it stops after one instruction.
     pub steps: bool,
     pub breakpoints: Vec<u64>,
-    /// It stops after an instruction that writes to this memory.
+    /// The address ranges to watch. A thread stops after an instruction that writes to one of them.
     pub watchpoints: Vec<Range<u64>>,
 }
 

@@ -75,7 +75,7 @@ pub(super) struct Hit {
     pub(super) cause: Cause,
 }
 
-/// What a repetition has passed since its previous stop.
+/// What a replay of the run has encountered since it last stopped.
 #[derive(Default)]
 pub(super) struct Passed {
     /// The thread of each turn.

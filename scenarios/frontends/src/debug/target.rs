@@ -27,7 +27,7 @@ use super::registers::{Amd64, RegisterFile};
 use super::survey::program_name;
 use super::timeline::Timeline;
 
-/// The answer to every write, which would make this another run.
+/// The error for every write by the debugger. A write would make the run differ from its recording.
 const READ_ONLY: TargetError<Infallible> = TargetError::Errno(libc::EPERM as u8);
 
 /// The way in which the debugger has last asked the program to run.

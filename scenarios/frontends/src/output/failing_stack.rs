@@ -1,4 +1,4 @@
-//! Writes the stack of a thread that crashes or fails an assertion to the trace, from which reports take it.
+//! When a thread crashes or fails an assertion, records its stack in the trace, so that reports can show it.
 
 use stormglass_harness::Stage;
 use stormglass_sim::process::ThreadState;

@@ -82,7 +82,7 @@ pub struct Applied {
     pub(super) divides_clients: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) command: Option<String>,
-    /// Whether the rate of a crash point has caused it. It is repeated only in a storm without such rates.
+    /// Whether a random crash point caused this fault. If so, only a storm without random crash points repeats it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) is_at_crash_point: bool,
 }
