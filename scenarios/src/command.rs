@@ -21,12 +21,12 @@ pub fn command() -> ExitCode {
 }
 
 fn execute() -> CommandResult {
-    let line = stormglass_tools::command_line();
+    let line = stormglass_frontends::command_line();
     #[cfg(feature = "stormglass-kit")]
-    return stormglass_kit::cli::command(&crate::registry::systems(), line, stormglass_tools::execute);
+    return stormglass_kit::cli::command(&crate::registry::systems(), line, stormglass_frontends::execute);
     #[cfg(not(feature = "stormglass-kit"))]
     stormglass_harness::internal::parse(line)
-        .map_or_else(Ok, |matches| stormglass_tools::execute(&matches, Vec::new()))
+        .map_or_else(Ok, |matches| stormglass_frontends::execute(&matches, Vec::new()))
 }
 
 /// Says how to get the command that begins with these words, if this build leaves it out.

@@ -20,12 +20,13 @@
 //! # Where to read on
 //! - To write a story: [`Story`], [`Stage`], and [`weather`] for the random faults.
 //! - To read results: [`Outcome`].
-//! - To read the source: the crates `stormglass-harness` and `stormglass-tools`, which this one re-exports.
+//! - To read the source: the crates `stormglass-harness` and `stormglass-frontends`, which this one re-exports.
 
 mod command;
 mod registry;
 
 pub use stormglass_checker as checker;
+pub use stormglass_frontends::cli;
 #[expect(deprecated, reason = "former names stay")]
 pub use stormglass_harness::Fall;
 pub use stormglass_harness::{
@@ -36,9 +37,8 @@ pub use stormglass_harness::{
 #[cfg(feature = "labs")]
 pub use stormglass_labs as labs;
 pub use stormglass_sim as sim;
-pub use stormglass_tools::cli;
 #[doc(hidden)]
-pub use {stormglass_harness::story_test_with, stormglass_tools::test_command};
+pub use {stormglass_frontends::test_command, stormglass_harness::story_test_with};
 
 pub use command::command;
 pub use registry::stories;

@@ -134,7 +134,7 @@ fn dispatch(matches: &ArgMatches, stories: &Catalog) -> CommandResult {
 /// Runs the command line over a crate's own stories. It is the body of a `main`:
 ///
 /// ```no_run
-/// # mod stormglass { pub use {stormglass_harness::*, stormglass_tools::cli}; }
+/// # mod stormglass { pub use {stormglass_harness::*, stormglass_frontends::cli}; }
 /// use stormglass::{Stage, Story};
 ///
 /// fn main() -> std::process::ExitCode {

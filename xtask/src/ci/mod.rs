@@ -142,7 +142,7 @@ impl Ci {
                 ))
                 .run_tests(skipped)
             }
-            (Part::Platforms, _) if scope.has("stormglass-tools") => {
+            (Part::Platforms, _) if scope.has("stormglass-frontends") => {
                 platforms::lint()?;
                 self.test_without_kernel(skipped)
             }

@@ -38,7 +38,7 @@ impl Scope {
                 _ if file.starts_with("scenarios/external/crates/services/") => services = true,
                 // The tests of the commands use the examples and samples of `scenarios/`.
                 Some(package) if package.name == "stormglass" && !file.starts_with("scenarios/src/") => {
-                    changed.insert("stormglass-tools".to_owned());
+                    changed.insert("stormglass-frontends".to_owned());
                 }
                 Some(package) => _ = changed.insert(package.name.clone()),
                 None if file.starts_with("docs/") || file.ends_with(".md") => guides = true,
@@ -55,7 +55,7 @@ impl Scope {
             // The tests of the command need some system.
             systems.insert("counter".to_owned());
         }
-        services |= packages.contains("stormglass-tools")
+        services |= packages.contains("stormglass-frontends")
             || files.iter().any(|file| file.starts_with("docs/examples/"));
         Scope {
             packages: Some(packages),

@@ -16,7 +16,7 @@ const MINGW: &str = "x86_64-pc-windows-gnu";
 /// The command with the systems of `cargo demo`.
 const COMMAND: &str = "--package stormglass --no-default-features --features mapreduce,raft,shardkv";
 /// What the tests of the simulated kernel add to it. Their profile optimises the simulator, which emulation needs.
-const WITH_KERNEL: &str = "--features containers --package stormglass-sim --package stormglass-tools --profile test \
+const WITH_KERNEL: &str = "--features containers --package stormglass-sim --package stormglass-frontends --profile test \
     --config profile.dev.debug=0 --config build.rustc-wrapper=\"xtask/rustc\"";
 
 /// The means to build for a platform, and to run the result.

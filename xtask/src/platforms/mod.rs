@@ -150,7 +150,7 @@ pub(crate) fn lint() -> Result<(), String> {
         step.with("CARGO_TARGET_DIR", folder().join("lint").display().to_string()).run()
     };
     clippy(format!(
-        "--package stormglass-tools --features containers --target {MACOS} --target {WINDOWS} --target {ARM64}"
+        "--package stormglass-frontends --features containers --target {MACOS} --target {WINDOWS} --target {ARM64}"
     ))
 }
 

@@ -32,7 +32,7 @@ fn main() -> ExitCode {
         Story::new("chain/five_default", CLAIM, |stage| on_chain(stage, 5, Weather::default())),
     ];
     let stories = [of_paxos.map(with_bugs::<paxos::bugs::Bug>), of_chain.map(with_bugs::<chain::bugs::Bug>)];
-    stormglass_tools::cli(stories.concat())
+    stormglass_frontends::cli(stories.concat())
 }
 
 fn with_bugs<B: Known>(story: Story) -> Story {

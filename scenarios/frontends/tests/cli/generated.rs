@@ -2,7 +2,7 @@
 //!
 //! The schema is derived here from the Rust source of the story file types, so the command only has
 //! to print it. To update it:
-//! `UPDATE_GOLDENFILES=1 cargo test -p stormglass-tools --test cli generated`
+//! `UPDATE_GOLDENFILES=1 cargo test -p stormglass-frontends --test cli generated`
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -58,7 +58,7 @@ fn check_options() -> Value {
     fs::write(folder.path().join("s.toml"), "[[client]]\nname = 'c'\nrun = 'true'\n[check]\nzzz = 1")
         .unwrap();
     let error = call(folder.path(), "list s.toml").code(64).err;
-    let line = stormglass_tools::command_line();
+    let line = stormglass_frontends::command_line();
     let check = line.find_subcommand("check").unwrap();
     let mut options = Map::new();
     for key in error.trim().split_once("here: ").expect(&error).1.split(", ") {

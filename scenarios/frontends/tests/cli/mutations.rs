@@ -262,7 +262,7 @@ fn line_of(event: &Event, name: &str, data: &DataType) -> Value {
 }
 
 fn of_stored_data() {
-    for workload in stormglass_tools::generated_workloads() {
+    for workload in stormglass_frontends::generated_workloads() {
         let name = workload.name.as_str();
         let Some(data) = data_type(workload.key, name) else { continue };
         let table = format!("{}={name} {}", workload.key, data.options);

@@ -5,7 +5,7 @@ use std::fmt;
 use std::process::Command;
 
 use stormglass::internal::Profile;
-use stormglass_tools::{GeneratedWorkload, generated_workloads};
+use stormglass_frontends::{GeneratedWorkload, generated_workloads};
 
 use super::{Sabotage, Symptom};
 use crate::image_files::Project;
