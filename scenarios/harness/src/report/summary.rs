@@ -12,13 +12,13 @@ use crate::campaign::{Plan, Rate, StoryTally};
 use crate::outcome::{Verdict, is_default};
 use crate::support::terminal::printable;
 use crate::support::units::{counted, real_time};
-use crate::support::wrap::{WIDTH, wrapped};
+use crate::support::wrap::{WIDTH, first_that_fit, wrapped};
 
 /// The most stories of which each says by default what it has checked.
 const MAX_DETAILED: usize = 5;
 
-/// The columns of a verdict with its number of runs.
-const RUNS_WIDTH: usize = ": ok. 1000000 runs; ".len();
+/// The most lines between the first and the last one of a story's passing campaign, besides warnings.
+const PASS_LINES: usize = 3;
 
 /// What a summary shows beyond verdicts, failures and warnings.
 #[derive(Clone, Copy, Default)]
@@ -115,13 +115,7 @@ impl Overview<'_> {
         let titles = Vec::from_iter(
             items.iter().map(|it| if self.stories.len() > 1 { it.to_string() } else { it.title() }),
         );
-        let first = |shown: usize| match titles.len() - shown {
-            0 => format!("never tested: {}", titles.join("; ")),
-            more => format!("never tested: {}; and {more} more (-v)", titles[..shown].join("; ")),
-        };
-        let fitting =
-            (2..=titles.len().min(WIDTH)).rev().map(first).find(|line| line.chars().count() <= WIDTH);
-        line(&fitting.unwrap_or_else(|| first(1)).replace('\n', " "), 0)
+        line(&first_that_fit("never tested: ", &titles, WIDTH).replace('\n', " "), 0)
     }
 
     fn known_lines(&self) -> String {
@@ -147,31 +141,17 @@ impl Overview<'_> {
 }
 
 impl StoryOverview<'_> {
-    /// A pass has three lines, less the `further_lines` that the campaign needs.
+    /// `further_lines` is the number of lines that the campaign adds, for which a pass makes room.
     fn summary(&self, detail: Detail, names_checks: bool, further_lines: usize) -> String {
         let mut text = verdict_line(self.name, self.standing(), &self.activity());
         if detail.is_verbose {
             text.extend(self.claim.map(|claim| line(&format!("claim: {claim}"), 2)));
             text.extend(self.details().iter().map(|it| line(it, 2)));
+        } else if names_checks && self.tally.verdict() == Verdict::Holds {
+            text = self.pass(PASS_LINES - further_lines);
         } else if names_checks {
-            let mut lines = Vec::from_iter(self.checked(if further_lines > 1 {
-                self.name.len() + RUNS_WIDTH
-            } else {
-                2
-            }));
-            let mut errors = super::tested::brief_error_lines(&self.tally.tested);
-            if self.tally.verdict() == Verdict::Holds && !errors.is_empty() {
-                let checked = lines.pop_if(|_| further_lines > 0);
-                errors = vec![Vec::from_iter(checked.into_iter().chain(errors)).join("; ")];
-            }
-            lines.extend(errors);
-            if let Some(checked) =
-                lines.pop_if(|_| self.tally.verdict() == Verdict::Holds && further_lines > 1)
-            {
-                let runs = verdict_line(self.name, self.standing(), &counted(self.tally.runs, "run"));
-                text = format!("{}; {}\n", runs.trim_end(), printable(&checked));
-            }
-            text.extend(lines.iter().map(|it| format!("  {}\n", printable(it))));
+            let errors = super::tested::brief_error_lines(&self.tally.tested);
+            text.extend(self.checked(2).iter().chain(&errors).map(|it| unwrapped_line(it)));
         }
         for failure in &self.failures {
             let label =
@@ -183,6 +163,22 @@ impl StoryOverview<'_> {
         }
         text.extend(self.gone.iter().map(|it| it.summary("no longer seen:", detail)));
         text.extend(self.warnings.iter().map(|it| warning(it, 2)));
+        text
+    }
+
+    /// Describes a pass in at most `max_lines`. To save lines, the checks and then the errors join the verdict.
+    fn pass(&self, max_lines: usize) -> String {
+        let errors = super::tested::single_error_line(&self.tally.tested);
+        let mut lines = Vec::from_iter(self.checked(2).into_iter().chain(errors.clone()));
+        let mut text = verdict_line(self.name, self.standing(), &self.activity());
+        if let excess @ 1.. = (1 + lines.len()).saturating_sub(max_lines) {
+            let runs = counted(self.tally.runs, "run");
+            let indent = format!("{}: {}. {runs}; ", self.name, self.standing()).chars().count();
+            lines = Vec::from_iter(self.checked(indent).into_iter().chain(errors));
+            let joined = printable(&Vec::from_iter(lines.drain(..excess)).join("; "));
+            text = format!("{}; {joined}\n", verdict_line(self.name, self.standing(), &runs).trim_end());
+        }
+        text.extend(lines.iter().map(|it| unwrapped_line(it)));
         text
     }
 
@@ -201,17 +197,12 @@ impl StoryOverview<'_> {
 
     /// Names as many of the checks that ran as fit on a line, or else quotes the story's claim.
     fn checked(&self, indent: usize) -> Option<String> {
-        let checks = Vec::from_iter(self.tally.tested.checks.keys().map(String::as_str));
+        let checks = Vec::from_iter(self.tally.tested.checks.keys().cloned());
         if checks.is_empty() {
             let claim = self.claim.filter(|_| self.tally.fully_checked_runs() > 0)?;
             return Some(format!("checked: \"{claim}\""));
         }
-        let first = |shown: usize| match checks.len() - shown {
-            0 => format!("checked: {}", checks.join("; ")),
-            more => format!("checked: {}; and {more} more", checks[..shown].join("; ")),
-        };
-        let fitting = (2..=checks.len()).rev().map(first).find(|line| line.chars().count() + indent <= WIDTH);
-        fitting.or_else(|| Some(first(1)))
+        Some(first_that_fit("checked: ", &checks, WIDTH.saturating_sub(indent)))
     }
 }
 
@@ -227,6 +218,10 @@ impl FailureOverview<'_> {
 
 fn line(text: &str, indent: usize) -> String {
     wrapped(&printable(text), indent) + "\n"
+}
+
+fn unwrapped_line(text: &str) -> String {
+    format!("  {}\n", printable(text))
 }
 
 fn warning(text: &str, indent: usize) -> String {

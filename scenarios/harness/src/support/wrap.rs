@@ -14,6 +14,17 @@ pub fn wrapped(text: &str, indent: usize) -> String {
     wrapped_at(text, indent, |_| true)
 }
 
+/// Lists as many of the items after `label` as fit into `columns`, but at least one, and counts the others.
+pub(crate) fn first_that_fit(label: &str, items: &[String], columns: usize) -> String {
+    let first = |shown: usize| match items.len().saturating_sub(shown) {
+        0 => format!("{label}{}", items.join("; ")),
+        more => format!("{label}{}; and {more} more (-v)", items[..shown].join("; ")),
+    };
+    let fitting =
+        (2..=items.len().min(columns)).rev().map(first).find(|line| line.chars().count() <= columns);
+    fitting.unwrap_or_else(|| first(1))
+}
+
 /// Wraps an error message, in which commands and paths need not be quoted. A clause that may have one stays whole, and
 /// so does a line that shows a command or a part of a file.
 pub(crate) fn wrapped_error(text: &str) -> String {
