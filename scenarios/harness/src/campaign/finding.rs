@@ -213,9 +213,7 @@ impl Finding {
         let environment = (attachments.is_some() && self.is_of_this_program()).then(Environment::current);
         let attachments = Attachments { environment, ..attachments.unwrap_or_default() };
         let stored = Stored { finding: self, attachments };
-        let mut text = serde_json::to_vec_pretty(&stored)?;
-        text.push(b'\n');
-        Ok(text)
+        Ok(crate::support::json::pretty(&stored)?.into_bytes())
     }
 
     /// Returns the content of the file at `path`, and stores the inputs of a story file next to it. A stream gets none.

@@ -189,9 +189,8 @@ impl CampaignResult {
             result: &'a CampaignResult,
             never_tested: Vec<never_tested::Item>,
         }
-        let mut text =
-            serde_json::to_vec_pretty(&Stored { result: self, never_tested: self.never_tested() })?;
-        text.push(b'\n');
+        let text = crate::support::json::pretty(&Stored { result: self, never_tested: self.never_tested() })?
+            .into_bytes();
         Ok(text)
     }
 

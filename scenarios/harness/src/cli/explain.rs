@@ -86,8 +86,7 @@ impl Explain {
             explanation: &found,
         };
         if let Some(path) = &self.output {
-            let mut text = serde_json::to_vec_pretty(&report)?;
-            text.push(b'\n');
+            let text = crate::support::json::pretty(&report)?.into_bytes();
             write_output(path, &text)
                 .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))?;
         }

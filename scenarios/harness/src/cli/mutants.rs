@@ -146,7 +146,7 @@ impl Mutants {
             mutants,
         };
         if let Some(path) = &self.json {
-            write_output(path, (serde_json::to_string_pretty(&report)? + "\n").as_bytes())?;
+            write_output(path, crate::support::json::pretty(&report)?.as_bytes())?;
         }
         if let Some(path) = &self.markdown {
             write_output(path, markdown(&report).as_bytes())?;

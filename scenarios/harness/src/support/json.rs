@@ -1,11 +1,49 @@
 //! Helpers for JSON and the fields of stored files.
 
+use serde::Serialize;
 use serde::de::{DeserializeOwned, Error};
+
+const INDENT: &str = "  ";
 
 /// Parses JSON from bytes. Use it instead of `serde_json::from_slice` to save build time: serde_json compiles one
 /// parser per type for strings and another for bytes, and this function needs only the first.
 pub(crate) fn from_bytes<T: DeserializeOwned>(json: &[u8]) -> serde_json::Result<T> {
     serde_json::from_str(str::from_utf8(json).map_err(serde_json::Error::custom)?)
+}
+
+/// Returns the text of `serde_json::to_string_pretty` with a final line break. Use it to save build time: serde_json
+/// would compile a second serializer for each type.
+pub(crate) fn pretty(value: &impl Serialize) -> serde_json::Result<String> {
+    serde_json::to_string(value).map(|compact| indented(&compact))
+}
+
+/// Adds line breaks and indentation to JSON that has none.
+fn indented(compact: &str) -> String {
+    let mut text = String::with_capacity(2 * compact.len());
+    let mut line_break = "\n".to_owned();
+    let mut is_in_string = false;
+    let mut chars = compact.chars().peekable();
+    while let Some(c) = chars.next() {
+        if !is_in_string && matches!(c, '}' | ']') {
+            line_break.truncate(line_break.len() - INDENT.len());
+            text += &line_break;
+        }
+        text.push(c);
+        match c {
+            '"' => is_in_string = !is_in_string,
+            '\\' => text.extend(chars.next()),
+            _ if is_in_string => {}
+            '{' | '[' if matches!(chars.peek(), Some('}' | ']')) => text.extend(chars.next()),
+            '{' | '[' => {
+                line_break += INDENT;
+                text += &line_break;
+            }
+            ',' => text += &line_break,
+            ':' => text.push(' '),
+            _ => {}
+        }
+    }
+    text + "\n"
 }
 
 /// Returns whether a field can be left out.
@@ -39,5 +77,18 @@ pub(crate) mod bits {
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
         u64::from_str_radix(&String::deserialize(from)?, 16).map_err(D::Error::custom)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    #[test]
+    fn pretty_text_is_that_of_serde_json() {
+        let nested = json!({"a:{": [[], {}, [{"b": null}], 0.1, u64::MAX], "\\": "\"],\n\\", "é": ""});
+        for value in [nested, json!([]), json!("}"), json!(1)] {
+            assert_eq!(super::pretty(&value).unwrap(), format!("{value:#}\n"));
+        }
     }
 }

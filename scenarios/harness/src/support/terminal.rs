@@ -28,7 +28,7 @@ pub fn print_line(text: &str) -> io::Result<()> {
 
 /// Prints a result as one JSON document. What is printed later goes to stderr, so that stdout remains JSON.
 pub fn print_json(value: &impl Serialize) -> io::Result<()> {
-    print_line(&serde_json::to_string_pretty(value)?)?;
+    print_line(&super::json::pretty(value)?)?;
     reserve_stdout();
     Ok(())
 }
