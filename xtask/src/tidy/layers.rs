@@ -11,7 +11,7 @@ const FRAMEWORK: [(&str, &[&str]); 7] = [
     ("scenarios/harness", &["sim", "checker", "macros"]),
     ("scenarios/check", &["sim", "checker", "harness"]),
     // Its tests depend on it, to turn on its feature.
-    ("scenarios/frontends", &["sim", "checker", "harness", "check", "tools"]),
+    ("scenarios/frontends", &["sim", "checker", "harness", "check", "frontends"]),
     // It reads source; the code that it writes finds the simulator by its symbols.
     ("scenarios/mutants", &[]),
     // It compares the checker with recorded histories; everything else it runs as commands.
@@ -39,7 +39,7 @@ fn may_depend(folder: &str, name: &str) -> bool {
     match FRAMEWORK.iter().find(|(known, _)| *known == folder) {
         Some((_, allowed)) => allowed.contains(&name),
         None if folder == "scenarios/builtin/kit" => ["sim", "checker", "harness", "base"].contains(&name),
-        None => !folder.starts_with("systems") || !matches!(name, "harness" | "tools" | "kit"),
+        None => !folder.starts_with("systems") || !matches!(name, "harness" | "frontends" | "kit"),
     }
 }
 

@@ -189,9 +189,8 @@ impl CampaignResult {
             result: &'a CampaignResult,
             never_tested: Vec<never_tested::Item>,
         }
-        let text = crate::support::json::pretty(&Stored { result: self, never_tested: self.never_tested() })?
-            .into_bytes();
-        Ok(text)
+        let stored = Stored { result: self, never_tested: self.never_tested() };
+        Ok(crate::support::json::pretty(&stored)?.into_bytes())
     }
 
     /// Reads a result from the content of its file.
