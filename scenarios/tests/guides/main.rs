@@ -131,6 +131,28 @@ fn every_snippet_of_a_guide_is_compiled() {
     assert!(seen >= 8, "{seen} snippets");
 }
 
+/// Rust that is marked `rust,ignore` or `rs`, is unmarked, or is indented would escape the test above.
+#[test]
+fn no_snippet_of_a_tutorial_escapes_compilation() {
+    let languages = ["rust", "console", "diff", "json", "sh", "text", "toml", "yaml"];
+    let tutorials = root().join("docs").join("start");
+    let mut seen = 0;
+    for (name, guide) in guides() {
+        if name != "README.md" && !Path::new(&name).starts_with(&tutorials) {
+            continue;
+        }
+        let fences = guide.lines().filter(|line| line.contains("```") || line.contains("~~~"));
+        for opening in fences.step_by(2) {
+            seen += 1;
+            assert!(
+                opening.strip_prefix("```").is_some_and(|language| languages.contains(&language)),
+                "{name}: the block {opening:?} must be unindented, and marked as one of {languages:?}"
+            );
+        }
+    }
+    assert!(seen >= 20, "{seen} blocks");
+}
+
 #[test]
 fn the_tutorials_have_the_profile_that_a_slow_test_prints() {
     let read = |path| fs::read_to_string(root().join(path)).expect(path);
