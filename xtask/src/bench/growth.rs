@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{benchmark, result_line, whole};
+use super::{benchmark, result_line};
 use crate::{median, page};
 
 /// Measures how speed and memory of the checker depend on the length of a history of ten clients
@@ -18,7 +18,7 @@ pub(super) struct Growth {
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
     /// Write the table to docs/evaluation/performance.md, with this text as the description of the host
-    #[arg(long, value_name = "TEXT")]
+    #[arg(long, value_name = "TEXT", conflicts_with = "only")]
     write: Option<String>,
 }
 
@@ -37,7 +37,6 @@ type Point = (f64, f64);
 
 impl Growth {
     pub(super) fn run(&self) -> Result<(), String> {
-        whole(self.write.is_some(), &self.only)?;
         let ours = benchmark("stormglass-checker", "judging")?;
         let powers: String = (3..=self.to).map(|power| format!(" 10^{power} |")).collect();
         let mut table = format!("| |{powers} bytes per operation |\n|{}\n", "---|".repeat(self.to as usize));

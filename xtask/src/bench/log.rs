@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::{Peer, build, result_line};
-use crate::{median, page, root};
+use crate::{median, root};
 
 /// Five servers of omnipaxos under constant load
 #[derive(clap::Args)]
@@ -17,9 +17,6 @@ pub(super) struct Log {
     /// The same servers on another simulator. The program takes the virtual seconds and prints a RESULT line
     #[arg(long, alias = "beside", value_name = "NAME=PATH")]
     against: Vec<Peer>,
-    /// Write the table to docs/evaluation/performance.md, with this text as the description of the host
-    #[arg(long, value_name = "MACHINE")]
-    write: Option<String>,
 }
 
 /// The results of one program: virtual seconds and committed entries per second of CPU time.
@@ -50,12 +47,7 @@ impl Log {
             table.push_str(&measured.row(name, own));
         }
         print!("{table}");
-        match &self.write {
-            None => Ok(()),
-            Some(machine) => {
-                page::rewrite("evaluation/performance", "bench log", &[&format!("{machine}\n\n{table}")])
-            }
-        }
+        Ok(())
     }
 }
 

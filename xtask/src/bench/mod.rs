@@ -136,11 +136,3 @@ fn result_line(program: &Path, words: &[&str]) -> Result<Option<ResultLine>, Str
         }
     }
 }
-
-/// Refuses to replace a whole table by a part of it.
-fn whole(written: bool, only: &[String]) -> Result<(), String> {
-    match written && !only.is_empty() {
-        true => Err("--write needs the whole table: leave out --only".to_owned()),
-        false => Ok(()),
-    }
-}

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::instructions::row;
-use super::{Peer, example, result_line, whole};
-use crate::{median, page};
+use super::{Peer, example, result_line};
+use crate::median;
 
 /// The workloads W1 to W6: calls, heartbeats, timers, yields, faults, whole worlds; p1, p2, p1m and p2m with linked processes
 #[derive(clap::Args)]
@@ -19,9 +19,6 @@ pub(super) struct Sim {
     /// Another program to run in turn with ours. It takes a workload's name and numbers and prints a RESULT line
     #[arg(long, alias = "beside", value_name = "NAME=PATH")]
     against: Vec<Peer>,
-    /// Write the table to docs/evaluation/performance.md, with this text as the description of the host
-    #[arg(long, value_name = "MACHINE")]
-    write: Option<String>,
 }
 
 /// A workload: its names for us and for other programs, its size for us, and a smaller size for slower programs.
@@ -62,21 +59,17 @@ const fn workload(
 
 impl Sim {
     pub(super) fn run(&self) -> Result<(), String> {
-        whole(self.write.is_some(), &self.only)?;
         let ours = example("stormglass-sim", "workloads")?;
         let names: String = self.against.iter().map(|peer| format!(" {} | ratio |", peer.name)).collect();
         let rule = "---|---|".repeat(self.against.len());
-        let mut table = format!("| ns per operation | Stormglass |{names}\n|---|---|{rule}\n");
-        print!("median of {} runs\n\n{table}", self.runs);
+        let head = format!("| ns per operation | Stormglass |{names}\n|---|---|{rule}\n");
+        print!("median of {} runs\n\n{head}", self.runs);
         for workload in &WORKLOADS {
             if self.only.is_empty() || self.only.iter().any(|only| only == workload.names[0]) {
-                let row = self.measure(workload, &ours)?;
-                print!("{row}");
-                table.push_str(&row);
+                print!("{}", self.measure(workload, &ours)?);
             }
         }
-        let Some(machine) = &self.write else { return Ok(()) };
-        page::rewrite("evaluation/performance", "bench sim", &[&format!("{machine}\n\n{table}")])
+        Ok(())
     }
 
     /// Returns one line of the table.

@@ -89,20 +89,21 @@ impl Bugs {
 
     fn page(&self, system: &str, rows: &[Row]) -> String {
         let Bugs { campaigns, seeds, .. } = self;
-        let bugs = rows.iter().filter(|row| !row.harmless);
-        let (easy, hard): (Vec<&Row>, Vec<&Row>) =
-            bugs.partition(|row| row.worst().is_some_and(|worst| worst <= EASY));
-        let (easy, all) = (easy.len(), easy.len() + hard.len());
+        let bugs = Vec::from_iter(rows.iter().filter(|row| !row.harmless));
+        let hard = Vec::from_iter(bugs.iter().filter(|row| row.worst().is_none_or(|worst| worst > EASY)));
+        let caught = bugs.iter().filter(|row| row.worst().is_some()).count();
         let mut page = format!(
-            "`cargo xtask bugs --system {system} --seeds {seeds} --campaigns {campaigns}`: every campaign caught {easy} of \
-             {all} within {EASY} seeds.\n"
+            "Every campaign of `cargo xtask bugs --system {system} --seeds {seeds} --campaigns {campaigns}` caught \
+             {caught} of {} bugs.\n",
+            bugs.len()
         );
-        if !hard.is_empty() {
-            page.push_str(
-                "The table shows how many seeds the other bugs needed, and how many campaigns caught them.\n\
-                 \n| bug | story | check | median | worst | caught |\n| --- | --- | --- | ---: | ---: | ---: |\n",
-            );
-        }
+        page.push_str(&match hard.is_empty() {
+            true => format!("No bug needed more than {EASY} seeds.\n"),
+            false => format!(
+                "The table counts the seeds for those that needed more than {EASY}.\n\
+                 \n| bug | story | check | median | worst | caught |\n| --- | --- | --- | ---: | ---: | ---: |\n"
+            ),
+        });
         for row in hard {
             let Row { bug, story, .. } = row;
             let oracle = row.oracles.iter().max_by_key(|(_, times)| **times).map_or("", |(oracle, _)| oracle);
@@ -168,7 +169,7 @@ mod tests {
         let row = |bug: &str, worst| Row { bug: bug.into(), seeds: vec![Some(1), worst], ..Row::default() };
         let bugs = Bugs { system: Vec::new(), campaigns: 2, seeds: 9, jobs: None, program: None };
         let page = bugs.page("kv", &[row("easy", Some(3)), row("hard", Some(4)), row("missed", None)]);
-        assert!(page.contains("caught 1 of 3 within"), "{page}");
+        assert!(page.contains("caught 2 of 3 bugs"), "{page}");
         assert_eq!(["`easy`", "`hard`", "`missed`"].map(|bug| page.contains(bug)), [false, true, true]);
     }
 

@@ -14,16 +14,9 @@ use serde::Deserialize;
 
 use crate::root;
 use clusters::Clusters;
-use table::Table;
 
 /// The format of `cases.json`.
 const FORMAT: u32 = 1;
-
-const TABLE: Table = Table {
-    name: "real bugs",
-    head: "| bug | what goes wrong | Stormglass | stress loop | fixed version |\n| --- | --- | ---: | ---: | --- |",
-    key_cells: 2,
-};
 
 /// Search for published bugs in old versions of crates, servers and clusters. Takes over an hour
 #[derive(clap::Args)]
@@ -32,7 +25,7 @@ pub(crate) struct RealBugs {
     names: Vec<String>,
 
     /// The CPU time budget in seconds for each faulty version [default: 60, for a cluster 120]
-    #[arg(long)]
+    #[arg(long, visible_alias = "cpu")]
     seconds: Option<f64>,
 
     /// The CPU time budget in seconds for each fixed version and each stress loop [default: same as
@@ -104,8 +97,8 @@ fn read_cases(file: &str) -> Result<Vec<Case>, String> {
 
 impl Case {
     fn first_cells(&self) -> String {
-        let Case { package, faulty, link, kind, what, .. } = self;
-        format!("| [{package} {faulty}]({link}) | {kind}: {what} |")
+        let Case { name, package, faulty, link, kind, what, .. } = self;
+        format!("| [{name}]({link}) | {package} {faulty} | {kind}: {what} |")
     }
 }
 
@@ -126,20 +119,27 @@ impl RealBugs {
         for name in names {
             let result = match cases.iter().find(|case| case.name == *name) {
                 Some(_) if self.sequence => Err("it has no sequence".to_owned()),
-                Some(case) => self.measure(case, &cases, &stormglass),
+                Some(case) => self.measure(case, &stormglass),
                 None => clusters.measure(name, self, &stormglass),
             };
+            let result = result.and_then(|row| match row {
+                Some(row) if self.write => {
+                    table::update(cases.iter().map(Case::first_cells).chain(clusters.first_cells()), &row)
+                }
+                _ => Ok(()),
+            });
             errors.extend(result.err().map(|error| format!("{name}: {error}")));
         }
         if errors.is_empty() { Ok(()) } else { Err(errors.join("\n")) }
     }
 
-    fn measure(&self, case: &Case, all: &[Case], stormglass: &Path) -> Result<(), String> {
+    /// Returns the row of the table, or `None` with `--build`.
+    fn measure(&self, case: &Case, stormglass: &Path) -> Result<Option<String>, String> {
         let subject = if case.workload.ends_with(".toml") { servers::subject } else { build::subject };
         let faulty = subject(case, &case.faulty, stormglass)?;
         let fixed = case.fixed.as_ref().map(|version| subject(case, version, stormglass)).transpose()?;
         if self.build {
-            return Ok(());
+            return Ok(None);
         }
         let seconds = self.seconds.unwrap_or(60.0);
         let compare = self.compare.unwrap_or(seconds);
@@ -149,18 +149,15 @@ impl RealBugs {
             "{} {} | {} | {} |",
             case.first_cells(),
             search.cell("", "**missed** in "),
-            faulty.stress(compare)?.map_or("needs faults".to_owned(), |stress| stress.cell("", "missed in ")),
-            control.as_ref().zip(case.fixed.as_ref()).map_or("none yet".to_owned(), |(search, version)| {
+            control.as_ref().zip(case.fixed.as_ref()).map_or("no fix yet".to_owned(), |(search, version)| {
                 format!("{version} {}", search.cell("**fails** after ", "holds for "))
             }),
+            faulty.stress(compare)?.map_or("needs faults".to_owned(), |stress| stress.cell("", "missed in ")),
         );
         println!("{row}");
         for failure in search.failure.into_iter().chain(control.and_then(|control| control.failure)) {
             println!("    {failure}");
         }
-        if self.write {
-            TABLE.update(all.iter().map(Case::first_cells), &row)?;
-        }
-        Ok(())
+        Ok(Some(row))
     }
 }

@@ -9,7 +9,7 @@ use clap::ValueEnum;
 
 use crate::root;
 
-#[derive(Clone, Copy, PartialEq, ValueEnum)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(super) enum Set {
     Tuning,
     HeldOut,
@@ -17,8 +17,8 @@ pub(super) enum Set {
     Controls,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum Protocol {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub(super) enum Protocol {
     Raft,
     Zab,
     Paxos,
@@ -27,7 +27,7 @@ enum Protocol {
 
 pub(super) struct Bug {
     pub(super) set: Set,
-    protocol: Protocol,
+    pub(super) protocol: Protocol,
     members: u32,
     /// The name of a planted bug, `none`, or a name for the mutation.
     id: String,

@@ -1,11 +1,13 @@
 //! `cargo xtask search`: compares two configurations by their failures per CPU second over many hard bugs.
 //!
 //! The time to a first failure is one draw from a wide distribution. So each campaign continues after its failures,
-//! and the result is a mean over bugs, with an interval.
+//! and the result is a mean over bugs, with an interval. `--write` measures one configuration, for the evaluation.
 
 mod bug;
 mod statistics;
+mod table;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,8 +16,10 @@ use serde::Deserialize;
 
 use self::bug::{Bug, Set};
 use self::statistics::{Estimate, Pair, Sample};
+use self::table::Group;
 use crate::bench::target_directory;
 use crate::ci::Step;
+use crate::page;
 
 /// Faults at random times only, as most other tools inject them.
 const PLAIN_MIX: &str = "episodes";
@@ -50,6 +54,9 @@ pub(crate) struct Search {
     /// A text from which the seeds are derived
     #[arg(long, value_name = "TEXT", default_value = "search")]
     from: String,
+    /// Instead of comparing, measure the default mix on all sets, and write the table of docs/evaluation/known-bugs.md
+    #[arg(long, conflicts_with_all = ["prefixes", "set", "baseline", "baseline_program", "candidate", "default_faults"])]
+    write: bool,
 }
 
 struct Configuration<'a> {
@@ -75,6 +82,32 @@ struct Tally {
 
 impl Search {
     pub(crate) fn run(&self) -> Result<(), String> {
+        if self.write { self.write_table() } else { self.compare() }
+    }
+
+    fn write_table(&self) -> Result<(), String> {
+        let [_, candidate] = self.configurations()?;
+        let mut bugs = Bug::all()?;
+        // A program that lacks the native stories then fails at once.
+        bugs.sort_by_key(|bug| !bug.is_native());
+        let mut groups: BTreeMap<Group, Vec<Sample>> = BTreeMap::new();
+        for bug in &bugs {
+            let folder = folder(bug);
+            let story = bug.prepare(&folder, self.default_faults)?;
+            let sample = self.measure(&candidate, bug, &story, &folder)?;
+            println!("{}: {sample} runs fail in {:.1} s", bug.name(), sample.seconds);
+            groups.entry(Group { protocol: bug.protocol, set: bug.set }).or_default().push(sample);
+        }
+        let Search { cpu, from, .. } = self;
+        let table = table::render(&groups);
+        print!("\n{table}");
+        let text = format!(
+            "These are the results of `cargo xtask search --write --cpu {cpu} --from {from}`:\n\n{table}"
+        );
+        page::rewrite("evaluation/known-bugs", "planted bugs", &[&text])
+    }
+
+    fn compare(&self) -> Result<(), String> {
         let mut bugs = Bug::all()?;
         let is_named = |bug: &Bug| self.prefixes.iter().any(|prefix| bug.name().starts_with(prefix));
         bugs.retain(|bug| bug.set == self.set && (self.prefixes.is_empty() || is_named(bug)));
@@ -85,24 +118,30 @@ impl Search {
         }
         let [baseline, candidate] = self.configurations()?;
         println!("| bug | baseline | candidate | ratio |\n| --- | ---: | ---: | ---: |");
-        let mut pairs = Vec::new();
+        let mut in_c = Vec::new();
+        let mut native = Vec::new();
         for bug in &bugs {
-            let folder = target_directory().join("search").join(bug.name().replace([':', '/'], "-"));
+            let folder = folder(bug);
             let story = bug.prepare(&folder, self.default_faults)?;
             let measure = |configuration| self.measure(configuration, bug, &story, &folder);
             let pair = Pair { baseline: measure(&baseline)?, candidate: measure(&candidate)? };
             let ratio = pair.ratio().map(|ratio| ratio.to_string()).unwrap_or_default();
             println!("| {} | {} | {} | {ratio} |", bug.name(), pair.baseline, pair.candidate);
-            pairs.push(pair);
+            let ratios = if bug.is_native() { &mut native } else { &mut in_c };
+            ratios.extend(pair.ratio());
         }
-        let ratios = Vec::from_iter(pairs.iter().filter_map(Pair::ratio));
+        let ratios = [&in_c[..], &native[..]].concat();
         println!("\nbugs that either configuration found: {} of {}", ratios.len(), bugs.len());
         println!(
             "clearly below half of the baseline: {}",
             ratios.iter().filter(|it| it.high() < 0.5).count()
         );
-        if let Some(mean) = Estimate::mean(&ratios) {
-            println!("ratio of failures per CPU second, geometric mean with its 95 % interval: {mean}");
+        println!("ratio of failures per CPU second, geometric mean with its 95 % interval:");
+        for (label, ratios) in [("all servers", ratios), ("servers in C", in_c), ("native nodes", native)] {
+            match Estimate::mean(&ratios) {
+                Some(mean) => println!("  {label}: {mean}, over {} bugs", ratios.len()),
+                None => println!("  {label}: fewer than two bugs were found"),
+            }
         }
         Ok(())
     }
@@ -154,4 +193,8 @@ impl Search {
             }
         }
     }
+}
+
+fn folder(bug: &Bug) -> PathBuf {
+    target_directory().join("search").join(bug.name().replace([':', '/'], "-"))
 }

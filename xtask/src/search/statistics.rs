@@ -1,4 +1,4 @@
-//! Ratios of failure rates, and their intervals.
+//! Failure rates and their ratios, with intervals.
 
 use std::fmt;
 
@@ -21,9 +21,30 @@ pub(super) struct Pair {
 }
 
 /// The logarithm of a ratio, and half the width of its 95 % interval.
+#[derive(Clone, Copy)]
 pub(super) struct Estimate {
     log: f64,
     margin: f64,
+}
+
+impl Sample {
+    pub(super) fn pooled(samples: &[Sample]) -> Sample {
+        Sample {
+            failures: samples.iter().map(|it| it.failures).sum(),
+            runs: samples.iter().map(|it| it.runs).sum(),
+            seconds: samples.iter().map(|it| it.seconds).sum(),
+        }
+    }
+
+    /// Formats the percentage of failing runs with its Wilson interval of 95 %, unless there are no runs.
+    pub(super) fn percentage(&self) -> Option<String> {
+        let [failures, runs] = [self.failures, self.runs].map(|count| count as f64);
+        let square = NORMAL * NORMAL;
+        let margin = NORMAL * (failures * (runs - failures) / runs + square / 4.0).sqrt();
+        let [low, high] = [-margin, margin]
+            .map(|offset| 100.0 * (failures + square / 2.0 + offset).max(0.0) / (runs + square));
+        (self.runs > 0).then(|| format!("{:.1} ({low:.1} to {high:.1})", 100.0 * failures / runs))
+    }
 }
 
 impl Pair {

@@ -10,7 +10,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use super::{Peer, result_line};
-use crate::{page, program, root};
+use crate::{program, root};
 
 /// Campaigns of Debian's etcd, Redis and ZooKeeper, and the same clusters on Linux; needs Python 3.11, `ip` and user namespaces
 #[derive(clap::Args)]
@@ -28,11 +28,8 @@ pub(super) struct Servers {
     #[arg(long, value_name = "NAME=PATH")]
     against: Option<Peer>,
     /// Measure only this cluster
-    #[arg(long, value_parser = CLUSTERS.map(|cluster| cluster.example), conflicts_with = "write")]
+    #[arg(long, value_parser = CLUSTERS.map(|cluster| cluster.example))]
     only: Option<String>,
-    /// Write the table to docs/evaluation/performance.md, with this text as the description of the host
-    #[arg(long, value_name = "MACHINE")]
-    write: Option<String>,
 }
 
 struct Cluster {
@@ -114,8 +111,7 @@ impl Servers {
             table += &self.row(&stormglass, cluster)?;
         }
         print!("{table}");
-        let Some(machine) = &self.write else { return Ok(()) };
-        page::rewrite("evaluation/performance", "bench servers", &[&format!("{machine}\n\n{table}")])
+        Ok(())
     }
 
     fn row(&self, stormglass: &Path, cluster: &Cluster) -> Result<String, String> {

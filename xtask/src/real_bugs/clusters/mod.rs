@@ -6,17 +6,10 @@ mod search;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use super::table::Table;
 use super::{RealBugs, folder, servers};
 use crate::root;
 use case::{Case, Control, Package};
 use search::Story;
-
-const TABLE: Table = Table {
-    name: "cluster bugs",
-    head: "| case | version | what goes wrong | found after | seeds | seeds of the control |\n| --- | --- | --- | ---: | --- | --- |",
-    key_cells: 1,
-};
 
 /// The default CPU time budget, in seconds, for finding one bug.
 const BUDGET: f64 = 120.0;
@@ -34,7 +27,17 @@ impl Clusters {
         self.0.keys()
     }
 
-    pub(super) fn measure(&self, name: &str, options: &RealBugs, stormglass: &Path) -> Result<(), String> {
+    pub(super) fn first_cells(&self) -> impl Iterator<Item = String> {
+        self.0.iter().map(|(name, case)| case.first_cells(name))
+    }
+
+    /// Returns the row of the table, or `None` with `--build`.
+    pub(super) fn measure(
+        &self,
+        name: &str,
+        options: &RealBugs,
+        stormglass: &Path,
+    ) -> Result<Option<String>, String> {
         let case = &self.0[name];
         let (faults, runs) = match &case.sequence {
             _ if !options.sequence => (&case.faults, name.to_owned()),
@@ -45,7 +48,7 @@ impl Clusters {
         let prepare = |control| case.prepare(&format!("{runs}-control"), faults, Some(control), stormglass);
         let safe = case.control.as_ref().filter(|_| !options.sequence).map(prepare).transpose()?;
         if options.build {
-            return Ok(());
+            return Ok(None);
         }
         let budget = options.seconds.unwrap_or(BUDGET);
         let search = faulty.search(0.., budget)?;
@@ -59,12 +62,9 @@ impl Clusters {
             Some(_) if search.seconds <= budget => format!("{:.1} s", search.seconds),
             _ => format!("**missed** in {budget:.0} s"),
         };
-        let row = format!("{} {time} | {} | {compared} |", case.first_cells(name), search.seeds());
+        let row = format!("{} {time} (seeds: {}) | {compared} | |", case.first_cells(name), search.seeds());
         println!("{row}");
-        if options.write {
-            TABLE.update(self.0.iter().map(|(name, case)| case.first_cells(name)), &row)?;
-        }
-        Ok(())
+        Ok(Some(row))
     }
 }
 
