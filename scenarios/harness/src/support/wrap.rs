@@ -57,6 +57,7 @@ fn break_point(line: &str, room: usize, may_split: fn(&str) -> bool) -> Option<u
     line.chars().nth(room)?;
     let splits_clause = may_split(line.split("; ").next().unwrap_or(line));
     let mut quote = None;
+    let mut open_lists = 0_usize;
     let mut after_clause = None;
     let mut after_word = None;
     for (column, (at, c)) in line.char_indices().enumerate() {
@@ -65,10 +66,13 @@ fn break_point(line: &str, room: usize, may_split: fn(&str) -> bool) -> Option<u
             _ if quote == Some(c) => quote = None,
             _ if quote.is_some() => {}
             '`' | '"' if line[at + 1..].contains(c) => quote = Some(c),
+            '[' => open_lists += 1,
+            ']' => open_lists = open_lists.saturating_sub(1),
             // An earlier break would leave little more than a label on the line.
             ' ' if column > room / 5 => {
                 after_word = splits_clause.then_some(at);
-                if line[..at].ends_with([':', ';', ',', '.']) || line[at..].starts_with(" (") {
+                let ends_clause = line[..at].ends_with([':', ';', ',', '.']) || line[at..].starts_with(" (");
+                if ends_clause && open_lists == 0 {
                     after_clause = Some(at);
                 }
             }
@@ -99,6 +103,8 @@ mod tests {
         assert_eq!(wrapped(&format!("{clause}: {clause}"), 2), format!("  {clause}:\n      {clause}"));
         let quoted = format!("`{clause}, {clause}`");
         assert_eq!(wrapped(&format!("{clause} {quoted} end"), 0), format!("{clause}\n    {quoted}\n    end"));
+        let list = format!("read {:?}", [100; 12]);
+        assert_eq!(wrapped(&format!("{clause}, {list}"), 0), format!("{clause},\n    {list}"));
         let long = wrapped(&["wörd"; 99].join(" "), 2);
         assert!(long.lines().all(|line| line.chars().count() <= WIDTH), "{long}");
         assert_eq!(long.split_whitespace().count(), 99);
