@@ -89,6 +89,7 @@ fn the_demo_shows_commands_that_print_what_it_shows() {
     let operations = printed.split_once(", operations ").and_then(|(_, rest)| rest.split([',', '\n']).next());
     let are_few = operations.is_some_and(|it| it.ends_with(" → 2") || it.ends_with(" → 3"));
     assert!(are_few || !cfg!(feature = "raft"), "{printed}");
+    assert!(printed.contains("extra clients 2 → ") || !cfg!(feature = "raft"), "{printed}");
     let report = std::fs::read_to_string(folder.path().join("out/demo.html")).unwrap();
 
     // Only the real time of a campaign differs.
@@ -120,10 +121,16 @@ fn the_demo_shows_commands_that_print_what_it_shows() {
     hints
         .insert(format!("run {}", title.replace(", shrunk from seed", " --seed").replace(", bug", " --bug")));
     assert!(hints.len() >= 4, "{hints:?}");
-    // A debugger needs a terminal, so these commands have tests of their own.
-    for line in hints.into_iter().filter(|line| !line.starts_with("debug ")) {
+    for line in hints {
         let (code, said) = run(&line);
-        assert!(code == Some(1) && said.contains("NOT LINEARIZABLE"), "{line}: {said}");
+        if !line.starts_with("debug ") {
+            assert!(code == Some(1) && said.contains("NOT LINEARIZABLE"), "{line}: {said}");
+        } else if Command::new("gdb").arg("--version").output().is_ok() {
+            // Without input, gdb quits at its first stop.
+            assert!(code == Some(0) && said.contains("stormglass_moment"), "{line}: {said}");
+        } else {
+            assert_eq!(code, Some(64), "{line}: {said}");
+        }
     }
 }
 

@@ -121,13 +121,19 @@ pub(crate) fn shrink_and_save(
         save,
     )?;
     let is_file = candidates.profile.is_loaded_from_file();
-    let named = |size: &Size| if is_file { size.with_fixed_clients() } else { size.clone() };
+    let sized = |size: &Size, has_fixed_clients| {
+        if has_fixed_clients { size.with_fixed_clients() } else { size.clone() }
+    };
     let cost = match candidates.is_costly {
         true if effort.is_costly => Cost::High,
         true => Cost::HighAtFirst,
         false => Cost::Low,
     };
-    let mut shrunk = search(&mut candidates, cost, &mut |size| progress(&named(size)))?;
+    let mut shrunk = search(&mut candidates, cost, &mut |size| progress(&sized(size, is_file)))?;
+    // Only cluster tests count their operations by kind.
+    let is_cluster =
+        shrunk.finding.expected.as_ref().is_some_and(|run| !run.tested.exercised.operations.is_empty());
+    let named = |size: &Size| sized(size, is_file || is_cluster);
     shrunk.before = named(&shrunk.before);
     shrunk.after = named(&shrunk.after);
     shrunk.ended_by = candidates.reached_limit().filter(|_| shrunk.minimal < Minimal::Everything);

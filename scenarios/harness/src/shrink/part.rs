@@ -139,7 +139,7 @@ impl Size {
         size
     }
 
-    /// Returns the size for a story file, in which the first client of each group takes part without a decision.
+    /// Returns the size for a story file or cluster test, whose first clients take part without a decision.
     pub(super) fn with_fixed_clients(&self) -> Size {
         Size { clients: 0, extra_clients: self.clients, ..self.clone() }
     }
