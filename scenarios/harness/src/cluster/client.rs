@@ -217,7 +217,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for Client<C, Op, 
     type Op = Op;
 
     fn next(&mut self, random: u64, bias: Bias) -> Op {
-        if Dice(!random).percent(SWITCH_PERCENT) {
+        if !bias.keeps_server && Dice(!random).percent(SWITCH_PERCENT) {
             self.move_on();
         }
         self.shared.workload.generator.borrow_mut().next(&self.name, random, bias)

@@ -40,7 +40,8 @@ pub(super) struct Load {
 impl Load {
     /// Returns the load that is most likely to show a stale read: many reads of a key that changes.
     pub(super) fn for_stale_reads(weights: Weights) -> Load {
-        let bias = Bias { read_percent: weights.read_percent.or(Some(70)), keys: Keys::Hot };
+        let bias =
+            Bias { read_percent: weights.read_percent.or(Some(70)), keys: Keys::Hot, ..Bias::default() };
         Load { follows_faults: true, bias, ..Load::default() }
     }
 }
@@ -67,6 +68,7 @@ impl Schedule {
         let bias = Bias {
             read_percent: weights.read_percent.or(dice.pick(&[None, None, Some(20), Some(60), Some(80)])?),
             keys: dice.pick(&[Keys::Few, Keys::Few, Keys::Hot, Keys::Many])?,
+            ..Bias::default()
         };
         Some(Schedule {
             during: world.now()..world.now() + duration,

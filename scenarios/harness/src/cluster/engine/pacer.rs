@@ -77,7 +77,7 @@ impl Pacer {
         let sprints = peaks.filter(|_| was_answered && !pace.is_binding && self.plan.progress.is_none());
         if sprints.is_some_and(|it| it.take_sprint(client, now, self.wants_writes())) {
             sleep(pause / SPRINT).await;
-            return Some(load.bias);
+            return Some(Bias { keeps_server: true, ..load.bias });
         }
         // While the system recovers, a burst would only add operations that fail.
         let speed = if load.is_burst && (was_answered || peaks.is_none()) { BURST } else { 1 };
@@ -95,7 +95,9 @@ impl Pacer {
         match volley {
             _ if is_prompted => Some(bias),
             _ if is_silent => None,
-            Some(_) => Some(Bias { keys: Keys::One, read_percent: bias.read_percent.or(Some(VOLLEY_READS)) }),
+            Some(_) => {
+                Some(Bias { keys: Keys::One, read_percent: bias.read_percent.or(Some(VOLLEY_READS)), ..bias })
+            }
             None => Some(bias),
         }
     }

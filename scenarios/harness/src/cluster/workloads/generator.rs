@@ -170,7 +170,10 @@ impl Generator {
     /// is any write, and in one without state any operation.
     fn write(&mut self, key: Option<u64>, random: u64) -> Op {
         if !self.settings.mix.has_keys() {
-            let usual = std::mem::replace(&mut self.bias, Bias { read_percent: Some(0), keys: Keys::Few });
+            let usual = std::mem::replace(
+                &mut self.bias,
+                Bias { read_percent: Some(0), keys: Keys::Few, ..Bias::default() },
+            );
             let op = self.next(0, random);
             self.bias = usual;
             return op;

@@ -106,10 +106,12 @@ pub enum Keys {
     Many,
 }
 
-/// Adjusts a workload's default share of reads and its choice of keys.
+/// Adjusts a workload's default share of reads, and its choice of keys and servers.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Bias {
     /// The percentage of operations that are read-only, or `None` for the workload's default.
     pub read_percent: Option<u64>,
     pub keys: Keys,
+    /// Whether the client stays with the server that has just answered. Another may be away, and cost a whole timeout.
+    pub keeps_server: bool,
 }
