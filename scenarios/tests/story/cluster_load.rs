@@ -59,6 +59,26 @@ fn most_seeds_have_a_sprint() {
     assert!(campaign("flood", &["--bug=default-pause"])["safety_violated"].as_u64() >= Some(10));
 }
 
+/// With the bug, a server fails if it gets 30 operations in a row.
+#[story(edition = 2, from = 1, seeds = 1, native = true, catches = ["overloaded"])]
+async fn streak(stage: Stage) {
+    let (cluster, servers) = (idle_servers(&stage).clients(1), RefCell::new(Vec::new()));
+    let admit = move |server, _: &KvOp| {
+        let mut servers = servers.borrow_mut();
+        servers.retain(|earlier| *earlier == server);
+        servers.extend((SECOND..9 * SECOND).contains(&stage.world().now()).then_some(server));
+        let is_exempt = stage.bug().is_none() || stage.is_rehearsal();
+        stage.claim(servers.len() < 30 || is_exempt, "the load is spread", String::new);
+        Ok(())
+    };
+    run_map(cluster, admit).await;
+}
+
+#[test]
+fn a_sprint_stays_with_a_server_that_answers() {
+    assert!(campaign("streak", &["--bug=overloaded"])["safety_violated"].as_u64() >= Some(8));
+}
+
 /// With the bug, ten microseconds pass between the comparison and the write. The set pause leaves only volleys.
 #[story(edition = 2, from = 1, seeds = 2, native = true, catches = ["not-atomic"])]
 async fn race(stage: Stage) {
