@@ -256,7 +256,11 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for Client<C, Op, 
     }
 
     async fn probe(&mut self, probe: &Probe, random: u64, keep: Keep, limit: Duration) -> Option<Exchange> {
-        let op = self.shared.workload.generator.borrow_mut().probe(&probe.task, random)?;
+        let op = self.shared.workload.generator.borrow_mut().probe(&probe.task, random);
+        let Some(op) = op else {
+            self.shared.meter.with(|availability| availability.skip(probe));
+            return None;
+        };
         let node = probe.server.as_ref().and_then(|name| self.shared.stage.world().id(name));
         let only = self.shared.servers.iter().position(|server| Some(*server) == node);
         let ok = self.send(&op, only, Purpose::Probe(keep), limit).await.is_answer();

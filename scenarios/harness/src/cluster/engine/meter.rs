@@ -34,7 +34,7 @@ impl Meter {
         }
     }
 
-    pub(super) fn with<R>(&self, act: impl FnOnce(&mut Availability) -> R) -> R {
+    pub(in crate::cluster) fn with<R>(&self, act: impl FnOnce(&mut Availability) -> R) -> R {
         let availability = &mut self.availability.borrow_mut();
         if self.awaits_first_fault.get()
             && self.stage.world().activity(|activity| activity.has_injected_fault())

@@ -36,7 +36,7 @@ impl Strictness {
     }
 
     pub(super) fn report_outage(self, stage: &Stage, Outage { gap, prevents_pass, error }: Outage) {
-        let is_declared = self.partial_outages == PartialOutages::Warn && self.syntax != Syntax::Flags;
+        let is_declared = self.policy() != PartialOutages::Auto && self.syntax != Syntax::Flags;
         stage.evidence(|evidence| match prevents_pass {
             true => {
                 evidence.outage_error = evidence.outage_error.take().or(error);

@@ -73,6 +73,8 @@ pub(super) struct Attempts {
     pub(super) tries: u64,
     /// The number of those attempts that failed or had an unknown outcome. A declined compare-and-set does not count.
     pub(super) failures: u64,
+    /// Whether the workload could not draw the next attempt, so that those failures may be outdated.
+    pub(super) is_unconfirmed: bool,
 }
 
 impl Attempts {
@@ -83,11 +85,13 @@ impl Attempts {
         has_recovered: false,
         tries: 0,
         failures: 0,
+        is_unconfirmed: false,
     };
 
     pub(super) fn add(&mut self, attempt: &Attempt, ending: Ending, recovered_from: Option<Duration>) {
         let counts = recovered_from.is_some_and(|from| attempt.during.start >= from);
         self.tries += u64::from(counts);
+        self.is_unconfirmed = false;
         match ending {
             Ending::Answered => {
                 self.successes += 1;

@@ -17,8 +17,8 @@ use std::time::Duration;
 
 use stormglass_checker::Sort;
 
-use self::attempts::Attempts;
 pub use self::attempts::{Access, Attempt, Ending};
+use self::attempts::{Attempts, MIN_TRIES};
 pub use self::outages::{Outage, PartialOutages};
 pub use self::probes::{Next, Probe, Probes, Task};
 pub use self::scope::{Depth, Nature, OperationKind, Participant, Scope};
@@ -138,6 +138,16 @@ impl Availability {
             if has_replied || request.ending.is_answer() { Ending::Answered } else { Ending::Unknown };
         self.count(Capability::Replies, server, request, reply);
         self.count_request(Capability::Servers, server, request);
+    }
+
+    /// Notes that the workload has no operation for a probe, for example because it has moved on to other keys.
+    pub(crate) fn skip(&mut self, probe: &Probe) {
+        if let Task::WriteKey(key) = &probe.task
+            && let Some(attempts) = self.keys.get_mut(key)
+        {
+            // Each client may fail once for a reason of its own, such as an expired session.
+            attempts.is_unconfirmed = attempts.failures < self.scope.clients.len() as u64 + MIN_TRIES;
+        }
     }
 
     fn is_plain(&self, attempt: &Attempt) -> bool {

@@ -48,11 +48,9 @@ impl Availability {
         // A key that was never overwritten may be one that can be written only once.
         let of_keys = self.due_keys.iter().filter(|name| self.keys[*name].is_down()).map(|name| {
             let key = &self.keys[name];
-            self.partial_outage(
-                Gap::KeyNotWritable { key: name.clone() },
-                key.successes > 1,
-                key.last_error.clone(),
-            )
+            let gap = Gap::KeyNotWritable { key: name.clone() };
+            let outage = self.partial_outage(gap, key.successes > 1, key.last_error.clone());
+            Outage { prevents_pass: outage.prevents_pass && !key.is_unconfirmed, ..outage }
         });
         let is_mild = |outage: &Outage| !outage.prevents_pass;
         of_participants.min_by_key(is_mild).into_iter().chain(of_keys.min_by_key(is_mild)).collect()
