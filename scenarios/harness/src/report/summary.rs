@@ -7,6 +7,7 @@ use stormglass_sim::Schedule;
 
 use super::overview::threshold;
 use super::standing::Standing;
+use super::tested::brief_error_lines;
 use super::{FailureOverview, Overview, StoryOverview};
 use crate::campaign::{Plan, Rate, StoryTally};
 use crate::outcome::{Verdict, is_default};
@@ -150,7 +151,7 @@ impl StoryOverview<'_> {
         } else if names_checks && self.tally.verdict() == Verdict::Holds {
             text = self.pass(PASS_LINES - further_lines);
         } else if names_checks {
-            let errors = super::tested::brief_error_lines(&self.tally.tested);
+            let errors = brief_error_lines(&self.tally.tested);
             text.extend(self.checked(2).iter().chain(&errors).map(|it| unwrapped_line(it)));
         }
         for failure in &self.failures {
@@ -168,7 +169,8 @@ impl StoryOverview<'_> {
 
     /// Describes a pass in at most `max_lines`. To save lines, the checks and then the errors join the verdict.
     fn pass(&self, max_lines: usize) -> String {
-        let errors = super::tested::single_error_line(&self.tally.tested);
+        // Any of the errors may be the one that matters, so their line may be long.
+        let errors = Some(brief_error_lines(&self.tally.tested).join("; ")).filter(|it| !it.is_empty());
         let mut lines = Vec::from_iter(self.checked(2).into_iter().chain(errors.clone()));
         let mut text = verdict_line(self.name, self.standing(), &self.activity());
         if let excess @ 1.. = (1 + lines.len()).saturating_sub(max_lines) {

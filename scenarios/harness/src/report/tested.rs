@@ -11,16 +11,12 @@ use crate::outcome::{ActionCounts, Operations, Quote, Tested};
 use crate::support::terminal::printable;
 use crate::support::units::{counted, span};
 use crate::support::wrap::wrapped;
-use crate::support::wrap::{WIDTH, first_that_fit};
 
 /// The maximum number of checks, of exits and of notes that are printed.
 const MAX_LINES: usize = 30;
 
 /// The maximum number of errors that are quoted without `--verbose`.
 const MAX_BRIEF_ERRORS: usize = 3;
-
-/// Quoted errors may fill two rows of a terminal.
-const MAX_ERROR_COLUMNS: usize = 2 * WIDTH - 2;
 
 /// The maximum number of servers whose requests are printed.
 const MAX_SERVERS: usize = 7;
@@ -126,12 +122,6 @@ pub(super) fn brief_error_lines(tested: &Tested) -> Vec<String> {
         lines.push(format!("--verbose shows {omitted} more errors"));
     }
     lines
-}
-
-/// Returns the one line that a passing campaign has for errors. It quotes at least the first.
-pub(super) fn single_error_line(tested: &Tested) -> Option<String> {
-    let errors = error_lines(tested);
-    (!errors.is_empty()).then(|| first_that_fit("", &errors, MAX_ERROR_COLUMNS))
 }
 
 /// Returns the line with the outcomes of the requests to each server, if there are several.
