@@ -73,6 +73,8 @@ pub(super) struct Attempts {
     pub(super) tries: u64,
     /// The number of those attempts that failed or had an unknown outcome. A declined compare-and-set does not count.
     pub(super) failures: u64,
+    /// For a key, the client of each of those failures that no outage of the whole system explains.
+    pub(super) failed_clients: Vec<String>,
     /// Whether the workload could not draw the next attempt, so that those failures may be outdated.
     pub(super) is_unconfirmed: bool,
 }
@@ -85,6 +87,7 @@ impl Attempts {
         has_recovered: false,
         tries: 0,
         failures: 0,
+        failed_clients: Vec::new(),
         is_unconfirmed: false,
     };
 
@@ -114,6 +117,7 @@ impl Attempts {
         self.has_recovered = false;
         self.tries = 0;
         self.failures = 0;
+        self.failed_clients.clear();
     }
 
     /// Returns whether any attempt has succeeded or failed.

@@ -12,13 +12,13 @@ mod scope;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use stormglass_checker::Sort;
 
+use self::attempts::Attempts;
 pub use self::attempts::{Access, Attempt, Ending};
-use self::attempts::{Attempts, MIN_TRIES};
 pub use self::outages::{Outage, PartialOutages};
 pub use self::probes::{Next, Probe, Probes, Task};
 pub use self::scope::{Depth, Nature, OperationKind, Participant, Scope};
@@ -123,12 +123,16 @@ impl Availability {
         let was_down = self.writes.is_down();
         self.writes.add(operation, operation.ending, self.recovered_from);
         for key in keys {
-            self.keys.entry(key.clone()).or_default().add(operation, operation.ending, self.recovered_from);
+            let attempts = self.keys.entry(key.clone()).or_default();
+            let failures = attempts.failures;
+            attempts.add(operation, operation.ending, self.recovered_from);
+            attempts.failed_clients.extend((attempts.failures > failures).then(|| client.to_owned()));
         }
         if was_down && self.writes.has_recovered {
             // The outage of the whole system explains the failures so far.
             let participants = self.rows.iter_mut().flat_map(|row| row.participants.values_mut());
             participants.for_each(|it| it.failures = it.failures.min(1));
+            self.keys.values_mut().for_each(|key| key.failed_clients.clear());
         }
     }
 
@@ -146,7 +150,8 @@ impl Availability {
             && let Some(attempts) = self.keys.get_mut(key)
         {
             // Each client may fail once for a reason of its own, such as an expired session.
-            attempts.is_unconfirmed = attempts.failures < self.scope.clients.len() as u64 + MIN_TRIES;
+            let clients = &attempts.failed_clients;
+            attempts.is_unconfirmed = BTreeSet::from_iter(clients).len() == clients.len();
         }
     }
 

@@ -165,10 +165,15 @@ fn declined_writes_do_not_turn_one_failure_into_an_outage() {
 
 #[test]
 fn one_failure_of_each_client_is_only_a_warning_if_the_key_cannot_be_written_again() {
-    for (rounds, prevents_pass) in [(1, false), (2, true)] {
+    let twice = ["c1", "c2", "c1"];
+    for (clients, others_work, prevents_pass) in
+        [(CLIENTS, true, false), (twice, true, true), (twice, false, false)]
+    {
         let mut run = Run::new(PartialOutages::Fail, WORKS);
         run.availability.begin_recovered(run.now);
-        (0..rounds).for_each(|_| run.work(&|_, key| key != "a"));
+        run.write("c3", "b", &|_, _| others_work);
+        clients.iter().for_each(|client| run.write(client, "a", &|_, _| false));
+        run.write("c3", "b", WORKS);
         run.availability.skip(&Probe { client: "c1".into(), server: None, task: Task::WriteKey("a".into()) });
         assert_eq!(run.availability.outages(), key("a", prevents_pass));
     }
