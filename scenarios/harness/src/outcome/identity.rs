@@ -231,6 +231,9 @@ pub(super) fn comparable(violation: &Violation) -> Violation {
     let mut violation = violation.clone();
     if violation.kind() == ViolationKind::Panic && violation.place.is_some() {
         violation.claim = without_numbered_names(&violation.claim);
+        if violation.claim.len() > super::SIGNATURE_CHARS {
+            violation.claim = super::with_short_numbers(&violation.claim);
+        }
     }
     violation
 }
@@ -246,12 +249,14 @@ mod tests {
 
     #[test]
     fn one_assertion_is_one_failure_whatever_it_names() {
-        let of = |message| Identity::Check {
+        let of = |message: &str| Identity::Check {
             verdict: Verdict::Safety,
             violation: Violation { place: Some("a.rs:1:1".into()), ..Violation::new("panic", message, "") },
         };
         let [one, other] = ["T7-N2 of node1 is stale", "T1234-N3 of node2 is stale"].map(of);
         assert!(one.key() == other.key() && one.id() == other.id() && one.unmasked_id().is_some());
+        let [one, other] = [9, 1234].map(|index| of(&format!("index: {index}, ").repeat(20)));
+        assert!(one.key() == other.key() && one.id() == other.id() && other.unmasked_id().is_some());
         for constant in ["I4 is violated", "SAFE2: no", "assertion failed: x1 > 0", "a u64, 7 Utf8Error"] {
             assert_eq!(of(constant).unmasked_id(), None);
         }

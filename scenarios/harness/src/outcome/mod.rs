@@ -160,7 +160,7 @@ impl Violation {
     pub fn portable_signature(&self) -> String {
         let mut signature = format!("{}: ", self.oracle);
         let mut before = ' ';
-        for c in without_ids(&self.claim).chars().take(160) {
+        for c in without_ids(&self.claim).chars().take(SIGNATURE_CHARS) {
             let in_name = before.is_ascii_alphabetic();
             match c {
                 '0'..='9' if before == '#' => {}
@@ -183,6 +183,19 @@ impl Violation {
     pub fn words(&self) -> String {
         self.portable_signature()
     }
+}
+
+/// A signature has at most this many characters of its claim.
+const SIGNATURE_CHARS: usize = 160;
+
+/// Shortens each number to one digit, so that its length does not decide where a signature is cut.
+fn with_short_numbers(claim: &str) -> String {
+    let mut short = String::new();
+    for part in without_ids(claim).split_inclusive(|c: char| !c.is_ascii_alphanumeric()) {
+        let rest = part.trim_start_matches(|c: char| c.is_ascii_digit());
+        short.extend([if rest.len() < part.len() { "0" } else { "" }, rest]);
+    }
+    short
 }
 
 /// Replaces every long hexadecimal number, and every UUID, by `0`.
