@@ -104,6 +104,23 @@ async fn a_cancelled_action_may_block_writes_until_it_is_repeated(stage: Stage) 
     assert!(stage.world().now() < 60 * SECOND, "the test has waited for a write first");
 }
 
+#[story(edition = 2, seeds = 6, from = 1, native = true)]
+async fn a_cancelled_action_is_repeated_after_its_late_requests(stage: Stage) {
+    let (world, arrives_at) = (stage.world(), Cell::new(None));
+    let cluster = idle_servers(&stage).weather(Weather::lasting(5 * SECOND, 5 * SECOND));
+    let cluster = cluster.action("move", async move |_| {
+        // In the storm, it sends a request after 2.5 s that takes 4 s, and is cancelled after 3 s.
+        if world.now() < 5 * SECOND + SECOND / 2 {
+            sleep(5 * SECOND / 2).await;
+            arrives_at.set(Some(world.now() + 4 * SECOND));
+            sleep(4 * SECOND).await;
+        }
+        assert!(arrives_at.get() <= Some(world.now()));
+        Ok(())
+    });
+    run_list(cluster, List::default(), |_| true).await;
+}
+
 /// A request for a change may be lost, or arrive late.
 #[story(edition = 2, seeds = 30, from = 1, native = true, catches = ["counts-removed", "newcomer-is-mute"])]
 async fn members(stage: Stage) {

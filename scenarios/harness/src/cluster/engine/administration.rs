@@ -8,6 +8,7 @@ use stormglass_sim::time::{sleep, timeout};
 use super::recovery::READY_AGAIN;
 use super::{Cast, Phases};
 use crate::faults::actions::{Outcome, Running};
+use crate::faults::plan::LATE;
 use crate::faults::roster::Status;
 use crate::outcome::{Verdict, Violation};
 use crate::support::terminal::printable;
@@ -31,8 +32,14 @@ impl Phases {
             administrator.add(server, None);
             self.await_actions(cast).await;
         }
+        let timed_out = self.stage.shared(|storm| std::mem::take(&mut storm.actions.timed_out));
+        // A late request of a cancelled action would undo its repetition. A test with `progress` has no late messages, and
+        // findings of earlier formats replay with the times that they had.
+        if !timed_out.is_empty() && self.plan.progress.is_none() && self.stage.rules().format >= 8 {
+            sleep(LATE).await;
+        }
         // Only an attempt without faults shows whether an action hangs.
-        for (name, target) in self.stage.shared(|storm| std::mem::take(&mut storm.actions.timed_out)) {
+        for (name, target) in timed_out {
             if self.world.is_up(target) {
                 // A server that has just restarted would refuse it.
                 self.wait_until_ready(&cast.servers, READY_AGAIN).await;

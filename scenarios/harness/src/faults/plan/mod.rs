@@ -27,6 +27,9 @@ use crate::support::fault_table::Occurs;
 use crate::support::streams::STYLE;
 use crate::weather::{FaultPlan, Kind, Shape, Weather};
 
+/// The longest delay of a late message.
+pub(crate) const LATE: Duration = Duration::from_secs(4);
+
 /// The percentage of random partitions that put each client on one side.
 const DIVIDES_CLIENTS: u64 = 25;
 

@@ -9,7 +9,7 @@ use stormglass_sim::net::{Latency, LinkConfig};
 use super::mix::{Mix, Strategy};
 use super::timeline::{Timed, Timeline};
 use super::walk::Walk;
-use super::{Context, Plan, Times, administration, episodes, events, rotation};
+use super::{Context, LATE, Plan, Times, administration, episodes, events, rotation};
 use crate::faults::planner::Planner;
 use crate::support::dice::Dice;
 use crate::support::streams::RandomStream;
@@ -20,9 +20,6 @@ const LONG_STORM: Duration = Duration::from_secs(40);
 
 /// The most times that a long storm repeats the faults of a short one.
 const MAX_REPEATS: u32 = 50;
-
-/// The longest delay of a late message.
-const LATE: Duration = Duration::from_secs(4);
 
 impl Plan {
     pub(crate) fn with_strategy(context: &Context<'_>, mix: Mix) -> Plan {
