@@ -20,7 +20,7 @@
 //! # Where to read on
 //! - To write a story: [`Story`], [`Stage`], and [`weather`] for the random faults.
 //! - To read results: [`Outcome`].
-//! - To read the source: the crates `stormglass-harness` and `stormglass-frontends`, which this one re-exports.
+//! - To read the implementation: see the crates `stormglass-harness` and `stormglass-frontends`.
 
 mod command;
 mod registry;

@@ -59,7 +59,8 @@ fn most_seeds_have_a_sprint() {
     assert!(campaign("flood", &["--bug=default-pause"])["safety_violated"].as_u64() >= Some(10));
 }
 
-/// With the bug, a server fails if it gets 30 operations in a row.
+/// Detects a client that does not switch servers: with `--bug overloaded`, the run fails once 30 consecutive operations
+/// of the storm go to the same server.
 #[story(edition = 2, from = 1, seeds = 1, native = true, catches = ["overloaded"])]
 async fn streak(stage: Stage) {
     let (cluster, servers) = (idle_servers(&stage).clients(1), RefCell::new(Vec::new()));

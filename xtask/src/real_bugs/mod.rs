@@ -133,7 +133,8 @@ impl RealBugs {
         if errors.is_empty() { Ok(()) } else { Err(errors.join("\n")) }
     }
 
-    /// Returns the row of the table, or `None` with `--build`.
+    /// Searches for a case's bug, and returns the result as a Markdown table row. With `--build`, it only prepares the
+    /// programs and returns `None`.
     fn measure(&self, case: &Case, stormglass: &Path) -> Result<Option<String>, String> {
         let subject = if case.workload.ends_with(".toml") { servers::subject } else { build::subject };
         let faulty = subject(case, &case.faulty, stormglass)?;

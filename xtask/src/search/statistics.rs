@@ -36,7 +36,8 @@ impl Sample {
         }
     }
 
-    /// Formats the percentage of failing runs with its Wilson interval of 95 %, unless there are no runs.
+    /// Returns the percentage of failing runs and its 95 % Wilson confidence interval, such as `6.4 (4.3 to 9.4)`.
+    /// Returns `None` if there are no runs.
     pub(super) fn percentage(&self) -> Option<String> {
         let [failures, runs] = [self.failures, self.runs].map(|count| count as f64);
         let square = NORMAL * NORMAL;

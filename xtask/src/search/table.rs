@@ -1,4 +1,5 @@
-//! The evaluation's table of planted bugs, which has a row for each server and set.
+//! Renders the table of planted bugs in `docs/evaluation/known-bugs.md`. Each protocol has one row each for its tuning bugs,
+//! its held-out bugs and its correct servers.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,7 @@ pub(super) struct Group {
     pub(super) set: Set,
 }
 
-/// Returns the table, given the campaign of each bug.
+/// Returns a Markdown table with one row per group. Each sample is the result of one bug's campaign.
 pub(super) fn render(groups: &BTreeMap<Group, Vec<Sample>>) -> String {
     groups.iter().fold(HEAD.to_owned(), |table, (group, samples)| table + &group.row(samples))
 }

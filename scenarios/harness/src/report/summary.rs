@@ -142,7 +142,8 @@ impl Overview<'_> {
 }
 
 impl StoryOverview<'_> {
-    /// `further_lines` is the number of lines that the campaign adds, for which a pass makes room.
+    /// Returns the story's verdict, failures and warnings. `further_lines` counts the `coverage:` and `never tested:` lines
+    /// that follow. A passing story gets that many fewer lines, so that its campaign prints at most five.
     fn summary(&self, detail: Detail, names_checks: bool, further_lines: usize) -> String {
         let mut text = verdict_line(self.name, self.standing(), &self.activity());
         if detail.is_verbose {

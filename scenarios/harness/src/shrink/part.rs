@@ -139,7 +139,8 @@ impl Size {
         size
     }
 
-    /// Returns the size for a story file or cluster test, whose first clients take part without a decision.
+    /// Relabels the counted clients as "extra clients". In story files and cluster tests, the first client of each group
+    /// cannot be removed, so the count leaves it out.
     pub(super) fn with_fixed_clients(&self) -> Size {
         Size { clients: 0, extra_clients: self.clients, ..self.clone() }
     }

@@ -11,8 +11,10 @@ pub(crate) fn from_bytes<T: DeserializeOwned>(json: &[u8]) -> serde_json::Result
     serde_json::from_str(str::from_utf8(json).map_err(serde_json::Error::custom)?)
 }
 
-/// Returns the text of `serde_json::to_string_pretty` with a final line break. Use it to save build time: serde_json
-/// would compile a second serializer for each type.
+/// Serializes a value as indented JSON with a final line break.
+///
+/// It indents the compact text to save build time. `serde_json::to_string_pretty` gives the same layout, but instantiates
+/// every `Serialize` implementation a second time.
 pub(crate) fn pretty(value: &impl Serialize) -> serde_json::Result<String> {
     serde_json::to_string(value).map(|compact| indented(&compact))
 }

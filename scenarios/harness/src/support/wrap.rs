@@ -14,7 +14,8 @@ pub fn wrapped(text: &str, indent: usize) -> String {
     wrapped_at(text, indent, |_| true)
 }
 
-/// Lists as many of the items after `label` as fit into `columns`, but at least one, and counts the others.
+/// Returns a line such as `checked: a; b; and 3 more (-v)`, with as many items as fit into `columns`. The first item is
+/// always shown.
 pub(crate) fn first_that_fit(label: &str, items: &[String], columns: usize) -> String {
     let first = |shown: usize| match items.len().saturating_sub(shown) {
         0 => format!("{label}{}", items.join("; ")),

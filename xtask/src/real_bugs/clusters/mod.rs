@@ -31,7 +31,8 @@ impl Clusters {
         self.0.iter().map(|(name, case)| case.first_cells(name))
     }
 
-    /// Returns the row of the table, or `None` with `--build`.
+    /// Searches for a case's bug, and returns the result as a Markdown table row. With `--build`, it only prepares the
+    /// programs and returns `None`.
     pub(super) fn measure(
         &self,
         name: &str,

@@ -112,6 +112,7 @@ pub struct Bias {
     /// The percentage of operations that are read-only, or `None` for the workload's default.
     pub read_percent: Option<u64>,
     pub keys: Keys,
-    /// Whether the client stays with the server that has just answered. Another may be away, and cost a whole timeout.
+    /// Whether to send the operation to the server that answered the previous one. Sprints set this, because switching to
+    /// a paused or partitioned server would block the client until its timeout.
     pub keeps_server: bool,
 }

@@ -73,9 +73,11 @@ pub(super) struct Attempts {
     pub(super) tries: u64,
     /// The number of those attempts that failed or had an unknown outcome. A declined compare-and-set does not count.
     pub(super) failures: u64,
-    /// For a key, the client of each of those failures that no outage of the whole system explains.
+    /// The clients that failed to write this key after the recovery, with one entry per failure. Failures during an
+    /// outage of the whole system are removed when that ends.
     pub(super) failed_clients: Vec<String>,
-    /// Whether the workload could not draw the next attempt, so that those failures may be outdated.
+    /// Whether this key may work despite its failures: no client has failed on it twice, and the workload could not
+    /// generate another write to find out. Its outage is then only a warning.
     pub(super) is_unconfirmed: bool,
 }
 
