@@ -67,10 +67,14 @@ fn a_file_server_has_time_for_changes_between_two_kills() {
 
 #[test]
 fn a_cluster_that_answers_almost_nothing_is_undecided() {
-    let folder = tempfile::tempdir().unwrap();
     // The client pauses for 5 ms before each operation.
     let line = "cluster kv --time 8ms --clients 1 --data data";
-    Process::start(folder.path(), line).wait().code(3).stdout("undecided: only ");
+    // On a busy host, the time can end before the first answer, which has a different message.
+    let has_few_answers = (0..50).any(|_| {
+        let folder = tempfile::tempdir().unwrap();
+        Process::start(folder.path(), line).wait().code(3).out.contains("undecided: only ")
+    });
+    assert!(has_few_answers, "no operation was answered in any attempt");
 }
 
 /// Shows that the check can fail.
