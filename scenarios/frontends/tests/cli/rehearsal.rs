@@ -11,6 +11,10 @@ pub(crate) const TESTS: &[Test] = &[
     ("rehearsal::each_step_is_shown", each_step_is_shown),
     ("rehearsal::what_works_without_faults_must_work_again", what_works_without_faults_must_work_again),
     ("rehearsal::an_action_need_not_be_repeatable", an_action_need_not_be_repeatable),
+    ("rehearsal::an_action_may_need_what_another_undoes", an_action_may_need_what_another_undoes),
+    ("rehearsal::a_harmful_action_does_not_hide_a_broken_one", a_harmful_action_does_not_hide_a_broken_one),
+    ("rehearsal::an_error_with_exit_code_0_is_noticed", an_error_with_exit_code_0_is_noticed),
+    ("rehearsal::a_state_may_change_late", a_state_may_change_late),
     ("rehearsal::an_operation_may_use_something_up", an_operation_may_use_something_up),
     ("rehearsal::a_test_that_cannot_work_stops_early", a_test_that_cannot_work_stops_early),
     ("rehearsal::a_state_must_depend_on_the_data", a_state_must_depend_on_the_data),
@@ -74,6 +78,35 @@ fn an_action_need_not_be_repeatable() {
             STORY.replace("'sh c.sh compact'", &format!("['sh', '-c', '{command}']")) + "strict = true";
         execute(&toml, FUZZ).map(|ran| ran.code(0).stdout("errors of action compact"));
     }
+}
+
+fn an_action_may_need_what_another_undoes() {
+    let actions = "commands = { backup = 'touch copy', check = 'cat copy', prune = 'rm -f copy' }";
+    let toml = STORY.replace("commands.compact = 'sh c.sh compact'", actions);
+    execute(&toml, "fuzz s.toml --from 1 --seeds 12 -j1").map(|ran| ran.code(0));
+}
+
+fn a_harmful_action_does_not_hide_a_broken_one() {
+    let toml =
+        STORY.replace("none", "compact").replace("ready =", "commands.reindex = 'sh c.sh reindex'\nready =");
+    execute(&(toml + "strict = true"), FUZZ).map(|ran| ran.code(3).stdout("`compact` works without faults"));
+}
+
+fn an_error_with_exit_code_0_is_noticed() {
+    let toml = STORY.replace("'sh c.sh compact'", "['sh', '-c', 'echo ERR unknown command; echo try HELP']");
+    let Some(ran) = execute(&toml, FUZZ) else { return };
+    ran.code(0).stdout("exits with 0, but prints: ERR unknown command");
+    execute(&(toml + "strict = true"), FUZZ)
+        .unwrap()
+        .code(3)
+        .stdout("despite exit code 0: ERR unknown command");
+}
+
+fn a_state_may_change_late() {
+    let replicas = "[[node]]\nname = 'replica'\ncount = 2\nstate = 'cat data'\n\
+                    run = ['sh', '-c', 'echo old >data; sleep 25; echo new >data; sleep 9999']";
+    execute(&format!("{STORY}strict = true\n{replicas}"), "rehearse s.toml")
+        .map(|ran| ran.code(0).stdout("after writes → new"));
 }
 
 fn an_operation_may_use_something_up() {

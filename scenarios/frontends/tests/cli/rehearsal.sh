@@ -1,5 +1,6 @@
 # A store in the files of its node. What $BROKEN names fails once the node has restarted.
 is_broken() { [ "$BROKEN" = "$1" ] && [ -e restarted ]; }
+is_busy() { [ -s busy-until ] && [ "$(date +%s)" -lt "$(cat busy-until)" ]; }
 
 case $1 in
 serve)
@@ -13,6 +14,10 @@ compact)
     sleep 0.1
     echo compacted
     ;;
+reindex)
+    # Lists fail for the next 40 s.
+    echo $(($(date +%s) + 40)) >busy-until
+    ;;
 adapt)
     while read -r line; do
         key=${line#*\"key\":} value=${line#*\"value\":}
@@ -25,7 +30,7 @@ adapt)
             echo "{\"output\":$last}"
             ;;
         *lease*) echo >>leases && [ "$(wc -l <leases)" -le 12 ] && echo '{}' || echo '{"error":"none left"}' ;;
-        *) is_broken list && echo '{"error":"no index"}' || echo '{}' ;;
+        *) { is_broken list || is_busy; } && echo '{"error":"no index"}' || echo '{}' ;;
         esac
     done
     ;;

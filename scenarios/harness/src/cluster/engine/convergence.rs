@@ -113,7 +113,7 @@ impl Phases {
 }
 
 /// Returns whether the output of a command that has exited with 0 begins like an error message.
-pub(super) fn reads_like_error(output: &str) -> bool {
+pub fn reads_like_error(output: &str) -> bool {
     let mut words = output.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty());
     let (Some(first), Some(second)) = (words.next(), words.next()) else { return false };
     let is_among = |word: &str, all: &[&str]| all.iter().any(|it| word.eq_ignore_ascii_case(it));

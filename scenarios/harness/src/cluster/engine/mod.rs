@@ -41,6 +41,7 @@ use stormglass_sim::{World, activity, task};
 pub use self::answers::{Answers, Effect};
 pub use self::availability::Ending;
 pub use self::catch_up::CatchUp;
+pub use self::convergence::reads_like_error;
 pub use self::driver::{Adapter, Driver, FINAL_TIMEOUT, Keep, Orders, Purpose, RETRY};
 pub use self::examiner::Examiner;
 pub use self::load::Weights;

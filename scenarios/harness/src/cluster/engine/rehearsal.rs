@@ -23,7 +23,7 @@ use crate::weather::{Kind, Strike, Target};
 /// The time for which the ordinary workload runs first.
 const WORKLOAD: Duration = Duration::from_secs(2);
 
-/// The rounds of writes after which a state must have changed.
+/// The most rounds of writes that are made to change a state.
 const STATE_ROUNDS: usize = 6;
 
 /// The most keys of the workload that one of these rounds overwrites.
@@ -159,11 +159,20 @@ impl Phases {
                 break;
             }
         }
+        // A correct state may describe something else than the data, such as the members.
+        let must_change = self.plan.strictness.is_strict
+            || before.iter().flatten().next().is_some_and(|it| reads_like_error(it));
+        // Replicas may take as long to receive the writes as they may to converge.
+        let (give_up_at, mut pause) = (self.world.now() + self.plan.deadline, RETRY);
+        while must_change && after == before && self.world.now() < give_up_at {
+            sleep(pause.min(give_up_at - self.world.now())).await;
+            pause *= 2;
+            after = read().await;
+        }
         show(&after, " after writes");
         let Some(state) = after.iter().flatten().next().filter(|_| after == before) else { return };
         let gap = Gap::StateNeverChanges { group: group[0].group().into(), state: excerpt(state) };
-        // A correct state may describe something else than the data, such as the members.
-        match self.plan.strictness.is_strict || reads_like_error(state) {
+        match must_change {
             true => self
                 .stage
                 .examination(|it| it.obstacle = Some(format!("{}; {}", gap.text().what, gap.text().advice))),

@@ -69,7 +69,7 @@ impl Phases {
         outcome
     }
 
-    /// Adds the actions to the baseline that succeed repeatedly, also after the others, and leave the system working.
+    /// Adds the actions to the baseline that succeed repeatedly, also after the others, and whether the system survives them.
     pub(super) async fn rehearse_actions(&self, cast: &Cast, front_end: &dyn FrontEnd, repeats: u64) {
         let (all, mut repeatable) = (self.trials(), Vec::new());
         let count = all.len();
@@ -91,16 +91,18 @@ impl Phases {
                 found.push(trial.measurement());
             }
         }
+        let mut survives = true;
         if let Some(driver) = &cast.driver {
             let examiner = self.examiner(driver, self.scope(front_end, Keep::InHistory), Keep::InHistory);
             let after = examiner.measure(&mut Vec::new()).await;
             if self.meter.with(|it| it.baseline.exceeds(&after)) {
-                return self.show("the operations after the actions", "fewer of them succeed", false);
+                self.show("the operations after the actions", "fewer of them succeed", false);
+                survives = false;
             }
         }
         self.stage.examination(|examination| {
             let baseline = examination.baseline.get_or_insert_default();
-            baseline.survives_actions = true;
+            baseline.survives_actions = survives;
             baseline.extend(&found);
         });
     }
@@ -134,8 +136,11 @@ impl Phases {
                         is_done,
                     );
                 }
-                if is_done && trial.successes == 1 && reads_like_error(&output) {
-                    self.warn(format!("the action `{name}` exits with 0, but prints: {output:.200}"));
+                if is_done
+                    && trial.successes == 1
+                    && let Some(error) = output.lines().find(|line| reads_like_error(line))
+                {
+                    self.warn(format!("the action `{name}` exits with 0, but prints: {error:.200}"));
                 }
                 trial.failing.extend((!is_done).then_some(server));
                 sleep(RESTART).await;
@@ -190,25 +195,36 @@ impl Phases {
             return self.stage.examination(|it| it.shortfalls.extend(found));
         };
         let (give_up_at, mut pause) = (self.world.now() + PROBE_TIMEOUT + self.plan.recovery, RETRY);
+        let works = |trial: &Trial| !baseline.exceeds(&[trial.measurement()]);
         loop {
             for trial in &mut due {
                 self.retry(trial).await;
             }
-            others.extend(due.extract_if(.., |trial| !baseline.exceeds(&[trial.measurement()])));
+            others.extend(due.extract_if(.., |trial| works(trial)));
             if due.is_empty() || pause == MAX_PAUSE && self.world.now() >= give_up_at {
                 break;
             }
-            // One action may need what another has prepared, as it had in the rehearsal.
-            for mut trial in std::mem::take(&mut others) {
-                trial.failing = self.servers_of(&trial);
-                self.retry(&mut trial).await;
+            // One action may prepare what a failing one needs, and the next may undo that. So run them in the order
+            // of the rehearsal, and retry the failing ones after each.
+            others.sort_by(|a, b| a.name.cmp(&b.name));
+            for mut other in std::mem::take(&mut others) {
+                other.failing = self.servers_of(&other);
+                self.retry(&mut other).await;
+                for round in 0..BRIEF_ROUNDS {
+                    for trial in due.iter_mut().filter(|trial| !works(trial)) {
+                        sleep(RESTART + RETRY * round).await;
+                        self.retry(trial).await;
+                    }
+                }
             }
             sleep(pause).await;
             pause = MAX_PAUSE.min(2 * pause);
         }
-        // A client of the test's own may have removed what an action needs.
-        let is_certain =
-            !(front_end.has_final_checks() || front_end.may_change_members() || self.may_refuse_writes(cast));
+        // A client of the test's own, or an action that impairs the system, may have removed what an action needs.
+        let is_certain = baseline.survives_actions
+            && !(front_end.has_final_checks()
+                || front_end.may_change_members()
+                || self.may_refuse_writes(cast));
         for Trial { name, last_error, .. } in due {
             let gap = Gap::ActionStaysBroken { name };
             self.record(vec![self.meter.with(|it| it.partial_outage(gap, is_certain, last_error))]);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use stormglass_harness::internal::cluster::{Action, Changes, Move, Outcome, Perform};
+use stormglass_harness::internal::cluster::{Action, Changes, Move, Outcome, Perform, reads_like_error};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{Exit, Program, Stream};
@@ -44,6 +44,18 @@ impl Finished {
             Some(exit) => Outcome::Failed(format!("ended with {exit}: {}", self.last_line)),
         }
     }
+
+    /// Like [`Self::outcome`], but output that begins like an error is a failure too. Many clients, such as
+    /// `redis-cli` and `curl`, print the server's error and exit with 0.
+    fn strict_outcome(&self) -> Outcome {
+        let output = String::from_utf8_lossy(&self.output);
+        match (self.outcome(), output.trim().lines().next()) {
+            (Outcome::Done, Some(line)) if reads_like_error(line) => {
+                Outcome::Failed(format!("printed an error, despite exit code 0: {line}"))
+            }
+            (outcome, _) => outcome,
+        }
+    }
 }
 
 impl Node {
@@ -75,7 +87,9 @@ impl Node {
         let (output, errors) = (output.take(), errors.take());
         let last = |bytes| String::from_utf8_lossy(bytes).trim().lines().next_back().map(str::to_owned);
         let last_line = last(&errors).or_else(|| last(&output)).unwrap_or_default();
-        self.run.stage.keep_action_output(&last_line);
+        self.run
+            .stage
+            .keep_action_output(&String::from_utf8_lossy(&[output.trim_ascii(), &errors].join(&b'\n')));
         Finished { exit, output, last_line }
     }
 }
@@ -108,7 +122,14 @@ pub(super) fn declare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
         // Killing a command could leave its work half done, so it has no timeout.
         let perform: Perform = Rc::new(move |id, _| {
             let node = all.get(id);
-            Box::pin(async move { node.execute(&node.member.commands[name], None).await.outcome() })
+            Box::pin(async move {
+                let finished = node.execute(&node.member.commands[name], None).await;
+                if node.run.setup.strictness.is_strict {
+                    finished.strict_outcome()
+                } else {
+                    finished.outcome()
+                }
+            })
         });
         let servers =
             targets().filter(|node| node.member.commands.contains_key(name)).map(|node| node.id).collect();
