@@ -53,14 +53,16 @@ impl Subject {
         _ = fs::remove_dir_all(&self.scratch);
         fs::create_dir_all(&self.scratch).map_err(|error| error.to_string())?;
         let mut fuzz = self.command();
-        fuzz.arg("fuzz").args(["--from", "0", "--jobs", "1", "--time", "24h"]);
+        fuzz.arg("fuzz").args(["--from", "0", "--jobs", "1", "--json=fuzz.json"]);
+        fuzz.arg(format!("--cpu={:.0}ms", 1e3 * budget));
         fuzz.args(self.server.iter().map(|server| &server.story));
         let mut child = self.start(&mut fuzz, "fuzz.log").map_err(|error| error.to_string())?;
-        let (seconds, has_ended) = watch(&mut child, budget, || self.finding().is_some());
+        // The campaign keeps to the budget itself, and finishes its last seed.
+        let (seconds, _) = watch(&mut child, f64::INFINITY, || self.finding().is_some());
         let Some(finding) = self.finding() else {
             let log = self.scratch.join("fuzz.log");
-            let has_run = (!has_ended).then_some(Search { seconds, failure: None });
-            return has_run.ok_or(format!("the campaign has ended early: see {}", log.display()));
+            let has_run = self.has_passed_a_seed().then_some(Search { seconds, failure: None });
+            return has_run.ok_or(format!("no seed has passed or failed: see {}", log.display()));
         };
         let replay =
             self.command().arg("replay").arg(&finding).output().map_err(|error| error.to_string())?;
@@ -70,6 +72,12 @@ impl Subject {
         }
         let failure = said.lines().take(4).map(str::trim).collect::<Vec<_>>().join(" ");
         Ok(Search { seconds, failure: Some(failure) })
+    }
+
+    fn has_passed_a_seed(&self) -> bool {
+        let text = fs::read(self.scratch.join("fuzz.json")).unwrap_or_default();
+        serde_json::from_slice::<serde_json::Value>(&text)
+            .is_ok_and(|result| result["stories"][0]["holds"].as_u64() > Some(0))
     }
 
     fn finding(&self) -> Option<PathBuf> {

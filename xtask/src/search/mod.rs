@@ -75,6 +75,7 @@ struct Campaign {
 #[derive(Deserialize)]
 struct Tally {
     runs: u64,
+    holds: u64,
     safety_violated: u64,
     liveness_violated: u64,
     broken: u64,
@@ -104,7 +105,15 @@ impl Search {
         let text = format!(
             "These are the results of `cargo xtask search --write --cpu {cpu} --from {from}`:\n\n{table}"
         );
-        page::rewrite("evaluation/known-bugs", "planted bugs", &[&text])
+        page::rewrite("evaluation/known-bugs", "planted bugs", &[&text])?;
+        let controls = groups.iter().filter(|(group, _)| group.set == Set::Controls);
+        match controls.flat_map(|(_, samples)| samples).any(|sample| sample.failures > 0) {
+            true => {
+                Err("a correct server has failed, so the other failures may not be the planted bugs"
+                    .to_owned())
+            }
+            false => Ok(()),
+        }
     }
 
     fn compare(&self) -> Result<(), String> {
@@ -182,6 +191,9 @@ impl Search {
         let output = fuzz.output().map_err(|error| format!("{}: {error}", program.display()))?;
         let campaign = fs::read(folder.join(result)).ok().and_then(|text| serde_json::from_slice(&text).ok());
         match campaign.filter(|_| output.status.success()) {
+            Some(Campaign { stories: [Tally { holds: 0, .. }], .. }) if bug.set == Set::Controls => {
+                Err(format!("{}: no run of this correct server has passed", bug.name()))
+            }
             Some(Campaign { cpu_ms, stories: [tally @ Tally { broken: 0, .. }] }) => Ok(Sample {
                 failures: tally.safety_violated + tally.liveness_violated,
                 runs: tally.runs,
