@@ -131,7 +131,7 @@ fn every_snippet_of_a_guide_is_compiled() {
     assert!(seen >= 8, "{seen} snippets");
 }
 
-/// Rust that is marked `rust,ignore` or `rs`, is unmarked, or is indented would escape the test above.
+/// A fenced block of Rust that is marked `rust,ignore` or `rs`, unmarked or indented would escape the test above.
 #[test]
 fn no_snippet_of_a_tutorial_escapes_compilation() {
     let languages = ["rust", "console", "diff", "json", "sh", "text", "toml", "yaml"];

@@ -93,8 +93,8 @@ impl Bugs {
         let hard = Vec::from_iter(bugs.iter().filter(|row| row.worst().is_none_or(|worst| worst > EASY)));
         let caught = bugs.iter().filter(|row| row.worst().is_some()).count();
         let mut page = format!(
-            "Every campaign of `cargo xtask bugs --system {system} --seeds {seeds} --campaigns {campaigns}` caught \
-             {caught} of {} bugs.\n",
+            "`cargo xtask bugs --system {system} --seeds {seeds} --campaigns {campaigns}` caught \
+             {caught} of {} bugs in each campaign.\n",
             bugs.len()
         );
         page.push_str(&match hard.is_empty() {
