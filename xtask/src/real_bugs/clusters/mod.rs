@@ -60,8 +60,8 @@ impl Clusters {
             compared = format!("{}: {}", control.label, held.as_control());
         }
         let time = match search.found {
-            Some(_) => format!("{:.1} s", search.seconds),
-            None => format!("**missed** in {budget:.0} s"),
+            Some(_) if search.seconds <= budget => format!("{:.1} s", search.seconds),
+            _ => format!("**missed** in {budget:.0} s"),
         };
         let row = format!("{} {time} (seeds: {}) | {compared} | |", case.first_cells(name), search.seeds());
         println!("{row}");
