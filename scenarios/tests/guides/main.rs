@@ -131,7 +131,8 @@ fn every_snippet_of_a_guide_is_compiled() {
     assert!(seen >= 8, "{seen} snippets");
 }
 
-/// A fenced block of Rust that is marked `rust,ignore` or `rs`, unmarked or indented would escape the test above.
+/// The test above checks only unindented code fences that are marked `rust`. This test rejects the fences that it
+/// would overlook: indented ones, unmarked ones, and other spellings such as `rs` or `rust,ignore`.
 #[test]
 fn no_snippet_of_a_tutorial_escapes_compilation() {
     let languages = ["rust", "console", "diff", "json", "sh", "text", "toml", "yaml"];

@@ -23,7 +23,7 @@ use crate::weather::{Kind, Strike, Target};
 /// The time for which the ordinary workload runs first.
 const WORKLOAD: Duration = Duration::from_secs(2);
 
-/// The most rounds of writes that are made to change a state.
+/// The maximum number of rounds of writes with which the rehearsal tries to change the replicas' `state` output.
 const STATE_ROUNDS: usize = 6;
 
 /// The most keys of the workload that one of these rounds overwrites.
@@ -162,7 +162,7 @@ impl Phases {
         // A correct state may describe something else than the data, such as the members.
         let must_change = self.plan.strictness.is_strict
             || before.iter().flatten().next().is_some_and(|it| reads_like_error(it));
-        // Replicas may take as long to receive the writes as they may to converge.
+        // Replication may be slow, so wait as long as the convergence check would.
         let (give_up_at, mut pause) = (self.world.now() + self.plan.deadline, RETRY);
         while must_change && after == before && self.world.now() < give_up_at {
             sleep(pause.min(give_up_at - self.world.now())).await;

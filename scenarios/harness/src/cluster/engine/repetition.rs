@@ -69,7 +69,9 @@ impl Phases {
         outcome
     }
 
-    /// Adds the actions to the baseline that succeed repeatedly, also after the others, and whether the system survives them.
+    /// Runs each action several times, and once more after all the others.
+    ///
+    /// Records in the baseline which actions kept succeeding, and whether the clients' operations still work afterwards.
     pub(super) async fn rehearse_actions(&self, cast: &Cast, front_end: &dyn FrontEnd, repeats: u64) {
         let (all, mut repeatable) = (self.trials(), Vec::new());
         let count = all.len();

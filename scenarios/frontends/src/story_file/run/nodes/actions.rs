@@ -45,8 +45,9 @@ impl Finished {
         }
     }
 
-    /// Like [`Self::outcome`], but output that begins like an error is a failure too. Many clients, such as
-    /// `redis-cli` and `curl`, print the server's error and exit with 0.
+    /// Returns the outcome in a strict test, where a command also fails if its stdout starts with an error message.
+    ///
+    /// The exit code is not enough: `redis-cli` and `curl` exit with 0 even if the server returns an error.
     fn strict_outcome(&self) -> Outcome {
         let output = String::from_utf8_lossy(&self.output);
         match (self.outcome(), output.trim().lines().next()) {
