@@ -50,7 +50,7 @@ pub struct Fuzz {
     /// A label such as `night-417` also selects a first seed. Different labels have no seeds in common.
     #[arg(long, aliases = ["seed", "start-seed"], value_name = "SEED", value_parser = args::first_seed)]
     from: Option<u64>,
-    /// Start no more runs after this much real time, such as 10m
+    /// Stop after this much real time, such as 10m. Each worker still finishes its current run and the next
     #[arg(long, alias = "duration", value_name = "TIME", value_parser = duration)]
     time: Option<Duration>,
     /// Like --time, but counts the CPU time of all runs
