@@ -5,6 +5,8 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use std::{fs, io};
 
+use serde::Deserialize;
+
 use super::servers::Server;
 
 /// The unit of the times in `/proc`, on every Linux that is in use.
@@ -22,14 +24,45 @@ pub(super) struct Subject {
 pub(super) struct Search {
     seconds: f64,
     pub(super) failure: Option<String>,
+    /// The verdicts of a campaign that has used up its budget.
+    seeds: Option<Seeds>,
+}
+
+/// The counts of a story in the JSON result of a campaign.
+#[derive(Deserialize)]
+struct Seeds {
+    runs: u64,
+    holds: u64,
+    undecided: u64,
+}
+
+impl Seeds {
+    fn skipped(&self) -> String {
+        skipped(self.runs - self.holds - self.undecided, self.undecided)
+    }
+}
+
+/// Describes the seeds that neither passed nor showed the expected failure, such as ", 2 other, 1 undecided".
+pub(super) fn skipped(other: u64, undecided: u64) -> String {
+    let note = |count, label| if count == 0 { String::new() } else { format!(", {count} {label}") };
+    note(other, "other") + &note(undecided, "undecided")
 }
 
 impl Search {
-    /// Returns the time, after the words for a failure or for none.
-    pub(super) fn cell(&self, failed: &str, passed: &str) -> String {
+    /// Returns the time until the failure, or else the word `missed` with the effort spent.
+    pub(super) fn cell(&self, missed: &str) -> String {
+        let seeds = self.seeds.as_ref().map(|seeds| format!(" (seeds: {}{})", seeds.runs, seeds.skipped()));
         match self.failure {
-            Some(_) => format!("{failed}{:.1} s", self.seconds.max(0.1)),
-            None => format!("{passed}{:.0} s", self.seconds),
+            Some(_) => format!("{:.1} s", self.seconds.max(0.1)),
+            None => format!("{missed} in {:.0} s{}", self.seconds, seeds.unwrap_or_default()),
+        }
+    }
+
+    /// Describes the campaign of a fixed version.
+    pub(super) fn as_control(&self) -> String {
+        match &self.seeds {
+            Some(seeds) => format!("{} of {} hold{}", seeds.holds, seeds.runs, seeds.skipped()),
+            None => format!("**fails** after {:.1} s", self.seconds.max(0.1)),
         }
     }
 }
@@ -48,8 +81,8 @@ impl Subject {
         command.stderr(log.try_clone()?).stdout(log).spawn()
     }
 
-    /// Runs the seeds from 0 on one worker, until the first finding. That must replay.
-    pub(super) fn campaign(&self, budget: f64) -> Result<Search, String> {
+    /// Runs the seeds from 0 on one worker, until the first finding that contains `expect`. That must replay.
+    pub(super) fn campaign(&self, budget: f64, expect: &str) -> Result<Search, String> {
         _ = fs::remove_dir_all(&self.scratch);
         fs::create_dir_all(&self.scratch).map_err(|error| error.to_string())?;
         let mut fuzz = self.command();
@@ -57,12 +90,13 @@ impl Subject {
         fuzz.arg(format!("--cpu={:.0}ms", 1e3 * budget));
         fuzz.args(self.server.iter().map(|server| &server.story));
         let mut child = self.start(&mut fuzz, "fuzz.log").map_err(|error| error.to_string())?;
-        // The campaign keeps to the budget itself, and finishes its last seed.
-        let (seconds, _) = watch(&mut child, f64::INFINITY, || self.finding().is_some());
-        let Some(finding) = self.finding() else {
+        // The campaign keeps to the budget itself, and finishes its last seeds.
+        let (seconds, _) = watch(&mut child, f64::INFINITY, || self.finding(expect).is_some());
+        let Some(finding) = self.finding(expect) else {
             let log = self.scratch.join("fuzz.log");
-            let has_run = self.has_passed_a_seed().then_some(Search { seconds, failure: None });
-            return has_run.ok_or(format!("no seed has passed or failed: see {}", log.display()));
+            let seeds = self.seeds().filter(|seeds| seeds.holds > 0);
+            let seeds = seeds.ok_or(format!("no seed has passed or shown the bug: see {}", log.display()))?;
+            return Ok(Search { seconds, failure: None, seeds: Some(seeds) });
         };
         let replay =
             self.command().arg("replay").arg(&finding).output().map_err(|error| error.to_string())?;
@@ -71,18 +105,19 @@ impl Subject {
             return Err(format!("{} does not replay as a violation:\n{said}", finding.display()));
         }
         let failure = said.lines().take(4).map(str::trim).collect::<Vec<_>>().join(" ");
-        Ok(Search { seconds, failure: Some(failure) })
+        Ok(Search { seconds, failure: Some(failure), seeds: None })
     }
 
-    fn has_passed_a_seed(&self) -> bool {
-        let text = fs::read(self.scratch.join("fuzz.json")).unwrap_or_default();
-        serde_json::from_slice::<serde_json::Value>(&text)
-            .is_ok_and(|result| result["stories"][0]["holds"].as_u64() > Some(0))
+    fn seeds(&self) -> Option<Seeds> {
+        let text = fs::read(self.scratch.join("fuzz.json")).ok()?;
+        let result: serde_json::Value = serde_json::from_slice(&text).ok()?;
+        Seeds::deserialize(&result["stories"][0]).ok()
     }
 
-    fn finding(&self) -> Option<PathBuf> {
+    fn finding(&self, expect: &str) -> Option<PathBuf> {
         let files = fs::read_dir(self.scratch.join("findings")).ok()?.flatten().map(|entry| entry.path());
-        files.filter(|path| path.extension().is_some_and(|it| it == "json")).min()
+        let findings = files.filter(|path| path.extension().is_some_and(|it| it == "json"));
+        findings.filter(|path| fs::read_to_string(path).is_ok_and(|text| text.contains(expect))).min()
     }
 
     /// Runs the workload in a loop on the host, without the simulator. Returns `None` if the bug
@@ -100,7 +135,11 @@ impl Subject {
         if self.server.is_some() && has_ended && !said.contains("the client has failed") {
             return Err(format!("the stress loop does not run:\n{said}"));
         }
-        Ok((said.trim() != "needs faults").then(|| Search { seconds, failure: has_ended.then_some(said) }))
+        Ok((said.trim() != "needs faults").then(|| Search {
+            seconds,
+            failure: has_ended.then_some(said),
+            seeds: None,
+        }))
     }
 }
 
@@ -134,4 +173,23 @@ pub(super) fn processor_time(process: &Path) -> f64 {
     let of_children: f64 =
         children.split_whitespace().map(|id| processor_time(&Path::new("/proc").join(id))).sum();
     ticks * TICK + of_children
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_failure_is_neither_the_bug_nor_a_pass() {
+        let folder = tempfile::tempdir().unwrap();
+        let subject = Subject { program: PathBuf::new(), scratch: folder.path().into(), server: None };
+        let write = |name, text| crate::program::write(&folder.path().join(name), text).unwrap();
+        write("findings/1.json", r#"{"witness": "db does not start"}"#);
+        write("fuzz.json", r#"{"stories": [{"runs": 6, "holds": 3, "undecided": 2}]}"#);
+        assert_eq!(subject.finding("are lost"), None);
+        let search = Search { seconds: 5.0, failure: None, seeds: subject.seeds() };
+        assert_eq!(search.as_control(), "3 of 6 hold, 1 other, 2 undecided");
+        write("findings/2.json", r#"{"witness": "writes are lost"}"#);
+        assert!(subject.finding("are lost").is_some_and(|path| path.ends_with("2.json")));
+    }
 }

@@ -69,6 +69,9 @@ struct Case {
     fixed: Option<String>,
     /// A program in `workloads/`, or for a server a story file in `servers/`.
     workload: String,
+    /// A text that the finding must contain to count as this bug. Without one, any failure counts.
+    #[serde(default)]
+    expect: String,
     /// More keys of the dependency on the crate, and lines for other dependencies.
     options: Option<String>,
     #[serde(default)]
@@ -144,16 +147,16 @@ impl RealBugs {
         }
         let seconds = self.seconds.unwrap_or(60.0);
         let compare = self.compare.unwrap_or(seconds);
-        let search = faulty.campaign(seconds)?;
-        let control = fixed.map(|fixed| fixed.campaign(compare)).transpose()?;
+        let search = faulty.campaign(seconds, &case.expect)?;
+        let control = fixed.map(|fixed| fixed.campaign(compare, &case.expect)).transpose()?;
         let row = format!(
             "{} {} | {} | {} |",
             case.first_cells(),
-            search.cell("", "**missed** in "),
+            search.cell("**missed**"),
             control.as_ref().zip(case.fixed.as_ref()).map_or("no fix yet".to_owned(), |(search, version)| {
-                format!("{version} {}", search.cell("**fails** after ", "holds for "))
+                format!("{version}: {}", search.as_control())
             }),
-            faulty.stress(compare)?.map_or("needs faults".to_owned(), |stress| stress.cell("", "missed in ")),
+            faulty.stress(compare)?.map_or("needs faults".to_owned(), |stress| stress.cell("missed")),
         );
         println!("{row}");
         for failure in search.failure.into_iter().chain(control.and_then(|control| control.failure)) {

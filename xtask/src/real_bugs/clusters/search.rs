@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::program;
-use crate::real_bugs::measure::processor_time;
+use crate::real_bugs::measure::{processor_time, skipped};
 
 /// A folder with a `story.toml`, which gets the output of each seed.
 pub(super) struct Story<'a> {
@@ -49,8 +49,8 @@ pub(super) struct Search {
 }
 
 impl Search {
-    fn count(&self, verdict: Verdict) -> usize {
-        self.verdicts.iter().filter(|it| **it == verdict).count()
+    fn count(&self, verdict: Verdict) -> u64 {
+        self.verdicts.iter().filter(|it| **it == verdict).count() as u64
     }
 
     /// Returns the number of seeds, and of those that were skipped.
@@ -69,11 +69,7 @@ impl Search {
     }
 
     fn skipped(&self) -> String {
-        let note = |verdict, label| match self.count(verdict) {
-            0 => String::new(),
-            count => format!(", {count} {label}"),
-        };
-        note(Verdict::OtherFailure, "other") + &note(Verdict::Undecided, "undecided")
+        skipped(self.count(Verdict::OtherFailure), self.count(Verdict::Undecided))
     }
 }
 
