@@ -13,7 +13,7 @@ pub enum Level {
     /// One order explains all operations and keeps the order of each client
     Sequential,
     /// After the last write, all reads return the same, and everything that was acknowledged (models
-    /// append-list and set)
+    /// list and set)
     Convergence,
     /// A server may show its clients different histories, but each is linearizable and they never join again
     ForkLinearizable,
