@@ -68,17 +68,20 @@ fn a_command_that_needs_one_system_names_its_feature() {
     expect("mapreduce wc file", 64, "--features mapreduce ");
 }
 
+/// Runs the command in `folder` as one job of a CI matrix, which the demo must ignore. Returns its exit code and stdout.
+#[cfg(feature = "kv")]
+fn run_as_shard(folder: &std::path::Path, line: &str) -> (Option<i32>, String) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
+    command.args(line.split(' ')).env_remove("CARGO").env("STORMGLASS_SHARD", "12/16");
+    let output = command.current_dir(folder).output().unwrap();
+    (output.status.code(), String::from_utf8(output.stdout).unwrap())
+}
+
 #[cfg(feature = "kv")]
 #[test]
-fn the_demo_shows_commands_that_print_what_it_shows() {
+fn the_demo_finds_and_shrinks_its_bug() {
     let folder = tempfile::tempdir().unwrap();
-    let run = |line: &str| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));
-        command.args(line.split(' ')).env_remove("CARGO").env("STORMGLASS_SHARD", "12/16");
-        let output = command.current_dir(&folder).output().unwrap();
-        (output.status.code(), String::from_utf8(output.stdout).unwrap())
-    };
-    let (code, printed) = run("demo --seeds 2 --findings out");
+    let (code, printed) = run_as_shard(folder.path(), "demo --seeds 2 --findings out");
     assert!(code == Some(0) && !folder.path().join("findings").exists(), "{printed}");
     assert_eq!(printed.contains(" mapreduce/"), cfg!(feature = "mapreduce"));
     assert_eq!(printed.contains(" shardkv/"), cfg!(feature = "shardkv"));
@@ -90,6 +93,15 @@ fn the_demo_shows_commands_that_print_what_it_shows() {
     let are_few = operations.is_some_and(|it| it.ends_with(" → 2") || it.ends_with(" → 3"));
     assert!(are_few || !cfg!(feature = "raft"), "{printed}");
     assert!(printed.contains("extra clients 2 → ") || !cfg!(feature = "raft"), "{printed}");
+}
+
+#[cfg(feature = "kv")]
+#[test]
+fn the_demo_shows_commands_that_print_what_it_shows() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = |line: &str| run_as_shard(folder.path(), line);
+    let (code, printed) = run("demo --seeds 2 --findings out");
+    assert_eq!(code, Some(0), "{printed}");
     let report = std::fs::read_to_string(folder.path().join("out/demo.html")).unwrap();
 
     // Only the real time of a campaign differs.
