@@ -33,12 +33,14 @@ pub(super) struct Search {
 struct Seeds {
     runs: u64,
     holds: u64,
-    undecided: u64,
+    safety_violated: u64,
+    liveness_violated: u64,
 }
 
 impl Seeds {
     fn skipped(&self) -> String {
-        skipped(self.runs - self.holds - self.undecided, self.undecided)
+        let failed = self.safety_violated + self.liveness_violated;
+        skipped(failed, self.runs - self.holds - failed)
     }
 }
 
@@ -81,8 +83,8 @@ impl Subject {
         command.stderr(log.try_clone()?).stdout(log).spawn()
     }
 
-    /// Runs the seeds from 0 on one worker, until the first finding that contains `expect`. That must replay.
-    pub(super) fn campaign(&self, budget: f64, expect: &str) -> Result<Search, String> {
+    /// Runs the seeds from 0 on one worker, until the first finding with one of the `symptoms`. That must replay.
+    pub(super) fn campaign(&self, budget: f64, symptoms: &[String]) -> Result<Search, String> {
         _ = fs::remove_dir_all(&self.scratch);
         fs::create_dir_all(&self.scratch).map_err(|error| error.to_string())?;
         let mut fuzz = self.command();
@@ -91,8 +93,8 @@ impl Subject {
         fuzz.args(self.server.iter().map(|server| &server.story));
         let mut child = self.start(&mut fuzz, "fuzz.log").map_err(|error| error.to_string())?;
         // The campaign keeps to the budget itself, and finishes its last seeds.
-        let (seconds, _) = watch(&mut child, f64::INFINITY, || self.finding(expect).is_some());
-        let Some(finding) = self.finding(expect) else {
+        let (seconds, _) = watch(&mut child, f64::INFINITY, || self.finding(symptoms).is_some());
+        let Some(finding) = self.finding(symptoms) else {
             let log = self.scratch.join("fuzz.log");
             let seeds = self.seeds().filter(|seeds| seeds.holds > 0);
             let seeds = seeds.ok_or(format!("no seed has passed or shown the bug: see {}", log.display()))?;
@@ -114,10 +116,11 @@ impl Subject {
         Seeds::deserialize(&result["stories"][0]).ok()
     }
 
-    fn finding(&self, expect: &str) -> Option<PathBuf> {
+    fn finding(&self, symptoms: &[String]) -> Option<PathBuf> {
         let files = fs::read_dir(self.scratch.join("findings")).ok()?.flatten().map(|entry| entry.path());
         let findings = files.filter(|path| path.extension().is_some_and(|it| it == "json"));
-        findings.filter(|path| fs::read_to_string(path).is_ok_and(|text| text.contains(expect))).min()
+        let is_the_bug = |text: String| symptoms.is_empty() || symptoms.iter().any(|it| text.contains(it));
+        findings.filter(|path| fs::read_to_string(path).is_ok_and(is_the_bug)).min()
     }
 
     /// Runs the workload in a loop on the host, without the simulator. Returns `None` if the bug
@@ -185,11 +188,15 @@ mod tests {
         let subject = Subject { program: PathBuf::new(), scratch: folder.path().into(), server: None };
         let write = |name, text| crate::program::write(&folder.path().join(name), text).unwrap();
         write("findings/1.json", r#"{"witness": "db does not start"}"#);
-        write("fuzz.json", r#"{"stories": [{"runs": 6, "holds": 3, "undecided": 2}]}"#);
-        assert_eq!(subject.finding("are lost"), None);
+        write(
+            "fuzz.json",
+            r#"{"stories": [{"runs": 6, "holds": 3, "safety_violated": 1, "liveness_violated": 0}]}"#,
+        );
+        let symptoms = ["is stale", "are lost"].map(String::from);
+        assert_eq!(subject.finding(&symptoms), None);
         let search = Search { seconds: 5.0, failure: None, seeds: subject.seeds() };
         assert_eq!(search.as_control(), "3 of 6 hold, 1 other, 2 undecided");
         write("findings/2.json", r#"{"witness": "writes are lost"}"#);
-        assert!(subject.finding("are lost").is_some_and(|path| path.ends_with("2.json")));
+        assert!(subject.finding(&symptoms).is_some_and(|path| path.ends_with("2.json")));
     }
 }

@@ -69,9 +69,9 @@ struct Case {
     fixed: Option<String>,
     /// A program in `workloads/`, or for a server a story file in `servers/`.
     workload: String,
-    /// A text that the finding must contain to count as this bug. Without one, any failure counts.
+    /// A finding counts as this bug if it contains one of these texts. If there are none, any failure counts.
     #[serde(default)]
-    expect: String,
+    symptoms: Vec<String>,
     /// More keys of the dependency on the crate, and lines for other dependencies.
     options: Option<String>,
     #[serde(default)]
@@ -147,8 +147,8 @@ impl RealBugs {
         }
         let seconds = self.seconds.unwrap_or(60.0);
         let compare = self.compare.unwrap_or(seconds);
-        let search = faulty.campaign(seconds, &case.expect)?;
-        let control = fixed.map(|fixed| fixed.campaign(compare, &case.expect)).transpose()?;
+        let search = faulty.campaign(seconds, &case.symptoms)?;
+        let control = fixed.map(|fixed| fixed.campaign(compare, &case.symptoms)).transpose()?;
         let row = format!(
             "{} {} | {} | {} |",
             case.first_cells(),
