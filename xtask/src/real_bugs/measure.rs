@@ -51,7 +51,7 @@ pub(super) fn skipped(other: u64, undecided: u64) -> String {
 }
 
 impl Search {
-    /// Returns the time until the failure, or else the word `missed` with the effort spent.
+    /// Returns the table cell: the time until the failure, or else the label `missed` with the time and seeds spent.
     pub(super) fn cell(&self, missed: &str) -> String {
         let seeds = self.seeds.as_ref().map(|seeds| format!(" (seeds: {}{})", seeds.runs, seeds.skipped()));
         match self.failure {
@@ -83,7 +83,8 @@ impl Subject {
         command.stderr(log.try_clone()?).stdout(log).spawn()
     }
 
-    /// Runs the seeds from 0 on one worker, until the first finding with one of the `symptoms`. That must replay.
+    /// Runs the seeds from 0 on one worker, until a finding contains one of the `symptoms` or `budget` CPU seconds
+    /// are used up. Returns an error if the finding does not replay, or if there is none and no seed has passed.
     pub(super) fn campaign(&self, budget: f64, symptoms: &[String]) -> Result<Search, String> {
         _ = fs::remove_dir_all(&self.scratch);
         fs::create_dir_all(&self.scratch).map_err(|error| error.to_string())?;
