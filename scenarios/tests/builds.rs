@@ -68,7 +68,8 @@ fn a_command_that_needs_one_system_names_its_feature() {
     expect("mapreduce wc file", 64, "--features mapreduce ");
 }
 
-/// Runs the command in `folder` as one job of a CI matrix, which the demo must ignore. Returns its exit code and stdout.
+/// Runs `stormglass` in `folder`, and returns its exit code and stdout. `STORMGLASS_SHARD` normally restricts a campaign
+/// to a fraction of its seeds. It is set here to check that the demo still runs all of them.
 #[cfg(feature = "kv")]
 fn run_as_shard(folder: &std::path::Path, line: &str) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_stormglass"));

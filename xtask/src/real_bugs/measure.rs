@@ -24,11 +24,11 @@ pub(super) struct Subject {
 pub(super) struct Search {
     seconds: f64,
     pub(super) failure: Option<String>,
-    /// The verdicts of a campaign that has used up its budget.
+    /// How many seeds passed and failed. `None` if the campaign found the bug, and for a stress loop.
     seeds: Option<Seeds>,
 }
 
-/// The counts of a story in the JSON result of a campaign.
+/// The number of runs, in total and by verdict, as `stormglass fuzz --json` reports them for one story.
 #[derive(Deserialize)]
 struct Seeds {
     runs: u64,
@@ -60,7 +60,7 @@ impl Search {
         }
     }
 
-    /// Describes the campaign of a fixed version.
+    /// Returns the cell of the column "control": how many seeds the fixed version passed, or how soon it failed.
     pub(super) fn as_control(&self) -> String {
         match &self.seeds {
             Some(seeds) => format!("{} of {} hold{}", seeds.holds, seeds.runs, seeds.skipped()),

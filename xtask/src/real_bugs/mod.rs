@@ -69,7 +69,7 @@ struct Case {
     fixed: Option<String>,
     /// A program in `workloads/`, or for a server a story file in `servers/`.
     workload: String,
-    /// A finding counts as this bug if it contains one of these texts. If there are none, any failure counts.
+    /// A finding counts as this bug if its JSON file contains one of these strings. If the list is empty, any failure counts.
     #[serde(default)]
     symptoms: Vec<String>,
     /// More keys of the dependency on the crate, and lines for other dependencies.
