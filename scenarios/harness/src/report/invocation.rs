@@ -29,7 +29,8 @@ fn spell(program: &Path, by_cargo: bool, arguments: &str) -> String {
     let is_relative = program.is_relative() && program.parent().is_some_and(|folder| folder != Path::new(""));
     // With another profile, as in `cargo demo`, a plain `cargo run` would build everything again.
     let has_own_profile = !matches!(profile.as_deref(), Some("debug" | "release"));
-    if is_relative && (!by_cargo || has_own_profile) {
+    let needs_path = if by_cargo { has_own_profile } else { is_relative };
+    if needs_path {
         return format!(
             "{} {arguments}",
             if cfg!(windows) {
@@ -60,6 +61,7 @@ mod tests {
         assert_eq!(spelled("target/release/stormglass", true), "cargo run --release -- replay x:1");
         assert_eq!(spelled("target/debug/stormglass", true), "cargo run -- replay x:1");
         assert_eq!(spelled("target/demo/stormglass", true), "target/demo/stormglass replay x:1");
+        assert_eq!(spelled("/builds/demo/stormglass", true), "/builds/demo/stormglass replay x:1");
         assert_eq!(spelled("target/debug/examples/mine", true), "cargo run --example mine -- replay x:1");
         assert_eq!(
             spelled("target/release/examples/mine", true),
