@@ -102,7 +102,10 @@ fn members_are_added_and_removed() {
     for value in ["a", "b", "c"] {
         client(&format!("append {value}")).code(0);
     }
-    client("--patience 2s snapshot").stdout("\tsnapshot 7").stdout("\tno answer");
+    let status = client("--patience 2s snapshot").stdout("\tno answer").out;
+    // The last append is entry 7, or a later one if a busy host has caused more elections.
+    let index = |field: &str| field.strip_prefix("snapshot ")?.parse::<u64>().ok();
+    assert!(status.split(['\t', '\n']).filter_map(index).any(|index| index >= 7), "{status}");
     let _joiner = serve(4, "--join");
     client("members add 4").code(0).stdout("done, as of entry");
     client("members").code(0).stdout("voters 1,2,3\tlearners 4");
