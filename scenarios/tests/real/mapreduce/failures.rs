@@ -76,6 +76,17 @@ fn the_coordinator_does_not_wait_for_workers_that_are_known_to_be_dead() {
 }
 
 #[test]
+fn a_job_that_was_killed_before_it_stored_its_format_starts_again() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let files = inputs(folder, 1, 100, 1);
+    fs::create_dir_all(folder.join("out/.mapreduce")).unwrap();
+    fs::write(folder.join("out/.mapreduce/format"), "").unwrap();
+    mapreduce(folder, &format!("wc {} --reduce 1 --workers 1 -o out", names(&files))).wait().code(0);
+    assert_eq!(output(folder, "out", 1), word_counts(&files));
+}
+
+#[test]
 fn a_full_disk_stops_the_job_until_there_is_space() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

@@ -230,8 +230,9 @@ impl Work {
 
 /// Returns the format of an unfinished job. Version 0.1.0, which wrote format 1, stored no number.
 fn format_of(unfinished: &Path) -> u32 {
-    let text = fs::read_to_string(unfinished.join("format"));
-    text.map_or(1, |text| text.trim().parse().unwrap_or(0))
+    let text = fs::read_to_string(unfinished.join("format")).ok();
+    // The file is empty if the coordinator was killed while it wrote the number.
+    text.filter(|text| !text.is_empty()).map_or(1, |text| text.trim().parse().unwrap_or(0))
 }
 
 /// Stores the format of a new job. It must be on disk before the checkpoint.
