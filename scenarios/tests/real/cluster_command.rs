@@ -1,6 +1,6 @@
 //! `stormglass cluster`: it starts a system, kills its servers and checks the history.
 
-use std::thread;
+use std::{fs, thread};
 
 use crate::chosen::is_chosen;
 use crate::processes::Process;
@@ -88,8 +88,8 @@ fn a_cluster_that_loses_data_is_not_linearizable() {
 #[test]
 fn a_job_survives_a_killed_coordinator_and_killed_workers() {
     let folder = tempfile::tempdir().unwrap();
-    // The job cannot end between two kills.
-    let output = Process::start(folder.path(), "cluster mapreduce --kill-every 50ms").wait();
+    // By default, the kills are 50 ms apart, which is far less than the job takes.
+    let output = Process::start(folder.path(), "cluster mapreduce").wait();
     output.code(0).stdout("killed job").stdout("killed worker-1").stdout("the output is correct");
 }
 
@@ -112,6 +112,22 @@ fn payments_last_after_each_node_was_killed() {
     let folder = tempfile::tempdir().unwrap();
     let output = Process::start(folder.path(), "cluster bitcoin --kill-every 1s").wait();
     output.code(0).stdout("killed node-3").stdout("4 nodes have all 9 payments");
+}
+
+#[test]
+fn payments_that_end_early_are_proven_again_after_the_kills() {
+    let folder = tempfile::tempdir().unwrap();
+    let output = Process::start(folder.path(), "cluster bitcoin --kill-every 1h --data data").wait();
+    output.code(0).stdout("killed node-0").stdout("killed node-3").stdout("4 nodes have all 9 payments");
+    let records = fs::read_to_string(folder.path().join("data/payments.jsonl")).unwrap();
+    assert_eq!(records.matches("Proven").count(), 2 * 4 * 9, "4 nodes prove 9 payments twice");
+}
+
+#[test]
+fn a_job_that_ends_before_the_kills_says_so() {
+    let folder = tempfile::tempdir().unwrap();
+    let output = Process::start(folder.path(), "cluster mapreduce --kill-every 1h").wait();
+    output.code(0).stdout("the job ended after 0 of 4 planned kills").stdout("the output is correct");
 }
 
 #[test]

@@ -21,13 +21,17 @@ pub struct Deployment {
     /// The model against which `stormglass check` checks the history; for transactions followed by `--level` and the
     /// level.
     pub model: &'static str,
-    /// The time between two kills, for a system that would not recover in the usual one.
+    /// The time between two kills, for a system that would not recover in the usual one, or a job that would end
+    /// before the first kill.
     pub kill_every: Option<Duration>,
     /// Files that the processes read, by name.
     pub files: Vec<(String, Vec<u8>)>,
     /// For a system that runs a job in place of a load: checks its output. The job is over when the first server
     /// ends.
     pub job_check: Option<JobCheck>,
+    /// Whether a job that has ended can run again. If so, every server is killed even if the job ends early, and a
+    /// second run checks the restarted servers.
+    pub is_job_repeatable: bool,
     /// Listeners that keep the ports free until the servers start.
     reserved: Vec<TcpListener>,
 }
@@ -36,6 +40,7 @@ pub struct Deployment {
 pub type JobCheck = fn(&Path) -> io::Result<Result<String, String>>;
 
 /// One server process.
+#[derive(Clone)]
 pub struct Server {
     /// Its name, and that of its data directory.
     pub name: String,

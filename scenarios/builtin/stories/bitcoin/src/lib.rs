@@ -42,6 +42,8 @@ fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     cluster.job(&format!("{line} --output payments.jsonl"), |directory| {
         payments::check(&directory.join("payments.jsonl"), NODES)
     });
+    // Mining is random, so the job may end at any time. A second run asks each node for its proofs again.
+    cluster.is_job_repeatable = true;
     for (index, address) in nodes.iter().enumerate() {
         let line = format!("serve bitcoin node --listen {address} --peers {all} --hash-rate 250");
         cluster.server(&format!("node-{index}"), &format!("{line} --owners {}", owners.join(",")));

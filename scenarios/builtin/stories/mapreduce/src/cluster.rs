@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::time::Duration;
 use std::{fs, io};
 
 use stormglass_kit::Deployment;
@@ -18,6 +19,8 @@ pub(super) fn cluster(cluster: &mut Deployment) -> io::Result<()> {
     let inputs: Vec<String> = (0..INPUTS).map(input).collect();
     let job = format!("mapreduce wc {} --reduce {REDUCES} --split 4K --dead-after 1s", inputs.join(" "));
     cluster.job(&format!("{job} --workers 0 --listen {address} --output output"), check);
+    // Undisturbed, the job takes less than a second.
+    cluster.kill_every = Some(Duration::from_millis(50));
     for number in 1..=WORKERS {
         cluster.server(&format!("worker-{number}"), &format!("mapreduce worker --join {address}"));
     }

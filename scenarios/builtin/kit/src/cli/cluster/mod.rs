@@ -14,7 +14,7 @@ use stormglass_sim::time::sleep;
 use stormglass_sim::{real, signal};
 
 use super::CommandResult;
-use crate::{Deployment, JobCheck, System};
+use crate::{Deployment, JobCheck, Server, System};
 
 /// Time between two checks whether a process has ended.
 const POLL: Duration = Duration::from_millis(20);
@@ -41,7 +41,7 @@ pub(crate) struct Cluster {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1000))]
     clients: Option<u64>,
     /// Time between two kills. The servers are killed in turn, and started again; servers that keep their data in
-    /// memory are suspended instead [default: 2s, or more if the system needs longer to recover]
+    /// memory are suspended instead [default: 2s for most systems]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     kill_every: Option<Duration>,
     /// Delete the data of each killed server, to see that the check finds lost writes
@@ -99,7 +99,8 @@ impl Cluster {
 
     /// Starts the servers, runs the load while they are killed in turn, and checks the history.
     async fn run(&self, deployment: Deployment, mut processes: Processes) -> CommandResult {
-        let Deployment { servers, setup, changes, load, model, job_check, .. } = deployment;
+        let Deployment { servers, setup, changes, load, model, job_check, is_job_repeatable, .. } =
+            deployment;
         let count = servers.len();
         let noun = if count == 1 { "server" } else { "servers" };
         print_line(&format!("{count} {noun} of {}", self.system))?;
@@ -107,7 +108,7 @@ impl Cluster {
             processes.start(server)?;
         }
         if let Some(check) = job_check {
-            return self.run_job(processes, check).await;
+            return self.run_job(processes, check, is_job_repeatable).await;
         }
         for line in &setup {
             processes.until_done(line).await?;
@@ -140,8 +141,9 @@ impl Cluster {
         let mut check = processes.command(&format!("check {HISTORY} --model {model}"))?;
         let code = check.status()?.code().and_then(|code| u8::try_from(code).ok());
         if code == Some(0) && answered < MIN_ANSWERS * clients {
+            let operations = if answered == 1 { "operation was" } else { "operations were" };
             print_line(&format!(
-                "undecided: only {answered} operations were answered, fewer than {MIN_ANSWERS} for each client; \
+                "undecided: only {answered} {operations} answered, fewer than {MIN_ANSWERS} for each client; \
                  raise --time or --kill-every"
             ))?;
             return Ok(3);
@@ -150,11 +152,11 @@ impl Cluster {
     }
 
     /// Kills and restarts each process of a job once, since a job whose workers keep dying would not end, and checks the
-    /// output when the first process has ended.
-    async fn run_job(&self, mut processes: Processes, check: JobCheck) -> CommandResult {
-        let main = processes.servers[0].0.name.clone();
+    /// output when the first process has ended. A job that `is_repeatable` first runs once more, after all kills.
+    async fn run_job(&self, mut processes: Processes, check: JobCheck, is_repeatable: bool) -> CommandResult {
+        let Server { name: main, line, .. } = processes.servers[0].0.clone();
         let (mut clock, mut kills) = (Stopwatch::start(), processes.servers.len());
-        let status = loop {
+        let mut status = loop {
             sleep(POLL).await;
             if let Some(status) = processes.end_of(&main)? {
                 break status;
@@ -164,8 +166,26 @@ impl Cluster {
                 (clock, kills) = (Stopwatch::start(), kills - 1);
             }
         };
-        if !status.success() {
-            return Err(CommandError::Internal(processes.last_error(&main)));
+        if status.success() && is_repeatable {
+            processes.servers.retain(|(server, _)| server.name != main);
+            // The servers that were not killed yet come first. `kills` also counts the job, if it was never killed.
+            for _ in 0..kills.min(processes.servers.len()) {
+                self.restart_next(&mut processes).await?;
+            }
+            print_line("running the job again, to check the restarted servers")?;
+            status = processes.spawn(&main, &line)?.wait().await?;
+        } else if status.success() && kills > 0 {
+            let total = processes.servers.len();
+            print_line(&format!("the job ended after {} of {total} planned kills", total - kills))?;
+        }
+        match status.code() {
+            Some(0) => {}
+            // The job gave up waiting for a server.
+            Some(3) => {
+                print_line(&format!("undecided: {}", processes.last_line(&format!("{main}.out"), "")))?;
+                return Ok(3);
+            }
+            _ => return Err(CommandError::Internal(processes.last_error(&main))),
         }
         let (text, code) = match check(&processes.directory)? {
             Ok(right) => (right, 0),
