@@ -100,7 +100,7 @@ impl Bugs {
         page.push_str(&match hard.is_empty() {
             true => format!("No bug needed more than {EASY} seeds.\n"),
             false => format!(
-                "The table counts the seeds for those that needed more than {EASY}.\n\
+                "The table lists those that needed more than {EASY} seeds, with the median and the worst number.\n\
                  \n| bug | story | check | median | worst | caught |\n| --- | --- | --- | ---: | ---: | ---: |\n"
             ),
         });
