@@ -26,7 +26,7 @@ const fn generated(
     Case { name, model, file, generate: Some(generate) }
 }
 
-pub(super) const CASES: [Case; 17] = [
+pub(super) const CASES: [Case; 14] = [
     recorded("Jepsen logs of etcd, compare-and-set", "cas-register", "porcupine/etcd/*.log"),
     recorded("MIT 6.824 map, 10 clients", "kv-lab", "porcupine/kv/c10-ok.txt"),
     recorded("the same, not linearizable", "kv-lab", "porcupine/kv/c10-bad.txt"),
@@ -53,9 +53,6 @@ pub(super) const CASES: [Case; 17] = [
         "cas-16c-1k-1000-v5",
         ["cas", "16", "1", "1000", "5"],
     ),
-    recorded("16 unknown outcomes, appends", "kv", "histories/F-app-3c-1k-1000-u16.jsonl"),
-    recorded("16 unknown outcomes, a stale read", "kv", "histories/G-reg-5c-1k-1000-u16-stale900.jsonl"),
-    recorded("10 clients, a stale read", "kv", "histories/G-reg-10c-1k-10000-stale900.jsonl"),
     generated("queue, 10 clients", "queue", "H-queue-10c-10000", ["queue", "10", "1", "10000", "0"]),
     generated("stack, 10 clients", "stack", "H-stack-10c-10000", ["stack", "10", "1", "10000", "0"]),
     generated(

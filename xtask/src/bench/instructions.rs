@@ -23,15 +23,15 @@ pub(super) struct Instructions {
 type Workload = (&'static str, [&'static str; 2], [&'static [&'static str]; 2]);
 
 const WORKLOADS: [Workload; 9] = [
-    ("W1: a call and its reply", ["w1"; 2], [&["2000"], &["4000"]]),
-    ("W1 with datagrams", ["w1d"; 2], [&["2000"], &["4000"]]),
-    ("W2: a message, 5 nodes", ["w2"; 2], [&["5", "3"], &["5", "6"]]),
-    ("W3: a timer", ["w3"; 2], [&["1000", "2"], &["1000", "4"]]),
-    ("W6: a world with 5 nodes and 50 messages", ["w6"; 2], [&["50"], &["100"]]),
-    ("W1, linked, edition 2", ["p1m", "w1"], [&["2000"], &["4000"]]),
-    ("W2, linked, edition 2", ["p2m", "w2"], [&["5", "3"], &["5", "6"]]),
-    ("W1, linked, edition 1", ["p1", "w1"], [&["2000"], &["4000"]]),
-    ("W2, linked, edition 1", ["p2", "w2"], [&["5", "3"], &["5", "6"]]),
+    ("a call and its reply", ["w1"; 2], [&["2000"], &["4000"]]),
+    ("a call with datagrams", ["w1d"; 2], [&["2000"], &["4000"]]),
+    ("a message, 5 nodes", ["w2"; 2], [&["5", "3"], &["5", "6"]]),
+    ("a timer", ["w3"; 2], [&["1000", "2"], &["1000", "4"]]),
+    ("a world with 5 nodes and 50 messages", ["w6"; 2], [&["50"], &["100"]]),
+    ("a call, linked, edition 2", ["p1m", "w1"], [&["2000"], &["4000"]]),
+    ("a message, linked, edition 2", ["p2m", "w2"], [&["5", "3"], &["5", "6"]]),
+    ("a call, linked, edition 1", ["p1", "w1"], [&["2000"], &["4000"]]),
+    ("a message, linked, edition 1", ["p2", "w2"], [&["5", "3"], &["5", "6"]]),
 ];
 
 impl Instructions {
