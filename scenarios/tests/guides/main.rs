@@ -136,10 +136,11 @@ fn every_snippet_of_a_guide_is_compiled() {
 #[test]
 fn no_snippet_of_a_tutorial_escapes_compilation() {
     let languages = ["rust", "console", "diff", "json", "sh", "text", "toml", "yaml"];
-    let tutorials = root().join("docs").join("start");
+    let docs = root().join("docs");
+    let tutorials = [docs.join("start"), docs.join("guides").join("first-test.md")];
     let mut seen = 0;
     for (name, guide) in guides() {
-        if name != "README.md" && !Path::new(&name).starts_with(&tutorials) {
+        if name != "README.md" && !tutorials.iter().any(|path| Path::new(&name).starts_with(path)) {
             continue;
         }
         let fences = guide.lines().filter(|line| line.contains("```") || line.contains("~~~"));

@@ -16,7 +16,7 @@ const CORE_FEATURES: &str = "stormglass/containers,stormglass/kvraft,stormglass/
 const QUICK_TARGETS: &str = "builds checker consistency disk_model guard library portable properties schedules stories streams systems world";
 
 /// The slowest tests of `QUICK_TARGETS`. `cargo test-core` skips them, and `ci end-to-end` runs them.
-const LONG_TESTS: [&str; 8] = [
+const LONG_TESTS: [&str; 9] = [
     "all_histories_of_three_operations",
     "every_bug_is_caught_by_its_story",
     "every_lab_holds_with_more_seeds",
@@ -24,6 +24,7 @@ const LONG_TESTS: [&str; 8] = [
     "random_histories_of_up_to_eight_operations",
     "the_demo_shows_commands_that_print_what_it_shows",
     "the_rare_events_of_a_sample_of_stories_occur",
+    "the_readme_shows_what_its_commands_for_raft_print",
     "work_completes_during_most_storms",
 ];
 
