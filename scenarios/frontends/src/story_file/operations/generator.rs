@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 use stormglass_check::CheckSpec;
+use stormglass_check::printed::Fields;
 use stormglass_harness::cluster::{LogOp, StoreOp};
 use stormglass_harness::internal::cluster::availability::Task;
 use stormglass_harness::internal::history::line;
@@ -14,7 +15,6 @@ use stormglass_harness::internal::workloads::store::Store;
 use stormglass_harness::internal::workloads::values::Values;
 use stormglass_harness::internal::workloads::{Encoded, Generate, Plain};
 
-use super::Fields;
 use super::weights::Weights;
 use crate::workloads::{Generated, Verbs, WORKLOADS};
 

@@ -12,8 +12,6 @@
 //! called at the client's previous line.
 
 mod generator;
-pub(super) mod line;
-pub(super) mod printed;
 pub(super) mod weights;
 
 use std::cell::{Cell, RefCell};
@@ -22,6 +20,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_check::CheckSpec;
+use stormglass_check::printed::{
+    Decoder, Described, Fields, Line, Role, error_text, looks_like_answer, with_answer,
+};
 use stormglass_harness::internal::cluster::availability::Attempt;
 use stormglass_harness::internal::cluster::{CatchUp, Meter, Purpose};
 use stormglass_harness::internal::history::{Checker, Conclusion, OpenCall, RunHistory};
@@ -32,15 +33,18 @@ use stormglass_sim::guard;
 use stormglass_sim::process::{Program, Stream};
 
 pub(super) use generator::{Generator, generator, workload_of};
-use line::with_answer;
-pub(super) use line::{Fields, Line, Role, object_of};
-use printed::{Decoder, Described};
 use weights::Weights;
 
 use crate::output::shown;
 
 /// The most bytes of a line that a message shows.
 const SHOWN: usize = 300;
+
+/// Returns a line of stdout without its padding, if it is meant as an operation.
+pub(super) fn object_of(line: &[u8]) -> Option<&[u8]> {
+    Some(line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line).trim_ascii())
+        .filter(|line| line.starts_with(b"{") && !crate::assertions::is_message(line))
+}
 
 /// Passes what clients print to the history of a run.
 pub(super) struct Log {
@@ -139,15 +143,11 @@ impl Log {
                 .to_owned());
         }
         let count = |attempt| {
-            self.meter
-                .add_own_operation(node, &Attempt { error: error.as_ref().map(line::error_text), ..attempt })
+            self.meter.add_own_operation(node, &Attempt { error: error.as_ref().map(error_text), ..attempt })
         };
         match (role, prints_calls) {
             (Role::Call, true)
-                if client
-                    .open
-                    .as_ref()
-                    .is_some_and(|open| line::looks_like_answer(&fields, &open.fields)) =>
+                if client.open.as_ref().is_some_and(|open| looks_like_answer(&fields, &open.fields)) =>
             {
                 return Err(
                     "a read is repeated with a \"value\": write what it returned as \"output\"".to_owned()

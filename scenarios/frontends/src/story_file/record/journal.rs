@@ -9,13 +9,11 @@ use std::io::{self, Seek, SeekFrom, Write};
 use std::time::SystemTime;
 
 use stormglass_check::CheckSpec;
+use stormglass_check::printed::{Decoder, Fields, with_answer};
 use stormglass_check::recording::{Note, Phase, Recording, header};
 use stormglass_checker::workloads::Operation;
 use stormglass_harness::internal::Stopwatch;
 use stormglass_harness::internal::history::{Recorder, line};
-
-use crate::story_file::operations::line::{Fields, with_answer};
-use crate::story_file::operations::printed::Decoder;
 
 pub(super) struct Journal {
     /// What the file says so far.

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use stormglass_check::Deadline;
+use stormglass_check::printed::{Fields, Line, Role, as_checked, is_empty};
 use stormglass_check::recording::{End, Note, Setup};
 use stormglass_checker::workloads::Operation;
 use stormglass_harness::internal::cluster::availability::Task;
@@ -23,7 +24,6 @@ use super::journal::{Journal, Open};
 use super::plan::Plan;
 use super::workload::Workload;
 use super::{Times, signals};
-use crate::story_file::operations::line::{Fields, Line, Role, as_checked, is_empty};
 
 /// How often a thread that waits updates the progress, or looks for an interrupt.
 pub(super) const TICK: Duration = Duration::from_millis(100);

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use serde_json::Value;
+use stormglass_check::printed::Fields;
 use stormglass_harness::internal::cluster::availability::{Nature, Task};
 use stormglass_harness::internal::workloads::generator::{Bias, Mix};
 use stormglass_harness::weather::Dice;
 
 use super::plan::Plan;
-use crate::story_file::operations::{Fields, Generator, generator};
+use crate::story_file::operations::{Generator, generator};
 
 /// The size from which a whole set or list is read less often. The chance of a read is then inversely
 /// proportional to the size, so that the history grows only linearly.

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use stormglass_check::printed::{Line, Role, error_text};
 use stormglass_harness::internal::cluster::availability::{
     Access, Attempt, Nature, OperationKind, Probe, Task,
 };
@@ -24,8 +25,7 @@ use super::adapter_startup::Startup;
 use super::directed::{Directed, servers_of};
 use crate::output;
 use crate::story_file::member::Member;
-use crate::story_file::operations::line::error_text;
-use crate::story_file::operations::{Generator, Line, Log, Role, generator, object_of};
+use crate::story_file::operations::{Generator, Log, generator, object_of};
 
 /// What the adapters of a run share.
 pub(super) struct Workload {

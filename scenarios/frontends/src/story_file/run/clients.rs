@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
+use stormglass_check::printed::{Line, Role};
 use stormglass_harness::internal::cluster::{self, Work};
 use stormglass_harness::internal::verdict::{End, Expectation, Gap, Process, Subject};
 use stormglass_sim::process::{Exit, Job, Program, Stream};
@@ -16,7 +17,7 @@ use super::hung_client::HungClient;
 use super::nodes::Node;
 use crate::output;
 use crate::story_file::member::Member;
-use crate::story_file::operations::{Line, Role, object_of};
+use crate::story_file::operations::object_of;
 use crate::story_file::schema::Phase;
 
 #[derive(Clone)]

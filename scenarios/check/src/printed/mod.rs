@@ -1,39 +1,44 @@
 //! Turns the fields that a client has printed into an operation and its text in the trace.
+//!
+//! This code runs for every operation, so it belongs to this crate, which an install optimises, and not to the front ends.
 
-use stormglass_check::CheckSpec;
+mod line;
+
 use stormglass_checker::workloads::Operation;
-use stormglass_harness::internal::history::line::{self, Fields, name_of, without_answer};
+use stormglass_harness::internal::history::line::{answered, call, name_of, without_answer};
 use stormglass_harness::internal::history::{CheckRules, Producer};
 
-use super::line::as_checked;
+use crate::CheckSpec;
 
-pub(crate) struct Decoder {
+pub use self::line::{Fields, Line, Role, as_checked, error_text, is_empty, looks_like_answer, with_answer};
+
+pub struct Decoder {
     check: &'static CheckSpec,
-    pub(crate) rules: CheckRules,
+    pub rules: CheckRules,
 }
 
-pub(crate) struct Described {
-    pub(crate) operation: Operation,
-    pub(super) text: String,
+pub struct Described {
+    pub operation: Operation,
+    pub text: String,
 }
 
 impl Decoder {
-    pub(crate) fn new(check: &'static CheckSpec) -> Decoder {
+    pub fn new(check: &'static CheckSpec) -> Decoder {
         Decoder { check, rules: check.rules(Producer::StoryFile) }
     }
 
-    pub(crate) fn call(&self, fields: &Fields) -> Described {
+    pub fn call(&self, fields: &Fields) -> Described {
         let fields = without_answer(&as_checked(fields));
-        let operation = line::call(&fields);
+        let operation = call(&fields);
         // The model may be unable to read a call, because the answer can supply more arguments.
         let text = self.in_words(&operation).ok().flatten().unwrap_or_else(|| describe(&fields));
         Described { operation, text }
     }
 
     /// Decodes the fields of a call and its answer, if they are valid.
-    pub(crate) fn answered(&self, fields: &Fields) -> Result<Described, String> {
+    pub fn answered(&self, fields: &Fields) -> Result<Described, String> {
         let fields = as_checked(fields);
-        let operation = line::answered(&fields);
+        let operation = answered(&fields);
         let text = if self.rules.validate(&operation)? { None } else { self.in_words(&operation)? };
         if operation.f == "read" && !fields.contains_key("output") {
             return Err("expected \"output\", what the read has returned".to_owned());

@@ -1,13 +1,13 @@
 //! One line of the history that a client prints.
 
 use serde_json::Value;
-pub(crate) use stormglass_harness::internal::history::line::{Fields, is_empty};
+pub use stormglass_harness::internal::history::line::{Fields, is_empty};
 use stormglass_harness::internal::history::line::{is_read, name_of};
 use stormglass_harness::internal::printable;
 
 /// What a line says about an operation.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Role {
+pub enum Role {
     Call,
     Answer,
     /// It has certainly had no effect.
@@ -16,18 +16,18 @@ pub(crate) enum Role {
     Unknown,
 }
 
-pub(crate) struct Line {
+pub struct Line {
     /// The node, and the thread if the line names one.
-    pub(crate) client: String,
-    pub(crate) role: Role,
+    pub client: String,
+    pub role: Role,
     /// The fields of the operation itself.
-    pub(crate) fields: Fields,
-    pub(crate) error: Option<Value>,
+    pub fields: Fields,
+    pub error: Option<Value>,
 }
 
 impl Line {
     /// Parses a line. It has the `usual` role unless its fields show another.
-    pub(crate) fn parse(node: &str, line: &[u8], usual: Role) -> Result<Line, String> {
+    pub fn parse(node: &str, line: &[u8], usual: Role) -> Result<Line, String> {
         let mut fields: Fields =
             serde_json::from_slice(line).map_err(|error| format!("expected JSON: {error}"))?;
         // The names of Jepsen.
@@ -57,7 +57,7 @@ impl Line {
     }
 
     /// Parses the line with which an adapter has ended `operation`.
-    pub(crate) fn answer(node: &str, line: &[u8], operation: &Value) -> Result<Line, String> {
+    pub fn answer(node: &str, line: &[u8], operation: &Value) -> Result<Line, String> {
         let line = Line::parse(node, line, Role::Answer)?;
         let lacks_reads = operation["op"] == "txn"
             && !["txn", "output", "value"].iter().any(|name| line.fields.contains_key(*name));
@@ -114,25 +114,19 @@ fn has_error(fields: &Fields) -> bool {
     }
 }
 
-/// Returns a line of stdout without its padding, if it is meant as an operation.
-pub(crate) fn object_of(line: &[u8]) -> Option<&[u8]> {
-    Some(line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line).trim_ascii())
-        .filter(|line| line.starts_with(b"{") && !crate::assertions::is_message(line))
-}
-
 /// Returns the field `error` of a line as text.
-pub(crate) fn error_text(error: &Value) -> String {
+pub fn error_text(error: &Value) -> String {
     error.as_str().map_or_else(|| error.to_string(), str::to_owned)
 }
 
 /// Returns whether a call only repeats the open read with a value, which would be dropped.
-pub(super) fn looks_like_answer(call: &Fields, open: &Fields) -> bool {
+pub fn looks_like_answer(call: &Fields, open: &Fields) -> bool {
     let is_same = ["op", "key"].iter().all(|name| call.get(*name) == open.get(*name));
     is_same && is_read(call) && is_empty(open.get("value")) && !is_empty(call.get("value"))
 }
 
 /// Gives the fields the names of `stormglass check`. In Jepsen's events, `value` is also the output of a read, and a transaction.
-pub(crate) fn as_checked(fields: &Fields) -> Fields {
+pub fn as_checked(fields: &Fields) -> Fields {
     let mut fields = fields.clone();
     if name_of(&fields) == "txn" {
         let steps = ["output", "txn", "value"]
@@ -151,7 +145,7 @@ pub(crate) fn as_checked(fields: &Fields) -> Fields {
 }
 
 /// Adds the fields of an answer to those of its call. Fails if they contradict each other.
-pub(crate) fn with_answer(mut fields: Fields, answer: Fields) -> Result<Fields, String> {
+pub fn with_answer(mut fields: Fields, answer: Fields) -> Result<Fields, String> {
     let is_transaction = name_of(&fields) == "txn";
     for (name, value) in answer {
         // The answer to a transaction repeats it with what it has read.
