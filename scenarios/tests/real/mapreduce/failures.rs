@@ -80,10 +80,19 @@ fn a_job_that_was_killed_before_it_stored_its_format_starts_again() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let files = inputs(folder, 1, 100, 1);
-    fs::create_dir_all(folder.join("out/.mapreduce")).unwrap();
-    fs::write(folder.join("out/.mapreduce/format"), "").unwrap();
-    mapreduce(folder, &format!("wc {} --reduce 1 --workers 1 -o out", names(&files))).wait().code(0);
-    assert_eq!(output(folder, "out", 1), word_counts(&files));
+    let resume = |out: &str, format: &str, checkpoint: &str| {
+        let unfinished = folder.join(out).join(".mapreduce");
+        fs::create_dir_all(&unfinished).unwrap();
+        fs::write(unfinished.join("format"), format).unwrap();
+        fs::write(unfinished.join("checkpoint"), checkpoint).unwrap();
+        mapreduce(folder, &format!("wc {} --reduce 1 --workers 1 -o {out}", names(&files))).wait()
+    };
+    for (out, format) in [("killed", ""), ("power-loss", "\0\0")] {
+        resume(out, format, "").code(0);
+        assert_eq!(output(folder, out, 1), word_counts(&files));
+    }
+    // The format is stored before the checkpoint, so this one is of an unknown format.
+    resume("damaged", "", "checkpoint").code(64).stderr("format");
 }
 
 #[test]

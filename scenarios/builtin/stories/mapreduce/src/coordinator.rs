@@ -157,7 +157,7 @@ impl Work {
             );
             return Err(CommandError::usage(text));
         }
-        check_format(&format!("--output {shown}"), format_of(&unfinished))?;
+        check_format(&format!("--output {shown}"), format_of(&unfinished, has_checkpoint))?;
         fs::create_dir_all(&unfinished).map_err(|error| self.wrong(&error))?;
         let lock = File::options().create(true).append(true).open(unfinished.join("coordinator.lock"));
         let lock = lock.map_err(|error| self.wrong(&error))?;
@@ -229,10 +229,11 @@ impl Work {
 }
 
 /// Returns the format of an unfinished job. Version 0.1.0, which wrote format 1, stored no number.
-fn format_of(unfinished: &Path) -> u32 {
-    let text = fs::read_to_string(unfinished.join("format")).ok();
-    // The file is empty if the coordinator was killed while it wrote the number.
-    text.filter(|text| !text.is_empty()).map_or(1, |text| text.trim().parse().unwrap_or(0))
+fn format_of(unfinished: &Path, has_checkpoint: bool) -> u32 {
+    // A kill or a power loss can leave the file without its number, but only before the first checkpoint.
+    let unreadable = if has_checkpoint { 0 } else { FORMAT };
+    let text = fs::read_to_string(unfinished.join("format"));
+    text.map_or(1, |text| text.trim().parse().unwrap_or(unreadable))
 }
 
 /// Stores the format of a new job. It must be on disk before the checkpoint.
