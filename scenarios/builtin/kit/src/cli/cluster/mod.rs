@@ -161,6 +161,7 @@ impl Cluster {
             if let Some(status) = processes.end_of(&main)? {
                 break status;
             }
+            processes.none_has_failed(&main)?;
             if kills > 0 && clock.elapsed() >= self.kill_every() {
                 self.restart_next(&mut processes).await?;
                 (clock, kills) = (Stopwatch::start(), kills - 1);
@@ -172,8 +173,9 @@ impl Cluster {
             for _ in 0..kills.min(processes.servers.len()) {
                 self.restart_next(&mut processes).await?;
             }
-            print_line("running the job again, to check the restarted servers")?;
+            print_line("running the job again, to check that the restarted servers catch up")?;
             status = processes.spawn(&main, &line)?.wait().await?;
+            processes.none_has_failed(&main)?;
         } else if status.success() && kills > 0 {
             let total = processes.servers.len();
             print_line(&format!("the job ended after {} of {total} planned kills", total - kills))?;
@@ -234,6 +236,8 @@ impl Cluster {
         let data = processes.directory.join(&server.name);
         if self.lose_data && data.exists() {
             fs::remove_dir_all(data)?;
+        } else if self.lose_data && !server.is_in_memory {
+            print_line(&format!("{} has no data directory to delete", server.name))?;
         }
         sleep(DOWNTIME).await;
         processes.start(server)?;

@@ -105,9 +105,18 @@ impl Processes {
 
     /// Fails if a server has ended by itself.
     pub(super) fn all_run(&mut self) -> Result<(), CommandError> {
+        self.none_has_ended(|_, _| true)
+    }
+
+    /// Fails if a server other than `job` has ended with an error. Workers may end by themselves when the job is done.
+    pub(super) fn none_has_failed(&mut self, job: &str) -> Result<(), CommandError> {
+        self.none_has_ended(|server, status| server.name != job && !status.success())
+    }
+
+    fn none_has_ended(&mut self, counts: impl Fn(&Server, ExitStatus) -> bool) -> Result<(), CommandError> {
         for at in 0..self.servers.len() {
             let (server, process) = &mut self.servers[at];
-            if let Some(status) = process.0.try_wait()? {
+            if let Some(status) = process.0.try_wait()?.filter(|status| counts(server, *status)) {
                 let name = server.name.clone();
                 let reason = self.last_error(&name);
                 return Err(CommandError::Internal(format!("{name} ended by itself, {status}: {reason}")));
@@ -149,5 +158,26 @@ impl Processes {
             .rfind(|line| line.contains(text) && !line.trim().is_empty())
             .unwrap_or_default()
             .to_owned()
+    }
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_worker_that_ends_with_an_error_has_failed() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut processes = Processes { directory: directory.path().to_owned(), servers: Vec::new() };
+        let mut end = |name: &str, code: u8| {
+            let mut child = Command::new("sh").args(["-c", &format!("exit {code}")]).spawn().unwrap();
+            child.wait().unwrap();
+            let server = Server { name: name.to_owned(), line: String::new(), is_in_memory: false };
+            processes.servers.push((server, Process(child)));
+            processes.none_has_failed("job").map_err(|error| error.to_string())
+        };
+        assert_eq!(end("job", 3), Ok(()));
+        assert_eq!(end("worker-1", 0), Ok(()));
+        assert!(end("worker-2", 70).is_err_and(|text| text.starts_with("worker-2 ended by itself")));
     }
 }
