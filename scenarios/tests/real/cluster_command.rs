@@ -131,13 +131,6 @@ fn a_job_that_ends_before_the_kills_says_so() {
 }
 
 #[test]
-fn a_server_without_a_data_directory_loses_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let output = Process::start(folder.path(), "cluster mapreduce --lose-data").wait();
-    output.code(0).stdout("job has no data directory to delete");
-}
-
-#[test]
 fn an_unknown_system_is_64() {
     let folder = tempfile::tempdir().unwrap();
     let output = Process::start(folder.path(), "cluster nothing").wait();

@@ -44,7 +44,8 @@ pub(crate) struct Cluster {
     /// memory are suspended instead [default: 2s for most systems]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     kill_every: Option<Duration>,
-    /// Delete the data of each killed server, to see that the check finds lost writes
+    /// Delete the data of each killed server, to see that the check finds lost writes. A job keeps its output and
+    /// its checkpoint
     #[arg(long)]
     lose_data: bool,
     /// New directory for data, logs and history; by default a temporary one, which is deleted if the history
@@ -236,8 +237,6 @@ impl Cluster {
         let data = processes.directory.join(&server.name);
         if self.lose_data && data.exists() {
             fs::remove_dir_all(data)?;
-        } else if self.lose_data && !server.is_in_memory {
-            print_line(&format!("{} has no data directory to delete", server.name))?;
         }
         sleep(DOWNTIME).await;
         processes.start(server)?;
