@@ -91,8 +91,8 @@ fn a_job_that_was_killed_before_it_stored_its_format_starts_again() {
         resume(out, format, "").code(0);
         assert_eq!(output(folder, out, 1), word_counts(&files));
     }
-    // The format is stored before the checkpoint, so this one is of an unknown format.
-    resume("damaged", "", "checkpoint").code(64).stderr("format");
+    // The format is stored before the checkpoint, so only damage can leave it empty next to one.
+    resume("damaged", "", "checkpoint").code(64).stderr(".mapreduce/format is damaged");
 }
 
 #[test]

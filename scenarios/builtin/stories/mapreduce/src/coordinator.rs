@@ -157,7 +157,17 @@ impl Work {
             );
             return Err(CommandError::usage(text));
         }
-        check_format(&format!("--output {shown}"), format_of(&unfinished, has_checkpoint))?;
+        match format_of(&unfinished) {
+            Some(format) => check_format(&format!("--output {shown}"), format)?,
+            None if has_checkpoint => {
+                return Err(CommandError::usage(format!(
+                    "--output {shown}: the file {UNFINISHED}/format is damaged, so the job cannot be resumed; name a new \
+                     directory, or remove this one"
+                )));
+            }
+            // The coordinator was interrupted while it wrote the number, before the job began.
+            None => {}
+        }
         fs::create_dir_all(&unfinished).map_err(|error| self.wrong(&error))?;
         let lock = File::options().create(true).append(true).open(unfinished.join("coordinator.lock"));
         let lock = lock.map_err(|error| self.wrong(&error))?;
@@ -228,12 +238,10 @@ impl Work {
     }
 }
 
-/// Returns the format of an unfinished job. Version 0.1.0, which wrote format 1, stored no number.
-fn format_of(unfinished: &Path, has_checkpoint: bool) -> u32 {
-    // A kill or a power loss can leave the file without its number, but only before the first checkpoint.
-    let unreadable = if has_checkpoint { 0 } else { FORMAT };
-    let text = fs::read_to_string(unfinished.join("format"));
-    text.map_or(1, |text| text.trim().parse().unwrap_or(unreadable))
+/// Returns the format of an unfinished job, or `None` if its file holds no number. Version 0.1.0, which wrote format 1,
+/// had no such file.
+fn format_of(unfinished: &Path) -> Option<u32> {
+    fs::read_to_string(unfinished.join("format")).map_or(Some(1), |text| text.trim().parse().ok())
 }
 
 /// Stores the format of a new job. It must be on disk before the checkpoint.
