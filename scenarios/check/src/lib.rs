@@ -8,7 +8,7 @@
 //!
 //! For the command, `store` finds the history files, `join` merges them, `recording` adds the evidence in a file of
 //! `record`, and `result` formats the output. `run` offers the checkers to the harness, which turns their
-//! decisions into failures, and `printed` reads the operations that the clients of a run print.
+//! decisions into failures. `printed` parses the JSON lines in which client programs report their operations.
 
 #![expect(missing_docs, reason = "only the front ends use this crate, and clap would print some comments")]
 

@@ -1,6 +1,7 @@
-//! Turns the fields that a client has printed into an operation and its text in the trace.
+//! Converts the JSON lines that a client program prints into operations for the checker, and into text for the trace.
 //!
-//! This code runs for every operation, so it belongs to this crate, which an install optimises, and not to the front ends.
+//! Only the front ends call this module. It is here because it runs for every operation, and the profile `command`
+//! optimises this crate but not theirs.
 
 mod line;
 

@@ -40,7 +40,8 @@ use crate::output::shown;
 /// The most bytes of a line that a message shows.
 const SHOWN: usize = 300;
 
-/// Returns a line of stdout without its padding, if it is meant as an operation.
+/// Returns the JSON object in a line of a client's stdout, without a byte order mark and surrounding whitespace.
+/// Returns `None` if the line does not start with `{`, or if it reports an assertion instead of an operation.
 pub(super) fn object_of(line: &[u8]) -> Option<&[u8]> {
     Some(line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line).trim_ascii())
         .filter(|line| line.starts_with(b"{") && !crate::assertions::is_message(line))

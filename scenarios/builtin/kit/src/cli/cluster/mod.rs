@@ -44,8 +44,8 @@ pub(crate) struct Cluster {
     /// memory are suspended instead [default: 2s for most systems]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     kill_every: Option<Duration>,
-    /// Delete the data of each killed server, to see that the check finds lost writes. A job keeps its output and
-    /// its checkpoint
+    /// Delete the data directory of each killed server, to see that the check finds lost writes. The output and
+    /// the checkpoint of a job, such as that of mapreduce, are not deleted
     #[arg(long)]
     lose_data: bool,
     /// New directory for data, logs and history; by default a temporary one, which is deleted if the history

@@ -103,12 +103,13 @@ impl Processes {
         suspended
     }
 
-    /// Fails if a server has ended by itself.
+    /// Returns an error if any server has exited.
     pub(super) fn all_run(&mut self) -> Result<(), CommandError> {
         self.none_has_ended(|_, _| true)
     }
 
-    /// Fails if a server other than `job` has ended with an error. Workers may end by themselves when the job is done.
+    /// Returns an error if a server has exited unsuccessfully. A successful exit is allowed, since workers exit when
+    /// their job is done. The process named `job` is skipped, because the caller handles its exit status.
     pub(super) fn none_has_failed(&mut self, job: &str) -> Result<(), CommandError> {
         self.none_has_ended(|server, status| server.name != job && !status.success())
     }
