@@ -56,7 +56,6 @@ fn test_program(part: &str, name: &str, module: &str, folder: &Path) -> usize {
     let spellings = [
         (format!("{name}/"), format!("guides/{module}/")),
         (format!("/{name}."), format!("/guides.{module}.")),
-        (format!("--test {name} every"), format!("--test guides {module}::every")),
         (format!("--test {name}"), "--test guides".to_owned()),
         ("test every".to_owned(), format!("test {module}::every")),
     ];

@@ -22,14 +22,14 @@ fn as_if_edited(file: &Path) {
 #[test]
 fn a_failure_is_reduced_explained_and_kept() {
     let folder = tempfile::tempdir().unwrap();
-    let test = |variables| test(folder.path(), variables, "a_put_is_durable");
+    let test = |variables: &[&str]| test(folder.path(), variables, "a_put_is_durable");
     let first = test(&[])
         .has(FAILED, &["NOT LINEARIZABLE", "shrunk to: one power loss", "its directory was never synced"]);
     let page = fs::read_to_string(first.after("report:  file://")).unwrap();
     assert!(page.contains("power loss"));
     let (file, _) = first.after("kept:").split_once(',').unwrap();
-    let (variable, command) = first.after("replay:").split_once(' ').unwrap();
-    assert!(command.ends_with("--test story failing::a_put_is_durable"), "{command}");
+    let command = first.after("replay:");
+    assert!(command.ends_with(&format!("--test story -- stormglass replay {file}")), "{command}");
 
     let again = test(&[]).has(FAILED, &[&format!("-- stormglass replay {file}")]);
     assert_eq!(again.after("NOT LINEARIZABLE"), first.after("NOT LINEARIZABLE"));
@@ -38,8 +38,8 @@ fn a_failure_is_reduced_explained_and_kept() {
     run(folder.path(), &["stormglass", "replay", file, "--trace", "link"])
         .has(1, &[first.after("NOT LINEARIZABLE")]);
     assert!(link.is_symlink() && fs::read_to_string(link).unwrap().contains("power off"));
-    let by_seed = [variable];
-    test(&by_seed).has(FAILED, &[first.after("NOT LINEARIZABLE")]);
+    let (seed, _) = first.after("fails with seed").split_once(',').unwrap();
+    test(&[&format!("STORMGLASS_SEED={seed}")]).has(FAILED, &[first.after("NOT LINEARIZABLE")]);
     as_if_edited(&folder.path().join(file));
     test(&["SYNCS_FOLDER=1"]).has(0, &["1 passed"]);
 }

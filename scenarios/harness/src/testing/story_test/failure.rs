@@ -40,12 +40,13 @@ impl Failure {
         if mode::needs_fork(&self.outcome) && !settings.has_threads() {
             lines.push("This code needs threads of its own: remove `native = true`.".to_owned());
         } else if !test.should_panic && self.outcome.violation_kind() != Some(ViolationKind::Harness) {
-            let is_plain_seed =
-                self.kept.is_none() && self.unit.is_plain() && !self.outcome.has_explicit_schedule;
             let kept = if self.kept.is_none() { self.reduce_and_keep(settings, &mut lines) } else { None };
-            let replay = match self.kept.as_ref().filter(|_| !is_plain_seed) {
+            // The seed alone would give the original run, and shrink it again.
+            let replay = match self.kept.as_ref().filter(|kept| kept.path.is_file()) {
                 Some(kept) => {
-                    report::command(&format!("replay {}", shell_word(&kept.path.to_string_lossy())))
+                    let mut words = vec![format!("replay {}", shell_word(&kept.path.to_string_lossy()))];
+                    words.extend(Workers::with(settings.limits).arguments());
+                    report::command(&words.join(" "))
                 }
                 None => by_seed,
             };
