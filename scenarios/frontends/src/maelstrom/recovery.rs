@@ -33,9 +33,13 @@ impl Test {
         if self.settings.nemesis.is_empty() || self.availability(|it| it.is_writable()) {
             return;
         }
-        let deadline = world.now() + PROBE_TIMEOUT;
+        let began = world.now();
+        let deadline = began + PROBE_TIMEOUT;
         self.availability(|it| it.begin_recovered(world.now()));
-        while world.now() < deadline && self.availability(|it| it.lacks_write()) {
+        while world.now() < deadline
+            && self.availability(|it| it.lacks_write())
+            && !self.stage.waits_for_removed_steps(began)
+        {
             self.operations(generator, world.now() + Duration::from_secs(1)).await;
         }
     }

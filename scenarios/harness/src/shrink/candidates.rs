@@ -5,7 +5,7 @@ use stormglass_sim::chance::{Decision, Overrides};
 use super::{Effort, Limit, Save};
 use crate::campaign::batch::read_decisions;
 use crate::campaign::{Baseline, Finding, Meter, Pool, TimeBudget, Unit, measure};
-use crate::outcome::{Failure, Lineage, Profile, RunResult, Tolerance, Verdict};
+use crate::outcome::{Failure, Lineage, Profile, RunResult, Tolerance, Verdict, Violation};
 use crate::run::MAX_EVENTS;
 use crate::support::error::CommandError;
 use crate::support::unguarded::LIKELY_CAUSE;
@@ -13,6 +13,9 @@ use crate::support::unguarded::LIKELY_CAUSE;
 /// The maximum number of events of a candidate, as a multiple of the failing run's. A longer one does not
 /// count.
 const MAX_GROWTH: u64 = 4;
+
+/// The virtual time that even a short run may gain, in nanoseconds. It allows for some timeouts of clients.
+const MIN_EXTRA_NS: u64 = 5_000_000_000;
 
 /// Failures count as rare after this many candidates without one.
 const RARE_FAILURES: u64 = 3;
@@ -145,6 +148,8 @@ pub(super) struct WorkerCandidates<'a> {
     unit: Unit,
     /// The limit on the events of a candidate, which is computed from the failing run.
     max_events: Option<u64>,
+    /// The same for its virtual time, in nanoseconds.
+    max_ns: u64,
     failure: Goal,
     pool: Pool,
     workers: usize,
@@ -208,6 +213,7 @@ impl<'a> WorkerCandidates<'a> {
             save,
             lineage: outcome.lineage_of_shrunk(),
             profile: outcome.profile,
+            max_ns: max_virtual_ns(&unit, &outcome),
             unit,
             max_events,
             failure,
@@ -300,7 +306,7 @@ impl<'a> WorkerCandidates<'a> {
     }
 
     fn has_failure(&self, outcome: &RunResult) -> bool {
-        self.failure.matches_within(outcome, self.unit.max_events)
+        outcome.at_ns <= self.max_ns && self.failure.matches_within(outcome, self.unit.max_events)
     }
 
     fn spent_runs(&self) -> f64 {
@@ -344,7 +350,8 @@ impl Candidates for WorkerCandidates<'_> {
                 .map(|index| Unit { decisions: is_recorded.then(|| file(index)), ..unit(index) });
             for (index, outcome) in batch.zip(self.pool.run_all(sent.collect())?) {
                 self.count_runs(1);
-                if outcome.verdict == Verdict::Safety || self.failure.matches(&outcome) {
+                let has_failed = outcome.verdict == Verdict::Safety || self.failure.matches(&outcome);
+                if has_failed && outcome.at_ns <= self.max_ns {
                     self.last_failure = self.runs;
                     let record = match is_recorded {
                         true => {
@@ -435,6 +442,17 @@ impl Candidates for WorkerCandidates<'_> {
     fn left(&self) -> u64 {
         let time = if self.reserved > 0 { self.time.map(|it| it / 4 * 3) } else { self.time };
         if self.meter.is_within(time) { self.left.saturating_sub(self.reserved) } else { 0 }
+    }
+}
+
+/// Returns the latest end of a candidate. A cluster test with a wrong history has run through all its phases, so a
+/// candidate that takes much longer waits for something that was removed. Other failures may just come later.
+fn max_virtual_ns(unit: &Unit, outcome: &RunResult) -> u64 {
+    let is_cluster = !outcome.tested.exercised.operations.is_empty();
+    if is_cluster && unit.until_ns.is_none() && outcome.violation().is_some_and(Violation::is_of_history) {
+        outcome.at_ns.saturating_add(outcome.at_ns.max(MIN_EXTRA_NS))
+    } else {
+        u64::MAX
     }
 }
 

@@ -34,6 +34,9 @@ type DescribeWait = Box<dyn Fn(&str) -> Option<String>>;
 /// The number of lies that the outcome of a run lists.
 const MAX_LISTED_LIES: usize = 20;
 
+/// The time for which a run waits for a further step, while `shrink` has removed every one that was due.
+const MAX_IDLE: Duration = Duration::from_secs(1);
+
 /// What decides a run, or its start, besides overrides.
 #[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Course {
@@ -52,6 +55,8 @@ pub(crate) struct Record {
     pub(crate) reported: Reported,
     /// The time at which the latest storm ended.
     pub(super) storm_ended_at: Option<Duration>,
+    /// The time since which every optional step was a removed one.
+    steps_removed_since: Option<Duration>,
     /// Why the run is inconclusive, if it is.
     pub(crate) inconclusive: Option<String>,
     pub(crate) settings: BTreeMap<String, super::settings::Drawn>,
@@ -174,7 +179,20 @@ impl Stage {
     ///
     /// Call it for every step that the story can do without; for a loop, see [`each`](Stage::each).
     pub fn step_enabled(&self, step: &str) -> bool {
-        self.decide(RandomStream::Step(step))
+        let is_enabled = self.decide(RandomStream::Step(step));
+        let since = &mut self.record.borrow_mut().steps_removed_since;
+        *since = (!is_enabled).then(|| since.unwrap_or_else(|| self.world.now()));
+        is_enabled
+    }
+
+    /// Returns whether a wait for an operation, which `began` at this time, should end because `shrink` has removed
+    /// the operations.
+    #[doc(hidden)]
+    pub fn waits_for_removed_steps(&self, began: Duration) -> bool {
+        let record = self.record.borrow();
+        // Findings of earlier formats replay with the times that they had.
+        record.rules.format >= 9
+            && record.steps_removed_since.is_some_and(|since| self.world.now() >= since.max(began) + MAX_IDLE)
     }
 
     /// Returns whether a fault that the story itself injects takes place. It always does, except when

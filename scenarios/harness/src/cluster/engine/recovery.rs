@@ -81,10 +81,11 @@ impl Phases {
             return;
         }
         self.wait_until_ready(&cast.servers, READY_AGAIN).await;
+        let began = self.world.now();
         let acknowledged = async {
             let mut before = failed_writes();
             // Poll until the count of failed writes drops, which means that one was acknowledged.
-            while before > 0 && failed_writes() >= before {
+            while before > 0 && failed_writes() >= before && !self.stage.waits_for_removed_steps(began) {
                 before = failed_writes();
                 sleep(POLL).await;
             }
