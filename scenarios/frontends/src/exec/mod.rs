@@ -43,14 +43,19 @@ const OUTPUT: &str = "Output";
 // A whole test suite takes longer than a story.
 #[command(mut_arg("timeout", |timeout| Limits::with_default_timeout(timeout, "10m")))]
 pub(crate) struct Exec {
-    /// Number of seeds
-    #[arg(long, short = 'n', alias = "runs", value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
-    seeds: u64,
+    /// Number of seeds [default: 100, or unlimited with --cpu]
+    #[arg(long, short = 'n', alias = "runs", value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    seeds: Option<u64>,
+    /// Budget of CPU time for all jobs and programs, such as 1m
+    ///
+    /// After a program's first seed, a run starts only if it is expected to fit. Building and shrinking take extra time.
+    #[arg(long, value_name = "TIME", value_parser = duration, hide_short_help = true)]
+    cpu: Option<Duration>,
     /// First seed, or a label that selects one [default: random]
     #[arg(long, value_name = "SEED", value_parser = parse_first_seed)]
     from: Option<u64>,
     /// Run this seed alone, and show the program's output
-    #[arg(long, value_name = "N", value_parser = parse_seed, conflicts_with_all = ["seeds", "from", "json"])]
+    #[arg(long, value_name = "N", value_parser = parse_seed, conflicts_with_all = ["seeds", "cpu", "from", "json"])]
     #[arg(conflicts_with_all = Reports::FILES)]
     seed: Option<u64>,
     /// Set an environment variable; the program inherits none

@@ -19,6 +19,9 @@ use super::build_tools::Builder;
 use super::story::{Command, long_stall};
 use super::{Exec, headline};
 
+/// The number of seeds without `--seeds` and `--cpu`.
+const SEEDS: u64 = 100;
+
 const SHRINK_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(10));
 
 /// The most failures of a program that are saved, and that are reduced. Each takes further runs.
@@ -29,6 +32,7 @@ const REDUCED: usize = 3;
 #[derive(Serialize)]
 struct Report {
     from: u64,
+    /// With `--cpu`, the most seeds that a program has run.
     seeds: u64,
     verdict: Verdict,
     /// Why the campaign has ended early.
@@ -98,6 +102,10 @@ fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &RunResult) {
 }
 
 impl Exec {
+    fn max_seeds(&self) -> Option<u64> {
+        self.seeds.or(self.cpu.is_none().then_some(SEEDS))
+    }
+
     fn say(&self, line: &str) -> std::io::Result<()> {
         if self.json { Ok(()) } else { print_line(line) }
     }
@@ -105,7 +113,7 @@ impl Exec {
     /// Runs each command once per seed, and reports the result even if the campaign ends early.
     pub(super) fn campaign(&self, stories: &Catalog, commands: &[Command], from: u64) -> CommandResult {
         let names = commands.iter().map(Command::title).collect();
-        let mut programs = Programs::begin(names, from, self.seeds, &self.reports)?;
+        let mut programs = Programs::begin(names, from, self.max_seeds(), self.cpu, &self.reports)?;
         // Under `go test -exec`, a test filter may match in a package that this process does not see.
         programs.allows_no_tests = commands[0].builder == Some(Builder::GoHook);
         self.say(&programs.opening())?;
@@ -126,9 +134,10 @@ impl Exec {
     }
 
     fn report(&self, from: u64, programs: &Programs, end: Option<&EarlyEnd>, all: Vec<Runs>) -> Report {
+        let most_done = all.iter().map(|runs| runs.done.len() as u64).max().unwrap_or(0);
         let mut report = Report {
             from,
-            seeds: self.seeds,
+            seeds: self.max_seeds().filter(|_| self.cpu.is_none()).unwrap_or(most_done),
             verdict: programs.verdict(end),
             incomplete: end.map(|end| end.error.to_string()),
             failures: Vec::new(),
@@ -146,8 +155,10 @@ impl Exec {
     /// Returns the command that continues at the first seed that some program has not run.
     fn resume(&self, command: &Command, from: u64, all: &[Runs]) -> String {
         let is_open = |n: &u64| all.iter().any(|runs| !runs.done.contains(&from.wrapping_add(*n)));
-        let done = (0..self.seeds).find(is_open).unwrap_or(0);
-        let mut words = vec![format!("--from {} --seeds {}", from.wrapping_add(done), self.seeds - done)];
+        let done = (0..self.max_seeds().unwrap_or(u64::MAX)).find(is_open).unwrap_or(0);
+        let mut words = vec![format!("--from {}", from.wrapping_add(done))];
+        words.extend(self.max_seeds().map(|seeds| format!("--seeds {}", seeds - done)));
+        words.extend(self.cpu.map(|time| format!("--cpu={}s", time.as_secs_f64())));
         // The reports of the remaining seeds must not replace those that have the failures so far.
         words.extend(self.reports.known_argument());
         words.extend(self.json.then(|| "--json".to_owned()));
@@ -204,11 +215,11 @@ impl Exec {
         programs: &mut Programs,
         program: usize,
         command: &Command,
-        Runs { kinds, failures, .. }: &mut Runs,
+        Runs { kinds, failures, done, .. }: &mut Runs,
     ) -> Result<(), CommandError> {
         kinds.iter_mut().for_each(|kind| kind.seeds.sort_unstable());
         // A test that always fails is not the flaky one.
-        kinds.order_by_key(|kind| (kind.seeds.len() as u64 == self.seeds, kind.seeds[0], kind.name.clone()));
+        kinds.order_by_key(|kind| (kind.seeds.len() == done.len(), kind.seeds[0], kind.name.clone()));
         let is_known = |kind: &Kind| {
             failures[&kind.seeds[0]]
                 .failures

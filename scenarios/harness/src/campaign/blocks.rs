@@ -30,10 +30,10 @@ impl<I: Iterator<Item = Unit>> Blocks<I> {
         }
     }
 
-    /// Returns the next unit of a worker. When no block is left, it takes half of the longest rest.
-    pub(super) fn next(&mut self, worker: u64) -> Option<Unit> {
+    /// Returns the next unit of a worker, if it is admitted. When no block is left, it takes half of the longest rest.
+    pub(super) fn next_if(&mut self, worker: u64, admit: impl FnOnce(&Unit) -> bool) -> Option<Unit> {
         if self.starts.is_none() {
-            return self.open.next();
+            return self.open.next_if(admit);
         }
         if self.reserved.get(&worker).is_none_or(VecDeque::is_empty) {
             let units = self.next_block().or_else(|| {
@@ -42,7 +42,8 @@ impl<I: Iterator<Item = Unit>> Blocks<I> {
             })?;
             self.reserved.insert(worker, units);
         }
-        self.reserved.get_mut(&worker)?.pop_front()
+        let rest = self.reserved.get_mut(&worker)?;
+        if admit(rest.front()?) { rest.pop_front() } else { None }
     }
 
     fn next_block(&mut self) -> Option<VecDeque<Unit>> {
@@ -72,7 +73,10 @@ mod tests {
         {
             let starts = Some(SharedStarts { seeds: 4, interleaved: 2 });
             let mut blocks = Blocks::new((0..9).map(|seed| Unit::new("a", seed, None)), starts, has_deadline);
-            assert_eq!(Vec::from_iter(std::iter::from_fn(|| Some(blocks.next(1)?.seed))), expected);
+            assert_eq!(
+                Vec::from_iter(std::iter::from_fn(|| Some(blocks.next_if(1, |_| true)?.seed))),
+                expected
+            );
         }
     }
 
@@ -83,7 +87,9 @@ mod tests {
             Some(SharedStarts { seeds: 4, interleaved: 1 }),
             false,
         );
-        let seeds = [1, 2, 1, 1, 1, 1, 1, 2].into_iter().filter_map(|worker| Some(blocks.next(worker)?.seed));
+        let seeds = [1, 2, 1, 1, 1, 1, 1, 2]
+            .into_iter()
+            .filter_map(|worker| Some(blocks.next_if(worker, |_| true)?.seed));
         assert_eq!(Vec::from_iter(seeds), [2, 4, 3, 6, 7, 5]);
     }
 }

@@ -13,6 +13,7 @@
 //! | --- | --- |
 //! | `campaign/mod.rs` | takes the next run that is not done |
 //! | `campaign/plan.rs`, `campaign/schedules.rs` | determine its story, its seed and its schedule |
+//! | `campaign/admission.rs` | decides whether it fits into the budget |
 //! | `campaign/pool.rs`, `campaign/process/mod.rs` | give it to a worker process |
 //! | **in the worker** | |
 //! | `campaign/worker.rs` | receives it; `campaign/forks.rs` passes it on if it needs a fork |
@@ -25,6 +26,7 @@
 //! | `campaign/finding.rs` | saves it, if it failed |
 //! | `campaign/state.rs` | marks the run as done |
 
+mod admission;
 pub(crate) mod batch;
 mod blocks;
 mod budget;
@@ -32,6 +34,7 @@ mod corpus;
 mod environment;
 mod exit_status;
 mod finding;
+mod first_run;
 mod forks;
 mod format;
 mod job_array;
@@ -52,15 +55,16 @@ mod schedules;
 mod shard;
 mod state;
 mod tally;
+mod timer;
 mod verify;
 mod worker;
 mod write;
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use crate::outcome::{Rules, RunResult, Tolerance, names_story_file};
 use crate::recording::changes::hash_of_variables;
@@ -70,11 +74,13 @@ use crate::source_coverage;
 use crate::story::Story;
 use crate::support::error::CommandError;
 
+pub(crate) use admission::{Admission, Assignment, StoryCost};
 pub(crate) use budget::Meter;
 pub use budget::TimeBudget;
 use corpus::Corpus;
 pub(crate) use corpus::{SEARCH_TIME, is_same_story, story_near, tolerate, unused_streams};
 pub(crate) use finding::{Attachments, Finding, file_name, read_finding};
+pub(crate) use first_run::FirstRun;
 pub(crate) use job_array::shard_of_environment;
 pub(crate) use known::Known;
 pub use limits::{Limits, Workers, cores};
@@ -91,6 +97,7 @@ pub(crate) use schedules::Schedules;
 pub(crate) use shard::{Shard, shard};
 use state::State;
 pub(crate) use tally::{FailureReport, Rejection, StoryTally};
+pub(crate) use timer::{Timer, Times};
 pub(crate) use verify::{Answer, Baseline, OnExt4, Recipe, measure, verify};
 pub(crate) use worker::serve;
 #[doc(hidden)]
@@ -107,6 +114,8 @@ pub(crate) struct Campaign {
     /// The file of the state.
     file: PathBuf,
     is_resumed: bool,
+    /// The earliest run of each story file since this process began, by the name of the story.
+    first_runs: BTreeMap<String, FirstRun>,
     /// Keeps other processes from running the same campaign.
     _lock: Lock,
 }
@@ -205,8 +214,16 @@ impl Campaign {
             source_coverage::folder::prepare(&file, state.done() > 0)
                 .map_err(|error| cannot_write(&folder, &error))?;
         }
-        let mut campaign =
-            Campaign { state, stories: stories.clone(), corpus, folder, file, is_resumed, _lock: lock };
+        let mut campaign = Campaign {
+            state,
+            stories: stories.clone(),
+            corpus,
+            folder,
+            file,
+            is_resumed,
+            first_runs: BTreeMap::new(),
+            _lock: lock,
+        };
         // From here on an interruption loses nothing.
         campaign.state.save(&campaign.file).map_err(|error| cannot_write(&campaign.folder, &error))?;
         Ok(campaign)
@@ -262,7 +279,7 @@ impl Campaign {
         Ok(Some(summary))
     }
 
-    /// Rehearses the stories that have no runs yet. The time budget does not count this.
+    /// Rehearses the stories that have no runs yet.
     pub(crate) fn rehearse(
         &mut self,
         pool: &mut Pool,
@@ -280,14 +297,14 @@ impl Campaign {
                 ..rehearsal::unit(story)
             })
             .collect();
-        for outcome in self.state.untimed(|| pool.run_all(units))? {
+        for outcome in pool.run_all(units)? {
             let tally = self.state.tallies.iter_mut().filter(|tally| tally.story == outcome.story);
             tally.for_each(|tally| tally.rehearsal = rehearsal::Rehearsed::of(&outcome, titles));
         }
         Ok(())
     }
 
-    /// Runs the plan's remaining seeds. Stops early if the time budget is used up or `stop` is set.
+    /// Runs the plan's remaining seeds. Stops early if no further run fits into the budget, or if `stop` is set.
     pub(crate) fn run(
         &mut self,
         pool: &mut Pool,
@@ -318,13 +335,17 @@ impl Campaign {
         let widest = starts.iter().flatten().copied().max_by_key(|starts| starts.block());
         let mut blocks = blocks::Blocks::new(open, widest, plan.time_ms.or(plan.cpu_budget_ms).is_some());
         let clock = CpuClock::start(pool, self.state.cpu_ms);
+        let timer = self.timer();
+        let admission = RefCell::new(Admission::new(&plan, self.state.costs(&stories), timer.read()));
         let (campaign, failed) = (RefCell::new(self), RefCell::new(None));
         let mut next = |worker| {
-            let is_over = plan.is_over(campaign.borrow().state.elapsed(), clock.read());
-            if is_over || stop.get() || campaign.borrow().state.tallies.iter().all(StoryTally::cannot_work) {
+            if stop.get() || campaign.borrow().state.tallies.iter().all(StoryTally::cannot_work) {
                 return None;
             }
-            blocks.next(worker)
+            blocks.next_if(worker, |unit| {
+                let run = Assignment { tag: unit.tag, story: unit.tag % stories.len(), worker };
+                admission.borrow_mut().admit(run, timer.read())
+            })
         };
         let mut done = |unit: &Unit, outcome: RunResult| {
             // After an error nothing is counted: when the campaign is resumed, it repeats these runs.
@@ -332,6 +353,8 @@ impl Campaign {
                 return;
             }
             let mut campaign = campaign.borrow_mut();
+            admission.borrow_mut().finish(unit.tag, timer.read());
+            campaign.keep_if_first(unit, &outcome);
             campaign.state.charge(unit.tag as u64, clock.read());
             if let Err(error) = campaign.count_run(unit, outcome, report) {
                 *failed.borrow_mut() = Some(error);
@@ -419,9 +442,9 @@ impl Campaign {
         &self.file
     }
 
-    /// Returns the real time that the campaign has taken, over all interruptions.
-    pub(crate) fn elapsed(&self) -> Duration {
-        self.state.elapsed()
+    /// Returns the clock of the campaign, which counts over all interruptions.
+    pub(crate) fn timer(&self) -> Timer {
+        self.state.timer
     }
 
     /// Removes the state: nothing is left to resume. Call it when the result has been printed, or if the

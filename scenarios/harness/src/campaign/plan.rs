@@ -1,7 +1,6 @@
 //! The plan of a campaign: its stories, seeds and schedule, and the order of its runs.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +30,7 @@ pub(crate) struct Plan {
     /// Real time after which the campaign ends, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) time_ms: Option<u64>,
-    /// Each shard stops once its runs have used this much CPU time, in milliseconds.
+    /// The CPU time that each shard may use, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) cpu_budget_ms: Option<u64>,
     /// The shard that this process runs, or `None` if the campaign is not sharded.
@@ -54,11 +53,6 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// Returns the plan that runs these seeds with all defaults.
-    pub(crate) fn of_seeds(stories: Vec<String>, from: u64, seeds: u64) -> Plan {
-        Plan { stories, from, seeds: Some(seeds), ..Plan::default() }
-    }
-
     /// Returns the `n`th run of this shard: the index of its story, and its seed. Each seed runs in all
     /// stories before the next one, so that a campaign that is cut short has run each story about as often.
     pub(crate) fn run(&self, n: u64) -> Option<(usize, u64)> {
@@ -75,12 +69,6 @@ impl Plan {
     /// Returns whether the campaign runs on one machine.
     pub(crate) fn is_whole(&self) -> bool {
         self.shard.is_none_or(|shard| shard.of == 1)
-    }
-
-    /// Returns whether the campaign's real time or CPU time is used up.
-    pub(crate) fn is_over(&self, elapsed: Duration, cpu_ms: u64) -> bool {
-        self.time_ms.is_some_and(|time| elapsed.as_millis() >= u128::from(time))
-            || self.cpu_budget_ms.is_some_and(|budget| cpu_ms >= budget)
     }
 
     /// Returns whether these are the tallies of the plan's stories, in their order.

@@ -127,7 +127,7 @@ impl Pool {
 
     /// Like [`drive`](Pool::drive), but `next` gets the id of the worker that will run the unit. Once
     /// `is_cancelled`, it ends the workers without waiting for their runs.
-    pub(super) fn drive_by_worker(
+    pub(crate) fn drive_by_worker(
         &mut self,
         next: &mut dyn FnMut(u64) -> Option<Unit>,
         done: &mut dyn FnMut(&Unit, RunResult),

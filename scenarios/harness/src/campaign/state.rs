@@ -13,7 +13,8 @@ use serde_json::Value;
 use stormglass_sim::inputs::hash;
 
 use super::format::{FORMAT, ensure_known, first_format};
-use super::{CampaignResult, Plan, StoryTally, write_atomically};
+use super::{CampaignResult, Plan, StoryCost, StoryTally, Timer, Times, write_atomically};
+use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::json::from_bytes;
 use crate::support::wall::Stopwatch;
@@ -32,8 +33,11 @@ pub(super) struct State {
     below: u64,
     /// The indices of the other runs that are done.
     beyond: BTreeSet<u64>,
-    /// Real time that the campaign took before this process.
+    /// Real time that the campaign had taken when it was saved.
     spent: Duration,
+    /// The same for all its CPU time.
+    #[serde(default)]
+    spent_cpu: Duration,
     /// CPU time of the runs, in milliseconds.
     #[serde(default)]
     pub(super) cpu_ms: u64,
@@ -45,8 +49,8 @@ pub(super) struct State {
     pub(super) corpus: Option<PathBuf>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) corpus_skipped: BTreeMap<String, String>,
-    #[serde(skip)]
-    since: Option<Stopwatch>,
+    #[serde(skip, default = "Timer::start")]
+    pub(super) timer: Timer,
     #[serde(skip)]
     saved: Option<Stopwatch>,
 }
@@ -61,10 +65,11 @@ impl State {
             below: 0,
             beyond: BTreeSet::new(),
             spent: Duration::ZERO,
+            spent_cpu: Duration::ZERO,
             cpu_ms: 0,
             corpus,
             corpus_skipped: BTreeMap::new(),
-            since: Some(Stopwatch::start()),
+            timer: Timer::start(),
             saved: None,
         }
     }
@@ -94,7 +99,9 @@ impl State {
         let mut state = State::read(&text).map_err(|error| {
             CommandError::usage(format!("{shown}: not the state of a campaign ({error}); remove it"))
         })?;
-        state.since = Some(Stopwatch::start());
+        // Earlier versions saved only the time of the runs.
+        let cpu = state.spent_cpu.max(Duration::from_millis(state.cpu_ms));
+        state.timer = Timer::start_at(Times { real: state.spent, cpu });
         Ok(state)
     }
 
@@ -128,17 +135,17 @@ impl State {
         }
     }
 
-    /// Returns the real time that the campaign has taken, in all processes.
-    pub(super) fn elapsed(&self) -> Duration {
-        self.spent + self.since.map_or(Duration::ZERO, Stopwatch::elapsed)
-    }
-
-    /// Does something whose real time is not counted.
-    pub(super) fn untimed<R>(&mut self, act: impl FnOnce() -> R) -> R {
-        self.spent = self.elapsed();
-        let result = act();
-        self.since = Some(Stopwatch::start());
-        result
+    /// Returns what the runs of each story have taken so far. Their CPU time stands in for their real time.
+    pub(super) fn costs(&self, stories: &[Story]) -> Vec<StoryCost> {
+        let cost = |index: usize| {
+            let cpu = Duration::from_millis(self.story_cpu_ms.get(index).copied().unwrap_or(0));
+            StoryCost {
+                runs: self.tallies[index].runs,
+                total: Times { real: cpu, cpu },
+                has_second_run: stories[index].profile().is_loaded_from_file(),
+            }
+        };
+        (0..stories.len()).map(cost).collect()
     }
 
     /// Writes the state, unless that was done a moment ago.
@@ -152,11 +159,10 @@ impl State {
     /// Writes the state.
     pub(super) fn save(&mut self, path: &Path) -> io::Result<()> {
         self.saved = Some(Stopwatch::start());
-        let elapsed = self.elapsed();
-        let spent = std::mem::replace(&mut self.spent, elapsed);
-        let text = serde_json::to_vec(self);
-        self.spent = spent;
-        write_atomically(path, &text?)
+        let spent = self.timer.read();
+        self.spent = spent.real;
+        self.spent_cpu = spent.cpu;
+        write_atomically(path, &serde_json::to_vec(self)?)
     }
 }
 

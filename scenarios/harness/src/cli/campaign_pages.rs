@@ -69,6 +69,9 @@ fn write_failure(
     let suffix = if outcome.failures.first() == Some(failure) { String::new() } else { format!("-{id}") };
     let name = format!("{}{suffix}.html", unit.name());
     let effort = Effort { budget: RUNS_PER_PAGE, ..super::shrink::effort(outcome.profile, workers) };
+    if failure.verdict.is_failure() || failure.is_of_system() {
+        print_wrapped_note(format!("shrinking {replay} for its HTML report"));
+    }
     let shrunk = shrink(unit.clone(), &[id], &effort, &mut |_| {}).ok();
     let summary = shrunk.as_ref().and_then(Shrunk::summary);
     let unit = shrunk.map_or(unit, |shrunk| shrunk.finding.unit());

@@ -50,10 +50,12 @@ pub struct Fuzz {
     /// A label such as `night-417` also selects a first seed. Different labels have no seeds in common.
     #[arg(long, aliases = ["seed", "start-seed"], value_name = "SEED", value_parser = args::first_seed)]
     from: Option<u64>,
-    /// Stop after this much real time, such as 10m. Each worker still finishes its current run and the next
+    /// Budget of real time, such as 10m
+    ///
+    /// After the first seed, a run starts only if it is expected to end in time. Shrinking for --html takes extra time.
     #[arg(long, alias = "duration", value_name = "TIME", value_parser = duration)]
     time: Option<Duration>,
-    /// Like --time, but counts the CPU time of all runs
+    /// Like --time, but counts the CPU time of all jobs
     #[arg(long, value_name = "TIME", value_parser = duration, hide_short_help = true)]
     cpu: Option<Duration>,
     /// Stop at the first failure that is not known
@@ -144,7 +146,7 @@ impl Fuzz {
         let mut corpus = None;
         let repeats = self
             .run(&mut campaign, &known, &mut corpus)
-            .and_then(|()| story_files_repeat(stories, self.workers, campaign.plan()));
+            .and_then(|()| story_files_repeat(stories, self.workers, &campaign));
         let result = self.result(&campaign, &known, &repeats).with_unreached(stories);
         let is_empty = result.stories.iter().all(|tally| tally.is_untried()) && interrupt::signal().is_none();
         let ending = match repeats {
@@ -158,18 +160,22 @@ impl Fuzz {
         let chosen = campaign.stories()?;
         let mut overview = Overview::new(&result, &chosen, Some(campaign.folder()));
         overview.corpus = corpus;
-        overview.took = Some(campaign.elapsed());
+        overview.timer = Some(campaign.timer());
         overview.resume = ending.is_err().then(|| self.resume_command(&campaign));
         overview.warnings.extend(no_corpus);
         earlier.add_to(&mut overview);
-        let published = self.publish.publish(&overview, stories, self.workers);
+        let measure = || {
+            if ending.is_ok()
+                && let Err(why) = campaign.measure_findings(&mut self.workers.pool())
+            {
+                print_note(format!("warning: could not measure how often the failures recur: {why}"));
+            }
+        };
+        let published = self.publish.publish(&overview, stories, self.workers, measure);
         if let (Err(_), Err(also)) = (&ending, &published) {
             print_note(also);
         }
         let code = ending.and(published)?;
-        if let Err(why) = campaign.measure_findings(&mut self.workers.pool()) {
-            print_note(format!("warning: could not measure how often the failures recur: {why}"));
-        }
         // Last: a campaign that is killed before this prints its result when it is resumed.
         campaign.remove_state()?;
         Ok(code)

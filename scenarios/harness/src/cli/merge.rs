@@ -38,6 +38,6 @@ impl Merge {
         let earlier = self.publish.earlier()?;
         let mut overview = Overview::new(&result, stories, None);
         earlier.add_to(&mut overview);
-        self.publish.publish(&overview, stories, Workers::default())
+        self.publish.publish(&overview, stories, Workers::default(), || {})
     }
 }

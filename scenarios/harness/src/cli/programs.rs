@@ -1,19 +1,22 @@
 //! The campaign of `stormglass exec`. Its front end runs the seeds of one program after another, and this file
 //! counts and reports them by the rules of `fuzz`.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use super::progress::Progress;
 use super::publish::Reports;
-use crate::campaign::{CampaignResult, Known, Plan, StoryTally, Unit, Workers};
+use crate::campaign::{
+    Admission, Assignment, CampaignResult, Known, Plan, StoryCost, StoryTally, Timer, Times, Unit, Workers,
+};
 use crate::outcome::{EXEC, Failure, Gap, RunResult, Verdict};
 use crate::report::{self, Counts, Overview};
 use crate::story::Story;
 use crate::support::error::{CommandError, CommandResult};
 use crate::support::interrupt;
 use crate::support::shell::shell_word;
-use crate::support::wall::Stopwatch;
 
 /// The runs of some programs, which are identified by their indices.
 pub struct Programs {
@@ -25,7 +28,9 @@ pub struct Programs {
     cpu_ms: Vec<u64>,
     /// The findings of each program, by the key of their failure.
     findings: Vec<BTreeMap<String, PathBuf>>,
-    began: Stopwatch,
+    timer: Timer,
+    /// What remains of `--cpu` for the programs that have not run.
+    cpu_left: Option<Duration>,
     /// Whether a program without tests is in order, because another one has some.
     pub allows_no_tests: bool,
     /// Whether a seed has given two different runs.
@@ -41,12 +46,17 @@ pub struct EarlyEnd {
     pub resume: String,
 }
 
+fn millis(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
 impl Programs {
     /// Begins a campaign. From now on, a signal makes [`run`](Programs::run) fail.
     pub fn begin(
         names: Vec<String>,
         from: u64,
-        seeds: u64,
+        seeds: Option<u64>,
+        cpu: Option<Duration>,
         reports: &Reports,
     ) -> Result<Programs, CommandError> {
         let story = Story::new(EXEC, crate::verdict::COMMAND_CLAIM, |_| async {});
@@ -56,11 +66,12 @@ impl Programs {
             tallies: vec![StoryTally::new(&story); names.len()],
             cpu_ms: vec![0; names.len()],
             findings: vec![BTreeMap::new(); names.len()],
-            plan: Plan::of_seeds(names, from, seeds),
+            plan: Plan { stories: names, from, seeds, cpu_budget_ms: cpu.map(millis), ..Plan::default() },
             story,
             known,
             reports: reports.clone(),
-            began: Stopwatch::start(),
+            timer: Timer::start(),
+            cpu_left: cpu,
             allows_no_tests: false,
             is_nondeterministic: false,
             _signals: interrupt::catch(),
@@ -72,7 +83,8 @@ impl Programs {
         report::opening(&self.plan, "programs")
     }
 
-    /// Runs all seeds of a program. `done` gets each result, with its text if it has a failure that is new and not known.
+    /// Runs the seeds of a program, within an equal share of the remaining budget. `done` gets each result, with its
+    /// text if it has a failure that is new and not known.
     pub fn run(
         &mut self,
         program: usize,
@@ -82,24 +94,41 @@ impl Programs {
     ) -> Result<(), CommandError> {
         let Plan { from, seeds, .. } = self.plan;
         let unit = Unit { rules: self.known.rules(EXEC), ..unit.clone() };
-        let mut units = (0..seeds.unwrap_or(0)).map(|n| Unit { seed: from.wrapping_add(n), ..unit.clone() });
-        let progress = Progress::of_campaign(seeds, self.reports.verbose);
+        let mut units = (0..seeds.unwrap_or(u64::MAX))
+            .map(|n| Unit { tag: n as usize, seed: from.wrapping_add(n), ..unit.clone() })
+            .peekable();
+        let progress = Progress::of_campaign(seeds.filter(|_| self.cpu_left.is_none()), self.reports.verbose);
         let failed = std::cell::OnceCell::new();
         let mut pool = workers.pool();
-        let driven =
-            pool.drive(&mut || units.next().filter(|_| failed.get().is_none()), &mut |_, outcome| {
-                let is_new = self.tallies[program].count(&outcome).is_new
-                    && !outcome.failures.iter().all(|it| self.knows(it));
-                progress
-                    .step_and(|| format!("{} failed", Counts::of(&self.tallies[program..=program]).failed));
-                let named = || RunResult { story: self.plan.stories[program].clone(), ..outcome.clone() };
-                let text = is_new.then(|| report::verdict(&named(), false));
-                if let Err(error) = progress.aside(|| done(outcome, text)) {
-                    failed.get_or_init(|| error);
-                }
-            });
+        let timer = Timer::start();
+        let admission = RefCell::new(self.admission(program));
+        let mut next = |worker| {
+            units.next_if(|unit| {
+                let run = Assignment { tag: unit.tag, story: 0, worker };
+                failed.get().is_none() && admission.borrow_mut().admit(run, timer.read())
+            })
+        };
+        let mut count = |unit: &Unit, outcome: RunResult| {
+            admission.borrow_mut().finish(unit.tag, timer.read());
+            let is_new = self.tallies[program].count(&outcome).is_new
+                && !outcome.failures.iter().all(|it| self.knows(it));
+            progress.step_and(|| format!("{} failed", Counts::of(&self.tallies[program..=program]).failed));
+            let named = || RunResult { story: self.plan.stories[program].clone(), ..outcome.clone() };
+            let text = is_new.then(|| report::verdict(&named(), false));
+            if let Err(error) = progress.aside(|| done(outcome, text)) {
+                failed.get_or_init(|| error);
+            }
+        };
+        let driven = pool.drive_by_worker(&mut next, &mut count, &|| false);
+        self.cpu_left = self.cpu_left.map(|left| left.saturating_sub(admission.borrow().committed_cpu()));
         self.cpu_ms[program] = (pool.cpu_seconds().get() * 1e3) as u64;
         Ok(failed.into_inner().map_or(driven, Err)?)
+    }
+
+    fn admission(&self, program: usize) -> Admission {
+        let share = self.cpu_left.map(|left| millis(left) / (self.tallies.len() - program) as u64);
+        let cost = StoryCost { has_second_run: true, ..StoryCost::default() };
+        Admission::new(&Plan { cpu_budget_ms: share, ..Plan::default() }, vec![cost], Times::default())
     }
 
     /// Returns whether `--known` lists a failure.
@@ -162,7 +191,7 @@ impl Programs {
     pub fn publish(&self, end: Option<EarlyEnd>, repeat: &dyn Fn(usize, u64) -> String) -> CommandResult {
         let result = self.result(end.as_ref());
         let mut overview = Overview::new(&result, std::slice::from_ref(&self.story), None);
-        overview.took = Some(self.began.elapsed());
+        overview.timer = Some(self.timer);
         overview.resume = end.as_ref().map(|end| end.resume.clone());
         for (program, story) in overview.stories.iter_mut().enumerate() {
             story.name = &self.plan.stories[program];

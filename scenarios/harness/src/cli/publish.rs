@@ -199,11 +199,14 @@ impl Publish {
     }
 
     /// Writes every report that it can, and prints the result. Returns the exit code.
+    ///
+    /// `remaining_work` runs when the result is saved, but before the last line says how long everything took.
     pub(super) fn publish(
         &self,
         overview: &Overview<'_>,
         stories: &[Story],
         workers: Workers,
+        remaining_work: impl FnOnce(),
     ) -> CommandResult {
         let result = overview.result;
         let json = self.json.iter().try_for_each(|path| write("--json", path, &result.text()?));
@@ -212,8 +215,12 @@ impl Publish {
             .iter()
             .zip(&result.coverage)
             .try_for_each(|(path, it)| write("--coverage", path, it.lcov().as_bytes()));
-        let pages =
-            || self.html.iter().try_for_each(|folder| write_pages(folder, overview, stories, workers));
+        let pages = || {
+            let written =
+                self.html.iter().try_for_each(|folder| write_pages(folder, overview, stories, workers));
+            remaining_work();
+            written
+        };
         json.and(lcov).and(self.reports.publish(overview, pages))?;
         Ok(if self.exit_zero && !result.is_nondeterministic { 0 } else { result.verdict.exit_code() })
     }

@@ -66,6 +66,7 @@ pub fn save_failure(
     if time.amount().is_zero() || !is_repeatable {
         return Ok(Saved { path, reduced: None });
     }
+    print_note(format!("shrinking {}", path.display()));
     let effort = Effort { time, ..effort(profile, workers) };
     let shrunk = match shrink(unit, &[], &effort, &mut |_| {}) {
         Err(CommandError::Usage(why) | CommandError::Internal(why)) => {

@@ -1,7 +1,7 @@
 //! The second run of a seed, which shows whether executables use something that a world does not control.
 
 use super::trace_diff::{Recording, TraceDiff, trace_diff};
-use crate::campaign::{Plan, Unit, Workers};
+use crate::campaign::{Campaign, FirstRun, Unit, Workers};
 use crate::outcome::RunResult;
 use crate::recording;
 use crate::recording::changes::read_here;
@@ -12,11 +12,7 @@ use crate::support::terminal::print_note;
 /// Runs a seed again, in another process. If it differs, prints the first event that does.
 pub fn repeats(workers: Workers, unit: &Unit, first: &RunResult) -> Result<bool, CommandError> {
     let second = workers.one().run_all(vec![unit.clone()])?.remove(0);
-    // A run whose process was ended has nothing to compare.
-    if first.is_cut_short()
-        || second.is_cut_short()
-        || first.digest.zip(second.digest).is_none_or(|(first, second)| first == second)
-    {
+    if !differ(first, &second) {
         return Ok(true);
     }
     recording::read_for(&unit.story);
@@ -41,15 +37,36 @@ pub fn repeats(workers: Workers, unit: &Unit, first: &RunResult) -> Result<bool,
     Ok(false)
 }
 
-/// Runs the first seed of each story file of a campaign as a branch and alone. Returns whether all have repeated.
+/// Returns the digest of a run. One whose process was ended has nothing to compare.
+fn comparable_digest(run: &RunResult) -> Option<u64> {
+    run.digest.filter(|_| !run.is_cut_short())
+}
+
+fn differ(first: &RunResult, second: &RunResult) -> bool {
+    comparable_digest(first).zip(comparable_digest(second)).is_some_and(|(first, second)| first != second)
+}
+
+/// Compares the first seed of each story file of a campaign, as a branch and alone. Returns whether all have repeated.
 pub(super) fn story_files_repeat(
     stories: &Catalog,
     workers: Workers,
-    plan: &Plan,
+    campaign: &Campaign,
 ) -> Result<bool, CommandError> {
     let mut all = true;
-    for story in plan.stories.iter().filter(|story| stories.profile(story).is_loaded_from_file()) {
-        let unit = Unit::new(story, plan.from, None);
+    for story in campaign.tried_stories().filter(|story| stories.profile(story).is_loaded_from_file()) {
+        let unit = match campaign.first_run(story) {
+            Some(FirstRun { unit, outcome }) => {
+                let alone = Unit { may_branch: false, ..unit.clone() };
+                if comparable_digest(outcome).is_none()
+                    || !differ(outcome, &workers.one().run_all(vec![alone.clone()])?[0])
+                {
+                    continue;
+                }
+                // A program may have been rebuilt during the campaign, so two new runs decide.
+                alone
+            }
+            None => Unit::new(story, campaign.plan().from, None),
+        };
         let branch = workers.one().run_all(vec![Unit { may_branch: true, ..unit.clone() }])?.remove(0);
         all &= repeats(workers, &unit, &branch)?;
     }

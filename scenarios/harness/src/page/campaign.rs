@@ -74,11 +74,10 @@ impl CampaignPage<'_> {
         let overview = self.overview;
         let result = overview.result;
         let mut about = vec![format!("seeds {}", overview.seeds())];
-        about.extend(overview.took.map(|took| format!("took {}", real_time(took))));
-        about.extend(
-            (result.cpu_ms > 0)
-                .then(|| format!("{} of CPU time", real_time(Duration::from_millis(result.cpu_ms)))),
-        );
+        let took = overview.timer.map(|timer| timer.read());
+        let cpu = took.map_or(Duration::from_millis(result.cpu_ms), |took| took.cpu);
+        about.extend(took.map(|took| format!("took {}", real_time(took.real))));
+        about.extend((!cpu.is_zero()).then(|| format!("{} of CPU time", real_time(cpu))));
         about.extend(result.plan.shard.map(|shard| format!("shard {shard} of the campaign")));
         about.extend(result.plan.bug.as_ref().map(|bug| format!("planted bug {bug}")));
         about.push(format!("Stormglass {}", result.plan.stormglass));

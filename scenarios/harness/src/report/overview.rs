@@ -3,14 +3,13 @@
 
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use stormglass_checker::Sort;
 
 use super::comparison::Change;
 use super::standing::{Counts, Standing};
 use super::{command, tested, title};
-use crate::campaign::{CampaignResult, FailureReport, Plan, Rate, Rejection, Shard, StoryTally};
+use crate::campaign::{CampaignResult, FailureReport, Plan, Rate, Rejection, Shard, StoryTally, Timer};
 use crate::outcome::{Pins, Verdict};
 use crate::story::Story;
 use crate::support::shell::shell_word;
@@ -22,8 +21,8 @@ const SEEDS_WIDTH: usize = 36;
 pub(crate) struct Overview<'a> {
     pub(crate) result: &'a CampaignResult,
     pub(crate) stories: Vec<StoryOverview<'a>>,
-    /// The real time of the campaign, unless it was merged.
-    pub(crate) took: Option<Duration>,
+    /// The clock of the campaign, unless it was merged. It keeps running while reports are written.
+    pub(crate) timer: Option<Timer>,
     /// The warnings about no particular story, which change no verdict.
     pub(crate) warnings: Vec<String>,
     /// What the corpus has shown, if that is short enough for the last line.
@@ -80,7 +79,7 @@ impl<'a> Overview<'a> {
             result,
             stories,
             rehearse,
-            took: None,
+            timer: None,
             corpus: None,
             warnings: result.notices().collect(),
             resume: None,

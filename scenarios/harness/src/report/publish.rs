@@ -248,7 +248,7 @@ pub(super) mod tests {
         let violation = Violation::new("always", "x < 1 & stays", "50% went:\nx, then <y>");
         tally.count(&RunResult::lost("kv/x", 417, None, Verdict::Safety, violation));
         let held = StoryTally::new(&Story::new("kvonce/y", "c", |_| async {}));
-        let plan = Plan::of_seeds(Vec::new(), 0, 1);
+        let plan = Plan { seeds: Some(1), ..Plan::default() };
         let unreached = vec!["a line (mine::server)".to_owned()];
         CampaignResult { unreached, ..CampaignResult::new(plan, vec![tally, held], 0) }
     }

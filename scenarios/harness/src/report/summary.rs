@@ -90,7 +90,13 @@ impl Overview<'_> {
         );
         text.extend(self.resume.as_ref().map(|resume| format!("resume: {}\n", resume.cyan())));
         let corpus = self.corpus.as_ref().map(|it| format!("; corpus: {it}")).unwrap_or_default();
-        let took = self.took.map(|took| format!("; took {}", real_time(took))).unwrap_or_default();
+        let mut took = String::new();
+        if let Some(times) = self.timer.map(|timer| timer.read()) {
+            took = format!("; took {}", real_time(times.real));
+            if self.result.plan.cpu_budget_ms.is_some() {
+                took += &format!(" ({} of CPU time)", real_time(times.cpu));
+            }
+        }
         text + &verdict_line("result", self.standing(), &(self.totals() + &corpus + &took))
     }
 

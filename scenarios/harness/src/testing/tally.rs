@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anstream::adapter::strip_str;
 
-use crate::campaign::{CampaignResult, Known, Plan, StoryTally};
+use crate::campaign::{CampaignResult, Known, Plan, StoryTally, Timer, Times};
 use crate::outcome::{RunResult, Verdict};
 use crate::report::{Detail, Overview, notes};
 use crate::story::Story;
@@ -67,7 +67,7 @@ pub(super) fn why_undecided(result: &CampaignResult) -> Option<String> {
 /// Prints the summary of a campaign, which the test runner shows on failure and on request.
 pub(super) fn print_summary(result: &CampaignResult, story: &Story, took: Duration) {
     let mut overview = Overview::new(result, std::slice::from_ref(story), None);
-    overview.took = Some(took);
+    overview.timer = Some(Timer::start_at(Times { real: took, ..Times::default() }));
     overview.rehearse = None;
     // A test shrinks its failure itself.
     overview.stories[0].failures.iter_mut().for_each(|failure| failure.next = None);

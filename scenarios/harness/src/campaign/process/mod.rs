@@ -227,12 +227,18 @@ impl Worker {
         let (seconds, outcome): (f64, RunResult) = serde_json::from_str(message).map_err(|error| {
             io::Error::other(format!("a worker's answer is not valid ({error}): {message}"))
         })?;
-        self.cpu_seconds.set(self.cpu_seconds.get() + seconds);
+        self.charge(seconds);
         // If the worker was killed for this run, that says nothing about the next one.
         (self.waited, self.hung) = (Duration::ZERO, None);
         self.timeout = self.limits.timeout();
         self.answered += 1;
         Ok(self.units.pop_front().map(|unit| (unit, outcome)))
+    }
+
+    /// Counts the CPU time of a run.
+    fn charge(&self, seconds: f64) {
+        self.cpu_seconds.update(|sum| sum + seconds);
+        super::timer::count_run(seconds);
     }
 
     /// Adds the real time that has passed, and kills the worker if its run takes too long.
@@ -283,7 +289,7 @@ impl Worker {
             };
             // A dead worker cannot report the run's CPU time. Count the elapsed real time instead,
             // so that a campaign with a CPU budget still ends.
-            self.cpu_seconds.update(|sum| sum + self.waited.as_secs_f64());
+            self.charge(self.waited.as_secs_f64());
             let outcome = exit_status::outcome(&unit, verdict, violation, &output);
             (unit, Cause::Run(Box::new(outcome)))
         });

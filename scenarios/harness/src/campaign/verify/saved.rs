@@ -26,7 +26,7 @@ impl Campaign {
         // one.
         let mut ranked = Vec::from_iter(failures.flat_map(|failure| failure.findings.iter().enumerate()));
         ranked.order_by_key(|(rank, _)| *rank);
-        let time = MIN_TIME.max(self.elapsed() / 10);
+        let time = MIN_TIME.max(self.timer().read().real / 10);
         let began = Stopwatch::start();
         for (_, sample) in ranked {
             let Some(left) = time.checked_sub(began.elapsed()) else { break };

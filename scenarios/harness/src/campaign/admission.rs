@@ -1,0 +1,171 @@
+//! Decides whether a campaign can expect to finish another run within `--cpu` and `--time`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::{Plan, Times};
+
+/// A run is queued behind another only while this many would fit, since the other may take far longer than the mean.
+const QUEUE_MARGIN: u32 = 10;
+
+/// What the completed runs of a story have taken.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct StoryCost {
+    pub(crate) runs: u64,
+    pub(crate) total: Times,
+    /// Whether one of its seeds runs again in the end, to check its determinism.
+    pub(crate) has_second_run: bool,
+}
+
+impl StoryCost {
+    fn mean(&self) -> Times {
+        let runs = self.runs.max(1) as f64;
+        Times { real: self.total.real.div_f64(runs), cpu: self.total.cpu.div_f64(runs) }
+    }
+}
+
+/// A run that a worker is to make.
+#[derive(Clone, Copy)]
+pub(crate) struct Assignment {
+    /// The tag of its unit.
+    pub(crate) tag: usize,
+    pub(crate) story: usize,
+    pub(crate) worker: u64,
+}
+
+/// The budgets of a campaign, and the claims on them. Each `now` is the time that the campaign has used so far.
+pub(crate) struct Admission {
+    real_budget: Option<Duration>,
+    cpu_budget: Option<Duration>,
+    stories: Vec<StoryCost>,
+    /// The time used before the first seed.
+    preparation: Times,
+    /// The time set aside for second runs.
+    reserved: Times,
+    in_flight: Vec<Assignment>,
+    /// The real time at which each worker began its current run.
+    began: BTreeMap<u64, Duration>,
+    /// The CPU time used until the latest run ended.
+    charged: Duration,
+}
+
+impl Admission {
+    /// `stories` have runs if the campaign was resumed.
+    pub(crate) fn new(plan: &Plan, stories: Vec<StoryCost>, now: Times) -> Admission {
+        let repeated = stories.iter().filter(|story| story.has_second_run);
+        Admission {
+            real_budget: plan.time_ms.map(Duration::from_millis),
+            cpu_budget: plan.cpu_budget_ms.map(Duration::from_millis),
+            reserved: repeated.fold(Times::default(), |sum, story| sum + story.mean()),
+            stories,
+            preparation: now,
+            in_flight: Vec::new(),
+            began: BTreeMap::new(),
+            charged: now.cpu,
+        }
+    }
+
+    /// Returns whether the run may start, and if so counts it as in flight. A refused run may fit after another has ended.
+    pub(crate) fn admit(&mut self, run: Assignment, now: Times) -> bool {
+        let is_queued = self.in_flight.iter().any(|other| other.worker == run.worker);
+        if self.real_budget.or(self.cpu_budget).is_some() && !self.has_room(run.story, is_queued, now) {
+            return false;
+        }
+        if !is_queued {
+            self.began.insert(run.worker, now.real);
+        }
+        self.in_flight.push(run);
+        true
+    }
+
+    /// Learns the cost of a run that has just ended.
+    pub(crate) fn finish(&mut self, tag: usize, now: Times) {
+        let Some(index) = self.in_flight.iter().position(|run| run.tag == tag) else { return };
+        let run = self.in_flight.swap_remove(index);
+        let began = self.began.insert(run.worker, now.real).unwrap_or_default();
+        let cost = Times { real: now.real.saturating_sub(began), cpu: now.cpu.saturating_sub(self.charged) };
+        self.charged = now.cpu;
+        let story = &mut self.stories[run.story];
+        // Like the first run, the second has no boot snapshot.
+        if story.runs == 0 && story.has_second_run {
+            self.reserved = self.reserved + cost;
+        }
+        story.runs += 1;
+        story.total = story.total + cost;
+    }
+
+    /// Returns the CPU time that is used or reserved.
+    pub(crate) fn committed_cpu(&self) -> Duration {
+        self.charged + self.reserved.cpu
+    }
+
+    fn has_room(&self, story: usize, is_queued: bool, now: Times) -> bool {
+        if self.stories[story].runs == 0 {
+            return !is_queued && self.has_room_for_unmeasured(story, now);
+        }
+        let mean = self.stories[story].mean();
+        let count = if is_queued { QUEUE_MARGIN } else { 1 };
+        let in_flight: Duration = self.in_flight.iter().map(|run| self.stories[run.story].mean().cpu).sum();
+        self.fits(now + self.reserved + Times { real: mean.real * count, cpu: mean.cpu * count + in_flight })
+    }
+
+    fn has_room_for_unmeasured(&self, story: usize, now: Times) -> bool {
+        if self.in_flight.iter().any(|run| run.story == story) {
+            // In parallel with the first seed, another takes no more real time, but an unknown amount of CPU time.
+            return self.cpu_budget.is_none() && self.fits(now);
+        }
+        // A story without runs is undecided, so a slow rehearsal or corpus must not displace its first seed.
+        let of_seeds = Times {
+            real: now.real.saturating_sub(self.preparation.real),
+            cpu: now.cpu.saturating_sub(self.preparation.cpu),
+        };
+        self.began.is_empty() || self.fits(of_seeds)
+    }
+
+    fn fits(&self, times: Times) -> bool {
+        self.real_budget.is_none_or(|budget| times.real <= budget)
+            && self.cpu_budget.is_none_or(|budget| times.cpu <= budget)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns how many runs of `seconds` each start, after a rehearsal of the same length.
+    fn admitted(plan: &Plan, workers: u64, seconds: u64) -> usize {
+        let cost = Duration::from_secs(seconds);
+        let mut now = Times { real: cost, cpu: cost };
+        let story = StoryCost { has_second_run: true, ..StoryCost::default() };
+        let mut admission = Admission::new(plan, vec![story], now);
+        let mut tag = 0;
+        loop {
+            let first = tag;
+            for worker in (0..workers).chain(0..workers) {
+                tag += usize::from(admission.admit(Assignment { tag, story: 0, worker }, now));
+            }
+            if tag == first {
+                return tag;
+            }
+            now.real += cost;
+            for ended in first..tag {
+                now.cpu += cost;
+                admission.finish(ended, now);
+            }
+        }
+    }
+
+    #[test]
+    fn the_cpu_budget_holds_with_any_number_of_workers() {
+        let plan = Plan { cpu_budget_ms: Some(60_000), ..Plan::default() };
+        for workers in [1, 2, 64] {
+            assert_eq!([1, 11, 25, 100].map(|seconds| admitted(&plan, workers, seconds)), [58, 3, 1, 1]);
+        }
+    }
+
+    #[test]
+    fn all_workers_use_the_real_time() {
+        let plan = Plan { time_ms: Some(60_000), ..Plan::default() };
+        assert_eq!([11, 25, 100].map(|seconds| admitted(&plan, 4, seconds)), [12, 4, 1]);
+    }
+}

@@ -1,0 +1,30 @@
+//! Keeps the first run of each story file, so that checking its determinism takes only one more.
+
+use super::{Campaign, Unit};
+use crate::outcome::{RunResult, names_story_file};
+
+/// A run with which a second run of its seed is compared.
+pub(crate) struct FirstRun {
+    pub(crate) unit: Unit,
+    pub(crate) outcome: RunResult,
+}
+
+impl Campaign {
+    pub(super) fn keep_if_first(&mut self, unit: &Unit, outcome: &RunResult) {
+        if names_story_file(&unit.story)
+            && self.first_run(&unit.story).is_none_or(|first| unit.tag < first.unit.tag)
+        {
+            let unit = Unit { coverage: None, ..unit.clone() };
+            self.first_runs.insert(unit.story.clone(), FirstRun { unit, outcome: outcome.clone() });
+        }
+    }
+
+    pub(crate) fn first_run(&self, story: &str) -> Option<&FirstRun> {
+        self.first_runs.get(story)
+    }
+
+    /// Returns the names of the stories that have runs.
+    pub(crate) fn tried_stories(&self) -> impl Iterator<Item = &str> {
+        self.state.tallies.iter().filter(|tally| !tally.is_untried()).map(|tally| tally.story.as_str())
+    }
+}

@@ -1,0 +1,71 @@
+//! Measures all the real time and CPU time of a command, whichever pools make its runs.
+
+use std::ops::Add;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+use stormglass_sim::guard::processor_time_of_children;
+
+use crate::support::os::cpu_time;
+use crate::support::wall::Stopwatch;
+
+/// The CPU time of the completed runs of all pools, in microseconds.
+static RUN_MICROS: AtomicU64 = AtomicU64::new(0);
+
+/// Adds the CPU time of a run to all timers.
+pub(super) fn count_run(seconds: f64) {
+    RUN_MICROS.fetch_add((seconds * 1e6) as u64, Relaxed);
+}
+
+fn time_of_runs() -> Duration {
+    Duration::from_micros(RUN_MICROS.load(Relaxed))
+}
+
+/// The time that some work takes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Times {
+    pub(crate) real: Duration,
+    pub(crate) cpu: Duration,
+}
+
+impl Add for Times {
+    type Output = Times;
+
+    fn add(self, other: Times) -> Times {
+        Times { real: self.real + other.real, cpu: self.cpu + other.cpu }
+    }
+}
+
+/// A running clock for this process and its workers.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Timer {
+    earlier: Times,
+    began: Stopwatch,
+    own_before: Duration,
+    runs_before: Duration,
+    children_before: Duration,
+}
+
+impl Timer {
+    pub(crate) fn start() -> Timer {
+        Timer::start_at(Times::default())
+    }
+
+    pub(crate) fn start_at(earlier: Times) -> Timer {
+        Timer {
+            earlier,
+            began: Stopwatch::start(),
+            own_before: cpu_time(),
+            runs_before: time_of_runs(),
+            children_before: processor_time_of_children(),
+        }
+    }
+
+    pub(crate) fn read(&self) -> Times {
+        let own = cpu_time().saturating_sub(self.own_before);
+        let runs = time_of_runs().saturating_sub(self.runs_before);
+        // The kernel's figure includes the start of each worker, but only once that worker has ended.
+        let children = processor_time_of_children().saturating_sub(self.children_before);
+        self.earlier + Times { real: self.began.elapsed(), cpu: own + runs.max(children) }
+    }
+}
