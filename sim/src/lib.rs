@@ -190,7 +190,7 @@ pub mod chance {
 
 #[doc(hidden)]
 pub mod activity {
-    pub use crate::engine::activity::{Activity, Operations, Phase, count_operation};
+    pub use crate::engine::activity::{Activity, Cost, Operations, Phase, count_operation};
     pub use crate::engine::caught::CaughtPanic;
     pub use crate::engine::events::{
         Action, DiskOperation, Event, LineListener, LogLevel, Occurrence, include_native_nodes, next_event,

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+
+use super::WorldState;
 use crate::NodeId;
 
 /// A part of a run, relative to its random faults.
@@ -27,6 +30,36 @@ pub struct Operations {
     pub unknown: u64,
 }
 
+/// What a part of a run has cost. Unlike CPU time, these counts follow from the seed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Cost {
+    /// The events of the world.
+    pub events: u64,
+    /// The system calls that the simulated kernel has answered.
+    pub system_calls: u64,
+    /// The starts of nodes that a fault had stopped.
+    pub restarts: u64,
+    /// The operations that clients have called.
+    pub operations: u64,
+    /// The virtual time, in nanoseconds.
+    pub simulated_ns: u64,
+}
+
+impl Cost {
+    /// Applies a function to each pair of counts.
+    #[must_use]
+    pub fn combine(self, other: Cost, function: fn(u64, u64) -> u64) -> Cost {
+        Cost {
+            events: function(self.events, other.events),
+            system_calls: function(self.system_calls, other.system_calls),
+            restarts: function(self.restarts, other.restarts),
+            operations: function(self.operations, other.operations),
+            simulated_ns: function(self.simulated_ns, other.simulated_ns),
+        }
+    }
+}
+
 /// The counts of a run so far. They have no effect on it.
 #[derive(Clone, Debug)]
 pub struct Activity {
@@ -39,6 +72,10 @@ pub struct Activity {
     /// The number of starts of nodes that a fault had stopped.
     pub restarts: u64,
     operations: [Operations; 3],
+    pub(crate) system_calls: u64,
+    /// The cost of the run until its first storm began, and until its latest storm ended.
+    cost_before_storm: Option<Cost>,
+    cost_before_calm: Option<Cost>,
     /// The phases of each client's calls that have not ended.
     open: BTreeMap<u64, Vec<Phase>>,
     stopped: Vec<NodeId>,
@@ -60,6 +97,9 @@ impl Activity {
         disk_faults: Vec::new(),
         restarts: 0,
         operations: [Operations { ok: 0, failed: 0, unknown: 0 }; 3],
+        system_calls: 0,
+        cost_before_storm: None,
+        cost_before_calm: None,
         open: BTreeMap::new(),
         stopped: Vec::new(),
         unnoticed_cuts: BTreeMap::new(),
@@ -130,6 +170,33 @@ impl Activity {
     pub(crate) fn add_start(&mut self, node: NodeId) {
         self.restarts += u64::from(self.stopped.contains(&node));
         self.stopped.retain(|other| *other != node);
+    }
+}
+
+impl WorldState {
+    fn cost(&self) -> Cost {
+        let Activity { system_calls, restarts, operations, .. } = self.activity;
+        let operations = operations.iter().map(|phase| phase.ok + phase.failed + phase.unknown).sum();
+        Cost { events: self.events, system_calls, restarts, operations, simulated_ns: self.now }
+    }
+
+    pub(crate) fn enter_phase(&mut self, phase: Phase) {
+        let cost = self.cost();
+        self.activity.phase = phase;
+        self.activity.cost_before_storm.get_or_insert(cost);
+        self.activity.cost_before_calm = (phase == Phase::Calm).then_some(cost);
+    }
+
+    /// Returns the cost of each [`Phase`] so far. The time between two storms counts for the storm.
+    pub(crate) fn phase_costs(&self) -> [Cost; 3] {
+        let total = self.cost();
+        let start = self.activity.cost_before_storm.unwrap_or(total);
+        let until_calm = self.activity.cost_before_calm.unwrap_or(total);
+        [
+            start,
+            until_calm.combine(start, u64::saturating_sub),
+            total.combine(until_calm, u64::saturating_sub),
+        ]
     }
 }
 

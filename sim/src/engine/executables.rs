@@ -105,6 +105,9 @@ pub struct Usage {
     pub node: String,
     /// The path of the program, or of the link or script by which it was started.
     pub program: String,
+    /// The name of its table in a story file. It is empty for other programs.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub role: String,
     /// The program's real CPU time, including the time spent simulating its system calls.
     pub processor_time: Duration,
     /// The most bytes that one of its processes was seen to use.

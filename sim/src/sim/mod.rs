@@ -237,6 +237,12 @@ impl Sim {
         with_world(|world| world.activity.clone())
     }
 
+    /// Returns what the run has cost before, during and after its storm.
+    #[doc(hidden)]
+    pub fn phase_costs(&self) -> [crate::engine::activity::Cost; 3] {
+        with_world(|world| world.phase_costs())
+    }
+
     /// Sets the rules of the run. Call it before any other setting.
     #[doc(hidden)]
     pub fn set_rules(&mut self, rules: crate::engine::rules::SimulatorRules) {

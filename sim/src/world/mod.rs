@@ -194,6 +194,12 @@ impl World {
         with_world(|world| act(&mut world.activity))
     }
 
+    /// Notes that a storm begins or ends.
+    #[doc(hidden)]
+    pub fn enter_phase(self, phase: crate::engine::activity::Phase) {
+        with_world(|world| world.enter_phase(phase));
+    }
+
     /// Returns the counters of the messages sent so far.
     pub fn counters(self) -> Counters {
         with_shared_world(|world| world.counters())

@@ -3,8 +3,10 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
+use std::sync::LazyLock;
 use std::time::Duration;
 
+use memchr::memmem::Finder;
 use stormglass_harness::internal::verdict::ProcessLog;
 use stormglass_harness::internal::{Origin, Symptoms};
 use stormglass_sim::process::{Exit, Program, Stream, UNSUPPORTED_NOTE};
@@ -23,6 +25,9 @@ const CRASHES: [i32; 6] = [4, 5, SIGABRT, 7, 8, 11];
 
 /// The maximum number of bytes that are examined in each line.
 const MAX_LINE: usize = 2000;
+
+/// Finds the key of a log level in a line of JSON.
+static LEVEL: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(b"level\""));
 
 /// Collects the failed tests, error messages and crash stack of one execution of a program.
 #[derive(Default)]
@@ -77,10 +82,7 @@ impl SymptomReader {
         }
         // Skip JSON lines on stdout that have no log level. They are client operations or protocol
         // messages rather than errors, and some programs print very many of them.
-        if stream == Stream::Stdout
-            && line.starts_with(b"{")
-            && memchr::memmem::find(line, b"level\"").is_none()
-        {
+        if stream == Stream::Stdout && line.starts_with(b"{") && LEVEL.find(line).is_none() {
             return;
         }
         let line = without_colors(&String::from_utf8_lossy(&line[..line.len().min(MAX_LINE)]));

@@ -133,6 +133,7 @@ impl Finding {
             until_ns: self.until_ns,
             inherited: self.expected.as_ref().map(|it| it.lineage).unwrap_or_default(),
             rules: self.expected.as_ref().map(|it| it.rules.clone()).unwrap_or_default(),
+            role_counts: self.expected.as_ref().and_then(RunResult::known_role_counts),
             ..Unit::new(&self.story, self.seed, self.bug.as_deref()).under(self.schedule)
         };
         self.apply_format(&mut unit);

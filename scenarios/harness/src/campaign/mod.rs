@@ -66,7 +66,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::outcome::{Rules, RunResult, Tolerance, names_story_file};
+use crate::outcome::{RoleCounts, Rules, RunResult, Tolerance, names_story_file};
 use crate::recording::changes::hash_of_variables;
 pub(crate) use crate::run::Unit;
 use crate::run::catalog::Catalog;
@@ -116,6 +116,8 @@ pub(crate) struct Campaign {
     is_resumed: bool,
     /// The earliest run of each story file since this process began, by the name of the story.
     first_runs: BTreeMap<String, FirstRun>,
+    /// What the rehearsals have shown, by story. It spares each worker a rehearsal of its own.
+    role_counts: BTreeMap<String, RoleCounts>,
     /// Keeps other processes from running the same campaign.
     _lock: Lock,
 }
@@ -222,6 +224,7 @@ impl Campaign {
             file,
             is_resumed,
             first_runs: BTreeMap::new(),
+            role_counts: BTreeMap::new(),
             _lock: lock,
         };
         // From here on an interruption loses nothing.
@@ -298,6 +301,9 @@ impl Campaign {
             })
             .collect();
         for outcome in pool.run_all(units)? {
+            if stories.iter().any(|story| story.needs_role_counts && story.name() == outcome.story) {
+                self.role_counts.insert(outcome.story.clone(), RoleCounts::of(&outcome));
+            }
             let tally = self.state.tallies.iter_mut().filter(|tally| tally.story == outcome.story);
             tally.for_each(|tally| tally.rehearsal = rehearsal::Rehearsed::of(&outcome, titles));
         }
@@ -321,6 +327,7 @@ impl Campaign {
             settings: plan.setting_rules(),
             ..known.rules(story)
         }));
+        let role_counts = self.role_counts.clone();
         let open = self.state.open_runs().map_while(|n| {
             let (story, seed) = plan.run(n)?;
             let unit = plan.schedule.unit(&stories[story], seed, plan.bug.as_deref());
@@ -328,6 +335,7 @@ impl Campaign {
                 tag: usize::try_from(n).ok()?,
                 may_branch: starts[story].is_some(),
                 rules: rules[story].clone(),
+                role_counts: role_counts.get(&unit.story).cloned(),
                 coverage: coverage.clone(),
                 ..unit
             })

@@ -129,13 +129,13 @@ fn work(
     for (nth, unit) in (0..).zip(queue) {
         let mut trunks = trunks.lock().unwrap_or_else(PoisonError::into_inner);
         let before = used(&trunks);
-        let timeout =
-            limits.timeout.or_else(|| stories.story_of(&unit).ok()?.timeout).unwrap_or(limits.timeout());
+        let story = stories.story_of(&unit).ok();
+        let timeout = limits.timeout.or_else(|| story.as_ref()?.timeout).unwrap_or(limits.timeout());
         if timeout != limits.timeout() {
             // If the parent is gone, the reading thread ends the process.
             _ = send(&format!("{TIMEOUT}{}", timeout.as_millis()));
         }
-        let unit = Unit {
+        let mut unit = Unit {
             timeout: Some(timeout),
             memory: Some(limits.memory),
             line_reader: stories.line_reader(),
@@ -152,11 +152,16 @@ fn work(
             }
             run(stories, unit, forks.as_mut())
         };
-        let answer =
-            catch_unwind(AssertUnwindSafe(|| rehearsals.run(&unit, &mut perform))).unwrap_or_else(|panic| {
-                let message = crate::run::panic_message(&*panic);
-                unit.lost(Verdict::Broken, Violation::new("harness", "Stormglass panicked", message))
-            });
+        let passes = || {
+            if let Some(story) = &story {
+                rehearsals.add_role_counts(story, &mut unit, &mut perform);
+            }
+            rehearsals.run(&unit, &mut perform)
+        };
+        let answer = catch_unwind(AssertUnwindSafe(passes)).unwrap_or_else(|panic| {
+            let message = crate::run::panic_message(&*panic);
+            unit.lost(Verdict::Broken, Violation::new("harness", "Stormglass panicked", message))
+        });
         set(None);
         let seconds = used(&trunks).saturating_sub(before).as_secs_f64();
         drop(trunks);

@@ -45,6 +45,7 @@ pub(super) fn body(
     }
     if verbose {
         text += &report::tested_lines(&outcome.tested, 1);
+        text.extend(report::cost_lines(&outcome.costs).iter().map(|line| format!("  {line}\n")));
         text += &format!(
             "  {}, schedule {}, digest {digest:#018x}\n",
             counted(outcome.events, "event"),

@@ -9,8 +9,8 @@ use stormglass_sim::Schedule;
 
 use crate::faults::{Applied, Injected, Script};
 use crate::outcome::{
-    Clue, EventCounts, Examination, Failure, Gap, Identified, Identity, Lineage, Profile, Rules, RunResult,
-    Tested, Verdict, Violation, hex, is_default,
+    Clue, EventCounts, Examination, Failure, Gap, Identified, Identity, Lineage, PhaseCosts, Profile,
+    RoleCounts, Rules, RunResult, Tested, Verdict, Violation, hex, is_default,
 };
 
 #[derive(Serialize, Deserialize)]
@@ -50,6 +50,10 @@ struct Json {
     digest: Option<u64>,
     #[serde(default)]
     events: u64,
+    #[serde(default, skip_serializing_if = "is_default")]
+    costs: PhaseCosts,
+    #[serde(default, skip_serializing_if = "is_default")]
+    role_counts: RoleCounts,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     seen: EventCounts,
     #[serde(default, skip_serializing_if = "Tested::is_empty")]
@@ -154,6 +158,8 @@ impl Serialize for RunResult {
             at_ns: run.at_ns,
             digest: run.digest,
             events: run.events,
+            costs: run.costs,
+            role_counts: run.role_counts,
             seen: run.seen,
             tested: run.tested,
             faults: run.faults,
@@ -199,6 +205,8 @@ impl<'de> Deserialize<'de> for RunResult {
             at_ns: json.at_ns,
             digest: json.digest,
             events: json.events,
+            costs: json.costs,
+            role_counts: json.role_counts,
             seen: json.seen,
             tested: json.tested,
             faults: json.faults,

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::RunResult;
+
 /// A kind of request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Request {
@@ -56,7 +58,7 @@ pub struct Baseline {
 
 impl Baseline {
     pub(crate) fn share_of(&self, capability: &Capability) -> Option<Share> {
-        self.measurements.iter().find(|it| it.capability == *capability).map(|it| it.share)
+        share_of(&self.measurements, capability)
     }
 
     /// Adds the capabilities that it lacks.
@@ -76,6 +78,37 @@ impl Baseline {
     pub(crate) fn is_repeatable(&self, action: &str) -> bool {
         self.share_of(&Capability::Action(action.into())).is_some()
     }
+}
+
+/// How many servers or clients reply, read and write in the rehearsal, where not all do: for example, only a leader.
+///
+/// A run stops asking once as many work. That only saves time: what it has found is still compared with the
+/// [`Baseline`] of its own settings.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct RoleCounts(Vec<Measurement>);
+
+impl RoleCounts {
+    /// Takes them from a rehearsal, unless that has failed.
+    pub(crate) fn of(rehearsal: &RunResult) -> RoleCounts {
+        let (Some(baseline), []) = (&rehearsal.examination.baseline, &rehearsal.failures[..]) else {
+            return RoleCounts::default();
+        };
+        let is_role = |found: &&Measurement| match found.capability {
+            Capability::Replies
+            | Capability::Servers(Request::Read | Request::Write)
+            | Capability::Clients(Request::Read | Request::Write) => found.share != Share::All,
+            _ => false,
+        };
+        RoleCounts(baseline.measurements.iter().filter(is_role).cloned().collect())
+    }
+
+    pub(crate) fn share_of(&self, capability: &Capability) -> Option<Share> {
+        share_of(&self.0, capability)
+    }
+}
+
+fn share_of(measurements: &[Measurement], capability: &Capability) -> Option<Share> {
+    measurements.iter().find(|found| found.capability == *capability).map(|found| found.share)
 }
 
 /// How a run relates to the rehearsal of its test. Two passes of a seed differ only after the storm.

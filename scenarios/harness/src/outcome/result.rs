@@ -50,6 +50,10 @@ pub struct RunResult {
     pub digest: Option<u64>,
     /// The number of events.
     pub events: u64,
+    /// What each phase has cost.
+    pub costs: super::PhaseCosts,
+    /// What the run was told about the roles in the rehearsal.
+    pub role_counts: super::RoleCounts,
     /// The number of times that each `sometimes!` and `reachable!` event occurred.
     pub seen: EventCounts,
     /// What the run has tested.
@@ -75,6 +79,11 @@ pub struct RunResult {
 }
 
 impl RunResult {
+    /// Returns the roles with which to repeat the run, or `None` if its process died before it could tell them.
+    pub(crate) fn known_role_counts(&self) -> Option<super::RoleCounts> {
+        self.digest.map(|_| self.role_counts.clone())
+    }
+
     /// Creates the result of a run whose process ended before it answered.
     pub fn lost(
         story: &str,
@@ -101,6 +110,8 @@ impl RunResult {
             at_ns: 0,
             digest: None,
             events: 0,
+            costs: Default::default(),
+            role_counts: Default::default(),
             seen: EventCounts::new(),
             tested: Tested::default(),
             faults: Vec::new(),

@@ -30,7 +30,7 @@ pub(crate) use rehearsal::transcript;
 pub(crate) use standing::Counts;
 pub(crate) use summary::{Detail, opening};
 pub use tested::remark_lines;
-pub(crate) use tested::{brief_lines, notes, tested_lines};
+pub(crate) use tested::{brief_lines, cost_lines, notes, tested_lines};
 pub(crate) use text::{command_line, label, other_failures, run_name, verdict, weather};
 pub use text::{details, failure, headline};
 pub(crate) use witness::witness;

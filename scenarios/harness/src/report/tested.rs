@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use stormglass_checker::Sort;
+use stormglass_sim::activity::Cost;
 
 use crate::campaign::StoryTally;
-use crate::outcome::{ActionCounts, Operations, Quote, Tested};
+use crate::outcome::{ActionCounts, Operations, PhaseCosts, Quote, Tested};
 use crate::support::terminal::printable;
 use crate::support::units::{counted, span};
 use crate::support::wrap::wrapped;
@@ -177,10 +178,27 @@ fn warning_lines(tested: &Tested, runs: u64) -> impl Iterator<Item = String> {
     warnings(tested, runs).into_iter().map(|text| format!("warning: {text}"))
 }
 
+/// Returns a line for each phase, or none if there was no storm.
+pub(crate) fn cost_lines(costs: &PhaseCosts) -> Vec<String> {
+    if costs.storm == Cost::default() {
+        return Vec::new();
+    }
+    let line = |phase: &str, cost: Cost| {
+        let mut parts = vec![span(Duration::from_nanos(cost.simulated_ns)), counted(cost.events, "event")];
+        if cost.system_calls > 0 {
+            parts.push(counted(cost.system_calls, "system call"));
+        }
+        parts.extend([counted(cost.restarts, "restart"), counted(cost.operations, "operation")]);
+        format!("cost of the {phase}: {}", parts.join(", "))
+    };
+    vec![line("start", costs.start), line("storm", costs.storm), line("ending", costs.ending)]
+}
+
 /// Returns the lines about virtual time, settings and boot snapshots.
 pub(super) fn campaign_lines(tally: &StoryTally) -> Vec<String> {
     let time = |nanos| span(Duration::from_nanos(nanos));
     let mut lines = vec![format!("simulated time: {}", time(tally.simulated_ns))];
+    lines.extend(cost_lines(&tally.costs));
     // A run that is undecided may not have recovered at all.
     if tally.slowest_convergence_ns > 0 && tally.undecided == 0 && !tally.tested.faults.is_empty() {
         lines.push(format!("slowest recovery after the faults: {}", time(tally.slowest_convergence_ns)));

@@ -1,4 +1,4 @@
-//! Tracks the CPU time that each program uses. The figures are not reproducible, so outcomes do not
+//! Tracks the CPU time that each role and program uses. The figures are not reproducible, so outcomes do not
 //! include them.
 
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ pub(crate) struct Costs {
 impl Costs {
     pub(super) fn of(usage: &[Usage]) -> Costs {
         let mut costs = Costs::default();
-        usage.iter().for_each(|it| costs.charge(&it.program, it.processor_time.as_secs_f64()));
+        usage.iter().for_each(|it| costs.charge(&label(it), it.processor_time.as_secs_f64()));
         costs
     }
 
@@ -31,7 +31,7 @@ impl Costs {
     pub(super) fn subtract(&mut self, usage: &[Usage]) {
         self.branches += u64::from(!usage.is_empty());
         self.saved += usage.iter().map(|it| it.processor_time.as_secs_f64()).sum::<f64>();
-        usage.iter().for_each(|it| self.charge(&it.program, -it.processor_time.as_secs_f64()));
+        usage.iter().for_each(|it| self.charge(&label(it), -it.processor_time.as_secs_f64()));
     }
 
     pub(crate) fn add(&mut self, other: &Costs) {
@@ -63,4 +63,12 @@ impl Costs {
         };
         (!named.is_empty()).then(|| format!("CPU time: {}{saving}", named.join(", ")))
     }
+}
+
+/// Names a program with its role, since a server and its clients may run the same interpreter.
+fn label(Usage { role, program, .. }: &Usage) -> String {
+    if role.is_empty() {
+        return program.clone();
+    }
+    format!("{role} ({})", program.rsplit('/').next().unwrap_or(program))
 }

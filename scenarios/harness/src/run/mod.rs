@@ -37,7 +37,7 @@ use self::mode::{Attempt, ExecutionMode};
 use self::start::Course;
 pub use self::unit::Unit;
 use crate::faults::record::Entry;
-use crate::outcome::{EventCounts, Failure, Profile, RunResult, Verdict, Violation};
+use crate::outcome::{EventCounts, Failure, PhaseCosts, Profile, RunResult, Verdict, Violation};
 use crate::story::Story;
 use crate::story::stage::{FinalCheck, Record, Stage};
 use crate::support::units::counted;
@@ -138,8 +138,10 @@ fn prepare(
     sim.set_rules(SimulatorRules {
         is_before_format_5: unit.rules.format < 5,
         is_before_format_6: unit.rules.is_before_format_6(),
+        is_before_format_9: unit.rules.format < 9,
         forces_ext4: unit.rules.forces_ext4,
         gets_output_of_own_thread: !unit.runs_in_test,
+        owns_thread: !story.profile().has_code_in_worker(),
     });
     story.rules.configure(&mut sim);
     if !backtrace::is_captured(story, unit) {
@@ -181,6 +183,7 @@ fn perform(
     record.borrow_mut().starts = story.starts;
     record.borrow_mut().wants_history = unit.traces_history;
     record.borrow_mut().pass = unit.pass.clone();
+    record.borrow_mut().role_counts = unit.role_counts.clone().unwrap_or_default();
     let mut sim = prepare(story, unit, mode, start.unwrap_or(own).schedule, new_sim);
     let mut stage = None;
     let mut ran = mode.run(&mut sim, |world| {
@@ -193,6 +196,7 @@ fn perform(
     let executables = sim.executables();
     record.borrow_mut().note_executed(&executables.usage);
     let activity = sim.activity();
+    let costs = PhaseCosts::new(sim.phase_costs());
     let file_system = sim.file_system_relied_on();
     let profile = story.profile().of_run(!executables.usage.is_empty());
     let exceeded = limits::take_violation(profile, &executables, ran.events, &mut ran.findings);
@@ -233,7 +237,7 @@ fn perform(
 
     let history = record.history.take();
     let dispute = record.dispute.take();
-    let mut outcome = RunResult { profile, ..result_of(story, unit, &ran, record, conclusion) };
+    let mut outcome = RunResult { profile, costs, ..result_of(story, unit, &ran, record, conclusion) };
     if backtrace::is_captured(story, unit) {
         backtrace::append(&mut outcome, &ran.findings);
     }
@@ -314,6 +318,8 @@ fn result_of<T>(
         at_ns: nanos(ran.now).min(unit.until_ns.unwrap_or(u64::MAX)),
         digest: Some(ran.digest),
         events: ran.events,
+        costs: PhaseCosts::default(),
+        role_counts: record.role_counts,
         seen,
         tested,
         faults,

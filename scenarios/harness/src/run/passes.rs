@@ -5,12 +5,14 @@
 //!      └─► rehearsal ── that does not work without faults either ► result of the first pass
 //!               └─► second pass, which waits for it ────────────► result
 //! ```
+//! A story file with several servers is rehearsed first, so that its first pass need not wait for those that never answer.
 //! Each of these runs follows from the test and the seed, so the cache changes no result.
 
 use std::collections::BTreeMap;
 
 use super::Unit;
-use crate::outcome::{Baseline, Examination, Identity, Pass, RunResult};
+use crate::outcome::{Baseline, Examination, Identity, Pass, RoleCounts, RunResult};
+use crate::story::Story;
 
 /// The seed of the rehearsal that all seeds with the same settings share.
 pub(crate) const REHEARSAL_SEED: u64 = 1;
@@ -19,15 +21,39 @@ const NO_BASELINE: &str = "some requests fail after the faults, and the rehearsa
 
 const MAX_CACHED: usize = 1000;
 
-/// The baselines that a worker knows, by the JSON of their units.
+/// Makes one run.
+type Perform<'a> = &'a mut dyn FnMut(&Unit) -> RunResult;
+
+/// What a rehearsal has shown.
+#[derive(Clone)]
+struct RehearsalResult {
+    baseline: Option<Baseline>,
+    role_counts: RoleCounts,
+}
+
+/// The rehearsals that a worker has made, by the JSON of their units.
 #[derive(Default)]
-pub(crate) struct Rehearsals(BTreeMap<String, Option<Baseline>>);
+pub(crate) struct Rehearsals(BTreeMap<String, RehearsalResult>);
 
 impl Rehearsals {
-    /// Returns the result of a unit. `perform` makes one run.
-    pub(crate) fn run(&mut self, unit: &Unit, perform: &mut dyn FnMut(&Unit) -> RunResult) -> RunResult {
+    /// Gives a unit the roles of the rehearsal with which a campaign begins, unless it has them.
+    pub(crate) fn add_role_counts(&mut self, story: &Story, unit: &mut Unit, perform: Perform<'_>) {
+        let is_rehearsal = matches!(unit.pass, Pass::Rehearsal { .. });
+        if story.needs_role_counts && unit.role_counts.is_none() && unit.rules.format >= 9 && !is_rehearsal {
+            let mut shared = rehearsal(unit, &BTreeMap::new(), REHEARSAL_SEED, Pass::REHEARSAL);
+            shared.rules.settings.pinned.clone_from(&unit.rules.settings.pinned);
+            unit.role_counts = Some(self.rehearse(&shared, perform).role_counts);
+        }
+    }
+
+    /// Returns the result of a unit.
+    pub(crate) fn run(&mut self, unit: &Unit, perform: Perform<'_>) -> RunResult {
         if unit.pass != Pass::Only {
-            return perform(unit);
+            let run = perform(unit);
+            if unit.pass == Pass::REHEARSAL {
+                self.remember(unit, &run);
+            }
+            return run;
         }
         let mut first = perform(&Unit { pass: Pass::First, ..unit.clone() });
         let Examination { shortfalls, mut repeated, successes, mut has_redirected, .. } =
@@ -45,14 +71,15 @@ impl Rehearsals {
             !(baseline.exceeds(&shortfalls) || has_redirected && baseline.has_failed)
                 && repeated.iter().all(|action| baseline.is_repeatable(action))
         };
-        let shared = self.baseline(&rehearsal(unit, &first, REHEARSAL_SEED, Pass::REHEARSAL), perform);
-        if shared.as_ref().is_some_and(confirms) {
+        let shared = rehearsal(unit, &first.settings, REHEARSAL_SEED, Pass::REHEARSAL);
+        if self.rehearse(&shared, perform).baseline.as_ref().is_some_and(confirms) {
             return first;
         }
         // A story may build another system for each seed, and an action may use something up.
         let most = first.tested.actions.values().map(|it| it.ok + it.unknown + 1).max().unwrap_or(0);
         let thorough = Pass::Rehearsal { repeats: most, operations: successes };
-        let pass = match self.baseline(&rehearsal(unit, &first, unit.seed, thorough), perform) {
+        let own = rehearsal(unit, &first.settings, unit.seed, thorough);
+        let pass = match self.rehearse(&own, perform).baseline {
             Some(baseline) if confirms(&baseline) => return first,
             Some(baseline) => Pass::Second(baseline),
             None => Pass::Only,
@@ -63,25 +90,33 @@ impl Rehearsals {
         let has_baseline = pass != Pass::Only;
         let mut second = perform(&Unit { pass, may_branch: false, ..unit.clone() });
         second.tested.notes.extend((!has_baseline).then(|| (NO_BASELINE.to_owned(), 1)));
+        second.costs.add(&first.costs);
         RunResult { examination: Examination::default(), ..second }
     }
 
-    fn baseline(&mut self, unit: &Unit, perform: &mut dyn FnMut(&Unit) -> RunResult) -> Option<Baseline> {
+    fn rehearse(&mut self, unit: &Unit, perform: Perform<'_>) -> RehearsalResult {
+        self.0.get(&key(unit)).cloned().unwrap_or_else(|| self.remember(unit, &perform(unit)))
+    }
+
+    fn remember(&mut self, unit: &Unit, run: &RunResult) -> RehearsalResult {
         if self.0.len() == MAX_CACHED {
             self.0.clear();
         }
-        let key = serde_json::to_string(unit).expect("a rehearsal has no paths");
-        let rehearse = || {
-            let run = perform(unit);
-            let has_failed = run.failures.iter().any(|it| it.verdict.is_failure() && !run.rules.knows(it));
-            Some(Baseline { has_failed, ..run.examination.baseline? })
-        };
-        self.0.entry(key).or_insert_with(rehearse).clone()
+        let has_failed =
+            run.failures.iter().any(|failure| failure.verdict.is_failure() && !run.rules.knows(failure));
+        let baseline = run.examination.baseline.clone().map(|baseline| Baseline { has_failed, ..baseline });
+        let result = RehearsalResult { baseline, role_counts: RoleCounts::of(run) };
+        self.0.insert(key(unit), result.clone());
+        result
     }
 }
 
-/// Returns the rehearsal of the system that a run has tested.
-fn rehearsal(unit: &Unit, run: &RunResult, seed: u64, pass: Pass) -> Unit {
+fn key(rehearsal: &Unit) -> String {
+    serde_json::to_string(rehearsal).expect("a rehearsal has no paths")
+}
+
+/// Returns the rehearsal of the system that a unit tests with these settings.
+fn rehearsal(unit: &Unit, settings: &BTreeMap<String, String>, seed: u64, pass: Pass) -> Unit {
     let mut rehearsal = Unit {
         pass,
         command: unit.command.clone(),
@@ -91,7 +126,7 @@ fn rehearsal(unit: &Unit, run: &RunResult, seed: u64, pass: Pass) -> Unit {
         memory: unit.memory,
         ..Unit::new(&unit.story, seed, unit.bug.as_deref())
     };
-    rehearsal.rules.settings.recalled.clone_from(&run.settings);
+    rehearsal.rules.settings.recalled.clone_from(settings);
     rehearsal.rules.format = unit.rules.format;
     rehearsal.rules.known.clone_from(&unit.rules.known);
     rehearsal

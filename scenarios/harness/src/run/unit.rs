@@ -9,7 +9,7 @@ use stormglass_sim::chance::Overrides;
 use stormglass_sim::{Schedule, process};
 
 use crate::faults::{Applied, Script};
-use crate::outcome::{Lineage, Pass, Pins, Rules, RunResult, Verdict, Violation, is_default};
+use crate::outcome::{Lineage, Pass, Pins, RoleCounts, Rules, RunResult, Verdict, Violation, is_default};
 use crate::support::fault_table::FaultName;
 use crate::support::inputs::hash_text;
 use crate::support::streams::{RandomStream, of_steps};
@@ -89,6 +89,9 @@ pub struct Unit {
     /// How the run relates to the rehearsal of its test.
     #[serde(default, skip_serializing_if = "is_default")]
     pub pass: Pass,
+    /// The roles in that rehearsal. If they are not known yet, the worker rehearses first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role_counts: Option<RoleCounts>,
     /// The run's maximum CPU time, set by the worker.
     #[serde(skip)]
     pub timeout: Option<Duration>,
@@ -121,6 +124,7 @@ impl Unit {
         Unit {
             schedule: run.schedule,
             rules: run.rules.clone(),
+            role_counts: run.known_role_counts(),
             ..Unit::new(&run.story, run.seed, run.bug.as_deref())
         }
     }

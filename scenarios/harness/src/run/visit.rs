@@ -22,6 +22,10 @@ pub(crate) fn visit(
     time: Duration,
     visitor: impl AsyncFnOnce(World) + Clone + Send + 'static,
 ) -> RunResult {
+    // The run of a finding ends as it did in its worker.
+    if unit.role_counts.is_some() {
+        unit.pass = Pass::First;
+    }
     past_loops(story, &mut unit, move |sim| sim.visit_at(time, visitor))
 }
 
@@ -77,13 +81,17 @@ impl ObservedRun {
         story_of: &dyn Fn(&Unit) -> Option<Story>,
         new_observer: &(dyn Fn() -> Box<dyn Observer> + Sync),
     ) -> RunResult {
-        let outcome = Rehearsals::default().run(&self.unit.clone(), &mut |unit| {
+        let mut unit = self.unit.clone();
+        let mut perform = |unit: &Unit| {
             if let Pass::Rehearsal { .. } = unit.pass {
                 return past_loops(story_of(unit).as_ref().unwrap_or(&self.story), &mut unit.clone(), |_| {});
             }
             self.unit = unit.clone();
             past_loops(&self.story, &mut self.unit, |_| observe_with(new_observer()))
-        });
+        };
+        let mut rehearsals = Rehearsals::default();
+        rehearsals.add_role_counts(&self.story, &mut unit, &mut perform);
+        let outcome = rehearsals.run(&unit, &mut perform);
         // Breakpoints and steps take any amount of CPU time.
         self.unit.timeout = None;
         outcome

@@ -118,7 +118,7 @@ impl Stage {
     ) -> LocalBoxFuture<'a, ()> {
         self.assign_roles(&topology.servers, &topology.clients);
         self.world().note("the storm begins");
-        self.world().activity(|activity| activity.phase = Phase::Storm);
+        self.world().enter_phase(Phase::Storm);
         self.record.borrow_mut().weather.extend(plan.script.description.clone());
         plan.remark.into_iter().for_each(|text| self.evidence(|evidence| evidence.note(text)));
         let injector = self.injector(topology.clone());
@@ -134,7 +134,7 @@ impl Stage {
             self.evidence(|evidence| evidence.add_gap(gap));
         }
         self.world().note("the storm ends");
-        self.world().activity(|activity| activity.phase = Phase::Calm);
+        self.world().enter_phase(Phase::Calm);
         self.record.borrow_mut().storm_ended_at = Some(self.world().now());
         self.mark_calm();
         self.use_fair_schedule();

@@ -66,6 +66,7 @@ pub struct Story {
     /// How seeds are grouped to share a startup phase, or `None` if the story's runs cannot
     /// continue from a snapshot.
     pub(crate) starts: Option<SharedStarts>,
+    pub(crate) needs_role_counts: bool,
     profile: Profile,
     pub(crate) rules: Rules,
     /// The Rust path of the story's function.
@@ -123,6 +124,7 @@ impl Story {
             threads: Threads::AsNeeded,
             timeout: None,
             starts: None,
+            needs_role_counts: false,
             profile: Profile::Linked,
             rules: Rules::default(),
             function_path,
@@ -187,6 +189,12 @@ impl Story {
     #[doc(hidden)]
     pub fn branches(self, starts: SharedStarts) -> Story {
         Story { starts: Some(starts), ..self }
+    }
+
+    /// Says whether its runs learn from the rehearsal how many servers answer clients.
+    #[doc(hidden)]
+    pub fn needs_role_counts(self, needs_role_counts: bool) -> Story {
+        Story { needs_role_counts, ..self }
     }
 
     pub(crate) fn with_threads(self, threads: Threads) -> Story {

@@ -3,7 +3,7 @@
 use stormglass_sim::process::Usage;
 
 use super::stage::{Record, Stage};
-use crate::outcome::{Examination, Pass};
+use crate::outcome::{Examination, Pass, RoleCounts};
 
 impl Stage {
     /// Returns whether this run is a rehearsal, which has no storm.
@@ -28,6 +28,10 @@ impl Stage {
 
     pub(crate) fn pass(&self) -> Pass {
         self.record.borrow().pass.clone()
+    }
+
+    pub(crate) fn role_counts(&self) -> RoleCounts {
+        self.record.borrow().role_counts.clone()
     }
 
     pub(crate) fn examination<R>(&self, act: impl FnOnce(&mut Examination) -> R) -> R {

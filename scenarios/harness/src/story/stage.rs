@@ -65,6 +65,7 @@ pub(crate) struct Record {
     pub(crate) storm: Rc<RefCell<Shared>>,
     pub(crate) evidence: Evidence,
     pub(crate) pass: Pass,
+    pub(crate) role_counts: crate::outcome::RoleCounts,
     pub(crate) examination: Examination,
     pub(super) roles: Roles,
     pub(super) stalls: Stalls,

@@ -2,6 +2,8 @@
 //! another program.
 
 use std::ffi::{c_char, c_int, c_ulong, c_void};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use libc::{pid_t, pthread_attr_t, pthread_t};
 
@@ -12,6 +14,9 @@ use crate::guard::is_fork;
 const THREAD: &str = "std::thread::spawn (pthread_create): a world has one thread; use sim::task::spawn";
 const PROCESS: &str =
     "std::process::Command (fork, posix_spawn): a process would outlive its world; use a node";
+
+/// Whether `rdtsc` may fault on a thread that traces executables.
+pub(crate) static COUNTER_MAY_FAULT: AtomicBool = AtomicBool::new(false);
 
 interpose! {
     fn pthread_create(
@@ -43,7 +48,7 @@ macro_rules! starting {
     ($(fn $name:ident($($argument:ident: $type:ty),*) => $refused:expr;)+) => {$(
         interpose! {
             fn $name($($argument: $type),*) -> c_int, absent $refused;
-            if let Some(_code) = confined().or(is_fork().then_some(())) => {
+            if let Some(_code) = confined().or((is_fork() || COUNTER_MAY_FAULT.load(Relaxed)).then_some(())) => {
                 match NEXT.get().filter(|_| confined().is_none()) {
                     // SAFETY: the program has passed these to the function of libc, which needs them to be as valid.
                     Some(next) => with_counter(|| unsafe { next($($argument),*) }),
@@ -71,12 +76,10 @@ starting! {
     fn execvp(file: *const c_char, arguments: Texts) => fail(libc::EACCES);
 }
 
-/// Calls `f` while `rdtsc` works. It faults in a fork with processes. A program that is started would inherit that, and its
-/// loader would die of it.
+/// Calls `f` while `rdtsc` works. It faults in a fork with processes, and in a tracer. A program that is started would
+/// inherit that, and its loader would die of it.
 pub(crate) fn with_counter<R>(f: impl FnOnce() -> R) -> R {
-    let mut mode = libc::PR_TSC_ENABLE;
-    // SAFETY: writes a number.
-    unguarded(|| unsafe { libc::prctl(libc::PR_GET_TSC, &raw mut mode) });
+    let mode = counter_mode();
     if mode == libc::PR_TSC_ENABLE {
         return f();
     }
@@ -84,6 +87,13 @@ pub(crate) fn with_counter<R>(f: impl FnOnce() -> R) -> R {
     let result = f();
     set_counter_mode(mode);
     result
+}
+
+pub(crate) fn counter_mode() -> c_int {
+    let mut mode = libc::PR_TSC_ENABLE;
+    // SAFETY: writes a number.
+    unguarded(|| unsafe { libc::prctl(libc::PR_GET_TSC, &raw mut mode) });
+    mode
 }
 
 pub(crate) fn set_counter_mode(mode: c_int) -> bool {

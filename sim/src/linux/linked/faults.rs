@@ -78,7 +78,7 @@ extern "C" fn handle(signal: c_int, info: *mut siginfo_t, context: *mut c_void) 
 }
 
 /// Does what a fault would do with an earlier action.
-pub(super) fn pass_on(
+pub(crate) fn pass_on(
     action: Option<&libc::sigaction>,
     signal: c_int,
     info: *mut siginfo_t,

@@ -13,7 +13,7 @@ mod calls;
 mod entrance;
 mod environment;
 mod exit;
-mod faults;
+pub(crate) mod faults;
 mod hosted;
 mod life;
 mod memory;

@@ -59,12 +59,21 @@ impl Machine {
         jobs.iter().for_each(|job| job.streams.deliver(Some(writer.pid)));
     }
 
+    /// Returns the job in whose session a process runs.
+    fn job_of(&self, process: &Process) -> Option<Rc<Job>> {
+        let session = process.family.session.get();
+        self.jobs.borrow().iter().find(|job| job.process.family.session.get() == session).cloned()
+    }
+
+    /// Returns the role to which the CPU time of a process is charged.
+    pub(super) fn role_of(&self, process: &Process) -> String {
+        self.job_of(process).as_ref().map_or(&self.handle, |job| &job.handle).program.role.clone()
+    }
+
     /// Reports a failed process to the job in whose session it ran, or else to the node's program,
     /// which has the streams `main`.
     pub(super) fn report_child(&self, main: &Streams, process: &Rc<Process>, exit: Exit) {
-        let session = process.family.session.get();
-        let job = self.jobs.borrow().iter().find(|job| job.process.family.session.get() == session).cloned();
-        match job {
+        match self.job_of(process) {
             Some(job) if Rc::ptr_eq(&job.process, process) => {}
             Some(job) => job.streams.report_child(process, exit),
             None => main.report_child(process, exit),

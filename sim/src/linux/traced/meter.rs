@@ -103,6 +103,10 @@ impl Meter {
 impl Thread {
     /// Charges the time since the last sample to this thread's program. Describes a limit that is exceeded.
     pub(super) fn measure(&self) -> Option<String> {
+        #[cfg(target_arch = "x86_64")]
+        if with_world(|world| world.rules.owns_thread) {
+            super::arch::match_counter_mode();
+        }
         let (meter, tracee) = (&self.space.meter, &self.space.tracee);
         let (own, time) = (read_clock(libc::CLOCK_THREAD_CPUTIME_ID), processor_time(tracee));
         let reads_memory = meter.memory.get() == 0 || time >= meter.memory_read_at.get() + MEMORY_INTERVAL;
@@ -111,16 +115,17 @@ impl Thread {
             meter.memory.set(sizes(tracee, "status", &["RssAnon:", "RssShmem:", "VmSwap:"]).unwrap_or(0));
         }
         let lacks_memory = reads_memory && self.lacks_memory();
+        let role = self.machine.role_of(&self.process);
         with_world(|world| {
             let (node, program) = (world.node_name(self.process.node).to_owned(), self.process.command());
             let (accounts, now) = (&mut world.executables, Duration::from_nanos(world.now));
             let all = &mut accounts.report.usage;
             let known = all
                 .iter()
-                .position(|it| it.node == node && it.program == program)
+                .position(|it| it.node == node && it.program == program && it.role == role)
                 .map(|index| all.remove(index));
             let mut usage =
-                known.unwrap_or_else(|| Usage { node: node.clone(), program, ..Usage::default() });
+                known.unwrap_or_else(|| Usage { node: node.clone(), program, role, ..Usage::default() });
             usage.processor_time += time.saturating_sub(meter.time.replace(time));
             usage.processor_time += own.saturating_sub(accounts.own_time.replace(own).unwrap_or(own));
             usage.memory = usage.memory.max(meter.memory.get());

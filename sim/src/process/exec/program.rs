@@ -59,6 +59,7 @@ pub struct Program {
     /// Further programs that its node may start.
     pub(crate) other_programs: Vec<PathBuf>,
     pub(crate) has_shared_path: bool,
+    pub(crate) role: String,
     pub(crate) user: u32,
     pub(crate) processors: u32,
     pub(crate) max_stall: Option<Duration>,
@@ -119,6 +120,7 @@ impl Program {
             memory: 4 << 30,
             is_strict: false,
             is_guest: false,
+            role: String::new(),
             has_input: false,
             is_stdout_logged: true,
             on_output: Vec::new(),
@@ -235,6 +237,12 @@ impl Program {
     pub fn processors(self, processors: u32) -> Program {
         assert!((1..=64).contains(&processors), "a node has from 1 to 64 processors, not {processors}");
         Program { processors, ..self }
+    }
+
+    /// Sets [`Usage::role`](crate::process::Usage::role).
+    #[doc(hidden)]
+    pub fn role(self, role: &str) -> Program {
+        Program { role: role.to_owned(), ..self }
     }
 
     /// Makes the node a busy machine: the seed draws its speed, and its threads stall or wake up late, by at most this time.

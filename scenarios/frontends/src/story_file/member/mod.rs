@@ -329,6 +329,7 @@ impl Member {
             .args(command.arguments.iter().map(fill))
             .current_dir(WORKING_DIRECTORY)
             .locate_with(crate::stack::locate)
+            .role(&self.host.group)
             .processors(self.processors);
         // A crash could tear a cache of bytecode, which is no state of the system under test.
         program = program.env("PYTHONDONTWRITEBYTECODE", "1");

@@ -116,6 +116,7 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
     let story = Story::new("file", claim, run)
         .named(&setup.name)
         .with_profile(Profile::Cluster)
+        .needs_role_counts(most_nodes > 1 && setup.clients.iter().any(|client| client.adapter.is_some()))
         .limit(limit)
         .timeout(setup.timeout);
     let story = setup.date.into_iter().fold(story, Story::epoch).branches(start::seeds(setup));

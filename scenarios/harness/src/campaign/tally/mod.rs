@@ -14,7 +14,7 @@ use super::Rate;
 use super::rehearsal::Rehearsed;
 use super::schedules::read_counts;
 use crate::outcome::{
-    EventCounts, Gap, Profile, RunResult, Tested, Verdict, ViolationKind, Weight, is_default,
+    EventCounts, Gap, PhaseCosts, Profile, RunResult, Tested, Verdict, ViolationKind, Weight, is_default,
 };
 use crate::story::Story;
 use crate::support::terminal::printable;
@@ -43,6 +43,8 @@ pub(crate) struct StoryTally {
     /// Virtual time of all runs, in nanoseconds.
     #[serde(default)]
     pub(crate) simulated_ns: u64,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) costs: PhaseCosts,
     /// The number of runs under each schedule.
     #[serde(deserialize_with = "read_counts")]
     pub(crate) schedules: BTreeMap<Schedule, u64>,
@@ -120,6 +122,7 @@ impl StoryTally {
             broken: 0,
             events: 0,
             simulated_ns: 0,
+            costs: PhaseCosts::default(),
             schedules: BTreeMap::new(),
             slowest_convergence_ns: 0,
             seen: story.expected().iter().map(|event| ((*event).to_owned(), 0)).collect_by_insert(),
@@ -167,6 +170,7 @@ impl StoryTally {
         self.profile = self.profile.or(other.profile);
         add(&mut self.seen, &other.seen);
         self.tested.add(&other.tested);
+        self.costs.add(&other.costs);
         add(&mut self.schedules, &other.schedules);
         // After merging, a failure counts as known only if it was marked as known in every shard
         // where it occurred.
@@ -198,6 +202,7 @@ impl StoryTally {
     pub(crate) fn count(&mut self, outcome: &RunResult) -> Counted {
         self.runs += 1;
         self.events += outcome.events;
+        self.costs.add(&outcome.costs);
         self.simulated_ns = self.simulated_ns.saturating_add(outcome.at_ns);
         self.slowest_convergence_ns = self.slowest_convergence_ns.max(outcome.converged_ns.unwrap_or(0));
         let tested = &outcome.tested;

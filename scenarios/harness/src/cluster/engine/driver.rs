@@ -15,7 +15,7 @@ use super::pacer::{Pace, Pacer, RESTART, Waiting};
 use super::{Answers, Ending, Meter, Phases, Plan};
 use crate::Stage;
 use crate::cluster::workloads::generator::Bias;
-use crate::outcome::Exchange;
+use crate::outcome::{Capability, Exchange, Request};
 use crate::support::dice::Dice;
 
 /// The least time for a final read, which may return much.
@@ -236,8 +236,9 @@ impl Driver {
                 let may_give_up = match damage {
                     Damage::None if is_answered || self.must_all_read.get() || !self.has_any_read() => false,
                     Damage::None => {
-                        self.has_skipped_reads.update(|has| has || world.now() >= skip_at);
-                        world.now() >= skip_at
+                        let skips = world.now() >= skip_at || index == 0 && self.have_enough_read();
+                        self.has_skipped_reads.update(|has| has || skips);
+                        skips
                     }
                     Damage::Minority => self.has_any_read(),
                     // Time out only if the read is unanswered. A damaged server may refuse to
@@ -251,6 +252,11 @@ impl Driver {
             self.final_reads.update(|count| count + 1);
         }
         self.has_any_read.set(true);
+    }
+
+    /// Returns whether as many adapters can read as in the rehearsal, in which some cannot.
+    fn have_enough_read(&self) -> bool {
+        self.meter.with(|availability| availability.are_roles_filled(&Capability::Clients(Request::Read)))
     }
 
     /// Returns `false` if another adapter already makes the same final reads on the server of this one.

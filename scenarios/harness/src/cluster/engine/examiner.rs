@@ -82,7 +82,8 @@ impl Examiner<'_> {
             Some(baseline) => baseline.extend(&availability.measure_recovery()),
             None if pass == Pass::First && may_pass => {
                 let is_new = |it: &Measurement| availability.baseline.share_of(&it.capability).is_none();
-                examination.shortfalls.extend(availability.shortfalls().into_iter().filter(is_new));
+                let found = availability.shortfalls().into_iter().chain(availability.filled_roles());
+                examination.shortfalls.extend(found.filter(is_new));
                 examination.successes.extend(availability.successes_of_failing_operations());
             }
             None => {}

@@ -75,8 +75,14 @@ impl Meter {
         let mut asked = self.servers.borrow().clone();
         asked.retain(|server| self.has_sent(host, *server));
         for &server in &asked {
+            let has_replied = self.has_sent(server, host);
+            if has_replied {
+                self.with(|availability| {
+                    availability.note_answer(&self.stage.world().name(server), operation)
+                });
+            }
             // If several were asked, the network does not show which has performed it.
-            let has_served = self.has_sent(server, host) && asked.len() == 1;
+            let has_served = has_replied && asked.len() == 1;
             match operation.ending.is_answer() {
                 // A rehearsal asks each server itself, since a run can only repeat such a request.
                 true if has_served && !self.stage.is_rehearsal() => self.add_request(host, server, operation),

@@ -21,6 +21,10 @@ impl Phases {
     /// Decides what the run itself tells about the system without faults. The rehearsal tells the rest.
     pub(super) fn prepare_baseline(&self, cast: &Cast, front_end: &dyn FrontEnd) {
         let mut availability = self.meter.availability.borrow_mut();
+        // Only a first pass is compared with the rehearsal afterwards.
+        if self.stage.pass() == Pass::First {
+            availability.role_counts = self.stage.role_counts();
+        }
         availability.scope = match cast.driver {
             Some(_) => self.scope(front_end, Keep::InHistory),
             None => Scope {

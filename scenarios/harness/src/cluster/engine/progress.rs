@@ -63,8 +63,9 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
         };
         // The faults stay as they are while a stall lasts longer than an election usually does.
         let suspicious = (limit / 3).min(phases.plan.storm / 8)..3 * limit;
-        let is_suspicious = tried.first().is_some_and(|first| suspicious.contains(&(world.now() - *first)))
-            && !stage.shared(|storm| storm.active.has_wrong_clock());
+        let is_suspicious = tried.first().is_some_and(|first| {
+            suspicious.contains(&(world.now() - *first)) && !stage.waits_for_removed_steps(*first)
+        }) && !stage.shared(|storm| storm.active.has_wrong_clock());
         stage.shared(|storm| storm.progress.is_stalled = false);
         if waited < limit && !is_suspicious || running.is_empty() {
             continue;

@@ -83,6 +83,9 @@ impl Caller<'_> {
         if let Some(began) = began {
             self.kernel.files.write_back_mappings(began);
         }
+        if !matches!(result, Err(Failure::Native)) {
+            crate::engine::with_world(|world| world.activity.system_calls += 1);
+        }
         result
     }
 

@@ -40,6 +40,8 @@ use crate::schedule::strategy::Dice;
 const DENSE_CALLS: u64 = 1024;
 /// After this many breakpoint hits, a run starts to [avoid ptrace stops](Thread::saves_stops).
 const DENSE_BREAKPOINTS: u64 = 256;
+/// From then on, it sets this many times fewer breakpoints.
+const THINNING: u64 = 4;
 /// How often a new thread sets more breakpoints. Its creator may have used up those of the code that they share.
 const AT_START: usize = 32;
 /// The steps that a new thread may make in generated code. It earns more with its calls.
@@ -84,12 +86,13 @@ impl Thread {
     /// Sets the first breakpoints in new code, and sometimes more.
     pub(super) fn set_breakpoints(&mut self) {
         let Some(policy) = self.parallel_stalls().map(Stalls::policy) else { return };
+        let thinning = self.thinning();
         let (mut code, calls) = (self.space.code.borrow_mut(), self.preemption.calls);
         self.preemption.calls += 1;
-        code.seed(&self.space.tracee, policy.key, policy.breakpoints);
+        code.seed(&self.space.tracee, policy.key, policy.breakpoints / thinning as usize);
         let mut dice = Dice::new(policy.key ^ mix(mix(self.kernel.tid as u64) ^ calls));
-        let is_due = dice.below(policy.more_one_in * (1 + calls / DENSE_CALLS).min(8)) == 0;
-        for _ in 0..if calls == 0 { AT_START } else { is_due.into() } {
+        let is_due = dice.below(thinning * policy.more_one_in * (1 + calls / DENSE_CALLS).min(8)) == 0;
+        for _ in 0..if calls == 0 { AT_START / thinning as usize } else { is_due.into() } {
             code.insert_more(&self.space.tracee, &mut dice);
         }
         drop(code);
@@ -182,6 +185,15 @@ impl Thread {
         self.is_server() && with_world(|world| world.executables.reached_breakpoints > DENSE_BREAKPOINTS)
     }
 
+    /// Returns the factor by which this thread sets fewer breakpoints, and stalls more often at each. Generated code
+    /// has few stops anyway.
+    fn thinning(&self) -> u64 {
+        let is_thinned = self.saves_stops()
+            && !self.space.code.borrow().has_generated()
+            && !with_world(|world| world.rules.is_before_format_9);
+        if is_thinned { THINNING } else { 1 }
+    }
+
     /// Returns whether the rules for long-running servers apply. A program with `max_stall` is a
     /// test that is being searched for races, and has dense and long stalls instead.
     fn is_server(&self) -> bool {
@@ -236,6 +248,7 @@ impl Thread {
             has_rival: must_last || self.has_rival(),
             is_timer: false,
             is_sparse: false,
+            thinning: 1,
             aim: None,
         }
     }
@@ -247,6 +260,7 @@ impl Thread {
     /// Perhaps stalls before the next instruction. An unlocked update is split: it loads before the stall and stores after it.
     async fn visit_instruction(&mut self, interest: Interest) -> Result<Option<Visit>> {
         let place = Place::Instruction { pid: self.process.pid, address: self.registers.pc };
+        let interest = Interest { thinning: self.thinning(), ..interest };
         let Some(visit) = self.parallel_stalls().map(|it| it.visit(place, interest)) else { return Ok(None) };
         self.trace_other_side(self.registers);
         let Some(time) = visit.stall else { return Ok(Some(visit)) };

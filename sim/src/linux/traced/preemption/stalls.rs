@@ -60,6 +60,8 @@ pub(super) struct Interest {
     pub(super) is_timer: bool,
     /// Whether there are only a few breakpoints, so that each one has to stall more often.
     pub(super) is_sparse: bool,
+    /// The factor by which fewer breakpoints are set. A short stall is as many times more likely.
+    pub(super) thinning: u64,
     pub(super) aim: Option<Aim>,
 }
 
@@ -255,10 +257,9 @@ impl Stalls {
                 return nanos;
             }
         }
-        if dice.below(
-            policy.short_one_in * rarity * if interest.has_rival || interest.is_sparse { 1 } else { 3 },
-        ) != 0
-        {
+        let one_in =
+            policy.short_one_in * rarity * if interest.has_rival || interest.is_sparse { 1 } else { 3 };
+        if dice.below(one_in) >= interest.thinning {
             return 0;
         }
         // A stall that ends before those of the others lets none of them run.

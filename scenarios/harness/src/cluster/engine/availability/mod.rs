@@ -22,7 +22,7 @@ pub use self::attempts::{Access, Attempt, Ending};
 pub use self::outages::{Outage, PartialOutages};
 pub use self::probes::{Next, Probe, Probes, Task};
 pub use self::scope::{Depth, Nature, OperationKind, Participant, Scope};
-use crate::outcome::{Baseline, Capability, Measurement, Request, Share};
+use crate::outcome::{Baseline, Capability, Measurement, Request, RoleCounts, Share};
 
 /// How long a simulated system may take to work again after its recovery time.
 pub const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -45,6 +45,10 @@ pub struct Availability {
     pub scope: Scope,
     /// What must work. A capability that it lacks is only measured.
     pub(crate) baseline: Baseline,
+    /// How many must work before the others are no longer asked, where the baseline does not say.
+    pub(crate) role_counts: RoleCounts,
+    /// When each client or server last took part in an answered operation, if there are roles.
+    answered_at: BTreeMap<String, Duration>,
     /// All writes, as if one client had made them.
     writes: Attempts,
     keys: BTreeMap<String, Attempts>,
@@ -115,6 +119,7 @@ impl Availability {
     /// Adds an operation of a client.
     pub fn add_operation(&mut self, client: &str, operation: &Attempt) {
         self.count_request(Capability::Clients, client, operation);
+        self.note_answer(client, operation);
         let Access::Write(keys) = &operation.access else { return };
         // That one kind of operation fails, or that a key can be deleted, says nothing about plain writes.
         if self.recovered_from.is_some() && !self.is_plain(operation) {
@@ -142,6 +147,21 @@ impl Availability {
             if has_replied || request.ending.is_answer() { Ending::Answered } else { Ending::Unknown };
         self.count(Capability::Replies, server, request, reply);
         self.count_request(Capability::Servers, server, request);
+        self.note_answer(server, request);
+    }
+
+    /// Notes that a client or server has taken part in an operation. If that was answered, it probably has a role.
+    pub(crate) fn note_answer(&mut self, name: &str, attempt: &Attempt) {
+        if attempt.ending.is_answer() && self.role_counts != RoleCounts::default() {
+            self.answered_at.insert(name.to_owned(), attempt.during.end);
+        }
+    }
+
+    /// Returns whether as many have recovered as have a role in the rehearsal, and no baseline demands more.
+    pub(crate) fn are_roles_filled(&self, capability: &Capability) -> bool {
+        let Some(expected) = self.role_counts.share_of(capability) else { return false };
+        let expected = self.baseline.share_of(capability).unwrap_or(expected);
+        self.share(capability, |attempts| attempts.has_recovered) >= expected
     }
 
     /// Notes that the workload has no operation for a probe, for example because it has moved on to other keys.

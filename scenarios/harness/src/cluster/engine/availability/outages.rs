@@ -66,6 +66,17 @@ impl Availability {
         failing.map(measure).collect()
     }
 
+    /// Measures the capabilities for which not all were asked, because the roles were filled.
+    pub(crate) fn filled_roles(&self) -> Vec<Measurement> {
+        let filled =
+            self.scope.capabilities().into_iter().filter(|capability| self.are_roles_filled(capability));
+        let measure = |capability| {
+            let share = self.share(&capability, |attempts| attempts.has_recovered);
+            Measurement { capability, share }
+        };
+        filled.map(measure).filter(|found| found.share != Share::All).collect()
+    }
+
     /// Counts the earlier successes of each kind of operation at which a client keeps failing.
     pub(crate) fn successes_of_failing_operations(&self) -> BTreeMap<String, u64> {
         let mut counts = BTreeMap::new();

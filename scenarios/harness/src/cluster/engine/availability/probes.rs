@@ -1,5 +1,6 @@
 //! Chooses the operations of an examination, and decides when to give up.
 
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -92,10 +93,13 @@ impl Probes {
         };
         let writes = Capability::Clients(Request::Write);
         for capability in scope.capabilities() {
-            scope
-                .asked_for(&capability)
-                .into_iter()
-                .for_each(|it| ask(Topic::Capability(capability.clone()), it));
+            let mut participants = scope.asked_for(&capability);
+            participants.order_by_key(|participant| {
+                Reverse(availability.answered_at.get(&participant.name).copied())
+            });
+            for participant in participants {
+                ask(Topic::Capability(capability.clone()), participant);
+            }
             if capability == writes {
                 // The clients that have written last come first, since the others may wait for a follower.
                 let mut clients = scope.asked_for(&writes);
@@ -217,6 +221,7 @@ impl Availability {
             _ if *times_asked >= MIN_TRIES && attempts.failures == 0 => false,
             _ => match self.baseline.share_of(capability) {
                 Some(expected) => self.share(capability, |it| it.has_recovered) < expected,
+                None if self.are_roles_filled(capability) => false,
                 // Failures of the final reads may be long ago.
                 None => !attempts.is_down() || *times_asked == 0,
             },

@@ -1,6 +1,7 @@
 //! What executables need of x86-64.
 
 mod access;
+mod counter;
 mod cpuid;
 mod decoder;
 mod frame;
@@ -12,6 +13,7 @@ mod tracee;
 use std::ffi::c_int;
 
 pub(super) use self::access::{Instruction, find_accesses, go_functions};
+pub(super) use self::counter::match_counter_mode;
 pub(super) use self::cpuid::describe_processor;
 pub(super) use self::decoder::LONGEST_INSTRUCTION;
 pub(super) use self::frame::MAX_SIGNAL_FRAME;

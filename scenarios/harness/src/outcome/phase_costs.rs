@@ -1,0 +1,29 @@
+//! What the phases of a run or a campaign have cost, in counts that need no clock.
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::activity::Cost;
+
+use super::is_default;
+
+/// The key `costs` in the JSON of a run or a story. A run without a storm has only a start.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PhaseCosts {
+    pub(crate) start: Cost,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) storm: Cost,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) ending: Cost,
+}
+
+impl PhaseCosts {
+    pub(crate) fn new([start, storm, ending]: [Cost; 3]) -> PhaseCosts {
+        PhaseCosts { start, storm, ending }
+    }
+
+    pub(crate) fn add(&mut self, other: &PhaseCosts) {
+        self.start = self.start.combine(other.start, u64::saturating_add);
+        self.storm = self.storm.combine(other.storm, u64::saturating_add);
+        self.ending = self.ending.combine(other.ending, u64::saturating_add);
+    }
+}
