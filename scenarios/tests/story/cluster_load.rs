@@ -39,11 +39,22 @@ async fn run_map(cluster: Cluster, admit: impl Fn(u64, &KvOp) -> Result<(), OpEr
     cluster.run(Workload::kv(), call).await;
 }
 
-/// The server fails if it gets 20 operations within 10 ms during the storm, which a set pause prevents.
+/// A set pause prevents sprints.
 #[story(edition = 2, from = 1, seeds = 10, native = true, catches = ["default-pause"])]
 async fn flood(stage: Stage) {
-    let (cluster, calls) = (idle_servers(&stage), RefCell::new(Vec::new()));
+    let cluster = stage.cluster().nodes("n", 1, |_| std::future::pending::<()>());
     let cluster = if stage.bug().is_none() { cluster.pause(SECOND / 5) } else { cluster };
+    refuse_floods(stage, cluster).await;
+}
+
+#[story(edition = 2, from = 1, seeds = 10, native = true)]
+async fn a_cluster_has_no_sprints(stage: Stage) {
+    refuse_floods(stage.clone(), idle_servers(&stage)).await;
+}
+
+/// Fails if the servers get 20 operations within 10 ms during the storm.
+async fn refuse_floods(stage: Stage, cluster: Cluster) {
+    let calls = RefCell::new(Vec::new());
     let admit = move |_, _: &KvOp| {
         let (now, mut calls) = (stage.world().now(), calls.borrow_mut());
         calls.retain(|at| now - *at < SECOND / 100);
@@ -57,27 +68,6 @@ async fn flood(stage: Stage) {
 #[test]
 fn most_seeds_have_a_sprint() {
     assert!(campaign("flood", &["--bug=default-pause"])["safety_violated"].as_u64() >= Some(10));
-}
-
-/// Detects a client that does not switch servers: with `--bug overloaded`, the run fails once 30 consecutive operations
-/// of the storm go to the same server.
-#[story(edition = 2, from = 1, seeds = 1, native = true, catches = ["overloaded"])]
-async fn streak(stage: Stage) {
-    let (cluster, servers) = (idle_servers(&stage).clients(1), RefCell::new(Vec::new()));
-    let admit = move |server, _: &KvOp| {
-        let mut servers = servers.borrow_mut();
-        servers.retain(|earlier| *earlier == server);
-        servers.extend((SECOND..9 * SECOND).contains(&stage.world().now()).then_some(server));
-        let is_exempt = stage.bug().is_none() || stage.is_rehearsal();
-        stage.claim(servers.len() < 30 || is_exempt, "the load is spread", String::new);
-        Ok(())
-    };
-    run_map(cluster, admit).await;
-}
-
-#[test]
-fn a_sprint_stays_with_a_server_that_answers() {
-    assert!(campaign("streak", &["--bug=overloaded"])["safety_violated"].as_u64() >= Some(8));
 }
 
 /// With the bug, ten microseconds pass between the comparison and the write. The set pause leaves only volleys.

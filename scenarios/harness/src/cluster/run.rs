@@ -111,6 +111,7 @@ fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> Plan {
         }
         _ => Some(SprintLimits::DEFAULT),
     };
+    let servers = cluster.groups.first().map_or(0, |group| group.nodes.len());
     Plan {
         storm: cluster.weather.lasts.1,
         expects_faults: cluster.weather.has_faults(),
@@ -118,7 +119,7 @@ fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> Plan {
         deadline: cluster.deadline,
         progress: cluster.progress,
         weights: engine::Weights::default(),
-        sprints,
+        sprints: sprints.map(|limits| limits.for_servers(servers, &cluster.stage)),
         // The weaker levels compare the final reads of the clients, and earlier findings replay with all reads.
         // With several groups, the first may be a proxy that sends each client to another replica.
         reads_once_per_server: is_plain

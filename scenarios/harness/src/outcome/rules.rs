@@ -18,7 +18,7 @@ use crate::faults::{Applied, Mix, Script};
 /// - Up to 6: reading the clock is always fast, and every task of a `#[story]` without `native` has a thread.
 /// - Up to 7: each seed draws its settings independently, has its own trial, and polls for the end of its clients.
 /// - Up to 8: every server is asked after the storm, and a shrunk run waits for operations that were removed.
-///   Servers keep dense breakpoints, and only leaf 4 of `cpuid` describes the caches.
+///   Clusters have sprints, servers keep dense breakpoints, and only leaf 4 of `cpuid` describes the caches.
 pub(crate) const FINDING_FORMAT: u32 = 9;
 
 /// The switches of a run. Shrinking and verification keep them.

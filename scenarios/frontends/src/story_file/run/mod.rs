@@ -86,8 +86,13 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
         let output = Rc::new(Output::new(&setup.nodes));
         let quoted = output.clone();
         let answers = log.as_ref().map(|log| log.history.answers.clone());
-        let phases =
-            Phases::new(&stage, plan(setup), answers, meter, Box::new(move |names| quoted.last_lines(names)));
+        let phases = Phases::new(
+            &stage,
+            plan(setup, &stage),
+            answers,
+            meter,
+            Box::new(move |names| quoted.last_lines(names)),
+        );
         // A rehearsal repeats each command on each node, which a sequence may avoid on purpose.
         if setup.storm.iter().any(|it| !it.sequence.is_empty() && it.kinds.contains(&Kind::Commands)) {
             stage.begin_rehearsal(false);
@@ -111,7 +116,7 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
         setup.storm.as_ref().map_or(DEFAULT_STORM, |storm| storm.after + storm.lasts + storm.recovery);
     // The deadlines of the phases end a run earlier, with a better message.
     let most_nodes = setup.variants().map(|it| it.nodes.len()).max().unwrap_or(0);
-    let recoveries = plan(setup).recovery * (most_nodes as u32 + 2);
+    let recoveries = recovery(setup) * (most_nodes as u32 + 2);
     let limit = 2 * storm + 12 * setup.deadline + recoveries + Duration::from_secs(3600);
     let story = Story::new("file", claim, run)
         .named(&setup.name)
@@ -123,17 +128,21 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
     if setup.storm.is_some() && setup.progress.is_none() { story } else { story.requires_fair_schedule() }
 }
 
-fn plan(setup: &Setup) -> Plan {
+fn recovery(setup: &Setup) -> Duration {
+    setup.storm.as_ref().map_or(RECOVERY, |storm| storm.recovery)
+}
+
+fn plan(setup: &Setup, stage: &Stage) -> Plan {
     let storm = setup.storm.as_ref();
     Plan {
         storm: storm.map_or(DEFAULT_STORM, |storm| storm.after + storm.lasts),
         expects_faults: storm.is_some_and(|storm| !storm.kinds.is_empty()),
-        recovery: storm.map_or(RECOVERY, |storm| storm.recovery),
+        recovery: recovery(setup),
         deadline: setup.deadline,
         progress: setup.progress,
         strictness: setup.strictness,
         weights: Weights { read_percent: setup.weights.read_percent, is_steady: setup.weights.is_steady },
-        sprints: Some(SprintLimits::DEFAULT),
+        sprints: Some(SprintLimits::DEFAULT.for_servers(setup.nodes.len(), stage)),
         reads_once_per_server: false,
     }
 }

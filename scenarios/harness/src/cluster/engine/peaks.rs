@@ -1,7 +1,7 @@
 //! Adds short periods of heavy load to a storm.
 //!
-//! In a *sprint*, clients work without pauses, which fills logs and memtables, and keeps operations in flight when a
-//! fault strikes. In a *volley*, they use one key at the same instant, which exposes races.
+//! In a *sprint*, the clients of a single server work without pauses, which fills logs and memtables, and keeps operations
+//! in flight when a fault strikes. In a *volley*, clients use one key at the same instant, which exposes races.
 
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
@@ -9,6 +9,7 @@ use std::time::Duration;
 use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
+use crate::Stage;
 use crate::support::dice::Dice;
 use crate::support::streams::WORKLOAD_PHASES;
 
@@ -31,6 +32,12 @@ pub struct SprintLimits {
 impl SprintLimits {
     /// The limits for a built-in workload.
     pub const DEFAULT: SprintLimits = SprintLimits { clients: 3, operations: 400 };
+
+    /// Returns the limits for a test with this many servers. In a cluster, sprints cost as much as they find.
+    #[must_use]
+    pub fn for_servers(self, servers: usize, stage: &Stage) -> SprintLimits {
+        if servers > 1 && stage.rules().format >= 9 { SprintLimits { operations: 0, ..self } } else { self }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
