@@ -20,13 +20,25 @@ pub(crate) fn build_debug() -> Result<PathBuf, String> {
     build_with(&[]).map(|()| target_directory().join("debug/stormglass"))
 }
 
-/// Returns the given program, or builds the command without built-in systems with the profile `release`.
+/// Returns the given program, or builds the command without built-in systems with the profile `work`.
 pub(crate) fn small(given: Option<&Path>) -> Result<PathBuf, String> {
     match given {
         Some(path) => fs::canonicalize(path).map_err(|error| format!("{}: {error}", path.display())),
-        None => build_with(&["--release", "--no-default-features", "--features", "containers"])
-            .map(|()| target_directory().join("release/stormglass")),
+        None => build_with(&["--profile", "work", "--no-default-features", "--features", "containers"])
+            .map(|()| target_directory().join("work/stormglass")),
     }
+}
+
+/// Builds the command with the profile `work`.
+fn build_for_measurements() -> Result<PathBuf, String> {
+    build_with(&["--profile", "work"])
+        .map(|()| target_directory().join(format!("work/stormglass{EXE_SUFFIX}")))
+}
+
+/// Builds `scenarios/external/search` with the profile `work`.
+pub(crate) fn search() -> Result<PathBuf, String> {
+    crate::ci::Step::new("build --package stormglass-search --profile work").run()?;
+    Ok(target_directory().join("work/stormglass-search"))
 }
 
 fn build_with(options: &[&str]) -> Result<(), String> {
@@ -50,6 +62,15 @@ pub(crate) fn json(program: &Path, arguments: &[&str]) -> Result<Value, String> 
     })
 }
 
+/// Runs a command that must succeed, and returns its output.
+pub(crate) fn stdout(command: &mut Command) -> Result<String, String> {
+    match command.output() {
+        Ok(output) if output.status.success() => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
+        Ok(output) => Err(format!("{command:?}: {}", String::from_utf8_lossy(&output.stderr))),
+        Err(error) => Err(format!("{command:?}: {error}")),
+    }
+}
+
 /// Writes a file atomically.
 pub(crate) fn write(path: &Path, text: &str) -> Result<(), String> {
     let part = path.with_extension("part");
@@ -63,7 +84,7 @@ pub(crate) fn write(path: &Path, text: &str) -> Result<(), String> {
 /// Copies the given program, or one that it builds, into `folder`, so that a later build does not replace it during a
 /// measurement. Returns the copy and a hash that identifies the build: of the committed sources, or else of the program.
 pub(crate) fn copy(given: Option<&Path>, folder: &Path) -> Result<(PathBuf, String), String> {
-    let built = given.map_or_else(build, |given| Ok(given.to_owned()))?;
+    let built = given.map_or_else(build_for_measurements, |given| Ok(given.to_owned()))?;
     let failed = |error: std::io::Error| format!("{}: {error}", built.display());
     let sources = if given.is_none() { committed_sources() } else { None };
     let identity = match sources {

@@ -23,7 +23,7 @@ pub(crate) struct Bugs {
     /// Worker processes; one per core by default
     #[arg(long, short, value_name = "J")]
     jobs: Option<u32>,
-    /// The built command `stormglass`; without it, it is built in release
+    /// The built command `stormglass`; without it, it is built with the profile `work`
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

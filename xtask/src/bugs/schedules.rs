@@ -31,7 +31,7 @@ pub(crate) struct BugTable {
     /// Campaigns at the same time, one process each
     #[arg(long, short, value_name = "J", default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..))]
     jobs: u64,
-    /// The built command `stormglass`; without it, it is built in release
+    /// The built command `stormglass`; without it, it is built with the profile `work`
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
     /// Finished campaigns, from which an interrupted measurement continues

@@ -10,8 +10,9 @@ use std::{env, fs};
 
 use serde::{Deserialize, Serialize};
 
+use crate::program::{self, stdout};
+use crate::root;
 use crate::workspace::Workspace;
-use crate::{program, root};
 
 const RECORD: &str = "xtask/code-size.json";
 
@@ -97,14 +98,6 @@ fn compiler() -> Result<String, String> {
     let text = stdout(Command::new("rustc").arg("-vV").current_dir(root()))?;
     let field = |name: &str| text.lines().find_map(|line| line.strip_prefix(name)).unwrap_or_default();
     Ok(format!("{} for {}", field("release: "), field("host: ")))
-}
-
-fn stdout(command: &mut Command) -> Result<String, String> {
-    match command.output() {
-        Ok(output) if output.status.success() => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
-        Ok(output) => Err(format!("{command:?}: {}", String::from_utf8_lossy(&output.stderr))),
-        Err(error) => Err(format!("{command:?}: {error}")),
-    }
 }
 
 #[cfg(test)]

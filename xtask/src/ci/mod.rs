@@ -15,6 +15,8 @@ use scope::Scope;
 pub(crate) use step::Step;
 use step::timed;
 
+use crate::bench::target_directory;
+use crate::costs::ledger;
 use crate::workspace::Workspace;
 use crate::{api, conformance, packages, platforms, tidy};
 
@@ -60,7 +62,8 @@ enum Part {
     Test,
     /// The tests of an axum service in `scenarios/external/crates/services/`
     Services,
-    /// Check that the framework's machine code size is within the limits in `xtask/code-size.json`
+    /// Check the framework's machine code against `xtask/code-size.json`, and the costs of seeds against
+    /// `xtask/ledger.tsv`
     Size,
     /// Clippy for macOS, Windows and arm64 Linux, and the tutorial without the simulated kernel
     Platforms,
@@ -133,7 +136,8 @@ impl Ci {
             (Part::Size, _) if self.since.is_none() => timed("cargo xtask ci size", || {
                 let core = split::core(&Workspace::read()?);
                 let built = self.build(format!("test {core} --test builds --no-run --message-format json"));
-                code_size::check(&built.output()?, skipped)
+                code_size::check(&built.output()?, skipped)?;
+                self.check_ledger(skipped)
             }),
             (Part::Services, _) if scope.services => {
                 let quick = "--config profile.dev.package.\"*\".opt-level=0";
@@ -148,6 +152,17 @@ impl Ci {
             }
             _ => Ok(()),
         }
+    }
+
+    fn check_ledger(&self, skipped: &mut Vec<String>) -> Result<(), String> {
+        if !cfg!(all(target_os = "linux", target_arch = "x86_64")) {
+            skipped.push("the ledger of costs, since it was recorded on x86-64 Linux".to_owned());
+            return Ok(());
+        }
+        // With a test among the targets, the dependencies have the features with which they were already built.
+        self.build("build --workspace --profile test --bin stormglass-search --test world".to_owned())
+            .run()?;
+        ledger::check(&target_directory().join("debug/stormglass-search"))
     }
 
     fn test_core(&self, packages: String, scope: &Scope, skipped: &mut Vec<String>) -> Result<(), String> {

@@ -34,7 +34,7 @@ pub(crate) struct Endurance {
     /// Worker processes
     #[arg(long, short, value_name = "J", default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..))]
     jobs: u64,
-    /// The built command `stormglass`; without it, it is built in release
+    /// The built command `stormglass`; without it, it is built with the profile `work`
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }

@@ -18,8 +18,7 @@ use self::bug::{Bug, Set};
 use self::statistics::{Estimate, Pair, Sample};
 use self::table::Group;
 use crate::bench::target_directory;
-use crate::ci::Step;
-use crate::page;
+use crate::{page, program};
 
 /// Faults at random times only, as most other tools inject them.
 const PLAIN_MIX: &str = "episodes";
@@ -158,11 +157,7 @@ impl Search {
     fn configurations(&self) -> Result<[Configuration<'_>; 2], String> {
         let find =
             |path: &PathBuf| fs::canonicalize(path).map_err(|error| format!("{}: {error}", path.display()));
-        let built = target_directory().join("command/stormglass-search");
-        if self.program.is_none() {
-            Step::new("build --package stormglass-search --profile command").run()?;
-        }
-        let program = self.program.as_ref().unwrap_or(&built);
+        let program = &self.program.clone().map_or_else(program::search, Ok)?;
         let plain = self.baseline_program.is_none().then_some(PLAIN_MIX);
         Ok([
             Configuration {

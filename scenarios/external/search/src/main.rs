@@ -1,5 +1,7 @@
 //! The command `stormglass`, with generic cluster tests of Multi-Paxos and chain replication. They see only what
-//! clients see, so that most planted bugs are hard to find.
+//! clients see, so that most planted bugs are hard to find. The ledger of costs uses this program too.
+
+mod file_store;
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -17,8 +19,9 @@ use stormglass_paxos as paxos;
 /// The bytes of a log after which a snapshot replaces it, several times in a storm.
 const COMPACT_AFTER: u64 = 1000;
 
+const CLAIM: &str = "The store passes the cluster test";
+
 fn main() -> ExitCode {
-    const CLAIM: &str = "The store passes the cluster test";
     let of_paxos = [
         Story::new("paxos/three", CLAIM, |stage| on_paxos(stage, 3, harsh(3))),
         Story::new("paxos/three_default", CLAIM, |stage| on_paxos(stage, 3, Weather::default())),
@@ -32,7 +35,7 @@ fn main() -> ExitCode {
         Story::new("chain/five_default", CLAIM, |stage| on_chain(stage, 5, Weather::default())),
     ];
     let stories = [of_paxos.map(with_bugs::<paxos::bugs::Bug>), of_chain.map(with_bugs::<chain::bugs::Bug>)];
-    stormglass_frontends::cli(stories.concat())
+    stormglass_frontends::cli([stories.concat(), file_store::stories().into()].concat())
 }
 
 fn with_bugs<B: Known>(story: Story) -> Story {

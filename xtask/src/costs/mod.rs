@@ -1,5 +1,7 @@
 //! `cargo xtask costs`: measures the cost stories, and rewrites the tables with which they compare.
 
+pub(crate) mod ledger;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -22,7 +24,10 @@ pub(crate) struct Costs {
     /// Forget the stored table: also lower limits, and remove rows that no run has
     #[arg(long)]
     reset: bool,
-    /// The built command `stormglass`; without it, it is built in release
+    /// Instead, rewrite xtask/ledger.tsv, which records what fixed seeds of cluster tests cost
+    #[arg(long, conflicts_with_all = ["system", "seeds", "reset"])]
+    ledger: bool,
+    /// The built command `stormglass`, or `stormglass-search` for --ledger; without it, it is built with the profile `work`
     #[arg(long, value_name = "PATH")]
     program: Option<PathBuf>,
 }
@@ -34,6 +39,9 @@ type Rows = BTreeMap<String, BTreeMap<String, Vec<u64>>>;
 
 impl Costs {
     pub(crate) fn run(&self) -> Result<(), String> {
+        if self.ledger {
+            return ledger::rewrite(&self.program.clone().map_or_else(program::search, Ok)?);
+        }
         let folder = crate::bench::target_directory().join("costs.program");
         let (program, _) = program::copy(self.program.as_deref(), &folder)?;
         let systems = if self.system.is_empty() { systems_with_table()? } else { self.system.clone() };
