@@ -31,7 +31,7 @@ const STRATEGIES: [Strategy; 6] = {
 const NAMES: [&str; 6] = ["walk", "episodes", "events", "elections", "rotation", "catch-up"];
 
 /// The default weights for three or more replicas with generated operations, and for other stories.
-const WEIGHTS: [u64; 6] = [120, 15, 0, 5, 50, 10];
+const WEIGHTS: [u64; 6] = [135, 0, 0, 5, 50, 10];
 const OTHER_WEIGHTS: [u64; 6] = [15, 20, 20, 5, 30, 10];
 const MAX_WEIGHT: u64 = 1000;
 
@@ -48,28 +48,36 @@ impl Strategy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub(crate) struct Mix {
-    weights: [u64; 6],
+    /// The weights that the user has set.
+    weights: [Option<u64>; 6],
     /// The percentage of seeds that restart all servers after the final reads, and then read again.
     pub(crate) final_restart: u64,
 }
 
 impl Default for Mix {
     fn default() -> Mix {
-        Mix { weights: WEIGHTS, final_restart: 50 }
+        Mix { weights: [None; 6], final_restart: 50 }
     }
 }
 
 impl Mix {
+    fn all_weights(&self) -> [u64; 6] {
+        std::array::from_fn(|index| self.weights[index].unwrap_or(WEIGHTS[index]))
+    }
+
     pub(super) fn draw(&self, dice: &mut Dice, has_quorum_workload: bool) -> Strategy {
-        let weights =
-            if self.weights == WEIGHTS && !has_quorum_workload { OTHER_WEIGHTS } else { self.weights };
+        let weights = if self.weights == [None; 6] && !has_quorum_workload {
+            OTHER_WEIGHTS
+        } else {
+            self.all_weights()
+        };
         let drawn = dice.below(weights.iter().sum());
         STRATEGIES[(1..weights.len()).filter(|count| weights[..*count].iter().sum::<u64>() <= drawn).count()]
     }
 
     /// Returns whether the user has set the weight of a strategy.
     pub(super) fn names(&self, strategy: Strategy) -> bool {
-        self.weights[strategy as usize] != WEIGHTS[strategy as usize]
+        self.weights[strategy as usize].is_some()
     }
 }
 
@@ -83,7 +91,7 @@ impl FromStr for Mix {
         let items =
             text.split(',').map(str::trim).filter(|it| *it != "mixed" && !it.starts_with("short-ending="));
         if items.clone().any(|item| !item.contains('=')) {
-            mix.weights.fill(0);
+            mix.weights.fill(Some(0));
         }
         for item in items {
             let (name, number) =
@@ -96,14 +104,18 @@ impl FromStr for Mix {
                     .ok_or(format!("write {name}=N, with N from 0 to {most}"))
             };
             match NAMES.iter().position(|known| *known == name) {
-                Some(index) => mix.weights[index] = up_to(MAX_WEIGHT)?,
+                Some(index) => mix.weights[index] = Some(up_to(MAX_WEIGHT)?),
                 None if name == FINAL_RESTART => mix.final_restart = up_to(100)?,
                 None => {
                     return Err(format!("`{name}` is none of mixed, {}, {FINAL_RESTART}", NAMES.join(", ")));
                 }
             }
         }
-        if mix.weights == [0; 6] {
+        if mix.all_weights() == [0; 6] {
+            // Ruling out all other strategies leaves the episodes.
+            mix.weights[Strategy::Episodes as usize].get_or_insert(1);
+        }
+        if mix.all_weights() == [0; 6] {
             return Err("at least one strategy needs a weight above 0".to_owned());
         }
         Ok(mix)
@@ -112,11 +124,11 @@ impl FromStr for Mix {
 
 impl fmt::Display for Mix {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let is_selection = self.weights.iter().all(|weight| *weight <= 1);
+        let is_selection = self.weights.iter().all(|weight| matches!(weight, Some(0 | 1)));
         let mut items =
-            Vec::from_iter(STRATEGIES.into_iter().filter_map(|it| match self.weights[it as usize] {
+            Vec::from_iter(STRATEGIES.into_iter().filter_map(|it| match self.weights[it as usize]? {
                 weight if is_selection => (weight == 1).then(|| it.name().to_owned()),
-                weight => self.names(it).then(|| format!("{}={weight}", it.name())),
+                weight => Some(format!("{}={weight}", it.name())),
             }));
         if self.final_restart != Mix::default().final_restart {
             items.push(format!("{FINAL_RESTART}={}", self.final_restart));
@@ -152,7 +164,9 @@ mod tests {
             )
         };
         assert_eq!(drawn("mixed", false), NAMES.into());
-        assert!(!drawn("mixed", true).contains("events"));
+        assert_eq!(drawn("mixed", true), ["catch-up", "elections", "rotation", "walk"].into());
+        assert!(!drawn("episodes=0", false).contains("episodes"));
+        assert_eq!(drawn("walk=0,rotation=0,elections=0,catch-up=0", true), ["episodes"].into());
         assert_eq!(drawn("episodes,catch_up", false), ["catch-up", "episodes"].into());
     }
 
