@@ -158,11 +158,12 @@ fn a_finding_replays_by_value() {
     let folder = folder.path();
     fs::write(folder.join("7.json"), include_str!("samples/format-7-settings.json")).unwrap();
     fs::write(folder.join("8.json"), include_str!("samples/format-8.json")).unwrap();
+    fs::write(folder.join("9.json"), include_str!("samples/format-9.json")).unwrap();
     call(folder, "shrink 8.json --jobs 1 --output small.json");
     for list in ["'lazy', 'normal', 'eager'", "'eager', 'lazy'", "'lazy', 'idle', 'normal', 'eager', 'last'"]
     {
         fs::write(folder.join("s.toml"), MODES.replace("'lazy', 'normal', 'eager'", list)).unwrap();
-        for file in ["7.json", "8.json", "small.json"] {
+        for file in ["7.json", "8.json", "9.json", "small.json"] {
             call(folder, &format!("replay {file} --inputs current --tries 0")).code(1).stdout("mode = eager");
         }
     }
