@@ -18,12 +18,6 @@ impl FileSystems {
 }
 
 impl WorldState {
-    /// Returns whether the run replays a finding saved in file format 4 or earlier, and so must
-    /// reproduce the simulator's behaviour for those formats.
-    pub(crate) fn is_before_format_5(&self) -> bool {
-        self.rules.is_before_format_5
-    }
-
     pub(crate) fn set_file_system(&mut self, model: FileSystem) {
         self.file_systems.chosen = Some(model);
         std::mem::take(&mut self.file_systems.nodes).into_iter().for_each(|node| self.add_file_system(node));
@@ -35,7 +29,7 @@ impl WorldState {
         self.file_systems.nodes.push(node);
         let chosen = if self.rules.forces_ext4 {
             Some(FileSystem::Ext4)
-        } else if self.is_before_format_5() {
+        } else if self.rules.defaults_to_posix {
             return;
         } else {
             self.file_systems.chosen

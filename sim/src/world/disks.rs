@@ -40,12 +40,6 @@ impl World {
         with_shared_world(|world| world.set_file_system(model));
     }
 
-    /// Returns whether the run replays a finding that was saved in file format 4 or earlier.
-    #[doc(hidden)]
-    pub fn is_before_format_5(self) -> bool {
-        with_world(|world| world.is_before_format_5())
-    }
-
     /// Like [`sync_disk`](World::sync_disk), but also syncs the shared volumes that the node
     /// mounts.
     #[doc(hidden)]

@@ -40,10 +40,17 @@ fn timed_under(rules: SimulatorRules, program: &Program, timing: Timing, config:
 }
 
 const LEGACY: SimulatorRules = SimulatorRules {
-    is_before_format_5: true,
-    is_before_format_6: true,
-    forces_ext4: false,
-    gets_output_of_own_thread: false,
+    defaults_to_posix: true,
+    lacks_arp_timeouts: true,
+    has_fixed_tcp_buffers: true,
+    deadlines_ignore_clock_steps: true,
+    never_evicts_pages: true,
+    lacks_spurious_wakeups: true,
+    lacks_work_allowance: true,
+    stalls_servers_like_tests: true,
+    smaps_ignores_forks: true,
+    lacks_stalls_at_locks: true,
+    ..SimulatorRules::USUAL
 };
 
 /// Checks that a program runs unthrottled, except when replaying a finding in an old format.

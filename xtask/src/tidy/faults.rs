@@ -33,7 +33,7 @@ pub(super) fn faults_pass_the_injector(tree: &Tree) -> Vec<Violation> {
                 forbid(&format!("{world}.{call}("), "change the world in faults/active.rs");
             }
         }
-        for format in ["before_format", ".format"] {
+        for format in ["switches()", ".format"] {
             forbid(format, "a finding replays from its scripts, so no planner needs its format");
         }
     }
@@ -47,7 +47,7 @@ mod tests {
 
     #[test]
     fn a_fault_or_a_format_in_a_planner_is_found() {
-        let text = "world.crash(node);\nworld.is_up(node);\nworld.is_before_format_5();";
+        let text = "world.crash(node);\nworld.is_up(node);\noptions.switches();";
         let [planner, active] = ["plan/walk.rs", "active.rs"].map(|name| format!("{FAULTS}{name}"));
         let found = caught(faults_pass_the_injector, &[(&planner, text), (&active, text)]);
         assert_eq!(found, [1, 3].map(|line| format!("{planner}:{line}")));

@@ -11,12 +11,13 @@ use stormglass_sim::chance::Overrides;
 
 use super::environment::Environment;
 use super::{Baseline, Unit, build};
-use crate::outcome::{FINDING_FORMAT, Failure, Identity, Profile, RunResult, Tolerance, is_default};
+use crate::outcome::{Failure, Identity, Profile, RunResult, Tolerance, is_default};
 use crate::recording::{self, Store};
 use crate::run::catalog::Catalog;
 use crate::support::inputs::Hashes;
 use crate::support::terminal::print_note;
 use crate::support::unguarded::LIKELY_CAUSE;
+use crate::support::versions::{self, FINDING_FORMAT, FormatSwitches};
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -152,7 +153,7 @@ impl Finding {
 
     /// Returns whether its faults were random, and its format has no scripts that would repeat them.
     pub(crate) fn lacks_scripts(&self) -> bool {
-        self.format < 7
+        !FormatSwitches::of(self.format).has_fault_scripts
             && self.is_of_bug()
             && self.expected.as_ref().is_some_and(|it| it.scripts.is_empty() && !it.weather.is_empty())
     }
@@ -267,7 +268,7 @@ pub(crate) fn read_finding<T: DeserializeOwned>(path: &Path) -> Result<T, String
         format!("{shown}: not JSON ({error}); a replay file is what `fuzz` writes into findings/")
     })?;
     match value.get("format").and_then(serde_json::Value::as_u64) {
-        Some(format) if (1..=FINDING_FORMAT.into()).contains(&format) => {}
+        Some(format) if versions::is_readable(format) => {}
         Some(format) => {
             let advice = "replay it with the version of Stormglass that wrote it";
             return Err(format!(

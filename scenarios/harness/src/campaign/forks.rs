@@ -91,7 +91,7 @@ impl WorkerForks {
 
     /// Makes a [trial](ExecutionMode::Trial). Its output is dropped if it needs threads, since the next run repeats it.
     fn trial(&mut self, unit: &Unit) -> RunResult {
-        if unit.rules.format >= 8 && self.begins_on_threads(&unit.story) {
+        if unit.rules.switches().skips_futile_trials && self.begins_on_threads(&unit.story) {
             let violation =
                 Violation::new("refused", "the trial begins", "the story's first step needs threads");
             return mode::ask_for_threads(unit.lost(Verdict::Broken, violation));

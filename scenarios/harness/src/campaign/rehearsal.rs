@@ -29,7 +29,8 @@ pub(crate) struct Rehearsed {
 
 /// Returns whether a story may be a cluster test. For a Rust story, only a run can tell.
 pub(crate) fn is_possible(story: &Story) -> bool {
-    story.profile() == Profile::Cluster || story.profile() == Profile::Linked && story.rules.is_strict()
+    story.profile() == Profile::Cluster
+        || story.profile() == Profile::Linked && story.rules.edition.has_cluster_tests
 }
 
 pub(crate) fn unit(story: &Story) -> Unit {

@@ -60,8 +60,7 @@ impl Cluster {
         count: u64,
         open: impl AsyncFn(u64) -> Result<H, OpError> + Send + Sync + 'static,
     ) -> Cluster<Embedded<H>> {
-        // In earlier findings, a graceful stop kills the process.
-        let stops_gracefully = self.stage.rules().format >= 8;
+        let stops_gracefully = self.stage.rules().switches().closes_libraries;
         let (open, library) = (Arc::new(open), Arc::new(Library::new(stops_gracefully)));
         let (group, shared) = (name.to_owned(), library.clone());
         let mut cluster = self.processes(name, count, move |number| {
@@ -206,7 +205,11 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
         let weather = if closes { self.weather.with(Kind::Restarts) } else { self.weather };
         let local = NETWORK_FAULTS.into_iter().fold(weather, Weather::without);
         // If only faults of the network were asked for, they stay, so that the result says that nothing was tested.
-        if has_peers || !local.has_faults() || self.stage.rules().format < 8 { weather } else { local }
+        if has_peers || !local.has_faults() || !self.stage.rules().switches().skips_unused_network {
+            weather
+        } else {
+            local
+        }
     }
 }
 

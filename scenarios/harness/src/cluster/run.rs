@@ -126,7 +126,7 @@ fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> Plan {
             && workload.final_reads.is_none()
             && workload.rules.level == Level::Linearizable
             && cluster.connections != Connections::Sessions
-            && cluster.stage.rules().format >= 8,
+            && cluster.stage.rules().switches().shares_final_reads,
         strictness: cluster.strictness,
     }
 }
@@ -176,7 +176,7 @@ struct Test {
 impl Test {
     fn new(cluster: &Cluster, plan: Plan) -> Result<Test, String> {
         let Cluster { stage, groups, pace, leader_line, .. } = cluster;
-        if !stage.is_strict() {
+        if !stage.edition().has_cluster_tests {
             return Err(
                 "a cluster test needs `edition = 2`, without which panics and errors of servers pass".into(),
             );

@@ -9,7 +9,8 @@ use stormglass_sim::chance::Overrides;
 
 use super::Outcome;
 use crate::campaign::{self, Unit, build, write_atomically};
-use crate::outcome::{FINDING_FORMAT, is_default};
+use crate::outcome::is_default;
+use crate::support::versions::{FINDING_FORMAT, original_format};
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -88,18 +89,11 @@ impl Finding {
 impl campaign::Finding {
     /// Makes `unit` behave like the version that first saved this run.
     pub(crate) fn apply_format(&self, unit: &mut Unit) {
-        unit.rules.format = self.format;
         // Format 6 has no scripts, but the faults that took effect.
         if let Some(run) = self.expected.as_ref().filter(|it| it.scripts.is_empty() && !it.steps.is_empty()) {
             *unit = unit.clone().with_steps(run.steps.clone());
         }
-        // Up to format 5, a finding that was shrunk from an older one marked the older format with
-        // the names of streams that do not exist.
-        for (marker, format) in [("before format 5", 4), ("interleaved starts", 3), ("shared start", 2)] {
-            if unit.overrides.calm_streams.remove(marker) {
-                unit.rules.format = unit.rules.format.min(format);
-            }
-        }
+        unit.rules.format = original_format(self.format, |name| unit.overrides.calm_streams.remove(name));
     }
 }
 

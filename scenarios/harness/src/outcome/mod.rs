@@ -48,7 +48,7 @@ pub use mask::without_values;
 pub(crate) use phase_costs::PhaseCosts;
 pub use profile::{COMMAND_SUFFIX, Profile, names_story_file};
 pub use result::RunResult;
-pub(crate) use rules::{FINDING_FORMAT, Rules};
+pub(crate) use rules::Rules;
 pub use symptoms::{FailedTest, Identified, Origin, Symptoms, TestReport};
 pub use tested::{Operations, Tested};
 

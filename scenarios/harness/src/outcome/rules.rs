@@ -7,19 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{Failure, SettingRules, is_default};
 use crate::faults::plan::repeat::Stretch;
 use crate::faults::{Applied, Mix, Script};
-
-/// The format of the findings that this version writes. Planners do not know it. The programs of an older finding see
-/// what they saw then:
-/// - Up to 2: seeds do not share a startup phase.
-/// - 3: the seeds that share a startup phase are consecutive.
-/// - Up to 4: all disks use the POSIX model.
-/// - Up to 5: Python buffers its output even in a story with invariants, and threads do not stall at lock functions.
-///   Copied Python files lose their bytecode, and programs cannot stop faults.
-/// - Up to 6: reading the clock is always fast, and every task of a `#[story]` without `native` has a thread.
-/// - Up to 7: each seed draws its settings independently, has its own trial, and polls for the end of its clients.
-/// - Up to 8: every server is asked after the storm, and a shrunk run waits for operations that were removed.
-///   Servers keep dense breakpoints, and only leaf 4 of `cpuid` describes the caches.
-pub(crate) const FINDING_FORMAT: u32 = 9;
+use crate::support::versions::{FINDING_FORMAT, FormatSwitches};
 
 /// The switches of a run. Shrinking and verification keep them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -74,8 +62,8 @@ impl Rules {
         !self.known.is_empty() && failure.listable_ids().any(|id| self.known.contains(&id))
     }
 
-    /// Returns whether the run repeats a finding of format 5 or earlier.
-    pub fn is_before_format_6(&self) -> bool {
-        self.format < 6
+    /// Returns the behaviour that follows from the format.
+    pub fn switches(&self) -> FormatSwitches {
+        FormatSwitches::of(self.format)
     }
 }

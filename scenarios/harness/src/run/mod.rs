@@ -41,6 +41,7 @@ use crate::outcome::{EventCounts, Failure, PhaseCosts, Profile, RunResult, Verdi
 use crate::story::Story;
 use crate::story::stage::{FinalCheck, Record, Stage};
 use crate::support::units::counted;
+use crate::support::versions::simulator_rules;
 use crate::verdict::{self, Conclusion, Extent, RunRecord};
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
@@ -136,12 +137,10 @@ fn prepare(
     };
     let mut sim = new_sim(config);
     sim.set_rules(SimulatorRules {
-        is_before_format_5: unit.rules.format < 5,
-        is_before_format_6: unit.rules.is_before_format_6(),
-        is_before_format_9: unit.rules.format < 9,
         forces_ext4: unit.rules.forces_ext4,
         gets_output_of_own_thread: !unit.runs_in_test,
         owns_thread: !story.profile().has_code_in_worker(),
+        ..simulator_rules(unit.rules.format)
     });
     story.rules.configure(&mut sim);
     if !backtrace::is_captured(story, unit) {

@@ -86,7 +86,7 @@ impl ExecutionMode {
 /// Returns the fork in which a run begins, unless it begins in its worker.
 pub(crate) fn first_fork(story: &Story, unit: &Unit) -> Option<Fork> {
     match story.threads() {
-        Threads::AfterTrial if unit.rules.format < 7 => Some(Fork::Threads),
+        Threads::AfterTrial if !unit.rules.switches().tries_without_threads => Some(Fork::Threads),
         Threads::AfterTrial => Some(Fork::Trial),
         Threads::AsNeeded | Threads::Never => None,
     }

@@ -39,7 +39,11 @@ impl Rehearsals {
     /// Gives a unit the roles of the rehearsal with which a campaign begins, unless it has them.
     pub(crate) fn add_role_counts(&mut self, story: &Story, unit: &mut Unit, perform: Perform<'_>) {
         let is_rehearsal = matches!(unit.pass, Pass::Rehearsal { .. });
-        if story.needs_role_counts && unit.role_counts.is_none() && unit.rules.format >= 9 && !is_rehearsal {
+        if story.needs_role_counts
+            && unit.role_counts.is_none()
+            && unit.rules.switches().uses_rehearsed_roles
+            && !is_rehearsal
+        {
             let mut shared = rehearsal(unit, &BTreeMap::new(), REHEARSAL_SEED, Pass::REHEARSAL);
             shared.rules.settings.pinned.clone_from(&unit.rules.settings.pinned);
             unit.role_counts = Some(self.rehearse(&shared, perform).role_counts);

@@ -23,11 +23,11 @@ impl Course {
     /// Returns the course of a run's start; `None` if it shares none.
     pub(super) fn shared(story: &Story, unit: &Unit) -> Option<Course> {
         let mut starts = story.starts.filter(|starts| starts.seeds > 1)?;
-        if unit.rules.format < 4 {
+        if !unit.rules.switches().interleaves_starts {
             starts.interleaved = 1;
         }
         let schedule = match unit.schedule {
-            _ if unit.rules.format < 3 => return None,
+            _ if !unit.rules.switches().shares_starts => return None,
             Schedule::Asynchronous => return None,
             Schedule::Fifo => Schedule::Fifo,
             _ => Schedule::default(),
@@ -48,7 +48,7 @@ impl Stage {
     #[doc(hidden)]
     pub fn vary_clock_reads(&self) {
         let world = self.world();
-        if self.record.borrow().rules.format >= 7
+        if self.record.borrow().rules.switches().varies_clock_reads
             && let Some(extra) = world.stream("clock reads").rarely_below(Ratio::percent(40), 2000)
         {
             world.slow_down_clock_reads(Duration::from_nanos(1000 + extra));

@@ -4,27 +4,7 @@ use stormglass_sim::Sim;
 use stormglass_sim::fs::FileSystem;
 
 use super::Story;
-
-/// A version of the rules by which Rust stories are checked. A new rule that could fail a correct,
-/// existing test needs a new edition.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Edition {
-    /// Caught panics, errors and unfinished client processes are warnings.
-    #[default]
-    First,
-    /// Caught panics, errors and unfinished client processes are failures.
-    Second,
-}
-
-impl Edition {
-    pub(crate) fn numbered(number: u32) -> Result<Edition, String> {
-        match number {
-            1 => Ok(Edition::First),
-            2 => Ok(Edition::Second),
-            _ => Err(format!("there is no edition {number}; the editions are 1 and 2")),
-        }
-    }
-}
+use crate::support::versions::Edition;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rules {
@@ -35,19 +15,15 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
-    pub(crate) fn is_strict(&self) -> bool {
-        self.edition == Edition::Second
-    }
-
     /// Returns whether the harness waits for native nodes and records their state. This is off for
     /// a plain `Story` in edition 1, which manages its own nodes and would only be slowed down.
     pub(crate) fn covers_native_nodes(&self) -> bool {
-        self.is_test || self.is_strict()
+        self.is_test || self.edition.awaits_programs
     }
 
     pub(crate) fn configure(&self, sim: &mut Sim) {
-        sim.watch_panics(self.is_strict(), self.supervised_panics.clone());
-        if self.is_strict() {
+        sim.watch_panics(self.edition.fails_on_errors, self.supervised_panics.clone());
+        if self.edition.has_realistic_defaults {
             sim.set_file_system(FileSystem::Ext4);
             sim.main_runtime(tokio::runtime::Builder::new_multi_thread);
         }

@@ -66,11 +66,12 @@ impl Stage {
 
     fn plan(&self, context: &Context<'_>, dependencies: &[NodeId]) -> Plan {
         let (Context { world, weather, topology, .. }, rules) = (context, self.rules());
-        if self.is_strict() {
+        if self.edition().has_fault_strategies {
             include_native_nodes();
         }
         let final_restart = FinalRestart::draw(context, rules.strategy);
-        if !self.is_strict() && !topology.servers.iter().any(|it| world.is_executable(*it)) {
+        if !self.edition().has_fault_strategies && !topology.servers.iter().any(|it| world.is_executable(*it))
+        {
             let mut plan = Plan::without_strategy(context);
             plan.script.final_restart = final_restart;
             return plan;

@@ -13,6 +13,7 @@ use super::history::History;
 use super::stage::Stage;
 use super::waiting::POLL_INTERVAL;
 use crate::outcome::{Verdict, Violation};
+use crate::support::versions::Edition;
 use crate::verdict::{Answers, End, Expectation, NodeRecord, Panic, Process, Start, State, Subject, Touch};
 
 /// The timeout, in virtual time, for clients to finish and for servers to recover after the story's
@@ -111,7 +112,7 @@ impl Stage {
     }
 
     pub(super) fn mark_calm(&self) {
-        if self.is_strict() {
+        if self.edition().awaits_programs {
             let answers = self.answers();
             self.roles(|roles| {
                 roles.answers_at_calm = Some(answers);
@@ -120,8 +121,8 @@ impl Stage {
         }
     }
 
-    pub(crate) fn is_strict(&self) -> bool {
-        self.roles(|roles| roles.rules.is_strict())
+    pub(crate) fn edition(&self) -> Edition {
+        self.roles(|roles| roles.rules.edition)
     }
 
     fn is_native(&self, node: NodeId) -> bool {
@@ -183,7 +184,7 @@ impl Stage {
     /// Returns the running clients that the story must wait for, other than those created by
     /// `Stage::client`. The list is always empty in edition 1.
     pub(super) fn unfinished_programs(&self) -> Vec<NodeId> {
-        if !self.is_strict() {
+        if !self.edition().awaits_programs {
             return Vec::new();
         }
         self.running(Expectation::Job).filter(|node| !self.has_client_task(*node)).collect()
@@ -208,7 +209,7 @@ impl Stage {
 
     /// Gives the programs time to finish and to recover. `limit` is the deadline of the whole run.
     pub(super) async fn finish(&self, limit: Duration) {
-        if !self.is_strict() {
+        if !self.edition().awaits_programs {
             return self.clients_finish(DEADLINE).await;
         }
         // Wait for processes without a known role, since they may still turn out to be servers or clients, or
@@ -263,7 +264,7 @@ impl Stage {
         let awaits_answer = self.awaits_answer();
         self.evidence(|evidence| {
             let story = &mut evidence.rust;
-            story.is_strict = rules.is_strict();
+            story.is_strict = rules.edition.fails_on_errors;
             story.nodes = nodes;
             story.panics = panics;
             story.awaits_answer = awaits_answer;

@@ -95,7 +95,7 @@ impl Stage {
         let record = &mut *self.record.borrow_mut();
         let rules = &record.rules.settings;
         let turn = Turn::of(record.course.seed, record.starts.filter(|_| record.shares_start));
-        let dealt = (record.rules.format >= 8).then(|| turn.deal(name, values.len()));
+        let dealt = record.rules.switches().rotates_settings.then(|| turn.deal(name, values.len()));
         let [recalled, kept] = [&rules.recalled, &rules.kept].map(|all| {
             let value = all.get(name)?;
             // A list may have a value several times.

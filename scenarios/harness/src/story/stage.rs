@@ -191,8 +191,7 @@ impl Stage {
     #[doc(hidden)]
     pub fn waits_for_removed_steps(&self, began: Duration) -> bool {
         let record = self.record.borrow();
-        // Findings of earlier formats replay with the times that they had.
-        record.rules.format >= 9
+        record.rules.switches().skips_removed_steps
             && record.steps_removed_since.is_some_and(|since| self.world.now() >= since.max(began) + MAX_IDLE)
     }
 

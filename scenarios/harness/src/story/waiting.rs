@@ -114,7 +114,7 @@ impl Stage {
     pub(super) fn skips_polls(&self) -> bool {
         let record = self.record.borrow();
         record.roles.rules.covers_native_nodes()
-            && record.rules.format >= 8
+            && record.rules.switches().skips_polls
             && record.course.schedule != Schedule::Asynchronous
     }
 }

@@ -21,5 +21,6 @@ pub(crate) mod terminal;
 pub(crate) mod test_program;
 pub(crate) mod unguarded;
 pub(crate) mod units;
+pub(crate) mod versions;
 pub(crate) mod wall;
 pub(crate) mod wrap;

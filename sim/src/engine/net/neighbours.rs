@@ -24,7 +24,8 @@ impl WorldState {
     /// powered off and the ARP requests for it have timed out.
     pub(super) fn is_unreachable(&self, Endpoint { ends, connection, .. }: &Endpoint) -> bool {
         let peer = &self.nodes[ends.peer.index()];
-        if !connection.is_socket_connecting() || peer.life != NodeStatus::Off || self.is_before_format_5() {
+        if !connection.is_socket_connecting() || peer.life != NodeStatus::Off || self.rules.lacks_arp_timeouts
+        {
             return false;
         }
         let is_known = self.net.streams.neighbours.contains(&(ends.node, ends.peer));

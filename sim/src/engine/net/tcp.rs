@@ -37,7 +37,7 @@ impl WorldState {
     ) -> Key {
         if let Some(settings) = settings {
             connection.configure(settings, self.now);
-            if !self.is_before_format_5() {
+            if !self.rules.has_fixed_tcp_buffers {
                 connection.enable_growth();
             }
             self.resolve_neighbour(ends);

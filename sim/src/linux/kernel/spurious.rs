@@ -37,7 +37,7 @@ impl Caller<'_> {
             if matches!(world.schedule, Schedule::Fifo | Schedule::Random | Schedule::Asynchronous)
                 || world.stalls.have_ended
                 || waits.get() >= MAX_WAITS
-                || world.is_before_format_5()
+                || world.rules.lacks_spurious_wakeups
             {
                 return false;
             }

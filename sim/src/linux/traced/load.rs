@@ -34,7 +34,7 @@ pub(super) struct Load {
 
 impl Load {
     pub(super) fn new() -> Load {
-        let is_legacy = with_world(|world| world.is_before_format_5());
+        let is_legacy = with_world(|world| world.rules.lacks_work_allowance);
         Load { allowance_calls: if is_legacy { 0 } else { timing::WORK_ALLOWANCE_CALLS }, ..Load::default() }
     }
 

@@ -340,7 +340,7 @@ impl Member {
         if let Some(base) = &self.base {
             return self.contain(base, command, program);
         }
-        let keeps_times = !stage.rules().is_before_format_6();
+        let keeps_times = stage.rules().switches().keeps_file_times;
         for (path, file) in &self.files {
             program = program.dated_file(
                 path,

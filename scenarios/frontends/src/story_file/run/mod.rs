@@ -198,7 +198,7 @@ impl Run {
         if !self.setup.invariants.is_empty()
             && self.setup.nodes.iter().any(|node| std::ptr::eq(node, member))
             && member.environment.iter().all(|(name, _)| name != UNBUFFERED)
-            && !self.stage.rules().is_before_format_6()
+            && self.stage.rules().switches().unbuffers_python
         {
             program = program.env(UNBUFFERED, "1");
         }

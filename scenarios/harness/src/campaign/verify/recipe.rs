@@ -8,6 +8,7 @@ use crate::faults::plan::repeat::Stretch;
 use crate::faults::{Applied, Script};
 use crate::outcome::Rules;
 use crate::support::streams::{RandomStream, WORKLOAD_PHASES};
+use crate::support::versions;
 
 /// The factors by which the faults of a finding are stretched. A longer timeout would otherwise pass as a fix.
 const STRETCHES: [u32; 3] = [2, 4, 16];
@@ -110,8 +111,8 @@ impl Recipe {
         let mut overrides = Overrides { redraws: Vec::new(), ..all.clone() };
         overrides.calm_streams.retain(|stream| keeps.stream(stream));
         overrides.points.retain(|stream, _| keeps.stream(stream));
-        // The failure may depend on the simulator's rules, but not on which seeds share a start.
-        let mut rules = Rules { format: rules.format.max(4), steps: None, stretch: None, ..rules.clone() };
+        let format = versions::for_verification(rules.format);
+        let mut rules = Rules { format, steps: None, stretch: None, ..rules.clone() };
         if let Keeps::Plan | Keeps::Nothing = keeps {
             rules.scripts.clear();
         }

@@ -33,9 +33,11 @@ impl Phases {
             self.await_actions(cast).await;
         }
         let timed_out = self.stage.shared(|storm| std::mem::take(&mut storm.actions.timed_out));
-        // A late request of a cancelled action would undo its repetition. A test with `progress` has no late messages, and
-        // findings of earlier formats replay with the times that they had.
-        if !timed_out.is_empty() && self.plan.progress.is_none() && self.stage.rules().format >= 8 {
+        // A late request of a cancelled action would undo its repetition. A test with `progress` has no late messages.
+        if !timed_out.is_empty()
+            && self.plan.progress.is_none()
+            && self.stage.rules().switches().awaits_late_actions
+        {
             sleep(LATE).await;
         }
         // Only an attempt without faults shows whether an action hangs.

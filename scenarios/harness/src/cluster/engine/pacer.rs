@@ -106,8 +106,8 @@ impl Pacer {
         self.variation.get_or_init(|| {
             let (world, Plan { storm, weights, sprints, .. }) = (self.stage.world(), self.plan);
             let schedule = Schedule::draw(world, storm, weights);
-            // Findings of earlier formats replay with the load that they had.
-            let limits = sprints.filter(|_| !weights.is_steady && self.stage.rules().format >= 8);
+            let limits =
+                sprints.filter(|_| !weights.is_steady && self.stage.rules().switches().has_load_peaks);
             Variation { schedule, peaks: limits.and_then(|limits| Peaks::draw(world, storm, limits)) }
         })
     }

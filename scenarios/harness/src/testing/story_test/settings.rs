@@ -6,9 +6,10 @@ use std::time::Duration;
 use stormglass_sim::Schedule;
 
 use crate::campaign::{Known, Limits, Schedules, TimeBudget};
-use crate::story::edition::{Edition, Rules};
+use crate::story::edition::Rules;
 use crate::story::{Story, Threads};
 use crate::support::units::{date, duration};
+use crate::support::versions::Edition;
 
 /// The number of seeds of a test that sets neither that nor a time.
 const SEEDS: u64 = 100;

@@ -26,7 +26,7 @@ impl InodeFile {
     /// sync, when such pages differ from the data on disk.
     pub(super) fn evict(&self, range: Range<u64>) -> Result<()> {
         let Ok(file) = self.on_disk() else { return Ok(()) };
-        if self.files.mappings.has(self.id) || with_world(|world| world.is_before_format_5()) {
+        if self.files.mappings.has(self.id) || with_world(|world| world.rules.never_evicts_pages) {
             return Ok(());
         }
         with_disk_of(file.number, |disk| disk.evict(file.number, range))

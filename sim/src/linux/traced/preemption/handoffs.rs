@@ -71,7 +71,7 @@ impl Thread {
         let has_woken = matches!(result, Ok(1..));
         let waiter = |ratio| has_woken.then(|| self.rare_waiter(call.arguments[0], ratio)).flatten();
         let very_rare = waiter(VERY_RARE_WAIT_RATIO)
-            .filter(|_| !rare.watches_locks(now) && !with_world(|world| world.rules.is_before_format_6));
+            .filter(|_| !rare.watches_locks(now) && !with_world(|world| world.rules.lacks_stalls_at_locks));
         let is_late = now < rare.runs_at.get();
         if let Some(tid) = very_rare.or_else(|| waiter(RARE_WAIT_RATIO).filter(|_| !is_late)) {
             rare.waker_tid.set(self.kernel.tid);

@@ -190,14 +190,15 @@ impl Thread {
     fn thinning(&self) -> u64 {
         let is_thinned = self.saves_stops()
             && !self.space.code.borrow().has_generated()
-            && !with_world(|world| world.rules.is_before_format_9);
+            && !with_world(|world| world.rules.keeps_dense_breakpoints);
         if is_thinned { THINNING } else { 1 }
     }
 
     /// Returns whether the rules for long-running servers apply. A program with `max_stall` is a
     /// test that is being searched for races, and has dense and long stalls instead.
     fn is_server(&self) -> bool {
-        self.machine.handle.program.max_stall.is_none() && !with_world(|world| world.is_before_format_5())
+        self.machine.handle.program.max_stall.is_none()
+            && !with_world(|world| world.rules.stalls_servers_like_tests)
     }
 
     /// Chooses a word on the stack that looks like a return into generated code. If it is none, it is just never reached.

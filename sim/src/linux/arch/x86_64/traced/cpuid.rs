@@ -99,7 +99,7 @@ pub(super) fn leaf(leaf: u32, index: u32, core: u32, count: u32) -> [u32; 4] {
             [SIGNATURE, core << 24 | count << 16 | (LINE / 8) << 8, FEATURES.basic, oldest]
         }
         // The descriptor 0xff refers to leaf 4, which glibc then reads dozens of times at each start of a program.
-        (2, _) if with_world(|world| world.rules.is_before_format_9) => [0xff01, 0, 0, 0],
+        (2, _) if with_world(|world| world.rules.lacks_cache_descriptors) => [0xff01, 0, 0, 0],
         // Each byte of `ebx` describes one of the caches of leaf 4.
         (2, _) => [1, 0x4721_302c, 0, 0],
         (4, 0) => cache(1, 1, 32),

@@ -204,7 +204,7 @@ fn status(caller: &Caller<'_>, task: &Task) -> String {
 pub(super) fn smaps(task: &Task, maps: &[u8]) -> String {
     let mut left = task.process.memory_use().resident;
     let is_fork =
-        !task.process.family.has_executed.get() && !with_world(|world| world.rules.is_before_format_6);
+        !task.process.family.has_executed.get() && !with_world(|world| world.rules.smaps_ignores_forks);
     let with_sizes = |line: &str| {
         let mut fields = line.split(['-', ' ']);
         let mut address = || u64::from_str_radix(fields.next()?, 16).ok();

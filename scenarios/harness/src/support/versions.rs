@@ -1,0 +1,147 @@
+//! The table of versions: what each format of findings and each edition of Rust stories switches on.
+//!
+//! An old finding must replay as it ran, and an old test must keep passing. Code whose behaviour has changed asks
+//! for a named switch, and only this file compares the numbers.
+
+use stormglass_sim::activity::SimulatorRules;
+
+/// The format of the findings that this version writes.
+pub(crate) const FINDING_FORMAT: u32 = 9;
+
+const FIRST_INTERLEAVED: u32 = 4;
+
+/// The behaviour that a run lacks if it replays an older finding. A new run has all of it.
+#[derive(Clone, Copy)]
+pub struct FormatSwitches {
+    /// Several seeds continue from one boot snapshot.
+    pub shares_starts: bool,
+    /// The seeds that share a boot snapshot are not consecutive.
+    pub interleaves_starts: bool,
+    /// What a container writes during its first start is made durable.
+    pub syncs_first_start: bool,
+    /// Python does not buffer its output in a story with invariants.
+    pub unbuffers_python: bool,
+    /// Copied files keep their times, so that the bytecode of Python stays valid.
+    pub keeps_file_times: bool,
+    /// A program can ask for the faults to stop.
+    pub programs_stop_faults: bool,
+    /// A finding stores the scripts that repeat its faults.
+    pub has_fault_scripts: bool,
+    /// Reading the clock is slow in some seeds.
+    pub varies_clock_reads: bool,
+    /// A `#[story]` gives its tasks threads only after a trial without them.
+    pub tries_without_threads: bool,
+    /// That trial is left out if the first step of the story needs threads.
+    pub skips_futile_trials: bool,
+    /// Consecutive seeds take turns with the values of a setting.
+    pub rotates_settings: bool,
+    /// The end of a client wakes the story, which need not poll for it.
+    pub skips_polls: bool,
+    /// A storm has short periods of heavy load.
+    pub has_load_peaks: bool,
+    /// A cancelled action is repeated only after its late requests have arrived.
+    pub awaits_late_actions: bool,
+    /// Clients without a state of their own divide the final reads among them.
+    pub shares_final_reads: bool,
+    /// A graceful stop closes an embedded library, instead of killing its process.
+    pub closes_libraries: bool,
+    /// An embedded library without peers gets no network faults.
+    pub skips_unused_network: bool,
+    /// Only as many servers as in the rehearsal must answer after the storm.
+    pub uses_rehearsed_roles: bool,
+    /// A shrunk run does not wait for operations that were removed.
+    pub skips_removed_steps: bool,
+}
+
+impl FormatSwitches {
+    pub(crate) fn of(format: u32) -> Self {
+        Self {
+            shares_starts: format >= 3,
+            interleaves_starts: format >= FIRST_INTERLEAVED,
+            syncs_first_start: format >= 5,
+            unbuffers_python: format >= 6,
+            keeps_file_times: format >= 6,
+            programs_stop_faults: format >= 6,
+            has_fault_scripts: format >= 7,
+            varies_clock_reads: format >= 7,
+            tries_without_threads: format >= 7,
+            skips_futile_trials: format >= 8,
+            rotates_settings: format >= 8,
+            skips_polls: format >= 8,
+            has_load_peaks: format >= 8,
+            awaits_late_actions: format >= 8,
+            shares_final_reads: format >= 8,
+            closes_libraries: format >= 8,
+            skips_unused_network: format >= 8,
+            uses_rehearsed_roles: format >= 9,
+            skips_removed_steps: format >= 9,
+        }
+    }
+}
+
+/// Returns the earlier behaviour that the simulator has for a finding of this format.
+pub(crate) fn simulator_rules(format: u32) -> SimulatorRules {
+    SimulatorRules {
+        defaults_to_posix: format < 5,
+        lacks_arp_timeouts: format < 5,
+        has_fixed_tcp_buffers: format < 5,
+        deadlines_ignore_clock_steps: format < 5,
+        never_evicts_pages: format < 5,
+        lacks_spurious_wakeups: format < 5,
+        lacks_work_allowance: format < 5,
+        stalls_servers_like_tests: format < 5,
+        smaps_ignores_forks: format < 6,
+        lacks_stalls_at_locks: format < 6,
+        keeps_dense_breakpoints: format < 9,
+        lacks_cache_descriptors: format < 9,
+        ..SimulatorRules::USUAL
+    }
+}
+
+pub(crate) fn is_readable(format: u64) -> bool {
+    (1..=FINDING_FORMAT.into()).contains(&format)
+}
+
+/// Returns the format of the runs that verify the fix of a finding. Its failure may depend on the simulator's rules,
+/// but not on which seeds share a start.
+pub(crate) fn for_verification(format: u32) -> u32 {
+    format.max(FIRST_INTERLEAVED)
+}
+
+/// Returns the format in which a run was first saved. Up to format 5, a finding that was shrunk from an older one
+/// marked the older format with the name of a stream that does not exist.
+pub(crate) fn original_format(stored: u32, mut take_marker: impl FnMut(&str) -> bool) -> u32 {
+    let markers = [("before format 5", 4), ("interleaved starts", 3), ("shared start", 2)];
+    markers.into_iter().filter(|(name, _)| take_marker(name)).map(|(_, format)| format).fold(stored, u32::min)
+}
+
+/// The rules by which a Rust story is checked; by default those of edition 1. A new rule that could fail a correct,
+/// existing test needs a new edition.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Edition {
+    /// Caught panics, errors and unfinished client processes are failures instead of warnings.
+    pub(crate) fails_on_errors: bool,
+    /// The story waits for client processes to finish, and for servers to recover.
+    pub(crate) awaits_programs: bool,
+    /// Storms without executables have a fault strategy too.
+    pub(crate) has_fault_strategies: bool,
+    /// Disks use the ext4 model, and an async main function gets the runtime of `#[tokio::main]`.
+    pub(crate) has_realistic_defaults: bool,
+    /// The story may be a cluster test, so a campaign rehearses it.
+    pub(crate) has_cluster_tests: bool,
+}
+
+impl Edition {
+    pub(crate) fn numbered(number: u32) -> Result<Self, String> {
+        if !(1..=2).contains(&number) {
+            return Err(format!("there is no edition {number}; the editions are 1 and 2"));
+        }
+        Ok(Self {
+            fails_on_errors: number >= 2,
+            awaits_programs: number >= 2,
+            has_fault_strategies: number >= 2,
+            has_realistic_defaults: number >= 2,
+            has_cluster_tests: number >= 2,
+        })
+    }
+}
