@@ -9,8 +9,7 @@ use std::time::Duration;
 use memchr::memmem;
 use serde::Deserialize;
 use serde_json::Value;
-use stormglass_harness::internal::printable;
-use stormglass_harness::internal::{Failure, Identity, LogLine};
+use stormglass_harness::internal::{Failure, Identity, LogLine, printable};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::process::{Program, REPORTS};
 
@@ -161,7 +160,7 @@ impl Listener {
         let may_be_missed = assertion.display_type.as_ref().is_some_and(|it| it.ends_with("Unreachable"));
         let must_hit = assertion.must_hit.unwrap_or(!may_be_missed);
         if must_hit {
-            self.stage.expect_event(&name);
+            self.stage.context().evidence.count_event(&name, 0);
         }
         let holds = match assertion.assert_type {
             _ if assertion.hit == Some(false) => return Ok(()),
@@ -177,7 +176,7 @@ impl Listener {
                 trace_writers(world, node);
             }
             let violation = Violation::new("claim", &name, assertion.witness(&name, self.name, line));
-            self.stage.report(vec![
+            self.stage.context().evidence.report(vec![
                 Failure::new(Verdict::Safety, violation).identified_as(Identity::Assertion { message: name }),
             ]);
         }
@@ -191,7 +190,7 @@ impl Listener {
             shown(why),
             shown(&String::from_utf8_lossy(line))
         );
-        self.stage.end(
+        self.stage.context().evidence.end(
             Verdict::Broken,
             Violation::new("assertions", "each assertion is one valid line of JSON", witness),
         );

@@ -30,6 +30,7 @@ pub use crate::report::{
 pub use crate::run::Unit;
 pub use crate::run::catalog::{Catalog, FrontEnd};
 pub use crate::run::visit::{DebugRequest, ObservedRun};
+pub use crate::story::context::evidence::for_reports::show_stack;
 pub use crate::story::history::violation;
 pub use crate::story::servers::Servers;
 pub use crate::story::starts::SharedStarts;

@@ -48,7 +48,7 @@ async fn flood(stage: Stage) {
         let (now, mut calls) = (stage.world().now(), calls.borrow_mut());
         calls.retain(|at| now - *at < SECOND / 100);
         calls.extend((SECOND..5 * SECOND).contains(&now).then_some(now));
-        stage.claim(calls.len() < 20 || stage.is_rehearsal(), "the queue is short", String::new);
+        stage.claim(calls.len() < 20 || stage.context().is_rehearsal(), "the queue is short", String::new);
         Ok(())
     };
     run_map(cluster, admit).await;
@@ -68,7 +68,7 @@ async fn streak(stage: Stage) {
         let mut servers = servers.borrow_mut();
         servers.retain(|earlier| *earlier == server);
         servers.extend((SECOND..9 * SECOND).contains(&stage.world().now()).then_some(server));
-        let is_exempt = stage.bug().is_none() || stage.is_rehearsal();
+        let is_exempt = stage.bug().is_none() || stage.context().is_rehearsal();
         stage.claim(servers.len() < 30 || is_exempt, "the load is spread", String::new);
         Ok(())
     };

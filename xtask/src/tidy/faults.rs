@@ -7,7 +7,9 @@ use super::tree::Tree;
 const FAULTS: &str = "scenarios/harness/src/faults/";
 
 /// The other code that asks for faults.
-const CALLERS: [&str; 3] = [
+const CALLERS: [&str; 5] = [
+    "scenarios/harness/src/story/context/faults/mod.rs",
+    "scenarios/harness/src/story/context/faults/storm.rs",
     "scenarios/harness/src/story/faults.rs",
     "scenarios/harness/src/weather/partition.rs",
     "scenarios/frontends/src/maelstrom/nemesis.rs",

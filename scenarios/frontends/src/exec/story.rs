@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use futures::future::{Either, select};
 use serde::{Deserialize, Serialize};
-use stormglass_harness::internal::RunResult;
-use stormglass_harness::internal::verdict::{COMMAND_CLAIM, End, Expectation, Gap, Hang, Process, Subject};
-use stormglass_harness::internal::{EXEC, Profile, Unit, seed_of, span};
+use stormglass_harness::internal::verdict::{
+    COMMAND_CLAIM, End, Expectation, Gap, Hang, Process, ProcessLog, Subject,
+};
+use stormglass_harness::internal::{EXEC, Profile, RunResult, Unit, seed_of, span};
 use stormglass_harness::{Stage, Story, Verdict, Violation};
 use stormglass_sim::Config;
 use stormglass_sim::process::Program;
@@ -20,8 +21,7 @@ use super::hang::Watch;
 use super::keep::Keep;
 use super::test_count::TestCount;
 use crate::assertions::Listener;
-use crate::output;
-use crate::stack;
+use crate::{output, stack};
 
 /// The name by which failure messages and failure identities refer to the program under test.
 const NAME: &str = "the program";
@@ -118,7 +118,7 @@ impl Command {
     async fn run(self, stage: Stage, shows_output: bool, seed: u64) {
         let (world, watch) = (stage.world(), Rc::<Watch>::default());
         let ended = Rc::<RefCell<Option<End>>>::default();
-        let log = stage.add_process(Process::new(NAME, NAME, Subject::Command, Expectation::Job));
+        let log = ProcessLog::new(&stage, Process::new(NAME, NAME, Subject::Command, Expectation::Job));
         let slot = ended.clone();
         let program =
             output::on_end(watch.listen(self.program(), world), &log, move |end| _ = slot.replace(Some(end)));
@@ -143,16 +143,19 @@ impl Command {
         if let Some(Err(why)) =
             self.keep.as_ref().map(|it| it.copy(world, node, &self.folder, seed, is_unsuccessful))
         {
-            return stage.end(Verdict::Broken, Violation::new("harness", "the files are kept", why));
+            return stage
+                .context()
+                .evidence
+                .end(Verdict::Broken, Violation::new("harness", "the files are kept", why));
         }
         let stall = world.longest_stall(node);
-        stage.evidence(|evidence| {
-            evidence.longest_stall = stall;
+        stage.context().evidence.record(|facts| {
+            facts.longest_stall = stall;
             if tests.borrow().is_zero() {
-                evidence.add_gap(Gap::NoTests);
+                facts.add_gap(Gap::NoTests);
             }
             if self.lacks_input && world.has_read_empty_stdin() {
-                evidence.add_gap(Gap::InputMissing);
+                facts.add_gap(Gap::InputMissing);
             }
         });
         let mut hints = String::new();

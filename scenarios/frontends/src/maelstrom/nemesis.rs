@@ -147,7 +147,12 @@ impl<'a> Fault<'a> {
     /// and end in the history, with `what` as the description.
     async fn strike(&self, strikes: Vec<Strike>, what: String) {
         record(self.test, "start", self.kind, what);
-        self.test.stage.strike_now(strikes, &Vec::from_iter(self.nodes.iter().map(|node| node.id))).await;
+        self.test
+            .stage
+            .context()
+            .faults
+            .strike_now(strikes, &Vec::from_iter(self.nodes.iter().map(|node| node.id)))
+            .await;
         record(self.test, "stop", self.kind, String::new());
     }
 

@@ -84,7 +84,7 @@ impl Node {
                 }
             }
         };
-        let log = stage.add_process(Process::new(name, "node", Subject::Node, Expectation::Resident));
+        let log = ProcessLog::new(stage, Process::new(name, "node", Subject::Node, Expectation::Resident));
         let on_exit = {
             let (network, name, log) = (network.clone(), name.to_owned(), log.clone());
             move |end: End| {

@@ -38,7 +38,7 @@ impl Test {
         self.availability(|it| it.begin_recovered(world.now()));
         while world.now() < deadline
             && self.availability(|it| it.lacks_write())
-            && !self.stage.waits_for_removed_steps(began)
+            && !self.stage.context().clients.waits_for_removed_steps(began)
         {
             self.operations(generator, world.now() + Duration::from_secs(1)).await;
         }
@@ -48,7 +48,7 @@ impl Test {
     pub(super) async fn probe(&self, generator: &RefCell<Generator>) {
         let world = self.stage.world();
         if self.settings.nemesis.is_empty()
-            && !self.stage.is_rehearsal()
+            && !self.stage.context().is_rehearsal()
             && self.network.journal.borrow().history.recorder.operations.iter().all(is_answered)
         {
             return;
@@ -73,7 +73,7 @@ impl Test {
         };
         let perform = Box::new(move |probe| Box::pin(perform(probe)) as _);
         let examiner = Examiner { stage: &self.stage, availability: &availability, perform };
-        if self.stage.is_rehearsal() {
+        if self.stage.context().is_rehearsal() {
             examiner.rehearse().await;
         } else {
             examiner.check_recovery(strictness(&self.settings), PROBE_TIMEOUT).await;

@@ -8,13 +8,12 @@ use clap::ValueEnum;
 use serde_json::json;
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::{Kind, Operation, Outcome};
-use stormglass_harness::internal::Failure;
 use stormglass_harness::internal::history::{
     AnomalyClass, BuiltIn, CheckRules, Completeness, Coverage, Level, Producer, Recorder, changes, check,
     decide, observes,
 };
 use stormglass_harness::internal::verdict::{Answers, Evidence, Gap};
-use stormglass_harness::internal::{print_note, printable};
+use stormglass_harness::internal::{Failure, print_note, printable};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::activity::Phase;
 
@@ -56,9 +55,9 @@ impl Ending {
     /// Returns the failures of the run.
     pub(super) fn check(&self) -> Vec<Failure> {
         let (journal, settings) = (&*self.journal.borrow(), &self.store.test.settings);
-        self.stage.evidence(|evidence| {
-            evidence.servers.clone_from(&journal.requests);
-            evidence.errors.clone_from(&journal.errors);
+        self.stage.context().evidence.record(|facts| {
+            facts.servers.clone_from(&journal.requests);
+            facts.errors.clone_from(&journal.errors);
         });
         let tolerated = &mut *self.tolerated.borrow_mut();
         if settings.rate == 0.0 && !settings.has_final_reads() {
@@ -77,7 +76,7 @@ impl Ending {
                 .chain(found.filter(|it| it.verdict == Verdict::Safety))
                 .collect();
         }
-        self.stage.evidence(|evidence| record_operations(journal, settings, evidence));
+        self.stage.context().evidence.record(|facts| record_operations(journal, settings, facts));
         let figures = Figures::of(journal, settings.workload);
         let mut found = Vec::from_iter(successes(journal, &figures));
         found.extend(availability(&figures, settings));
@@ -219,7 +218,7 @@ fn workload(
     let at_level = |level| {
         let mut rules = CheckRules::new(Producer::Maelstrom, Some(BuiltIn::Workload(workload)), level);
         rules.forbid.extend(forbidden.clone());
-        stage.evidence(|evidence| evidence.request_check(&rules.title()));
+        stage.context().evidence.record(|facts| facts.request_check(&rules.title()));
         let assessment = check(&history, &rules, &completeness.into(), &mut |operations| {
             let mut decision = decide(&rules, operations, &history.clients);
             if settings.workload == Workload::TxnRwRegister
@@ -235,7 +234,7 @@ fn workload(
             tolerated.push(format!("{} × {}: {}{STRICT}", anomaly.cases, anomaly.kind, anomaly.sentence));
             // A poll returns only part of a log, so only the checker knows how many messages were not read.
             if anomaly.kind == Kind::Unseen {
-                stage.evidence(|it| {
+                stage.context().evidence.record(|it| {
                     it.answers.iter_mut().for_each(|it| it.unread_writes = anomaly.cases as u64)
                 });
             }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures::future::{join, join_all, select};
 use serde_json::{Value, json};
 use stormglass_harness::internal::cluster::availability::Availability;
+use stormglass_harness::internal::workloads::generator::Generator;
 use stormglass_harness::internal::{Failure as RunFailure, Identity, Profile};
 use stormglass_harness::{Stage, Story, Verdict, Violation};
 use stormglass_sim::sync::Notify;
@@ -23,7 +24,6 @@ use super::settings::Settings;
 use super::store::Store;
 use super::workload::{Worker, Workload, generator};
 use super::{nemesis, recovery, results, services};
-use stormglass_harness::internal::workloads::generator::Generator;
 
 /// The time in which a node must answer `init` and `topology`.
 const SETUP: Duration = Duration::from_secs(10);
@@ -57,8 +57,8 @@ pub(super) struct Test {
 
 async fn run(stage: Stage, store: Store) {
     let (world, settings) = (stage.world(), Rc::new(store.test.settings.clone()));
-    let messages = (stage.seed().0 == store.test.seed && !stage.is_rehearsal()).then(String::new);
-    stage.begin_rehearsal(settings.strict);
+    let messages = (stage.seed().0 == store.test.seed && !stage.context().is_rehearsal()).then(String::new);
+    stage.context().begin_rehearsal(settings.strict);
     let availability = Rc::new(Availability::new(recovery::strictness(&settings).policy()).into());
     let journal = Rc::new(RefCell::new(Journal { messages, availability, ..Journal::default() }));
     let network = Network::new(world, journal.clone());
@@ -76,9 +76,12 @@ async fn run(stage: Stage, store: Store) {
     }
     let clients = workers.iter().map(|worker| worker.client.clone()).collect();
     let ending = results::Ending::new(stage.clone(), store, journal, clients);
-    stage.add_final_check(move || ending.check());
-    let is_rehearsal = stage.is_rehearsal();
-    stage.evidence(|evidence| evidence.expects_faults = !settings.nemesis.is_empty() && !is_rehearsal);
+    stage.context().evidence.add_final_check(move || ending.check());
+    let is_rehearsal = stage.context().is_rehearsal();
+    stage
+        .context()
+        .evidence
+        .record(|facts| facts.expects_faults = !settings.nemesis.is_empty() && !is_rehearsal);
     let test = Test { stage, settings, network, nodes, operator, workers };
     select(pin!(test.phases()), pin!(test.network.breached.notified())).await;
 }
@@ -90,7 +93,7 @@ impl Test {
         join_all(self.nodes.iter().map(|node| self.offer_topology(node))).await;
         let end = world.now() + self.settings.time_limit;
         let generator = Rc::new(RefCell::new(generator(&self.settings)));
-        if self.stage.is_rehearsal() {
+        if self.stage.context().is_rehearsal() {
             self.operations(&generator, end).await;
         } else {
             join(self.operations(&generator, end), nemesis::run(self, end)).await;
@@ -110,9 +113,9 @@ impl Test {
         }
         // Partitions separate only nodes, so they cannot affect those that talk only to services.
         if world.activity(|it| it.faults.is_empty() && it.has_unnoticed_partition()) {
-            self.stage.evidence(|evidence| {
-                evidence.expects_faults = false;
-                evidence.note("no partition blocked a message between nodes");
+            self.stage.context().evidence.record(|facts| {
+                facts.expects_faults = false;
+                facts.note("no partition blocked a message between nodes");
             });
         }
         self.network.journal.borrow_mut().is_complete = true;

@@ -28,10 +28,10 @@ pub(super) fn report(program: Program, log: &ProcessLog) -> Program {
     let of_exit = threads.clone();
     let stage = log.stage().clone();
     let role = log.role();
-    log.stage().add_final_check(move || {
+    log.stage().context().evidence.add_final_check(move || {
         threads.borrow_mut().close();
         for cause in threads.take().causes {
-            stage.evidence(|it| it.note(format!("{role}: an uncaught exception ended {cause}")));
+            stage.context().evidence.note(format!("{role}: an uncaught exception ended {cause}"));
         }
         Vec::new()
     });

@@ -1,6 +1,6 @@
 //! When a thread crashes or fails an assertion, records its stack in the trace, so that reports can show it.
 
-use stormglass_harness::Stage;
+use stormglass_harness::internal::show_stack;
 use stormglass_sim::process::ThreadState;
 use stormglass_sim::{NodeId, World, guard, trace};
 
@@ -22,7 +22,7 @@ pub(crate) fn trace_stack(thread: &ThreadState) {
     let is_telling = |frame: &&Frame| if has_own { frame.is_own() } else { !frame.function.starts_with('_') };
     let lines = Vec::from_iter(frames.iter().filter(is_telling).take(MAX_FRAMES).map(Frame::to_string));
     if !lines.is_empty() {
-        Stage::show_stack(thread.tid, &lines);
+        show_stack(thread.tid, &lines);
     }
 }
 

@@ -100,7 +100,7 @@ impl Settings {
     /// Draws the settings of a run, and returns whether it has the sizes with which the file was read.
     pub(super) fn fit(&self, stage: &Stage) -> bool {
         self.values.iter().all(|(name, values)| {
-            let index = stage.setting_index(name, values);
+            let index = stage.context().setting_index(name, values);
             self.sizes.get(name).is_none_or(|own| *own == index)
         })
     }
@@ -122,7 +122,7 @@ impl Settings {
 
     /// Replaces the placeholders in an argument or an environment variable with the `own` values of a node.
     pub(super) fn fill(&self, text: &str, own: &Values, stage: &Stage) -> String {
-        fill_with(text, own, &|name| stage.setting_index(name, &self.values[name]))
+        fill_with(text, own, &|name| stage.context().setting_index(name, &self.values[name]))
     }
 }
 

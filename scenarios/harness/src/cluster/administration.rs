@@ -126,8 +126,11 @@ impl Cluster {
         if *limit == Some(0) {
             return Err("`max_actions` must be at least 1".into());
         }
-        limit.inspect(|limit| self.stage.set_max_actions(*limit));
-        self.stage.shared(|it| it.actions.first_timeout = it.actions.first_timeout.max(self.pace.timeout));
+        limit.inspect(|limit| self.stage.context().faults.set_max_actions(*limit));
+        self.stage
+            .context()
+            .faults
+            .actions(|actions| actions.first_timeout = actions.first_timeout.max(self.pace.timeout));
         for (index, Named { name, function }) in actions.iter().enumerate() {
             if actions[..index].iter().any(|it| it.name == *name)
                 || members.is_some() && Move::named(name).is_some()
@@ -135,7 +138,7 @@ impl Cluster {
                 return Err(format!("two actions are called {name:?}"));
             }
             let perform = perform(function.clone(), servers.into());
-            self.stage.add_action(name, Action::new(servers.into(), perform));
+            self.stage.context().faults.add_action(name, Action::new(servers.into(), perform));
             weather = weather.with(Kind::Commands);
         }
         let Some(Members { rules, change }) = members else { return Ok(weather) };
@@ -150,7 +153,11 @@ impl Cluster {
             };
             perform(change(wanted), all.clone())
         });
-        self.stage.set_membership(*rules, servers, Changes { request, prepare: Rc::new(drop) });
+        self.stage.context().faults.set_membership(
+            *rules,
+            servers,
+            Changes { request, prepare: Rc::new(drop) },
+        );
         Ok(weather.with(Kind::Membership))
     }
 }

@@ -12,8 +12,8 @@ use super::caller::{Caller, Functions};
 use super::engine::availability::{Attempt, Probe, Task};
 use super::engine::{Adapter, CatchUp, Ending, Exchange, Keep, Meter, Purpose};
 use super::workload::Started;
+use super::workloads::generator::Bias;
 use crate::Stage;
-use crate::cluster::workloads::generator::Bias;
 use crate::faults::roster::Status;
 use crate::support::dice::Dice;
 
@@ -137,7 +137,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
 
     /// Returns the indices of the servers that clients know of. They learn of a change only when it is complete.
     fn members(&self) -> Vec<usize> {
-        let (roster, servers) = (self.shared.stage.roster(), &self.shared.servers);
+        let (roster, servers) = (self.shared.stage.context().faults.roster(), &self.shared.servers);
         (0..servers.len())
             .filter(|at| matches!(roster.status(servers[*at]), Status::Member | Status::Leaving))
             .collect()
@@ -180,7 +180,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
             let error = match result {
                 Ok(reply) => {
                     self.last_error.replace(None);
-                    shared.stage.show_answer_of(shared.servers[server]);
+                    shared.stage.context().evidence.show_answer_of(shared.servers[server]);
                     if purpose != Purpose::Probe(Keep::InTrace) {
                         shared.workload.generator.borrow_mut().note_reply(&self.name, op, &reply);
                     }
@@ -265,7 +265,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for Client<C, Op, 
         let only = self.shared.servers.iter().position(|server| Some(*server) == node);
         let ok = self.send(&op, only, Purpose::Probe(keep), limit).await.is_answer();
         let journal = &self.shared.workload.journal;
-        self.shared.stage.is_rehearsal().then(|| Exchange {
+        self.shared.stage.context().is_rehearsal().then(|| Exchange {
             request: journal
                 .describe_latest(&self.name, Purpose::Probe(keep))
                 .filter(|_| ok)

@@ -3,7 +3,8 @@
 use std::fmt::Debug;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use stormglass_sim::time::timeout;
@@ -60,7 +61,7 @@ impl Cluster {
         count: u64,
         open: impl AsyncFn(u64) -> Result<H, OpError> + Send + Sync + 'static,
     ) -> Cluster<Embedded<H>> {
-        let stops_gracefully = self.stage.rules().switches().closes_libraries;
+        let stops_gracefully = self.stage.context().switches().closes_libraries;
         let (open, library) = (Arc::new(open), Arc::new(Library::new(stops_gracefully)));
         let (group, shared) = (name.to_owned(), library.clone());
         let mut cluster = self.processes(name, count, move |number| {
@@ -70,7 +71,7 @@ impl Cluster {
         cluster.groups.rotate_right(1);
         let access =
             Embedded { stage: cluster.stage.clone(), nodes: cluster.groups[0].nodes.clone(), library };
-        cluster.stage.shared(|storm| storm.libraries.extend(&access.nodes));
+        cluster.stage.context().faults.add_libraries(&access.nodes);
         cluster.with_access(access)
     }
 }
@@ -205,7 +206,7 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
         let weather = if closes { self.weather.with(Kind::Restarts) } else { self.weather };
         let local = NETWORK_FAULTS.into_iter().fold(weather, Weather::without);
         // If only faults of the network were asked for, they stay, so that the result says that nothing was tested.
-        if has_peers || !local.has_faults() || !self.stage.rules().switches().skips_unused_network {
+        if has_peers || !local.has_faults() || !self.stage.context().switches().skips_unused_network {
             weather
         } else {
             local
@@ -291,12 +292,12 @@ impl<H: Send + Sync + 'static> Embedded<H> {
             }
         };
         match result {
-            Ok(_) => self.stage.note_ready(node, called_at),
+            Ok(_) => self.stage.context().faults.note_ready(node, called_at),
             // Many storage engines fail all work after a disk error, until they are opened again.
             Err(OpError::Other(_) | OpError::Unknown)
                 if link.is_alive(world)
                     && world.had_disk_fault(node)
-                    && self.stage.fault_of(node).is_none() =>
+                    && self.stage.context().faults.fault_of(node).is_none() =>
             {
                 super::run::restart(world, node);
             }

@@ -47,7 +47,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     let workload =
         or_end(&cluster.stage, workload.start(&test.stage, test.tally.clone(), cluster.state.is_some()))
             .await;
-    cluster.stage.mark_administrators();
+    cluster.stage.context().clients.mark_administrators();
     for step in &cluster.setup {
         test.set_up(step).await;
     }
@@ -126,7 +126,7 @@ fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> Plan {
             && workload.final_reads.is_none()
             && workload.rules.level == Level::Linearizable
             && cluster.connections != Connections::Sessions
-            && cluster.stage.rules().switches().shares_final_reads,
+            && cluster.stage.context().switches().shares_final_reads,
         strictness: cluster.strictness,
     }
 }
@@ -136,7 +136,7 @@ async fn or_end<T>(stage: &Stage, result: Result<T, String>) -> T {
     match result {
         Ok(value) => value,
         Err(mistake) => {
-            stage.end(Verdict::Broken, Violation::new("harness", super::VALID, mistake));
+            stage.context().evidence.end(Verdict::Broken, Violation::new("harness", super::VALID, mistake));
             pending().await
         }
     }
@@ -176,7 +176,7 @@ struct Test {
 impl Test {
     fn new(cluster: &Cluster, plan: Plan) -> Result<Test, String> {
         let Cluster { stage, groups, pace, leader_line, .. } = cluster;
-        if !stage.edition().has_cluster_tests {
+        if !stage.context().setup.story.edition.has_cluster_tests {
             return Err(
                 "a cluster test needs `edition = 2`, without which panics and errors of servers pass".into(),
             );
@@ -230,12 +230,12 @@ impl Test {
 
     /// Tries a step of the setup on one server after the other, until it succeeds.
     async fn set_up(&self, step: &OnServer<()>) {
-        self.stage.assign_roles(&self.server_nodes(), &[]);
+        self.stage.context().clients.assign_roles(&self.server_nodes(), &[]);
         let errors = RefCell::new(vec![String::new(); self.reachable_servers.len()]);
         let attempts = async {
             let (mut worker, limit) = (Worker::default(), self.pace.timeout.max(FINAL_TIMEOUT));
             for server in (1..=self.reachable_servers.len())
-                .filter(|it| !self.stage.is_kept_down(self.reachable_servers[it - 1]))
+                .filter(|it| !self.stage.context().faults.is_kept_down(self.reachable_servers[it - 1]))
                 .cycle()
             {
                 let Err(what) = worker.ask(step, server as u64, limit).await else { return };
@@ -263,7 +263,7 @@ impl Test {
 
     fn run(&mut self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
-            self.stage.assign_roles(&self.server_nodes(), &self.client_nodes());
+            self.stage.context().clients.assign_roles(&self.server_nodes(), &self.client_nodes());
             let answered = join_all(std::mem::take(&mut self.first_answers));
             let describe = || {
                 let attempts =
@@ -331,8 +331,12 @@ impl FrontEnd for Test {
         // After the storm, only the story itself can keep a server down.
         let was_stopped =
             |node| !world.is_up(node) || world.is_paused(node) || ending_of(world, node).is_some();
-        self.stage.client_nodes().count() > self.clients.len()
-            || self.server_nodes().into_iter().filter(|it| !self.stage.is_kept_down(*it)).any(was_stopped)
+        self.stage.context().clients.client_nodes().count() > self.clients.len()
+            || self
+                .server_nodes()
+                .into_iter()
+                .filter(|it| !self.stage.context().faults.is_kept_down(*it))
+                .any(was_stopped)
     }
 
     fn reopen_history(&self) {
@@ -346,7 +350,7 @@ impl FrontEnd for Test {
     fn record_end(&self) {
         self.monitors.iter().for_each(Monitor::finish);
         let errors = describe_errors(&self.last_errors.borrow());
-        self.stage.evidence(|evidence| evidence.last_output = errors);
+        self.stage.context().evidence.record(|facts| facts.last_output = errors);
     }
 }
 
@@ -360,8 +364,9 @@ async fn supervise(stage: Stage, servers: Vec<NodeId>) {
     let world = stage.world();
     loop {
         sleep(SUPERVISOR_INTERVAL).await;
-        for &server in servers.iter().filter(|it| stage.fault_of(**it).is_none() && !stage.is_kept_down(**it))
-        {
+        for &server in servers.iter().filter(|it| {
+            stage.context().faults.fault_of(**it).is_none() && !stage.context().faults.is_kept_down(**it)
+        }) {
             if ending_of(world, server).is_some_and(|ending| ending.had_disk_fault) {
                 restart(world, server);
             }
@@ -412,7 +417,7 @@ fn watch_lines(
         if servers.contains(&node) {
             monitors.iter().for_each(|monitor| monitor.observe(node, line.trim_end()));
             if leader_line.is_some_and(|text| line.contains(text)) {
-                stage.show_leader(node);
+                stage.context().evidence.show_leader(node);
                 leader.set(Some(Leader { node, start: world.starts(node) }));
             }
         }

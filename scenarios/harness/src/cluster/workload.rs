@@ -7,13 +7,13 @@ use std::rc::Rc;
 use stormglass_checker::{Model, Phrase};
 
 use super::Anomaly;
+use super::checking::{Checker, RunHistory, decide};
 use super::engine::availability::{Access, Nature, OperationKind, Task};
 use super::engine::{Answers, Effect, Ending, Keep, Purpose};
-use crate::cluster::checking::{Checker, RunHistory, decide};
-use crate::cluster::workloads::Generate;
-use crate::cluster::workloads::codec::{Codec, Untyped};
-use crate::cluster::workloads::generator::Bias;
-use crate::cluster::workloads::values::{Values, distinctive};
+use super::workloads::Generate;
+use super::workloads::codec::{Codec, Untyped};
+use super::workloads::generator::Bias;
+use super::workloads::values::{Values, distinctive};
 use crate::history::{BuiltIn, CheckRules, Level, Producer};
 use crate::story::history::is_blind_write;
 use crate::support::dice::Dice;
@@ -417,6 +417,6 @@ impl<M: Model<Input: Clone>> Journal<M::Input, M::Output> for Typed<M> {
     fn record_end(&self) {
         let counted = self.history.answers();
         let answers = self.tally.borrow().evidence(counted.writes, counted.unread_writes);
-        self.stage.evidence(|evidence| evidence.answers = Some(answers));
+        self.stage.context().evidence.record(|facts| facts.answers = Some(answers));
     }
 }

@@ -10,6 +10,7 @@ use stormglass_sim::net::Latency;
 use stormglass_sim::time::{sleep, system_now, timeout};
 use stormglass_sim::{NodeId, Seed, Sim, World, fs};
 
+use crate::story::context::RunContext;
 use crate::story::stage::Stage;
 use crate::weather::{Kind, Strike, Target};
 
@@ -45,7 +46,7 @@ async fn shows(stage: &Stage, kind: Kind, node: NodeId, peer: NodeId) -> bool {
         Kind::SyncErrors | Kind::ReadErrors | Kind::WriteErrors | Kind::Stalls | Kind::Holds => {
             // A hold stops only the first task.
             !works(world, node, async { use_disk().await.is_ok() }).await
-                || kind == Kind::Holds && stage.fault_of(node).is_some()
+                || kind == Kind::Holds && stage.context().faults.fault_of(node).is_some()
         }
         _ => !world.is_up(node),
     }
@@ -53,7 +54,7 @@ async fn shows(stage: &Stage, kind: Kind, node: NodeId, peer: NodeId) -> bool {
 
 /// The first fault lasts from step 1 to 4 on node 0. The second begins at step 2.
 async fn overlap(world: World, kinds: [Kind; 2], second_node: usize, second_end: u32) {
-    let stage = Stage::new(world, None, Rc::default());
+    let stage = Stage::new(world, None, RunContext::new(Default::default()));
     stage.on_upgrade(|_| ());
     stage.add_command("nothing", |_| ());
     include_native_nodes();

@@ -9,7 +9,8 @@ use stormglass_sim::net::UdpSocket;
 use stormglass_sim::time::sleep;
 use stormglass_sim::{Seed, Sim, fs, task};
 
-use crate::story::stage::{Record, Stage};
+use crate::story::context::RunContext;
+use crate::story::stage::Stage;
 use crate::weather::{Kind, Strike, Target, Weather};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -40,8 +41,7 @@ fn storm(seed: u64, kinds: &[Kind], max_down: usize, strikes: &[Strike]) -> Seen
         .fold(Weather::lasting(10 * SECOND, 10 * SECOND), Weather::with)
         .max_down(max_down);
     let outcome = Sim::new(Seed(seed)).run(|world| async move {
-        let record = Rc::new(RefCell::new(Record::default()));
-        let stage = Stage::new(world, None, record.clone());
+        let stage = Stage::new(world, None, RunContext::new(Default::default()));
         let servers = ["a", "b", "c"].map(|name| world.node(name, move || serve(name == "b")));
         let client = stage.client("client", async {});
         for server in servers {
@@ -69,7 +69,7 @@ fn storm(seed: u64, kinds: &[Kind], max_down: usize, strikes: &[Strike]) -> Seen
         );
         let is_damaged =
             |it: &_| world.disk(*it, |disk| disk.content("data")).ok() != Some(b"content".into());
-        let struck = record.borrow().storm.borrow().record.entries.iter().map(ToString::to_string).collect();
+        let struck = stage.context().faults.log().entries.iter().map(ToString::to_string).collect();
         Seen {
             activity: world.activity(|it| it.clone()),
             struck,

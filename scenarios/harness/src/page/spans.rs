@@ -10,7 +10,7 @@ use super::trace::{Detail, Kind, Trace};
 use super::words::{clock_fault, disk_fault, first_word};
 use crate::outcome::RunResult;
 use crate::report::with_aliases;
-use crate::story::for_reports::LEADER;
+use crate::story::context::evidence::for_reports::LEADER;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum What {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use rustc_hash::FxHashMap;
 use serde::Deserialize;
 
-use crate::story::for_reports::{ANSWERED_BY, FAILING_STACK};
+use crate::story::context::evidence::for_reports::{ANSWERED_BY, FAILING_STACK};
 use crate::support::log_line::Line;
 
 /// A kind of event: the values of `event`.

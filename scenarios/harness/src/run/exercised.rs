@@ -3,27 +3,29 @@
 use stormglass_sim::activity::Activity;
 
 use crate::outcome::Exercised;
-use crate::story::stage::Record;
+use crate::story::context::RunContext;
 use crate::support::fault_table::{Kind, Occurs};
+use crate::verdict::Evidence;
 use crate::weather::disk_fault;
 
 /// Returns the counts of one run, as if it had passed.
-pub(super) fn of(record: &Record, activity: &Activity) -> Exercised {
+pub(super) fn of(context: &RunContext, evidence: &Evidence, activity: &Activity) -> Exercised {
     let mut run = Exercised::default();
-    for (name, drawn) in &record.settings {
+    for (name, drawn) in &*context.settings() {
         let counts = run.settings.entry(name.clone()).or_default();
         for value in &drawn.values {
             counts.entry(value.clone()).or_default().runs = (value == drawn.value()).into();
         }
     }
-    let storm = record.storm.borrow();
-    for &kind in &storm.record.enabled {
-        run.faults.insert(name_of(kind), has_struck(kind, &storm.record.struck, activity).into());
+    for &kind in &context.faults.log().enabled {
+        run.faults.insert(name_of(kind), has_struck(kind, &context.faults.log().struck, activity).into());
     }
-    for name in storm.actions.all.keys().chain(storm.actions.counts.keys()) {
-        run.actions.insert(name.clone(), storm.actions.counts.get(name).is_some_and(|it| it.ok > 0).into());
-    }
-    run.operations.extend(record.evidence.operations.iter().map(|(name, ok)| (name.clone(), u64::from(*ok))));
+    context.faults.actions(|actions| {
+        for name in actions.all.keys().chain(actions.counts.keys()) {
+            run.actions.insert(name.clone(), actions.counts.get(name).is_some_and(|it| it.ok > 0).into());
+        }
+    });
+    run.operations.extend(evidence.operations.iter().map(|(name, ok)| (name.clone(), u64::from(*ok))));
     run
 }
 

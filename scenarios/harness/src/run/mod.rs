@@ -20,9 +20,7 @@ pub(crate) mod visit;
 pub(crate) mod waits;
 
 use std::any::Any;
-use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_checker::{CollectByInsert, export};
@@ -39,7 +37,9 @@ pub use self::unit::Unit;
 use crate::faults::record::Entry;
 use crate::outcome::{EventCounts, Failure, PhaseCosts, Profile, RunResult, Verdict, Violation};
 use crate::story::Story;
-use crate::story::stage::{FinalCheck, Record, Stage};
+use crate::story::context::evidence::{CollectedEvidence, FinalCheck, RunEvidence};
+use crate::story::context::{RunContext, RunSetup};
+use crate::story::stage::Stage;
 use crate::support::units::counted;
 use crate::support::versions::simulator_rules;
 use crate::verdict::{self, Conclusion, Extent, RunRecord};
@@ -161,7 +161,7 @@ fn prepare(
 }
 
 /// Chooses between the file that a cluster test has kept for `--history` and the history of the final checks.
-fn choose_history(record: &mut Record, checked: Option<export::Export>) {
+fn choose_history(record: &mut CollectedEvidence, checked: Option<export::Export>) {
     if let Some(checked) = checked
         && (record.history.is_none() || record.prefers_violated_history && checked.is_violated)
     {
@@ -178,22 +178,29 @@ fn perform(
     guard::refuse_files();
     let own = Course::of(story, unit);
     let start = Course::shared(story, unit);
-    let record = Rc::new(RefCell::new(Record::new(own, unit.rules.clone(), start.is_some())));
-    record.borrow_mut().starts = story.starts;
-    record.borrow_mut().wants_history = unit.traces_history;
-    record.borrow_mut().pass = unit.pass.clone();
-    record.borrow_mut().role_counts = unit.role_counts.clone().unwrap_or_default();
+    let context = RunContext::new(RunSetup {
+        random: own.into(),
+        shares_start: start.is_some().into(),
+        starts: story.starts,
+        options: unit.rules.clone(),
+        story: story.rules.clone(),
+        has_front_end: story.profile() != Profile::Linked,
+        pass: unit.pass.clone(),
+        role_counts: unit.role_counts.clone().unwrap_or_default(),
+        wants_history: unit.traces_history,
+    });
+    let evidence = &context.evidence;
     let mut sim = prepare(story, unit, mode, start.unwrap_or(own).schedule, new_sim);
     let mut stage = None;
     let mut ran = mode.run(&mut sim, |world| {
-        story.run(stage.insert(Stage::new(world, unit.bug.clone(), record.clone())).clone())
+        story.run(stage.insert(Stage::new(world, unit.bug.clone(), context.clone())).clone())
     });
     if let Some(stage) = stage {
-        stage.record_programs(sim.caught_panics());
+        stage.context().record_programs(sim.caught_panics());
     }
-    let is_stalled = record.borrow().reported.ended_by == Some(Verdict::Liveness);
+    let is_stalled = evidence.ended_by() == Some(Verdict::Liveness);
     let executables = sim.executables();
-    record.borrow_mut().note_executed(&executables.usage);
+    context.note_executed(&executables.usage);
     let activity = sim.activity();
     let costs = PhaseCosts::new(sim.phase_costs());
     let file_system = sim.file_system_relied_on();
@@ -201,24 +208,25 @@ fn perform(
     let exceeded = limits::take_violation(profile, &executables, ran.events, &mut ran.findings);
     waits::add(&sim, &mut ran, is_stalled, unit.captures_stacks || unit.trace.is_some());
     drop(sim);
-    if let Some((verdict, violation)) = exceeded.filter(|_| record.borrow().reported.ended_by.is_none()) {
-        record.borrow_mut().reported.end_with(vec![Failure::new(verdict, violation)]);
+    if let Some((verdict, violation)) = exceeded.filter(|_| evidence.ended_by().is_none()) {
+        evidence.note_ending(verdict, violation);
     }
     let mut failures = Vec::new();
-    let mut check = || failures = self::failures(&record, &ran.findings);
-    if unit.traces_history && profile.has_code_in_worker() {
-        let checked = export::capture(check);
-        choose_history(&mut record.borrow_mut(), checked);
+    let mut check = || failures = self::failures(evidence, &ran.findings);
+    let checked = if unit.traces_history && profile.has_code_in_worker() {
+        export::capture(check)
     } else {
         check();
-    }
-    let mut record = record.take();
-    record.evidence.ended_at = ran.now;
-    let extent = extent_of(unit, &ran, &record);
-    let exercised = exercised::of(&record, &activity);
+        None
+    };
+    let mut record = evidence.take_collected();
+    choose_history(&mut record, checked);
+    record.facts.ended_at = ran.now;
+    let extent = extent_of(unit, &ran, evidence);
+    let exercised = exercised::of(&context, &record.facts, &activity);
     let mut conclusion = verdict::conclude(RunRecord {
         extent,
-        evidence: std::mem::take(&mut record.evidence),
+        evidence: std::mem::take(&mut record.facts),
         activity,
         failures,
         rules: unit.rules.clone(),
@@ -230,13 +238,15 @@ fn perform(
     tested.file_systems.extend(file_system.map(|model| (model.name().to_owned(), 1)));
     tested.notes.extend(executables.throttled.iter().map(|node| (limits::throttle_note(node), 1)));
     tested.shared_starts.extend(start.map(|start| start.seed.to_string()));
-    for script in &record.storm.borrow().record.scripts {
+    for script in &context.faults.log().scripts {
         tested.strategies.extend(script.strategies.iter().map(|name| (name.clone(), 1)));
     }
 
     let history = record.history.take();
     let dispute = record.dispute.take();
-    let mut outcome = RunResult { profile, costs, ..result_of(story, unit, &ran, record, conclusion) };
+    let mut outcome =
+        RunResult { profile, costs, ..result_of(story, unit, &ran, &context, record, conclusion) };
+    context.clear();
     if backtrace::is_captured(story, unit) {
         backtrace::append(&mut outcome, &ran.findings);
     }
@@ -248,9 +258,9 @@ fn perform(
     }
 }
 
-fn extent_of(unit: &Unit, ran: &stormglass_sim::Outcome<()>, record: &Record) -> Extent {
+fn extent_of(unit: &Unit, ran: &stormglass_sim::Outcome<()>, evidence: &RunEvidence) -> Extent {
     match ran.value {
-        Some(()) if record.reported.ended_by.is_none() => Extent::Complete,
+        Some(()) if evidence.ended_by().is_none() => Extent::Complete,
         // The run was stopped on purpose: at `until_ns`, or by an exhaustive search that had
         // already seen this order of events.
         None if unit.until_ns.is_some() || unit.schedule == Schedule::Asynchronous => Extent::CutOff,
@@ -259,7 +269,7 @@ fn extent_of(unit: &Unit, ran: &stormglass_sim::Outcome<()>, record: &Record) ->
 }
 
 /// Takes the descriptions of the injected faults out of `record`, for `RunResult::weather`.
-fn take_weather(record: &mut Record, struck: &[Entry]) -> Vec<String> {
+fn take_weather(record: &mut CollectedEvidence, struck: &[Entry]) -> Vec<String> {
     let mut lines = std::mem::take(&mut record.weather);
     let (earlier, latest) = struck.split_at(struck.len().saturating_sub(MAX_LISTED_FAULTS));
     lines.extend((!earlier.is_empty()).then(|| counted(earlier.len() as u64, "earlier fault")));
@@ -277,17 +287,18 @@ fn result_of<T>(
     story: &Story,
     unit: &Unit,
     ran: &stormglass_sim::Outcome<T>,
-    mut record: Record,
+    context: &RunContext,
+    mut record: CollectedEvidence,
     conclusion: Conclusion,
 ) -> RunResult {
     let Conclusion { verdict, failures, gaps, inconclusive, mut tested } = conclusion;
     if verdict.is_failure() {
         tested.exercised.fail();
     }
-    for name in unit.rules.settings.pinned.keys().filter(|name| !record.settings.contains_key(*name)) {
+    for name in unit.rules.settings.pinned.keys().filter(|name| !context.settings().contains_key(*name)) {
         tested.notes.insert(format!("--setting had no effect, since the story drew no setting `{name}`"), 1);
     }
-    let mut injected = record.storm.take().record;
+    let mut injected = context.faults.take_log();
     injected.close(ran.now);
     let weather = take_weather(&mut record, &injected.entries);
     let longest_faults_ns = injected.longest_faults_ns();
@@ -298,19 +309,20 @@ fn result_of<T>(
     for (name, counts) in &ran.properties {
         *seen.entry(name.clone()).or_default() += counts.held;
     }
+    let Course { seed, schedule } = context.setup.random.get();
     RunResult {
         story: story.name().into(),
-        seed: record.course.seed,
+        seed,
         lineage: unit.lineage(),
         bug: unit.bug.clone(),
-        schedule: record.course.schedule,
-        has_explicit_schedule: record.course.schedule != story.schedule_of(record.course.seed),
-        rules: record.rules,
+        schedule,
+        has_explicit_schedule: schedule != story.schedule_of(seed),
+        rules: unit.rules.clone(),
         profile: story.profile(),
         verdict,
         failures,
         gaps,
-        clues: record.reported.clues,
+        clues: record.clues,
         disputed_value: None,
         inconclusive,
         // The world notices the cut-off only at its next event, which is later.
@@ -318,7 +330,7 @@ fn result_of<T>(
         digest: Some(ran.digest),
         events: ran.events,
         costs: PhaseCosts::default(),
-        role_counts: record.role_counts,
+        role_counts: context.setup.role_counts.clone(),
         seen,
         tested,
         faults,
@@ -326,9 +338,9 @@ fn result_of<T>(
         steps: kept.entries.into_iter().filter_map(|entry| entry.applied).collect(),
         scripts: kept.scripts,
         weather,
-        converged_ns: record.converged.map(nanos),
-        settings: record
-            .settings
+        converged_ns: context.clients.longest_wait().map(nanos),
+        settings: context
+            .settings()
             .iter()
             .map(|(name, drawn)| (name.clone(), drawn.value().to_owned()))
             .collect_by_insert(),
@@ -342,17 +354,16 @@ fn nanos(duration: Duration) -> u64 {
 }
 
 /// Collects the failures that the story and the simulator have reported, and runs the final checks.
-fn failures(record: &RefCell<Record>, findings: &[Finding]) -> Vec<Failure> {
-    let ended_by = record.borrow().reported.ended_by;
+fn failures(evidence: &RunEvidence, findings: &[Finding]) -> Vec<Failure> {
+    let ended_by = evidence.ended_by();
     // A story that ends its run leaves a finding in the world, which repeats what the story reported.
-    let has_reported = ended_by.is_some() || record.borrow().inconclusive.is_some();
+    let has_reported = ended_by.is_some() || evidence.is_inconclusive();
     let repeats = |kind| has_reported && matches!(kind, FindingKind::Claim | FindingKind::Invariant);
     let of_world =
         Vec::from_iter(findings.iter().filter(|finding| !repeats(finding.kind)).map(verdict::failure_of));
     let ended_by = of_world.iter().map(|failure| failure.verdict).chain(ended_by).max();
-    let mut found = std::mem::take(&mut record.borrow_mut().reported.failures);
+    let (mut found, final_checks) = evidence.take_failures();
     found.extend(of_world);
-    let final_checks = std::mem::take(&mut record.borrow_mut().final_checks);
     if !branch::is_abandoned() && ended_by != Some(Verdict::Broken) {
         // After a safety violation the state is incomplete, so a check can only show another wrong result.
         let counts = |it: &Failure| ended_by != Some(Verdict::Safety) || it.verdict == Verdict::Safety;

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::process::branch::reseed;
-use stormglass_sim::{Schedule, Seed, guard};
+use stormglass_sim::{Schedule, Seed, World, guard};
 
 use super::Unit;
 use crate::story::Story;
-pub(super) use crate::story::stage::Course;
-use crate::story::stage::Stage;
+pub(super) use crate::story::context::Course;
+use crate::story::context::RunContext;
 
 impl Course {
     pub(super) fn of(story: &Story, unit: &Unit) -> Course {
@@ -36,19 +36,17 @@ impl Course {
     }
 }
 
-impl Stage {
+impl RunContext {
     /// Returns whether other seeds have had the same run so far.
-    #[doc(hidden)]
     pub fn shares_start(&self) -> bool {
-        self.record.borrow().shares_start
+        self.setup.shares_start.get()
     }
 
     /// Makes reading the clock take microseconds in some seeds. Computing takes no virtual time, so a program that
     /// measures its own work would otherwise always get zero.
-    #[doc(hidden)]
     pub fn vary_clock_reads(&self) {
-        let world = self.world();
-        if self.record.borrow().rules.switches().varies_clock_reads
+        let world = World::of_this_thread();
+        if self.switches().varies_clock_reads
             && let Some(extra) = world.stream("clock reads").rarely_below(Ratio::percent(40), 2000)
         {
             world.slow_down_clock_reads(Duration::from_nanos(1000 + extra));
@@ -56,13 +54,12 @@ impl Stage {
     }
 
     /// Continues with the run's own seed and schedule.
-    #[doc(hidden)]
     pub async fn end_shared_start(&self) {
-        if !std::mem::take(&mut self.record.borrow_mut().shares_start) {
+        if !self.setup.shares_start.take() {
             return;
         }
-        let own = guard::unguarded(super::branch::end_start).unwrap_or_else(|| self.record.borrow().course);
-        self.record.borrow_mut().course = own;
+        let own = guard::unguarded(super::branch::end_start).unwrap_or_else(|| self.setup.random.get());
+        self.setup.random.set(own);
         reseed(Seed(own.seed), own.schedule).await;
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use stormglass_sim::{NodeId, time};
 
-use crate::story::stage::Stage;
+use super::stage::Stage;
 use crate::support::streams::RandomStream;
 
 /// The bounds of a client's longest pause, in milliseconds. Hasty clients overlap, and slow ones outlast a storm.
@@ -53,6 +53,58 @@ impl Step {
 }
 
 impl Stage {
+    /// Starts a client: a new node on which `work` runs once. [`clients_finish`](Stage::clients_finish) waits
+    /// for it.
+    #[track_caller]
+    pub fn client(&self, name: &str, work: impl Future<Output = ()> + 'static) -> NodeId {
+        self.context.clients.start(name, Box::pin(work))
+    }
+
+    /// Waits until every client has finished. If that takes longer than `within`, the run fails
+    /// with a liveness violation that lists the unfinished clients and their pending operations.
+    /// From [edition](crate::Story::edition) 2 on, it also waits for clients that are processes.
+    pub async fn clients_finish(&self, within: Duration) {
+        self.context.clients.await_all(within).await;
+    }
+
+    /// Waits until `condition` holds; after `within` the run is a liveness violation whose witness is what
+    /// `describe` returns. The timeout counts only under a fair schedule: an unfair one is replaced first,
+    /// and the timeout restarts.
+    pub async fn converges(
+        &self,
+        within: Duration,
+        claim: &str,
+        condition: impl Fn() -> bool,
+        describe: impl Fn() -> String,
+    ) {
+        self.context.clients.wait_until(within, claim, &condition, &describe, &Vec::new).await;
+    }
+
+    /// Describes what a client is waiting for, by its name. The message of a client that did not finish
+    /// contains it.
+    pub fn describe_wait(&self, describe: impl Fn(&str) -> Option<String> + 'static) {
+        self.context.clients.describe_wait(describe);
+    }
+
+    /// Declares that a client or a background process is not meant to finish, so the story does not
+    /// wait for it. In edition 2, a story that has only such clients continues after its storm until
+    /// one of them gets an answer.
+    pub fn runs_indefinitely(&self, node: NodeId) {
+        self.context.clients.runs_indefinitely(node);
+    }
+
+    /// Declares that a node may exit or return an error, because the story restarts it or checks its
+    /// exit. The result still counts these exits.
+    pub fn allow_exits(&self, node: NodeId) {
+        self.context.clients.allow_exits(node);
+    }
+
+    /// Switches to the default schedule, which is fair. Returns whether another one was in use; it may have
+    /// delayed what the story waits for, so every timeout restarts.
+    pub fn use_fair_schedule(&self) -> bool {
+        self.context.clients.use_fair_schedule()
+    }
+
     /// Starts `count` clients with `steps` steps each, as [`client`](Stage::client) does, and returns their nodes. `shrink` leaves
     /// out the clients, steps and pauses that a failure does not need.
     ///
@@ -84,8 +136,8 @@ impl Stage {
 
     /// Returns a new client, or only its name if it does not take part.
     fn next_client(&self, steps: u64) -> Result<Client, String> {
-        let name = self.free_client_name();
-        if !self.decide(RandomStream::Clients) {
+        let name = self.context.clients.free_client_name();
+        if !RandomStream::Clients.open(self.world()).happens() {
             return Err(name);
         }
         let pauses = self.world().stream(&format!("pauses/{name}"));

@@ -75,11 +75,11 @@ impl Lies {
             nodes.iter().filter(|node| !liars.contains(node)).map(habit).collect_by_insert();
         let others = draw(stream("lies"));
         if !liars.is_empty() {
-            stage.add_weather(format!("Byzantine nodes: {}", liars.join(", ")));
+            stage.context().evidence.add_weather(format!("Byzantine nodes: {}", liars.join(", ")));
             let towards = habits.iter().map(|(receiver, habit)| (receiver.as_str(), habit));
             for (receiver, habit) in towards.chain([("others", &others)]) {
                 if habit.rate != Ratio::ZERO {
-                    stage.add_weather(format!("lies to {receiver}: {habit}"));
+                    stage.context().evidence.add_weather(format!("lies to {receiver}: {habit}"));
                 }
             }
         }
@@ -157,7 +157,7 @@ impl<M: Clone + fmt::Display> Liar<M> {
         if let Some(node) = stage.world().id(&self.node) {
             stage.world().note_on(node, &text);
         }
-        stage.add_lie(format!("{} {text}", self.node));
+        stage.context().evidence.add_lie(format!("{} {text}", self.node));
         messages
     }
 

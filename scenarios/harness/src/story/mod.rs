@@ -1,23 +1,16 @@
 //! A story, a named test scenario, and what its code works with: the stage, clients and histories.
 
-mod actions;
 pub(crate) mod clients;
+pub(crate) mod context;
 pub(crate) mod edition;
-mod failures;
 mod faults;
-pub(crate) mod for_reports;
 pub(crate) mod history;
 pub(crate) mod kv_history;
 pub mod lies;
 pub(crate) mod processes;
-mod programs;
-mod rehearsal;
 pub(crate) mod servers;
-mod settings;
 pub(crate) mod stage;
-mod stalls;
 pub(crate) mod starts;
-mod waiting;
 
 use std::fmt;
 use std::future::Future;
@@ -27,10 +20,10 @@ use std::time::Duration;
 use futures::future::LocalBoxFuture;
 use stormglass_sim::{Config, Schedule, guard};
 
+use self::edition::Rules;
+use self::stage::Stage;
+use self::starts::SharedStarts;
 use crate::outcome::Profile;
-use crate::story::edition::Rules;
-use crate::story::stage::Stage;
-use crate::story::starts::SharedStarts;
 
 type Run = Arc<dyn Fn(Stage) -> LocalBoxFuture<'static, ()> + Send + Sync>;
 
@@ -290,10 +283,6 @@ impl Story {
         if !self.has_stalls {
             stage.use_fair_schedule();
         }
-        stage.roles(|roles| {
-            roles.rules = self.rules.clone();
-            roles.has_front_end = self.profile() != Profile::Linked;
-        });
         let function = (self.run)(stage.clone());
         if !self.rules.covers_native_nodes() {
             return function;
@@ -301,7 +290,7 @@ impl Story {
         let limit = self.limit;
         Box::pin(async move {
             function.await;
-            stage.finish(limit).await;
+            stage.context.clients.finish(limit).await;
         })
     }
 }

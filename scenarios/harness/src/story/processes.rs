@@ -1,11 +1,9 @@
 //! Lets a front end record process starts, exits and other evidence for the run's verdict.
 
-use futures::FutureExt;
-use futures::future::{LocalBoxFuture, select};
 use stormglass_sim::NodeId;
 
 use super::stage::Stage;
-use crate::verdict::{self, Child, ChildRecord, End, Evidence, Expectation, Hang, Process, Subject, Touch};
+use crate::verdict::{self, Child, ChildRecord, End, Expectation, Hang, Process, Subject, Touch};
 
 /// A handle for recording the starts and exits of one process. Clones update the same record.
 #[derive(Clone)]
@@ -14,66 +12,16 @@ pub struct ProcessLog {
     index: usize,
 }
 
-impl Stage {
-    /// Calls `record` with the evidence from which the run's verdict is computed. This also works
-    /// from a final check, after the story has ended.
-    #[doc(hidden)]
-    pub fn evidence<R>(&self, record: impl FnOnce(&mut Evidence) -> R) -> R {
-        record(&mut self.record.borrow_mut().evidence)
-    }
-
-    /// Makes the storm end, and its faults heal, as soon as `event` resolves.
-    #[doc(hidden)]
-    pub fn end_storm_at(&self, event: LocalBoxFuture<'static, ()>) {
-        self.record.borrow().storm.borrow_mut().early_end = Some(event.shared());
-    }
-
-    /// Runs `storm`, and also ends it as soon as `event` resolves. Returns whether another storm may
-    /// follow, which is not so once the event of [`end_storm_at`](Stage::end_storm_at) has resolved.
-    #[doc(hidden)]
-    pub async fn interrupt_storm_at(&self, event: LocalBoxFuture<'static, ()>, storm: impl Future) -> bool {
-        let shared = self.record.borrow().storm.clone();
-        let final_end = shared.borrow().early_end.clone();
-        self.end_storm_at(match final_end.clone() {
-            Some(end) => select(end, event).map(drop).boxed_local(),
-            None => event,
-        });
-        storm.await;
-        shared.borrow_mut().early_end.clone_from(&final_end);
-        final_end.is_none_or(|end| end.peek().is_none())
-    }
-
-    /// Adds a process to the evidence.
-    #[doc(hidden)]
-    pub fn add_process(&self, process: Process) -> ProcessLog {
-        let index = self.evidence(|evidence| {
-            evidence.processes.push(process);
-            evidence.processes.len() - 1
-        });
-        ProcessLog { stage: self.clone(), index }
-    }
-
-    /// Returns whether a fault has destroyed data of a node, or has made one of its disk operations fail.
-    #[doc(hidden)]
-    pub fn has_fault_that_explains_crash(&self, node: NodeId) -> bool {
-        self.is_damaged(node) || self.world().had_disk_fault(node)
-    }
-
-    /// Returns whether some node has not recovered yet, but may do so with more time.
-    #[doc(hidden)]
-    pub fn is_recovering(&self) -> bool {
-        self.evidence(|evidence| verdict::is_recovering(evidence))
-    }
-
-    /// Returns whether ending the run now would report a failed node. If so, later phases can be
-    /// skipped.
-    #[doc(hidden)]
-    pub fn has_failed_node(&self) -> bool {
-        self.evidence(|evidence| verdict::has_failed_node(evidence))
-    }
-}
-
 impl ProcessLog {
+    /// Adds a process to the evidence.
+    pub fn new(stage: &Stage, process: Process) -> ProcessLog {
+        let index = stage.context().evidence.record(|facts| {
+            facts.processes.push(process);
+            facts.processes.len() - 1
+        });
+        ProcessLog { stage: stage.clone(), index }
+    }
+
     /// Records that the process runs on this node now. Call it at each start, and again before the
     /// story returns, to bring its uptime up to date.
     pub fn runs_on(&self, node: NodeId) {
@@ -106,19 +54,23 @@ impl ProcessLog {
         let node = self.change(|process| process.node.filter(|_| process.subject == Subject::Node));
         let had_port = node.is_some_and(|node| !self.stage.world().was_stopped_without_port(node));
         let had_listening_peers = had_port && self.are_peers_listening();
-        let ignored_stop =
-            node.is_some_and(|node| self.stage.record.borrow().storm.borrow_mut().overdue.remove(&node));
+        let ignored_stop = node.is_some_and(|node| self.stage.context.faults.take_ignored_stop(node));
         self.change(|process| {
             let start = process.current_start(now);
             start.end = Some(end);
             start.had_listening_peers = had_listening_peers;
             start.ignored_stop = ignored_stop;
         });
-        match self.stage.evidence(|it| verdict::failures_of_last_exit(it, &it.processes[self.index])) {
+        match self
+            .stage
+            .context()
+            .evidence
+            .record(|it| verdict::failures_of_last_exit(it, &it.processes[self.index]))
+        {
             Some(failures) if self.change(|process| verdict::survives_last_exit(process)) => {
-                self.stage.report(failures)
+                self.stage.context().evidence.report(failures)
             }
-            Some(failures) => self.stage.end_with(failures),
+            Some(failures) => self.stage.context().evidence.end_with(failures),
             None => {}
         }
     }
@@ -146,20 +98,20 @@ impl ProcessLog {
 
     /// Sets what returns the last error of the running process, which identifies a stall.
     pub fn read_last_error_with(&self, read: impl Fn() -> Option<String> + 'static) {
-        self.stage.record.borrow_mut().stalls.last_errors.insert(self.index, Box::new(read));
+        self.stage.context.evidence.read_last_error_with(self.index, Box::new(read));
     }
 
     /// Ends the run because the process should have exited and did not.
     pub fn hangs(&self, hang: Hang) {
         self.observe();
-        self.stage.end_with(vec![hang.failure()]);
+        self.stage.context().evidence.end_with(vec![hang.failure()]);
     }
 
     fn are_peers_listening(&self) -> bool {
         let world = self.stage.world();
-        self.stage.evidence(|evidence| {
-            let own = &evidence.processes[self.index];
-            let mut peers = evidence
+        self.stage.context().evidence.record(|facts| {
+            let own = &facts.processes[self.index];
+            let mut peers = facts
                 .processes
                 .iter()
                 .filter(|it| it.role == own.role && it.name != own.name && !it.is_unused());
@@ -172,8 +124,13 @@ impl ProcessLog {
         match self.change(|process| process.node) {
             Some(node) if self.stage.is_damaged(node) => Some(Touch::Damage),
             Some(node) if self.stage.world().had_disk_fault(node) => Some(Touch::DiskError),
-            Some(node) if self.stage.is_leaving(node) => Some(Touch::Removal),
-            _ => self.stage.shared(|storm| storm.actions.may_have_removed_member).then_some(Touch::Command),
+            Some(node) if self.stage.context().faults.is_leaving(node) => Some(Touch::Removal),
+            _ => self
+                .stage
+                .context()
+                .faults
+                .actions(|actions| actions.may_have_removed_member)
+                .then_some(Touch::Command),
         }
     }
 
@@ -192,6 +149,6 @@ impl ProcessLog {
     }
 
     fn change<R>(&self, change: impl FnOnce(&mut Process) -> R) -> R {
-        self.stage.evidence(|evidence| change(&mut evidence.processes[self.index]))
+        self.stage.context().evidence.record(|facts| change(&mut facts.processes[self.index]))
     }
 }

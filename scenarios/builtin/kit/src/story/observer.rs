@@ -13,7 +13,7 @@ pub fn observer<G: Ghost>(stage: &Stage) -> Probe<G> {
     let world = stage.world();
     let probe = Probe::new(move || world.now());
     let checked = probe.clone();
-    stage.watch_probes(move || check_properties(&checked));
+    stage.context().evidence.watch_probes(move || check_properties(&checked));
     probe
 }
 
@@ -35,7 +35,7 @@ pub fn check_history<G: Ghost>(
     let (probe, checked) = (probe.clone(), stage.clone());
     stage.check_at_end(move || {
         let verdict = with_names(&probe, check);
-        checked.keep_counterexample(&verdict);
+        checked.context().evidence.keep_counterexample(&verdict);
         stormglass_harness::internal::violation(verdict)
     });
 }
@@ -54,7 +54,10 @@ pub fn check_transactions<G: Ghost>(
         if let Some(anomaly) = shortest(verdict.anomalies()).filter(|_| is_traced)
             && let Some(history) = export::capture(|| _ = check(&probe, Budget::default()))
         {
-            checked.keep_dispute(Dispute::of_transactions(&history.calls, anomaly.transactions.clone()));
+            checked
+                .context()
+                .evidence
+                .keep_dispute(Dispute::of_transactions(&history.calls, anomaly.transactions.clone()));
         }
         transactions_violation(verdict)
     });

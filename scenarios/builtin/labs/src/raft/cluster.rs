@@ -59,7 +59,7 @@ impl Implementation {
         let observer = (self.observer)(stage);
         let applied_log = Rc::new(RefCell::new(Applied::new(servers)));
         let (checked, shared) = (applied_log.clone(), applied_log.clone());
-        stage.watch_probes(move || checked.borrow().violation.clone().map_or(Ok(()), Err));
+        stage.context().evidence.watch_probes(move || checked.borrow().violation.clone().map_or(Ok(()), Err));
         let nodes = Nodes::new(stage, servers, observer, move |setup| {
             let machine = Machine::new(shared.clone(), setup.me, snapshots);
             (self.start)(setup, machine)

@@ -58,7 +58,7 @@ impl Reader {
             self.open.replace(Some(Open { report, stream, at: self.stage.world().now() }));
             // The run may end in the middle of the report.
             let reader = self.clone();
-            self.stage.add_final_check(move || {
+            self.stage.context().evidence.add_final_check(move || {
                 reader.close();
                 Vec::new()
             });
@@ -77,7 +77,7 @@ impl Reader {
         let mut report = whole.or_else(|| Report::begin_after_prefix(line))?;
         let world = self.stage.world();
         let Some(node) = world.printing_node() else { return (!has_prefix).then_some(report) };
-        if report.is_of_signal() && self.stage.has_fault_that_explains_crash(node) {
+        if report.is_of_signal() && self.stage.context().faults.has_fault_that_explains_crash(node) {
             return None;
         }
         let threads = world.threads_of(node);
@@ -121,7 +121,7 @@ impl Reader {
             ),
             detector: report.detector,
         };
-        self.stage.evidence(|evidence| evidence.sanitizers.add(report));
+        self.stage.context().evidence.record(|facts| facts.sanitizers.add(report));
     }
 }
 

@@ -13,10 +13,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use stormglass_harness::Stage;
-use stormglass_harness::cluster;
 use stormglass_harness::internal::bytes;
 use stormglass_harness::internal::cluster::Pace;
+use stormglass_harness::{Stage, cluster};
 use stormglass_sim::inputs;
 use stormglass_sim::process::Program;
 use toml::Spanned;
@@ -340,7 +339,7 @@ impl Member {
         if let Some(base) = &self.base {
             return self.contain(base, command, program);
         }
-        let keeps_times = stage.rules().switches().keeps_file_times;
+        let keeps_times = stage.context().switches().keeps_file_times;
         for (path, file) in &self.files {
             program = program.dated_file(
                 path,

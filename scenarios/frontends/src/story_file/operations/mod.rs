@@ -32,10 +32,9 @@ use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::guard;
 use stormglass_sim::process::{Program, Stream};
 
+use crate::output::shown;
 pub(super) use generator::{Generator, generator, workload_of};
 use weights::Weights;
-
-use crate::output::shown;
 
 /// The most bytes of a line that a message shows.
 const SHOWN: usize = 300;
@@ -128,7 +127,7 @@ impl Log {
     pub(super) fn reject(&self, node: &str, line: &[u8], why: &str) {
         let witness =
             format!("{}\n{node} printed: {}", printable(why), shown(&line[..line.len().min(SHOWN)]));
-        self.stage.end(Verdict::Broken, invalid(&witness));
+        self.stage.context().evidence.end(Verdict::Broken, invalid(&witness));
     }
 
     /// Records a line, which the program on `node` has completed with its `write`th write.

@@ -13,7 +13,7 @@ use stormglass_harness::internal::cluster::availability::{
     Access, Attempt, Nature, OperationKind, Probe, Task,
 };
 use stormglass_harness::internal::cluster::{self, Driver, Ending, Exchange, Keep, Pace, Purpose};
-use stormglass_harness::internal::verdict::{End, Expectation, Process, Subject};
+use stormglass_harness::internal::verdict::{End, Expectation, Process, ProcessLog, Subject};
 use stormglass_harness::internal::workloads::generator::Bias;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{Exit, Job, Program, Stream};
@@ -137,7 +137,7 @@ impl cluster::Adapter for Adapter {
             Some(server) => self.log().meter.add_request(self.host, server, &attempt),
             None => self.count(&attempt),
         }
-        run.stage.is_rehearsal().then(|| Exchange {
+        run.stage.context().is_rehearsal().then(|| Exchange {
             request: operation.to_string(),
             answer: line.as_deref().map(text_of).or(attempt.error).unwrap_or_default(),
             ok: attempt.ending.is_answer(),
@@ -199,15 +199,15 @@ impl Adapter {
                 } else if stream == Stream::Stdout && line.trim_ascii().first().is_some_and(|it| *it != b'{')
                 {
                     let line = text_of(line);
-                    stage.evidence(|evidence| {
-                        evidence.quote_error("adapters", &format!("ignored, no JSON object: {line}"))
+                    stage.context().evidence.record(|facts| {
+                        facts.quote_error("adapters", &format!("ignored, no JSON object: {line}"))
                     });
                     ignored.replace(Some(format!("the adapter printed no JSON object, only: {line}")));
                 }
             });
         let process =
             Process::new(&member.host.name, &member.host.group, Subject::Client, Expectation::Workload);
-        let log = run.stage.add_process(process);
+        let log = ProcessLog::new(&run.stage, process);
         server.inspect(|server| log.runs_on(*server));
         let program = output::on_end(program, &log.clone(), move |end| {
             // An adapter is killed at each timeout.

@@ -52,7 +52,11 @@ impl Startup {
                 "the adapter {name} does not start\nit keeps ending with {} before its first answer{}",
                 end.exit, end.output
             );
-            self.run.stage.end(Verdict::Undecided, Violation::new(UNTESTED, "an adapter starts", witness));
+            self.run
+                .stage
+                .context()
+                .evidence
+                .end(Verdict::Undecided, Violation::new(UNTESTED, "an adapter starts", witness));
         }
     }
 }

@@ -44,7 +44,7 @@ impl Run {
                         "{} mentions `antithesis_setup` but did not send it before the deadline",
                         member.host.group
                     );
-                    self.stage.evidence(|evidence| evidence.note(note));
+                    self.stage.context().evidence.note(note);
                 }
             }
             _ => _ = timeout(UNCERTAIN, heard).await,

@@ -7,7 +7,7 @@ use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use stormglass_check::printed::{Line, Role};
 use stormglass_harness::internal::cluster::{self, Work};
-use stormglass_harness::internal::verdict::{End, Expectation, Gap, Process, Subject};
+use stormglass_harness::internal::verdict::{End, Expectation, Gap, Process, ProcessLog, Subject};
 use stormglass_sim::process::{Exit, Job, Program, Stream};
 use stormglass_sim::{World, task};
 
@@ -64,12 +64,10 @@ impl Client {
             Phase::Setup => Expectation::Prerequisite,
             _ => Expectation::Job,
         };
-        let log = run.stage.add_process(Process::new(
-            &member.host.name,
-            &member.host.group,
-            Subject::Client,
-            expectation,
-        ));
+        let log = ProcessLog::new(
+            &run.stage,
+            Process::new(&member.host.name, &member.host.group, Subject::Client, expectation),
+        );
         server.inspect(|server| log.runs_on(*server));
         let input = member
             .stdin_from
@@ -78,7 +76,7 @@ impl Client {
         if let Some(source) =
             member.stdin_from.clone().filter(|_| input.iter().flatten().all(u8::is_ascii_whitespace))
         {
-            run.stage.evidence(|it| it.add_gap(Gap::EmptyInput { name: member.host.group.clone(), source }));
+            run.stage.context().evidence.add_gap(Gap::EmptyInput { name: member.host.group.clone(), source });
         }
         let (run, stopped) = (run.clone(), was_stopped.clone());
         let program = output::on_end(program, &log.clone(), move |mut end| {
@@ -132,9 +130,10 @@ fn observed_program(run: &Rc<Run>, member: &'static Member) -> Program {
         program = program.on_line(move |_, line| {
             let operation = object_of(line).and_then(|line| Line::parse("", line, Role::Call).ok());
             if operation.is_some_and(|line| line.fields.contains_key("op")) {
-                stage.evidence(|evidence| {
-                    evidence.note("clients print operations, but the story has no [check] for them")
-                });
+                stage
+                    .context()
+                    .evidence
+                    .note("clients print operations, but the story has no [check] for them");
             }
         });
     }
@@ -159,7 +158,7 @@ fn notice_skip(run: &Run, member: &'static Member, program: Program) -> Program 
     program.on_line(move |_, line| {
         if let Some(reason) = line.strip_prefix(b"1..0 # SKIP") {
             let reason = format!("{:.300}", output::shown(reason.trim_ascii()));
-            stage.evidence(|it| it.add_gap(Gap::ClientSkipped { name: member.host.group.clone(), reason }));
+            stage.context().evidence.add_gap(Gap::ClientSkipped { name: member.host.group.clone(), reason });
         }
     })
 }

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::FutureExt;
-use stormglass_harness::internal::verdict::{Expectation, Gap, Process, Subject};
+use stormglass_harness::internal::verdict::{Expectation, Gap, Process, ProcessLog, Subject};
 use stormglass_sim::process::{Exit, Job};
 use stormglass_sim::task;
 use stormglass_sim::time::{sleep, timeout};
@@ -55,13 +55,13 @@ impl Composer {
             let note = format!(
                 "the test templates in {FOLDER} did not run, because the story has its own clients; list them in `templates`"
             );
-            run.stage.evidence(|evidence| evidence.note(note));
+            run.stage.context().evidence.note(note);
         }
         if templates.selected.is_empty() {
             return None;
         }
         for command in templates.selected.iter().flat_map(|template| &template.commands) {
-            run.stage.expect_event(&success_of(command));
+            run.stage.context().evidence.count_event(&success_of(command), 0);
         }
         let composer = Rc::new(Composer {
             run: run.clone(),
@@ -84,7 +84,7 @@ impl Composer {
         while !self.run.listeners.borrow().values().any(|listener| listener.has_completed_setup.get()) {
             if self.run.world.now() >= self.run.setup.deadline {
                 let note = "no program sent `antithesis_setup`, so the test commands started at the deadline";
-                return self.run.stage.evidence(|evidence| evidence.note(note));
+                return self.run.stage.context().evidence.note(note);
             }
             sleep(POLL).await;
         }
@@ -108,7 +108,7 @@ impl Composer {
                 "{} has test commands and no open port, so it gets the faults of a client",
                 node.name()
             );
-            self.run.stage.evidence(|evidence| evidence.note(note));
+            self.run.stage.context().evidence.note(note);
         }
     }
 
@@ -129,8 +129,10 @@ impl Composer {
         let name = format!("{} on {}", command.name, node.name());
         world.note_on(node.id, &format!("starts {}", command.name));
         let stage = self.run.stage.clone();
-        let log =
-            stage.add_process(Process::new(&name, &command.name, Subject::Client, Expectation::Workload));
+        let log = ProcessLog::new(
+            &stage,
+            Process::new(&name, &command.name, Subject::Client, Expectation::Workload),
+        );
         log.runs_on(node.id);
         let was_interrupted = self.was_interrupted.clone();
         let program =
@@ -219,7 +221,7 @@ impl Composer {
             self.unfinished().iter().for_each(|command| self.skip(&command.name));
             let note = "a test command exceeded the `deadline`; a request without a timeout can wait \
                         indefinitely for a server that has lost power";
-            self.run.stage.evidence(|evidence| evidence.note(note));
+            self.run.stage.context().evidence.note(note);
         }
         self.running.borrow().iter().for_each(|it| it.job.kill());
         self.all_end().await;
@@ -232,7 +234,7 @@ impl Composer {
         if has_finally && !self.was_interrupted.get() {
             self.run_alone(Prefix::Finally).await;
         } else if has_finally && self.template.with(&[Prefix::Eventually]).is_empty() {
-            self.run.stage.evidence(|evidence| evidence.add_gap(Gap::FinallySkipped));
+            self.run.stage.context().evidence.add_gap(Gap::FinallySkipped);
         } else {
             self.run_alone(Prefix::Eventually).await;
         }
@@ -257,6 +259,6 @@ impl Composer {
 
     fn skip(&self, command: &str) {
         let check = format!("the test command {command}");
-        self.run.stage.evidence(|evidence| evidence.add_gap(Gap::CheckSkipped { check }));
+        self.run.stage.context().evidence.add_gap(Gap::CheckSkipped { check });
     }
 }

@@ -43,10 +43,10 @@ impl Run {
         nodes.iter().take(1).flat_map(|node| node.monitors.iter()).for_each(|monitor| monitor.finish());
         gaps.extend(self.unreachable(nodes));
         let names = Vec::from_iter(self.setup.clients.iter().map(|client| client.host.name.clone()));
-        self.stage.evidence(|evidence| {
-            gaps.into_iter().for_each(|gap| evidence.add_gap(gap));
-            evidence.last_output = self.output.last_lines(&names);
-            evidence.answers = self.log.as_ref().map(|log| log.history.evidence());
+        self.stage.context().evidence.record(|facts| {
+            gaps.into_iter().for_each(|gap| facts.add_gap(gap));
+            facts.last_output = self.output.last_lines(&names);
+            facts.answers = self.log.as_ref().map(|log| log.history.evidence());
         });
     }
 }

@@ -40,7 +40,7 @@ pub(super) fn prepare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
     }
     // The stage must not own the nodes, which own it.
     let nodes = Rc::downgrade(nodes);
-    run.stage.on_failover(move |target: NodeId| {
+    run.stage.context().faults.on_failover(move |target: NodeId| {
         let nodes = nodes.upgrade()?;
         // A random fault may have any node as its target.
         let own = names.iter().find(|name| name.copies.iter().any(|at| nodes[*at].id == target));

@@ -123,7 +123,10 @@ impl Started {
         let running = storm.nodes.iter().map(|at| &nodes[*at]).filter(|node| !node.service.is_done.get());
         let servers = Vec::from_iter(running.map(|node| node.id).filter(|id| !hosts.contains(id)));
         let peers = nodes.iter().filter(|node| !node.service.is_done.get()).map(|node| node.id);
-        run.stage.set_exempt_peers(peers.filter(|id| !servers.contains(id) && !hosts.contains(id)).collect());
+        run.stage
+            .context()
+            .faults
+            .set_exempt_peers(peers.filter(|id| !servers.contains(id) && !hosts.contains(id)).collect());
         if !storm.sequence.is_empty() {
             let strikes = storm.sequence.iter().filter_map(|fault| fault.strike(run.world, from)).collect();
             return run.stage.inject(strikes, &servers, &hosts).await;
@@ -139,7 +142,7 @@ impl Started {
         }
         let planned_end = run.world.now() + storm.lasts - from;
         let dependencies = &self.dependencies(&servers);
-        run.stage.storm_of_application(weather, &servers, &hosts, dependencies).await;
+        run.stage.context().faults.storm_of_application(weather, &servers, &hosts, dependencies).await;
         self.overtime.set(run.world.now().saturating_sub(planned_end));
     }
 

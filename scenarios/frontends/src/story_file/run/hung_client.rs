@@ -76,6 +76,6 @@ impl HungClient {
             sleep(ANSWER_TIME).await;
             python::describe(name, &output.answer.take().unwrap_or_default())
         };
-        stage.on_stall(inquiry.boxed_local());
+        stage.context().evidence.on_stall(inquiry.boxed_local());
     }
 }

@@ -90,7 +90,7 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
             Phases::new(&stage, plan(setup), answers, meter, Box::new(move |names| quoted.last_lines(names)));
         // A rehearsal repeats each command on each node, which a sequence may avoid on purpose.
         if setup.storm.iter().any(|it| !it.sequence.is_empty() && it.kinds.contains(&Kind::Commands)) {
-            stage.begin_rehearsal(false);
+            stage.context().begin_rehearsal(false);
         }
         Rc::new(Run {
             world: stage.world(),
@@ -144,7 +144,9 @@ impl Run {
         self.world.set_timing(self.setup.timing);
         if self.setup.progress.is_some() {
             self.stage
-                .evidence(|evidence| self.setup.replicas.guesses.iter().for_each(|it| evidence.note(it)));
+                .context()
+                .evidence
+                .record(|facts| self.setup.replicas.guesses.iter().for_each(|it| facts.note(it)));
         }
         other_builds::warn_at_end(&self.stage, self.setup);
         let nodes = Node::start_all(&self);
@@ -198,7 +200,7 @@ impl Run {
         if !self.setup.invariants.is_empty()
             && self.setup.nodes.iter().any(|node| std::ptr::eq(node, member))
             && member.environment.iter().all(|(name, _)| name != UNBUFFERED)
-            && self.stage.rules().switches().unbuffers_python
+            && self.stage.context().switches().unbuffers_python
         {
             program = program.env(UNBUFFERED, "1");
         }

@@ -21,7 +21,7 @@ impl Logs {
         let add = |subject, expectation| {
             let process = Process::new(&member.host.name, &member.host.group, subject, expectation)
                 .optional(member.host.is_spare);
-            run.stage.add_process(process.with_identity_role(identity_role(member, &run.setup.nodes)))
+            ProcessLog::new(&run.stage, process.with_identity_role(identity_role(member, &run.setup.nodes)))
         };
         let expectation = match member {
             _ if member.is_job || run.awaits_completion_of(member) => Expectation::Job,

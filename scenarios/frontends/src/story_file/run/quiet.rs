@@ -29,7 +29,7 @@ echo "{{\"stormglass_stop_faults\":\"$1\"}}" >>{REPORTS}
 
 impl Run {
     pub(super) fn can_stop_faults(&self) -> bool {
-        self.setup.may_stop_faults && self.stage.rules().switches().programs_stop_faults
+        self.setup.may_stop_faults && self.stage.context().switches().programs_stop_faults
     }
 
     pub(super) fn is_quiet(&self) -> bool {
@@ -55,13 +55,13 @@ impl Run {
                 };
                 let request = request.boxed_local().shared();
                 let storm = storm_from(elapsed());
-                if !self.stage.interrupt_storm_at(request.clone().boxed_local(), storm).await
+                if !self.stage.context().faults.interrupt_storm_at(request.clone().boxed_local(), storm).await
                     || request.peek().is_none()
                 {
                     return;
                 }
             }
-            self.stage.evidence(|evidence| evidence.note(format!("{STOP_FAULTS} has suspended the faults")));
+            self.stage.context().evidence.note(format!("{STOP_FAULTS} has suspended the faults"));
             while self.is_quiet() && elapsed() < lasts {
                 sleep(POLL).await;
             }

@@ -55,15 +55,15 @@ impl Run {
         let mut members = members.peekable();
         let mut clients =
             Vec::from_iter(std::iter::from_fn(|| members.next_if(|it| it.adapter.is_some())).map(&start));
-        if self.stage.shares_start() {
+        if self.stage.context().shares_start() {
             if !clients.is_empty() {
                 sleep(WARM_UP).await;
             }
-            self.stage.end_shared_start().await;
+            self.stage.context().end_shared_start().await;
             self.world.shorten_delays();
             self.world.end_startup();
         }
-        self.stage.vary_clock_reads();
+        self.stage.context().vary_clock_reads();
         clients.extend(members.map(start));
         clients
     }

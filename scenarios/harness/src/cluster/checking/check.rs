@@ -204,18 +204,18 @@ impl Assessment {
 
     /// Adds the check, the anomalies that it has tolerated and its dispute to a run, and returns all failures.
     pub fn record(self, stage: &Stage, rules: &CheckRules) -> Vec<Failure> {
-        stage.evidence(|evidence| {
+        stage.context().evidence.record(|facts| {
             if self.is_decided {
-                evidence.check_ran(&rules.title());
+                facts.check_ran(&rules.title());
             }
             for anomaly in &self.allowed {
                 match anomaly.kind {
-                    Kind::NoRead => evidence.add_gap(Gap::NoRead),
-                    kind => evidence.note(format!("the history has the allowed anomaly `{kind}`")),
+                    Kind::NoRead => facts.add_gap(Gap::NoRead),
+                    kind => facts.note(format!("the history has the allowed anomaly `{kind}`")),
                 }
             }
         });
-        self.dispute.into_iter().for_each(|dispute| stage.keep_dispute(dispute));
+        self.dispute.into_iter().for_each(|dispute| stage.context().evidence.keep_dispute(dispute));
         self.failures.into_iter().chain(self.further).collect()
     }
 }

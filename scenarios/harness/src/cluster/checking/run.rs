@@ -61,7 +61,7 @@ impl RunHistory {
         answers: Rc<RefCell<Answers>>,
     ) -> Rc<RunHistory> {
         if checker.is_some() {
-            stage.evidence(|evidence| evidence.request_check(&rules.title()));
+            stage.context().evidence.record(|facts| facts.request_check(&rules.title()));
         }
         let history = Rc::new(RunHistory {
             stage: stage.clone(),
@@ -76,7 +76,7 @@ impl RunHistory {
             failures: RefCell::default(),
         });
         let checked = history.clone();
-        stage.add_final_check(move || {
+        stage.context().evidence.add_final_check(move || {
             let is_complete = checked.answers.borrow().is_complete();
             checked.take_failures(is_complete)
         });
@@ -232,12 +232,12 @@ impl RunHistory {
         };
         let final_from = self.answers.borrow().final_from.filter(|_| self.rules.has_typed_format);
         let circumstances = Circumstances {
-            storm_ended_at: self.stage.storm_ended_at(),
+            storm_ended_at: self.stage.context().faults.storm_ended_at(),
             final_from: final_from.map(|time| time.as_nanos() as u64),
             ..completeness.into()
         };
         let history = self.checked.borrow();
-        self.stage.keep_history(|| export::write(&history, &self.rules, &circumstances));
+        self.stage.context().evidence.keep_history(|| export::write(&history, &self.rules, &circumstances));
         let has_answers = history.operations.iter().any(|operation| operation.answer().is_some());
         let Some(checker) = self.checker.as_ref().filter(|_| has_answers) else { return Vec::new() };
         let failures = check(&history, &self.rules, &circumstances, &mut |it| {
@@ -245,7 +245,7 @@ impl RunHistory {
         })
         .record(&self.stage, &self.rules);
         if failures.is_empty() && self.rules.has_typed_format {
-            self.stage.prefer_violated_history();
+            self.stage.context().evidence.prefer_violated_history();
         }
         failures
     }

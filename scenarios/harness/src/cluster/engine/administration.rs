@@ -22,7 +22,8 @@ const LATE_REQUESTS: Duration = Duration::from_secs(10);
 impl Phases {
     /// Returns when no action runs, and each server that has ever been a member is one.
     pub(super) async fn finish_actions(&self, cast: &Cast) {
-        let (administrator, roster) = (self.stage.administrator(), self.stage.roster());
+        let (administrator, roster) =
+            (self.stage.context().faults.administrator(), self.stage.context().faults.roster());
         self.await_actions(cast).await;
         for server in roster.all(Status::Removed) {
             if roster.is_doubtful(server) {
@@ -32,11 +33,11 @@ impl Phases {
             administrator.add(server, None);
             self.await_actions(cast).await;
         }
-        let timed_out = self.stage.shared(|storm| std::mem::take(&mut storm.actions.timed_out));
+        let timed_out = self.stage.context().faults.actions(|actions| std::mem::take(&mut actions.timed_out));
         // A late request of a cancelled action would undo its repetition. A test with `progress` has no late messages.
         if !timed_out.is_empty()
             && self.plan.progress.is_none()
-            && self.stage.rules().switches().awaits_late_actions
+            && self.stage.context().switches().awaits_late_actions
         {
             sleep(LATE).await;
         }
@@ -54,45 +55,50 @@ impl Phases {
 
     pub(super) async fn await_actions(&self, cast: &Cast) {
         let end = async || {
-            while self.stage.shared(|storm| !storm.actions.running.is_empty()) {
+            while self.stage.context().faults.actions(|actions| !actions.running.is_empty()) {
                 sleep(POLL).await;
             }
         };
-        if self.stage.shared(|storm| storm.actions.running.is_empty())
+        if self.stage.context().faults.actions(|actions| actions.running.is_empty())
             || timeout(self.plan.deadline, end()).await.is_ok()
         {
             return;
         }
         self.abandon_commands();
-        let Some(running) = self.stage.shared(|storm| storm.actions.running.values().next().cloned()) else {
+        let Some(running) =
+            self.stage.context().faults.actions(|actions| actions.running.values().next().cloned())
+        else {
             return;
         };
         let claim = format!("the action `{}` finishes", printable(&running.name));
         let witness = self.describe_action(cast, &running);
         if self.may_refuse_writes(cast) {
             let witness = format!("{witness}\na failed disk may explain that");
-            self.stage.end(Verdict::Undecided, Violation::new("unfinished action", claim, witness));
+            self.stage
+                .context()
+                .evidence
+                .end(Verdict::Undecided, Violation::new("unfinished action", claim, witness));
             return pending().await;
         }
-        self.stage.stall(&claim, witness, &[self.world.name(running.target)]).await;
+        self.stage.context().evidence.stall(&claim, witness, &[self.world.name(running.target)]).await;
     }
 
     /// Stops waiting for the commands that could hang in a correct system: those that may be endless, and those whose
     /// peer a fault may have removed.
     fn abandon_commands(&self) {
-        for (key, Running { name, .. }) in self.stage.shared(|storm| storm.actions.running.clone()) {
-            let may_be_correct = self.stage.shared(|storm| {
-                let actions = &storm.actions;
+        for (key, Running { name, .. }) in
+            self.stage.context().faults.actions(|actions| actions.running.clone())
+        {
+            let may_be_correct = self.stage.context().faults.actions(|actions| {
                 actions.all.get(&name).is_some_and(|it| it.ignores_timeout)
                     && (actions.has_had_fault || !actions.durations.contains_key(&name))
             });
             if may_be_correct && !self.plan.strictness.is_strict {
-                self.stage.shared(|storm| storm.actions.abandon(key));
+                self.stage.context().faults.actions(|actions| actions.abandon(key));
                 let what = format!("the action `{name}` has not finished");
                 let declaration =
                     format!("give its [[node]] `endless = [{name:?}]`, or its requests a timeout");
-                self.stage
-                    .evidence(|evidence| evidence.note(self.plan.strictness.advise(&what, &declaration)));
+                self.stage.context().evidence.note(self.plan.strictness.advise(&what, &declaration));
             }
         }
     }
@@ -120,15 +126,18 @@ impl Phases {
 
     /// A fault may make all attempts of one run fail, but some run of a campaign must succeed.
     pub(super) fn record_actions(&self) {
-        for (name, counts) in self.stage.shared(|storm| storm.actions.counts.clone()) {
+        for (name, counts) in self.stage.context().faults.actions(|actions| actions.counts.clone()) {
             if counts.ok + counts.failed > 0 {
                 let note = (counts.ok == 0).then(|| format!("the action `{name}` never succeeded"));
                 self.require_once(format!("the action `{name}` succeeds"), note);
-            } else if !self.stage.shared(|storm| storm.actions.all.get(&name).is_some_and(|it| it.is_endless))
+            } else if !self
+                .stage
+                .context()
+                .faults
+                .actions(|actions| actions.all.get(&name).is_some_and(|it| it.is_endless))
             {
                 // It may stop its own node on purpose.
-                self.stage
-                    .evidence(|evidence| evidence.note(format!("the action `{name}` was never seen to end")));
+                self.stage.context().evidence.note(format!("the action `{name}` was never seen to end"));
             }
         }
     }

@@ -76,10 +76,13 @@ impl Answers {
     /// Adds to the evidence which kinds of operations were answered, however the run ends.
     pub(super) fn record_kinds_at_end(answers: Rc<RefCell<Answers>>, stage: &crate::Stage) {
         let ended = stage.clone();
-        stage.add_final_check(move || {
+        stage.context().evidence.add_final_check(move || {
             let answers = answers.borrow();
             let rare = answers.rare.iter().map(|name| ((*name).to_owned(), false));
-            ended.evidence(|evidence| evidence.operations.extend(rare.chain(answers.was_answered.clone())));
+            ended
+                .context()
+                .evidence
+                .record(|facts| facts.operations.extend(rare.chain(answers.was_answered.clone())));
             Vec::new()
         });
     }

@@ -34,13 +34,13 @@ impl Phases {
         }
         let agree = failures.is_empty();
         // The run continues, so that the history is checked with its final reads.
-        self.stage.add_final_check(|| failures);
+        self.stage.context().evidence.add_final_check(|| failures);
         agree
     }
 
     /// Returns whether a server must have the state of its group.
     pub(super) fn must_agree(&self, server: &dyn Server) -> bool {
-        let (roster, id) = (self.stage.roster(), server.id());
+        let (roster, id) = (self.stage.context().faults.roster(), server.id());
         // Without a roster, an action may have removed the server.
         let has_left = !roster.is_member(id) || server.has_finished() && !roster.has(id);
         !(has_left || server.is_spare() || self.stage.is_damaged(id))
@@ -56,7 +56,7 @@ impl Phases {
             };
             let all = join_all(group.iter().filter(|it| self.must_agree(it.as_ref())).map(describe)).await;
             for error in all.iter().filter_map(|it| it.state.as_ref().err()) {
-                self.stage.evidence(|evidence| evidence.quote_error("state", error));
+                self.stage.context().evidence.record(|facts| facts.quote_error("state", error));
             }
             let states = Vec::from_iter(all.iter().filter_map(|it| it.state.as_deref().ok()));
             let differ = states.iter().any(|state| *state != states[0]);
@@ -100,10 +100,13 @@ impl Phases {
                     "the replicas of `{group}` agree on what looks like an error: {:?}",
                     excerpt(states[0])
                 );
-                self.stage.evidence(|evidence| evidence.note(note));
+                self.stage.context().evidence.note(note);
             }
             self.require_once(event, None);
-            self.stage.evidence(|evidence| evidence.check_ran(&format!("the convergence of `{group}`")));
+            self.stage
+                .context()
+                .evidence
+                .record(|facts| facts.check_ran(&format!("the convergence of `{group}`")));
         } else {
             let note =
                 format!("the convergence of `{group}` was not checked: no two replicas described a state");

@@ -163,7 +163,7 @@ impl Driver {
         let (client, mut was_answered) = (self.adapters.borrow().len(), false);
         self.adapters.borrow_mut().insert(name.to_owned(), sender);
         self.busy.update(|busy| busy + 1);
-        while self.stage.shares_start() {
+        while self.stage.context().shares_start() {
             sleep(Duration::from_millis(10)).await;
         }
         loop {
@@ -184,7 +184,7 @@ impl Driver {
                 }
             }
             let writes = self.answers.as_ref().map_or(0, |answers| answers.borrow().writes);
-            self.stage.shared(|storm| storm.progress.update(writes));
+            self.stage.context().faults.progress(|progress| progress.update(writes));
         }
         self.busy.update(|busy| busy - 1);
         // An operation in flight could be acknowledged after the last read.

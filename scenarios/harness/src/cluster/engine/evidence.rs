@@ -20,27 +20,30 @@ impl Phases {
             Phase::Storm => Some(Gap::ClientsEndedBeforeFault),
             Phase::Calm => None,
         });
-        self.stage.evidence(|evidence| {
-            evidence.clients_finished_at = Some(self.world.now());
-            gap.into_iter().for_each(|gap| evidence.add_gap(gap));
+        self.stage.context().evidence.record(|facts| {
+            facts.clients_finished_at = Some(self.world.now());
+            gap.into_iter().for_each(|gap| facts.add_gap(gap));
         });
     }
 
     /// Requires a rare operation to succeed once per campaign rather than once per run, because all of its few attempts in
     /// one run may time out.
     pub fn record_rare_operation(&self, name: &str, is_answered: bool) {
-        self.stage.evidence(|it| *it.operations.entry(name.to_owned()).or_default() |= is_answered);
+        self.stage
+            .context()
+            .evidence
+            .record(|it| *it.operations.entry(name.to_owned()).or_default() |= is_answered);
         let event = format!("the operation `{name}` is answered");
         self.require_once(event, (!is_answered).then(|| format!("no `{name}` of the workload was answered")));
     }
 
     /// Records an event that some run of a campaign must have. If this run lacks it, `note` says so.
     pub(super) fn require_once(&self, event: String, note: Option<String>) {
-        self.stage.expect_event(&event);
+        self.stage.context().evidence.count_event(&event, 0);
         let Some(note) = note else { return self.stage.sometimes(&event) };
-        self.stage.evidence(|evidence| {
-            evidence.missed.insert(event);
-            evidence.note(note);
+        self.stage.context().evidence.record(|facts| {
+            facts.missed.insert(event);
+            facts.note(note);
         });
     }
 
@@ -48,7 +51,7 @@ impl Phases {
         front_end.record_end();
         self.record_actions();
         // Some servers only have work after a fault.
-        if !self.stage.is_rehearsal() {
+        if !self.stage.context().is_rehearsal() {
             self.record_idle_servers(cast);
         }
         let mut gaps = Vec::new();
@@ -64,9 +67,9 @@ impl Phases {
         if let Some(answers) = self.answers.as_ref().filter(|_| is_generated) {
             gaps.extend(answers.borrow().unanswered_operation().map(|name| Gap::OperationFailed { name }));
         }
-        self.stage.evidence(|evidence| {
-            gaps.into_iter().for_each(|gap| evidence.add_gap(gap));
-            evidence.expects_faults = self.plan.expects_faults;
+        self.stage.context().evidence.record(|facts| {
+            gaps.into_iter().for_each(|gap| facts.add_gap(gap));
+            facts.expects_faults = self.plan.expects_faults;
         });
     }
 }

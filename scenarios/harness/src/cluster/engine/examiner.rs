@@ -37,7 +37,7 @@ impl Examiner<'_> {
         let mut transcript = Vec::new();
         let baseline = Baseline { measurements: self.measure(&mut transcript).await, ..Baseline::default() };
         self.availability.borrow_mut().baseline.clone_from(&baseline);
-        self.stage.examination(|examination| {
+        self.stage.context().evidence.examination(|examination| {
             examination.baseline = Some(baseline);
             examination.transcript.extend(transcript);
         });
@@ -67,7 +67,7 @@ impl Examiner<'_> {
 
     /// Probes until everything works again, and records what does not. Returns whether the run can still pass.
     pub async fn check_recovery(&self, strictness: Strictness, timeout: Duration) -> bool {
-        let pass = self.stage.pass();
+        let pass = self.stage.context().setup.pass.clone();
         if let Pass::Second(baseline) = &pass {
             self.availability.borrow_mut().baseline.extend(&baseline.measurements);
         }
@@ -77,7 +77,7 @@ impl Examiner<'_> {
         let outages = availability.outages();
         let may_pass = outages.iter().all(|outage| !outage.prevents_pass);
         outages.into_iter().for_each(|outage| strictness.report_outage(self.stage, outage));
-        self.stage.examination(|examination| match &mut examination.baseline {
+        self.stage.context().evidence.examination(|examination| match &mut examination.baseline {
             // Some requests are only made after the final reads, also in a rehearsal.
             Some(baseline) => baseline.extend(&availability.measure_recovery()),
             None if pass == Pass::First && may_pass => {

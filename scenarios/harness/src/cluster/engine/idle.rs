@@ -13,7 +13,10 @@ impl Phases {
         for server in &cast.servers {
             let node = server.id();
             let is_expected = server.may_be_idle() || server.has_finished() || self.stage.is_damaged(node);
-            if is_expected || self.stage.is_kept_down(node) || has_guest(cast, node) || self.has_talked(node)
+            if is_expected
+                || self.stage.context().faults.is_kept_down(node)
+                || has_guest(cast, node)
+                || self.has_talked(node)
             {
                 continue;
             }
@@ -25,13 +28,13 @@ impl Phases {
             let is_relevant = has_peer || self.has_port(node) && self.answers.is_some();
             // A spare or a standby either has no open port, or gets what is sent to it.
             if is_relevant && was_sought && self.has_port(node) {
-                self.stage.evidence(|evidence| evidence.add_gap(gap));
+                self.stage.context().evidence.add_gap(gap);
             } else if is_relevant {
                 self.record(vec![
                     self.meter.with(|availability| availability.partial_outage(gap, false, None)),
                 ]);
             } else if self.has_port(node) {
-                self.stage.evidence(|evidence| evidence.note(gap.warning()));
+                self.stage.context().evidence.note(gap.warning());
             }
         }
     }

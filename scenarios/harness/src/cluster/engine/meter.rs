@@ -50,13 +50,16 @@ impl Meter {
         self.with(|availability| availability.add_operation(client, operation));
         self.quote_error(operation);
         if operation.access != Access::Read && operation.ending == Ending::Answered {
-            self.stage.shared(|storm| storm.progress.written_at.update(|at| at.max(operation.during.start)));
+            self.stage
+                .context()
+                .faults
+                .progress(|progress| progress.written_at.update(|at| at.max(operation.during.start)));
         }
     }
 
     fn quote_error(&self, operation: &Attempt) {
         if let Some(error) = operation.error.as_ref().filter(|_| !operation.ending.is_answer()) {
-            self.stage.evidence(|evidence| evidence.quote_error(&operation.name, error));
+            self.stage.context().evidence.record(|facts| facts.quote_error(&operation.name, error));
         }
     }
 
@@ -64,7 +67,7 @@ impl Meter {
     /// only their failures can be probed.
     pub fn add_own_operation(&self, client: &str, operation: &Attempt) {
         let has_begun = !self.servers.borrow().is_empty();
-        match has_begun && !self.stage.shared(|storm| storm.has_workload) {
+        match has_begun && !self.stage.context().faults.has_workload() {
             true => self.add_operation(client, operation),
             false => self.quote_error(operation),
         }
@@ -85,7 +88,9 @@ impl Meter {
             let has_served = has_replied && asked.len() == 1;
             match operation.ending.is_answer() {
                 // A rehearsal asks each server itself, since a run can only repeat such a request.
-                true if has_served && !self.stage.is_rehearsal() => self.add_request(host, server, operation),
+                true if has_served && !self.stage.context().is_rehearsal() => {
+                    self.add_request(host, server, operation)
+                }
                 true if !has_served => self.count(server, Ending::Unknown),
                 _ => self.count(server, operation.ending),
             }
@@ -106,7 +111,7 @@ impl Meter {
         let replies = self.counted.borrow().get(&[server, host]).copied().unwrap_or(0);
         self.add_request(host, server, request);
         if request.ending.is_answer() && self.stage.world().data_messages(server, host) > replies {
-            self.stage.note_ready(server, request.during.start);
+            self.stage.context().faults.note_ready(server, request.during.start);
         }
     }
 
@@ -122,16 +127,16 @@ impl Meter {
 
     fn count(&self, server: NodeId, ending: Ending) {
         let name = self.stage.world().name(server);
-        self.stage.evidence(|evidence| ending.count_in(evidence.servers.entry(name).or_default()));
+        self.stage.context().evidence.record(|facts| ending.count_in(facts.servers.entry(name).or_default()));
     }
 
     /// Adds the outcomes of the actions to the evidence.
     pub(super) fn record_outcomes(&self) {
-        let actions = self.stage.shared(|storm| storm.actions.counts.clone());
-        let errors = self.stage.shared(|storm| storm.actions.errors.clone());
-        self.stage.evidence(|evidence| {
-            evidence.actions = actions;
-            errors.all().for_each(|quote| evidence.errors.add(quote));
+        let actions = self.stage.context().faults.actions(|actions| actions.counts.clone());
+        let errors = self.stage.context().faults.actions(|actions| actions.errors.clone());
+        self.stage.context().evidence.record(|facts| {
+            facts.actions = actions;
+            errors.all().for_each(|quote| facts.errors.add(quote));
         });
     }
 }

@@ -109,8 +109,8 @@ impl Phases {
         meter: Rc<Meter>,
         last_lines: LastLines,
     ) -> Rc<Phases> {
-        stage.begin_rehearsal(plan.strictness.is_strict);
-        let plan = match stage.is_rehearsal() {
+        stage.context().begin_rehearsal(plan.strictness.is_strict);
+        let plan = match stage.context().is_rehearsal() {
             true => Plan {
                 expects_faults: false,
                 progress: None,
@@ -121,7 +121,7 @@ impl Phases {
         };
         answers.clone().into_iter().for_each(|answers| Answers::record_kinds_at_end(answers, stage));
         let of_any_end = meter.clone();
-        stage.add_final_check(move || {
+        stage.context().evidence.add_final_check(move || {
             of_any_end.record_outcomes();
             Vec::new()
         });
@@ -140,13 +140,13 @@ impl Phases {
 
     /// Runs all phases from the storm on. The servers are ready, and the clients have started.
     pub async fn run(self: &Rc<Self>, cast: &Cast, front_end: &dyn FrontEnd) {
-        self.stage.shared(|storm| {
-            let nodes = |group: Vec<Rc<dyn Server>>| group.iter().map(|server| server.id()).collect();
-            storm.topology.groups = Cast::groups(&cast.servers).map(nodes).collect();
-            storm.has_workload = cast.driver.is_some();
-            storm.progress.is_checked = self.plan.progress.is_some();
-            let servers = cast.servers.clone();
-            storm.hooks.ready = Some(Rc::new(move |node| {
+        let faults = &self.stage.context().faults;
+        let nodes = |group: Vec<Rc<dyn Server>>| group.iter().map(|server| server.id()).collect();
+        faults.set_cluster(Cast::groups(&cast.servers).map(nodes).collect(), cast.driver.is_some());
+        faults.progress(|progress| progress.is_checked = self.plan.progress.is_some());
+        let servers = cast.servers.clone();
+        faults.hooks(|hooks| {
+            hooks.ready = Some(Rc::new(move |node| {
                 let server = servers.iter().find(|server| server.id() == node).cloned();
                 Box::pin(async move { _ = join_all(server.iter().map(|server| server.ready())).await })
             }));
@@ -169,7 +169,7 @@ impl Phases {
             let Some(has_read) = self.read_back(cast, front_end).await else {
                 return self.record_end(cast, front_end);
             };
-            self.stage.evidence(|evidence| evidence.clients_finished_at = Some(self.world.now()));
+            self.stage.context().evidence.record(|facts| facts.clients_finished_at = Some(self.world.now()));
             // The history has its final reads, even if a final check ends the run.
             self.set_complete(has_read && cast.driver.is_some());
             front_end.final_checks().await;
@@ -188,7 +188,7 @@ impl Phases {
             self.converge(cast).await;
         }
         self.settle(cast).await;
-        if self.stage.shared(|storm| !storm.actions.durations.is_empty()) {
+        if self.stage.context().faults.actions(|actions| !actions.durations.is_empty()) {
             self.repeat_actions(cast, front_end).await;
             self.settle(cast).await;
         }
@@ -208,7 +208,7 @@ impl Phases {
     async fn storm_until_clients_finish(self: &Rc<Self>, cast: &Cast, front_end: &dyn FrontEnd) {
         let awaited = cast.clients.clone();
         let finished = async move { parts::all_end(&awaited).await }.boxed_local().shared();
-        self.stage.end_storm_at(finished.clone().boxed_local());
+        self.stage.context().faults.end_storm_at(finished.clone().boxed_local());
         let storm = pin!(self.storm(cast, front_end));
         let Either::Left((_, rest)) = select(finished, storm).await else {
             self.clients_finish(&cast.clients).await;
@@ -216,7 +216,7 @@ impl Phases {
         };
         self.record_end_of_clients();
         if self.world.activity(|activity| activity.phase) == activity::Phase::Storm
-            || self.stage.is_rehearsal()
+            || self.stage.context().is_rehearsal()
         {
             // Keep finished servers down permanently, or the end of the storm would restart them.
             cast.servers.iter().filter(|it| it.has_finished()).for_each(|it| self.world.retire(it.id()));
@@ -230,11 +230,11 @@ impl Phases {
             self.stage.use_fair_schedule();
             drop(task::spawn(progress::watch(self.clone(), cast.clone(), limit)));
         }
-        match self.stage.pass() {
+        match self.stage.context().setup.pass {
             Pass::Rehearsal { repeats, .. } => self.rehearse(cast, front_end, repeats).await,
             _ => front_end.inject_faults().await,
         }
-        if self.stage.roster().initial_size() > 0 {
+        if self.stage.context().faults.roster().initial_size() > 0 {
             // The recovery begins when the members are back.
             self.finish_actions(cast).await;
         }
@@ -248,7 +248,9 @@ impl Phases {
         let servers = Vec::from_iter(
             servers
                 .iter()
-                .filter(|it| !self.stage.is_damaged(it.id()) && self.stage.roster().is_member(it.id()))
+                .filter(|it| {
+                    !self.stage.is_damaged(it.id()) && self.stage.context().faults.roster().is_member(it.id())
+                })
                 .cloned(),
         );
         let describe = || {
@@ -271,7 +273,7 @@ impl Phases {
         while timeout(self.plan.deadline, &mut work).await.is_err() {
             if !self.stage.use_fair_schedule() {
                 let witness = format!("after {}: {}", span(self.plan.deadline), describe());
-                self.stage.stall(claim, witness, &stuck()).await;
+                self.stage.context().evidence.stall(claim, witness, &stuck()).await;
             }
         }
     }
@@ -293,13 +295,15 @@ impl Phases {
         let describe = || self.describe_unfinished(&clients());
         let stuck = || parts::unfinished(&clients());
         self.stage
+            .context()
+            .clients
             .wait_until(self.plan.deadline, "every client finishes", condition, &describe, &stuck)
             .await;
     }
 
     fn describe_unfinished(&self, clients: &[Client]) -> String {
         let names = parts::unfinished(clients);
-        let waits = self.stage.describe_waits(&names);
+        let waits = self.stage.context().clients.describe_waits(&names);
         format!("{waits} (`deadline` gives more time){}", (self.last_lines)(&names))
     }
 }

@@ -89,7 +89,7 @@ impl Pacer {
         if needs_restart || !load.follows_faults {
             sleep(if needs_restart { pause.max(RESTART) } else { pause }).await;
         } else {
-            is_prompted = timeout(pause, self.stage.next_fault_change()).await.is_ok();
+            is_prompted = timeout(pause, self.stage.context().faults.next_fault_change()).await.is_ok();
         }
         let Load { is_silent, bias, .. } = self.load();
         match volley {
@@ -107,7 +107,7 @@ impl Pacer {
             let (world, Plan { storm, weights, sprints, .. }) = (self.stage.world(), self.plan);
             let schedule = Schedule::draw(world, storm, weights);
             let limits =
-                sprints.filter(|_| !weights.is_steady && self.stage.rules().switches().has_load_peaks);
+                sprints.filter(|_| !weights.is_steady && self.stage.context().switches().has_load_peaks);
             Variation { schedule, peaks: limits.and_then(|limits| Peaks::draw(world, storm, limits)) }
         })
     }
@@ -119,16 +119,17 @@ impl Pacer {
 
     /// Returns whether the next fault waits for many writes.
     fn wants_writes(&self) -> bool {
-        self.stage.shared(|storm| storm.progress.wants_writes)
+        self.stage.context().faults.progress(|progress| progress.wants_writes)
     }
 
     fn load(&self) -> Load {
         let (Plan { weights, progress, .. }, schedule) = (self.plan, &self.variation().schedule);
-        let load = if self.stage.storm_wants_reads() && !weights.is_steady {
-            Load::for_stale_reads(weights)
-        } else {
-            schedule.as_ref().map(|schedule| schedule.at(self.stage.world().now())).unwrap_or_default()
-        };
+        let load =
+            if self.stage.context().faults.progress(|progress| progress.wants_reads) && !weights.is_steady {
+                Load::for_stale_reads(weights)
+            } else {
+                schedule.as_ref().map(|schedule| schedule.at(self.stage.world().now())).unwrap_or_default()
+            };
         // The `progress` check needs clients that keep writing, so if it is enabled, replace a load
         // that has few writes with the default load.
         let lacks_writes = load.is_silent || load.bias.read_percent.is_some_and(|percent| percent > 50);

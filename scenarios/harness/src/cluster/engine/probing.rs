@@ -22,8 +22,8 @@ impl Phases {
     pub(super) fn prepare_baseline(&self, cast: &Cast, front_end: &dyn FrontEnd) {
         let mut availability = self.meter.availability.borrow_mut();
         // Only a first pass is compared with the rehearsal afterwards.
-        if self.stage.pass() == Pass::First {
-            availability.role_counts = self.stage.role_counts();
+        if self.stage.context().setup.pass == Pass::First {
+            availability.role_counts = self.stage.context().setup.role_counts.clone();
         }
         availability.scope = match cast.driver {
             Some(_) => self.scope(front_end, Keep::InHistory),
@@ -38,16 +38,21 @@ impl Phases {
             found.retain(|it| matches!(it.share, Share::All | Share::Only(1)));
             availability.baseline.extend(&found);
         } else {
-            self.meter.awaits_first_fault.set(cast.driver.is_none() || self.stage.pass() == Pass::Only);
+            self.meter
+                .awaits_first_fault
+                .set(cast.driver.is_none() || self.stage.context().setup.pass == Pass::Only);
         }
     }
 
     /// Returns what can be asked now.
     pub(super) fn scope(&self, front_end: &dyn FrontEnd, keep: Keep) -> Scope {
-        let (mut scope, roster) = (front_end.scope(keep), self.stage.roster());
+        let (mut scope, roster) = (front_end.scope(keep), self.stage.context().faults.roster());
         scope.servers.retain(|it| self.world.id(&it.name).is_some_and(|node| roster.is_member(node)));
         // Only a rehearsal shows that the servers tolerate requests that were meant for others.
-        if matches!(self.stage.pass(), Pass::Only | Pass::Second(Baseline { has_failed: true, .. })) {
+        if matches!(
+            self.stage.context().setup.pass.clone(),
+            Pass::Only | Pass::Second(Baseline { has_failed: true, .. })
+        ) {
             scope.servers.retain(|server| !server.is_redirected());
         }
         let may_fail = |name: &String| {
@@ -57,7 +62,7 @@ impl Phases {
             participant.is_optional = participant.servers.iter().all(may_fail);
         }
         // Reads follow, which must still be able to show a loss.
-        if keep == Keep::InHistory && !self.stage.is_rehearsal() {
+        if keep == Keep::InHistory && !self.stage.context().is_rehearsal() {
             scope.kinds.retain(|kind| kind.nature != Nature::ErasesAll);
         }
         scope
@@ -77,16 +82,20 @@ impl Phases {
         front_end: &dyn FrontEnd,
         keep: Keep,
     ) -> bool {
-        let are_actions_harmless = matches!(self.stage.pass(), Pass::Second(it) if it.survives_actions);
+        let are_actions_harmless =
+            matches!(self.stage.context().setup.pass.clone(), Pass::Second(it) if it.survives_actions);
         let may_have_shrunk = front_end.may_change_members()
-            || !are_actions_harmless && self.stage.shared(|storm| storm.actions.may_have_removed_member);
+            || !are_actions_harmless
+                && self.stage.context().faults.actions(|actions| actions.may_have_removed_member);
         self.meter.with(|availability| {
             availability.may_have_shrunk = may_have_shrunk;
             availability.may_refuse = self.may_refuse_writes(cast);
         });
         let scope = self.scope(front_end, keep);
-        if self.stage.pass() == Pass::First && scope.servers.iter().any(Participant::is_redirected) {
-            self.stage.examination(|examination| examination.has_redirected = true);
+        if self.stage.context().setup.pass == Pass::First
+            && scope.servers.iter().any(Participant::is_redirected)
+        {
+            self.stage.context().evidence.examination(|examination| examination.has_redirected = true);
         }
         let examiner = self.examiner(driver, scope, keep);
         if !examiner.check_recovery(self.plan.strictness, PROBE_TIMEOUT + self.plan.recovery).await {
@@ -110,7 +119,7 @@ impl Phases {
     /// Returns whether each client must complete its final reads, because each can read without faults.
     pub(super) fn must_all_read(&self) -> bool {
         let reads = Capability::Clients(Request::Read);
-        match self.stage.pass() {
+        match self.stage.context().setup.pass.clone() {
             _ if self.plan.strictness.policy() == PartialOutages::Warn => false,
             Pass::Only => true,
             Pass::Second(baseline) => baseline.share_of(&reads) == Some(Share::All),
@@ -145,7 +154,7 @@ impl Phases {
             let call = front_end.pending_call()?;
             let gap = Gap::CallNeverReturns { name: self.world.name(call.node) };
             if call.may_wait {
-                self.stage.evidence(|evidence| evidence.note(gap.warning()));
+                self.stage.context().evidence.note(gap.warning());
                 return None;
             } else if self.world.now() >= give_up_at {
                 return Some(self.meter.with(|availability| availability.partial_outage(gap, true, None)));

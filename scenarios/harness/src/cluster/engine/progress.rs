@@ -18,7 +18,7 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
     let reaches = |from, to| !world.is_cut(from, to) && !world.is_held(from, to);
     let are_connected = |one, other| reaches(one, other) && reaches(other, one);
     let (mut since, mut known) = (world.now(), Vec::new());
-    let roster = stage.roster();
+    let roster = stage.context().faults.roster();
     loop {
         sleep(INTERVAL).await;
         let running = Vec::from_iter(cast.clients.iter().filter(|client| !client.has_ended()));
@@ -40,7 +40,7 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
             is_reachable(node.id())
                 && roster.is_member(node.id())
                 && world.is_up(node.id())
-                && stage.fault_of(node.id()).is_none()
+                && stage.context().faults.fault_of(node.id()).is_none()
                 && !stage.is_damaged(node.id())
         };
         let working = Vec::from_iter(nodes.iter().filter(works));
@@ -64,9 +64,10 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
         // The faults stay as they are while a stall lasts longer than an election usually does.
         let suspicious = (limit / 3).min(phases.plan.storm / 8)..3 * limit;
         let is_suspicious = tried.first().is_some_and(|first| {
-            suspicious.contains(&(world.now() - *first)) && !stage.waits_for_removed_steps(*first)
-        }) && !stage.shared(|storm| storm.active.has_wrong_clock());
-        stage.shared(|storm| storm.progress.is_stalled = false);
+            suspicious.contains(&(world.now() - *first))
+                && !stage.context().clients.waits_for_removed_steps(*first)
+        }) && !stage.context().faults.has_wrong_clock();
+        stage.context().faults.progress(|progress| progress.is_stalled = false);
         if waited < limit && !is_suspicious || running.is_empty() {
             continue;
         }
@@ -77,11 +78,11 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
             since = world.now();
         } else if waited < limit {
             // Few systems replace a leader that is only slow, so such a fault ends as planned.
-            if awake.any(|it| stage.fault_of(it).is_some()) {
+            if awake.any(|it| stage.context().faults.fault_of(it).is_some()) {
                 continue;
             }
-            stage.shared(|storm| storm.progress.is_stalled = true);
-            stage.shared(|storm| storm.progress.stalled_for += INTERVAL);
+            stage.context().faults.progress(|progress| progress.is_stalled = true);
+            stage.context().faults.progress(|progress| progress.stalled_for += INTERVAL);
         } else if warns_of_guess(&phases, &nodes, &group) {
             since = world.now();
         } else {
@@ -98,7 +99,7 @@ fn warns_of_guess(phases: &Phases, nodes: &[Rc<dyn Server>], majority: &[NodeId]
     let Some(absent) = absent.filter(|_| !strictness.is_strict) else { return false };
     let what =
         format!("writes stop while one of {} has a fault, and these look like replicas", absent.group());
-    phases.stage.evidence(|it| it.note(strictness.advise(&what, "set `replicas = []`")));
+    phases.stage.context().evidence.note(strictness.advise(&what, "set `replicas = []`"));
     true
 }
 
@@ -110,7 +111,7 @@ fn report(phases: &Phases, majority: &[NodeId], waiting: &[String], limit: Durat
         span(since),
         (phases.last_lines)(waiting)
     );
-    phases.stage.stall_now("a connected majority acknowledges a write", witness, waiting);
+    phases.stage.context().evidence.stall_now("a connected majority acknowledges a write", witness, waiting);
 }
 
 /// Returns working servers that all reach each other, and are a majority of each group of replicas.

@@ -43,6 +43,8 @@ impl Phases {
             // A restart could repair what the reads have just shown, and the checks look at each client's last reads.
             let restart = self
                 .stage
+                .context()
+                .faults
                 .take_final_restart()
                 .filter(|_| !front_end.is_quiet() && front_end.is_history_valid());
             // The history has its final reads, even if a probe ends the run.
@@ -73,7 +75,7 @@ impl Phases {
         self.wait_until_ready(&cast.servers, READY_AGAIN).await;
         sleep(self.plan.recovery).await;
         self.settle(cast).await;
-        (!self.stage.has_failed_node()).then_some(())
+        (!self.stage.context().evidence.has_failed_node()).then_some(())
     }
 
     /// Returns `None` if a node has failed.
@@ -93,7 +95,7 @@ impl Phases {
             if front_end.is_quiet() {
                 break;
             }
-            self.stage.restart_finally(restart, batch).await;
+            self.stage.context().faults.restart_finally(restart, batch).await;
         }
         Some(())
     }
@@ -102,8 +104,9 @@ impl Phases {
     async fn read(&self, cast: &Cast, driver: &Driver) -> bool {
         let damaged =
             |servers: &[Rc<dyn Server>]| servers.iter().filter(|it| self.stage.is_damaged(it.id())).count();
-        let members =
-            Vec::from_iter(cast.servers.iter().filter(|it| !self.stage.is_kept_down(it.id())).cloned());
+        let members = Vec::from_iter(
+            cast.servers.iter().filter(|it| !self.stage.context().faults.is_kept_down(it.id())).cloned(),
+        );
         let lost = Cast::groups(&members).find(|it| !is_majority(it.len() - damaged(it), it.len()));
         driver.must_all_read.set(self.must_all_read());
         driver.begin_reads(match lost {
@@ -122,11 +125,11 @@ impl Phases {
         if driver.has_skipped_reads.take() && self.plan.strictness.policy() != PartialOutages::Warn {
             let share = Share::Only(cast.clients.len());
             let found = Measurement { capability: Capability::Clients(Request::Read), share };
-            self.stage.examination(|examination| examination.shortfalls.push(found));
+            self.stage.context().evidence.examination(|examination| examination.shortfalls.push(found));
         }
         if let Some(group) = lost.filter(|_| !driver.has_any_read()) {
             let role = group[0].group().to_owned();
-            self.stage.evidence(|evidence| evidence.add_gap(Gap::LostToDamage { role }));
+            self.stage.context().evidence.add_gap(Gap::LostToDamage { role });
         }
         driver.has_any_read()
     }

@@ -47,7 +47,7 @@ impl Phases {
         let deadline = self.world.now() + self.plan.deadline.max(MIN_SETTLE_TIMEOUT);
         loop {
             cast.servers.iter().for_each(|node| node.observe());
-            if !self.stage.is_recovering() || self.world.now() >= deadline {
+            if !self.stage.context().evidence.is_recovering() || self.world.now() >= deadline {
                 return;
             }
             self.stage.use_fair_schedule();
@@ -77,7 +77,7 @@ impl Phases {
     pub(super) async fn wait_for_write(&self, cast: &Cast) {
         let Some(answers) = &self.answers else { return };
         let failed_writes = || answers.borrow().failed_writes;
-        if failed_writes() == 0 || self.stage.is_rehearsal() || self.may_refuse_writes(cast) {
+        if failed_writes() == 0 || self.stage.context().is_rehearsal() || self.may_refuse_writes(cast) {
             return;
         }
         self.wait_until_ready(&cast.servers, READY_AGAIN).await;
@@ -85,7 +85,10 @@ impl Phases {
         let acknowledged = async {
             let mut before = failed_writes();
             // Poll until the count of failed writes drops, which means that one was acknowledged.
-            while before > 0 && failed_writes() >= before && !self.stage.waits_for_removed_steps(began) {
+            while before > 0
+                && failed_writes() >= before
+                && !self.stage.context().clients.waits_for_removed_steps(began)
+            {
                 before = failed_writes();
                 sleep(POLL).await;
             }

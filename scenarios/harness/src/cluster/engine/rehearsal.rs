@@ -41,7 +41,7 @@ impl Phases {
         sleep(WORKLOAD).await;
         match &cast.driver {
             Some(driver) => self.rehearse_operations(driver, front_end).await,
-            None => self.stage.examination(|it| it.baseline = Some(Baseline::default())),
+            None => self.stage.context().evidence.examination(|it| it.baseline = Some(Baseline::default())),
         }
         let described = Vec::from_iter(cast.servers.iter().filter(|it| it.describes_state()).cloned());
         for group in Cast::groups(&described) {
@@ -50,7 +50,7 @@ impl Phases {
         if !front_end.targets_of(Kind::Commands).is_empty() {
             self.rehearse_actions(cast, front_end, repeats).await;
         }
-        let roster = self.stage.roster();
+        let roster = self.stage.context().faults.roster();
         let mut members = front_end.targets_of(Kind::Membership);
         members.retain(|it| roster.has(*it) && roster.is_member(*it));
         if let [_, .., last] = members[..] {
@@ -69,21 +69,21 @@ impl Phases {
     /// Adds a step to the transcript.
     pub(super) fn show(&self, request: &str, answer: &str, ok: bool) {
         let exchange = Exchange { request: request.into(), answer: excerpt(answer), ok };
-        self.stage.examination(|it| it.transcript.push(exchange));
+        self.stage.context().evidence.examination(|it| it.transcript.push(exchange));
     }
 
     /// Shows a step that may end the run. It returns its output.
     async fn show_step(&self, request: &str, step: impl Future<Output = String>) {
         self.show(request, "the run ended here", false);
         let output = step.await;
-        self.stage.examination(|it| it.transcript.pop());
+        self.stage.context().evidence.examination(|it| it.transcript.pop());
         self.show(request, &output, true);
     }
 
     /// Ends the rehearsal, because the test cannot work.
     async fn give_up(&self, gap: Gap) {
-        let failure = self.stage.evidence(|evidence| failure_of_gap(&gap, evidence));
-        self.stage.end(Verdict::Undecided, failure.violation);
+        let failure = self.stage.context().evidence.record(|facts| failure_of_gap(&gap, facts));
+        self.stage.context().evidence.end(Verdict::Undecided, failure.violation);
         pending().await
     }
 
@@ -96,7 +96,7 @@ impl Phases {
             sleep(RETRY).await;
         }
         driver.pause();
-        if let Pass::Rehearsal { operations, .. } = self.stage.pass() {
+        if let Pass::Rehearsal { operations, .. } = self.stage.context().setup.pass.clone() {
             for (name, successes) in operations {
                 // Attempts with unknown outcomes may have taken effect too.
                 for client in driver.names().into_iter().cycle().take(2 * successes as usize) {
@@ -124,7 +124,10 @@ impl Phases {
     }
 
     pub(super) fn warn(&self, text: String) {
-        self.stage.examination(|it| it.warnings.extend((!it.warnings.contains(&text)).then_some(text)));
+        self.stage
+            .context()
+            .evidence
+            .examination(|it| it.warnings.extend((!it.warnings.contains(&text)).then_some(text)));
     }
 
     /// Checks that the state of some replica depends on the data. Otherwise equal states would show nothing.
@@ -173,18 +176,20 @@ impl Phases {
         let Some(state) = after.iter().flatten().next().filter(|_| after == before) else { return };
         let gap = Gap::StateNeverChanges { group: group[0].group().into(), state: excerpt(state) };
         match must_change {
-            true => self
-                .stage
-                .examination(|it| it.obstacle = Some(format!("{}; {}", gap.text().what, gap.text().advice))),
+            true => {
+                self.stage.context().evidence.examination(|it| {
+                    it.obstacle = Some(format!("{}; {}", gap.text().what, gap.text().advice))
+                })
+            }
             false => self.warn(self.plan.strictness.warning(&gap)),
         }
     }
 
     async fn rehearse_membership(&self, cast: &Cast, member: NodeId) {
-        let (administrator, name) = (self.stage.administrator(), self.world.name(member));
+        let (administrator, name) = (self.stage.context().faults.administrator(), self.world.name(member));
         let end = async || {
             self.await_actions(cast).await;
-            self.stage.shared(|storm| std::mem::take(&mut storm.actions.output))
+            self.stage.context().faults.actions(|actions| std::mem::take(&mut actions.output))
         };
         administrator.remove(member, DOWNTIME, None);
         self.show_step(&format!("{name} leaves"), end()).await;
@@ -195,7 +200,7 @@ impl Phases {
     async fn rehearse_restart(&self, cast: &Cast, server: NodeId) {
         let restart = async {
             let strike = Strike::new(Kind::Restarts, Duration::ZERO, DOWNTIME, [Target::Node(server)]);
-            self.stage.strike_now(vec![strike], &[server]).await;
+            self.stage.context().faults.strike_now(vec![strike], &[server]).await;
             self.wait_until_ready(&cast.servers, "the nodes are ready again after a restart").await;
             "ready".to_owned()
         };

@@ -43,7 +43,7 @@ impl Trial {
 impl Phases {
     /// Returns the actions whose end can be seen.
     fn trials(&self) -> Vec<Trial> {
-        let all = self.stage.shared(|storm| storm.actions.all.clone()).into_iter();
+        let all = self.stage.context().faults.actions(|actions| actions.all.clone()).into_iter();
         all.filter(|(_, action)| !action.servers.is_empty() && !action.is_endless)
             .map(|(name, action)| Trial { name, action, failing: Vec::new(), successes: 0, last_error: None })
             .collect()
@@ -51,7 +51,9 @@ impl Phases {
 
     fn servers_of(&self, trial: &Trial) -> Vec<NodeId> {
         let works = |node| {
-            self.world.is_up(node) && self.stage.roster().is_member(node) && !self.stage.is_damaged(node)
+            self.world.is_up(node)
+                && self.stage.context().faults.roster().is_member(node)
+                && !self.stage.is_damaged(node)
         };
         trial.action.servers.iter().copied().filter(|node| works(*node)).collect()
     }
@@ -77,7 +79,9 @@ impl Phases {
         let count = all.len();
         for mut trial in all {
             self.stage
-                .shared(|storm| storm.actions.may_have_removed_member |= trial.action.may_remove_members);
+                .context()
+                .faults
+                .actions(|actions| actions.may_have_removed_member |= trial.action.may_remove_members);
             let mut sweeps = 0;
             while self.sweep(cast, &mut trial, sweeps).await {
                 sweeps += 1;
@@ -102,7 +106,7 @@ impl Phases {
                 survives = false;
             }
         }
-        self.stage.examination(|examination| {
+        self.stage.context().evidence.examination(|examination| {
             let baseline = examination.baseline.get_or_insert_default();
             baseline.survives_actions = survives;
             baseline.extend(&found);
@@ -124,7 +128,8 @@ impl Phases {
         for round in 0..BRIEF_ROUNDS {
             for &server in &servers {
                 let outcome = self.attempt(trial, server).await;
-                let output = self.stage.shared(|storm| std::mem::take(&mut storm.actions.output));
+                let output =
+                    self.stage.context().faults.actions(|actions| std::mem::take(&mut actions.output));
                 let (name, is_done) = (&trial.name, outcome == Outcome::Done);
                 if nth < 2 && (round == 0 || is_done) {
                     let request = format!(
@@ -163,7 +168,7 @@ impl Phases {
 
     /// Repeats the actions that have not succeeded since the last fault, and records those that no longer work.
     pub(super) async fn repeat_actions(&self, cast: &Cast, front_end: &dyn FrontEnd) {
-        let baseline = match self.stage.pass() {
+        let baseline = match self.stage.context().setup.pass.clone() {
             // The test has shut a server down.
             _ if cast.servers.iter().any(|it| it.has_finished() && self.world.has_ever_listened(it.id())) => {
                 return;
@@ -175,7 +180,7 @@ impl Phases {
         let (mut due, mut others) = (Vec::new(), Vec::new());
         for trial in self.trials() {
             let servers = self.servers_of(&trial);
-            match self.stage.shared(|storm| storm.actions.in_doubt(&trial.name)) {
+            match self.stage.context().faults.actions(|actions| actions.in_doubt(&trial.name)) {
                 _ if servers.is_empty()
                     || baseline.as_ref().is_some_and(|it| !it.is_repeatable(&trial.name)) => {}
                 Some(mut failing) => {
@@ -186,7 +191,10 @@ impl Phases {
             }
         }
         let Some(baseline) = baseline else {
-            self.stage.examination(|it| it.repeated.extend(due.iter().map(|trial| trial.name.clone())));
+            self.stage
+                .context()
+                .evidence
+                .examination(|it| it.repeated.extend(due.iter().map(|trial| trial.name.clone())));
             for round in 0..BRIEF_ROUNDS {
                 for trial in due.iter_mut().filter(|trial| trial.successes == 0) {
                     sleep(RETRY * round).await;
@@ -194,7 +202,7 @@ impl Phases {
                 }
             }
             let found = due.iter().map(Trial::measurement).filter(|it| it.share != Share::All);
-            return self.stage.examination(|it| it.shortfalls.extend(found));
+            return self.stage.context().evidence.examination(|it| it.shortfalls.extend(found));
         };
         let (give_up_at, mut pause) = (self.world.now() + PROBE_TIMEOUT + self.plan.recovery, RETRY);
         let works = |trial: &Trial| !baseline.exceeds(&[trial.measurement()]);

@@ -37,13 +37,13 @@ impl Strictness {
 
     pub(super) fn report_outage(self, stage: &Stage, Outage { gap, prevents_pass, error }: Outage) {
         let is_declared = self.policy() != PartialOutages::Auto && self.syntax != Syntax::Flags;
-        stage.evidence(|evidence| match prevents_pass {
+        stage.context().evidence.record(|facts| match prevents_pass {
             true => {
-                evidence.outage_error = evidence.outage_error.take().or(error);
-                evidence.add_gap(gap);
+                facts.outage_error = facts.outage_error.take().or(error);
+                facts.add_gap(gap);
             }
-            false if is_declared => evidence.note(gap.warning()),
-            false => evidence.note(self.warning(&gap)),
+            false if is_declared => facts.note(gap.warning()),
+            false => facts.note(self.warning(&gap)),
         });
     }
 

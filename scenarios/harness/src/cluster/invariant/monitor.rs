@@ -59,7 +59,7 @@ impl Monitor {
             has_read: Cell::default(),
         };
         if monitor.invariant.is_rare && monitor.needs_match() {
-            stage.expect_event(&monitor.event());
+            stage.context().evidence.count_event(&monitor.event(), 0);
         }
         monitor
     }
@@ -100,7 +100,11 @@ impl Monitor {
         };
         if matches!(rule, Rule::NeverDecreases(_)) && compare(&line.value, "0").is_none() {
             let witness = format!("{:?} is not a number{}", line.value, self.quote(&line));
-            return self.stage.end(Verdict::Undecided, Violation::new("claim", name, witness));
+            return self
+                .stage
+                .context()
+                .evidence
+                .end(Verdict::Undecided, Violation::new("claim", name, witness));
         }
         let mut all = self.lines.borrow_mut();
         if all.is_empty() && self.invariant.is_rare {
@@ -117,7 +121,10 @@ impl Monitor {
         let name = &self.name;
         let violation = Violation::new("claim", name, format!("{name}: {conflict}{}", self.quote(line)));
         let identity = Identity::Assertion { message: name.clone() };
-        self.stage.report(vec![Failure::new(Verdict::Safety, violation).identified_as(identity)]);
+        self.stage
+            .context()
+            .evidence
+            .report(vec![Failure::new(Verdict::Safety, violation).identified_as(identity)]);
     }
 
     /// Returns whether a line counts for other nodes and for later starts of its own.
@@ -197,13 +204,13 @@ impl Monitor {
         self.check_unsent();
         let name = self.name.clone();
         if !self.needs_match() && !self.has_read.get() && !self.invariant.is_rare {
-            self.stage.evidence(|evidence| evidence.add_gap(Gap::NoOutput { name }));
+            self.stage.context().evidence.add_gap(Gap::NoOutput { name });
         } else if !self.needs_match() || !self.lines.borrow().is_empty() {
-            self.stage.evidence(|evidence| evidence.check_ran(&name));
-        } else if self.invariant.is_rare || self.stage.is_rehearsal() {
-            self.stage.evidence(|evidence| evidence.note(format!("no line matched the invariant {name:?}")));
+            self.stage.context().evidence.record(|facts| facts.check_ran(&name));
+        } else if self.invariant.is_rare || self.stage.context().is_rehearsal() {
+            self.stage.context().evidence.note(format!("no line matched the invariant {name:?}"));
         } else {
-            self.stage.evidence(|evidence| evidence.add_gap(Gap::InvariantUnmatched { name }));
+            self.stage.context().evidence.add_gap(Gap::InvariantUnmatched { name });
         }
     }
 }

@@ -95,7 +95,7 @@ impl<Op, Reply> Journal<Op, Reply> for Untyped<Op, Reply> {
             }
             Err(expected) => {
                 let witness = format!("the reply to `{}` must be {expected}", self.codec.describe(op, None));
-                self.stage.end(Verdict::Broken, Violation::new("harness", VALID, witness));
+                self.stage.context().evidence.end(Verdict::Broken, Violation::new("harness", VALID, witness));
                 Ending::Unknown
             }
         })
@@ -126,6 +126,6 @@ impl<Op, Reply> Journal<Op, Reply> for Untyped<Op, Reply> {
         if self.history.answers.borrow().is_complete() {
             self.is_valid();
         }
-        self.stage.evidence(|evidence| evidence.answers = Some(self.history.evidence()));
+        self.stage.context().evidence.record(|facts| facts.answers = Some(self.history.evidence()));
     }
 }

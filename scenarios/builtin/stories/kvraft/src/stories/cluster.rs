@@ -59,7 +59,7 @@ impl Cluster {
         });
         // After Raft's properties, because a violation there explains those of the store.
         let checked = probe.clone();
-        stage.watch_probes(move || kit::check_properties(&checked));
+        stage.context().evidence.watch_probes(move || kit::check_properties(&checked));
         kit::check_history(stage, &probe, spec::linearizable);
         Cluster { raft, probe, clients: Clients::new(stage), bugs }
     }

@@ -200,7 +200,7 @@ impl RaftCluster {
             servers.push(Server { id, queue });
         }
         let checked = probe.clone();
-        stage.watch_probes(move || {
+        stage.context().evidence.watch_probes(move || {
             kit::check_properties(&checked)?;
             match &applied_log.borrow().difference {
                 Some(difference) => {

@@ -38,7 +38,7 @@ pub(super) fn watch_statuses(stage: &Stage, probe: Probe, servers: Rc<[Server]>)
         }
         Ok(())
     };
-    stage.watch_probes(move || probe.ghost(&check).unwrap_or(Ok(())));
+    stage.context().evidence.watch_probes(move || probe.ghost(&check).unwrap_or(Ok(())));
 }
 
 fn wrong_part(status: &Status, mirror: &Mirror, ghost: &Ghost) -> Option<&'static str> {

@@ -289,7 +289,7 @@ pub(super) fn prompt() -> Retry {
 /// which controllers meet.
 fn watch(stage: &Stage, probe: &Probe, store: kv::spec::Probe) {
     let (checked, seen_versions) = (probe.clone(), Cell::new([0; 3]));
-    stage.watch_probes(move || {
+    stage.context().evidence.watch_probes(move || {
         let keys = [NEXT, CURRENT, LEASE];
         let latest = store.ghost(|ghost| keys.map(|key| ghost.latest(key))).unwrap_or_default();
         let known = seen_versions.replace(latest);

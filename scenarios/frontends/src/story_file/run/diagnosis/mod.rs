@@ -93,7 +93,7 @@ impl Diagnosis {
             early: RefCell::default(),
         });
         let of_failure = diagnosis.clone();
-        stage.diagnose_with(move |failure| of_failure.clues(failure));
+        stage.context().evidence.diagnose_with(move |failure| of_failure.clues(failure));
         diagnosis
     }
 

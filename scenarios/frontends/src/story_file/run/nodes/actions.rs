@@ -90,6 +90,8 @@ impl Node {
         let last_line = last(&errors).or_else(|| last(&output)).unwrap_or_default();
         self.run
             .stage
+            .context()
+            .faults
             .keep_action_output(&String::from_utf8_lossy(&[output.trim_ascii(), &errors].join(&b'\n')));
         Finished { exit, output, last_line }
     }
@@ -100,10 +102,10 @@ pub(super) fn declare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
     let all = Nodes(Rc::downgrade(nodes));
     let members = Vec::from_iter(nodes.iter().filter(|it| it.member.membership.is_some()).map(|it| it.id));
     if let Some(membership) = run.setup.nodes.iter().find_map(|node| node.membership.as_ref()) {
-        run.stage.set_membership(membership.rules, &members, changes(all.clone()));
+        run.stage.context().faults.set_membership(membership.rules, &members, changes(all.clone()));
     }
     let Some(storm) = &run.setup.storm else { return };
-    run.stage.set_max_actions(storm.max_actions);
+    run.stage.context().faults.set_max_actions(storm.max_actions);
     let targets = || storm.nodes.iter().map(|at| &nodes[*at]);
     let names = BTreeSet::from_iter(targets().flat_map(|node| node.member.commands.keys()));
     for (kind, is_declared) in [(Kind::Commands, !names.is_empty()), (Kind::Membership, !members.is_empty())]
@@ -111,12 +113,12 @@ pub(super) fn declare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
         if is_declared && !storm.kinds.contains(&kind) && storm.sequence.is_empty() {
             let note =
                 format!("the nodes have {0}, but `kinds` in [faults] lacks {0}", serde_json::json!(kind));
-            run.stage.evidence(|evidence| evidence.note(note));
+            run.stage.context().evidence.note(note);
         }
     }
     for name in nodes.iter().flat_map(|node| node.member.commands.keys()).filter(|it| !names.contains(it)) {
         let note = format!("the action `{name}` never runs, because [faults] leaves out its nodes");
-        run.stage.evidence(|evidence| evidence.note(note));
+        run.stage.context().evidence.note(note);
     }
     for name in names {
         let all = all.clone();
@@ -141,7 +143,7 @@ pub(super) fn declare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
             ignores_timeout: true,
             ..Action::new(servers, perform)
         };
-        run.stage.add_action(name, action);
+        run.stage.context().faults.add_action(name, action);
     }
 }
 
@@ -163,7 +165,7 @@ async fn change(node: Rc<Node>, direction: Move, asked: Rc<Node>, limit: Duratio
     let commands = node.member.membership.as_ref().expect("only nodes with `membership` change");
     let command = if direction == Move::Join { &commands.join } else { &commands.leave };
     let finished = asked.execute(command, Some(limit)).await;
-    if direction == Move::Join && node.run.stage.is_kept_down(node.id) {
+    if direction == Move::Join && node.run.stage.context().faults.is_kept_down(node.id) {
         node.join_environment.replace(assignments(&String::from_utf8_lossy(&finished.output)));
     }
     finished.outcome()

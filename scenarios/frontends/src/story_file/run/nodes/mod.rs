@@ -21,7 +21,6 @@ use stormglass_sim::{NodeId, task};
 use super::Run;
 use super::process_logs::Logs;
 use super::service::Service;
-
 use crate::output;
 use crate::story_file::member::{Command, Member};
 use crate::story_file::schema::Condition;
@@ -242,7 +241,7 @@ impl Node {
 
     /// Follows each start: runs `started`, and starts the node again after its setup or if it has `restart`.
     async fn supervise(self: Rc<Node>, all: Rc<[Rc<Node>]>) {
-        while self.run.stage.is_kept_down(self.id) {
+        while self.run.stage.context().faults.is_kept_down(self.id) {
             sleep(POLL).await;
         }
         self.start_after(all).await;
@@ -251,7 +250,8 @@ impl Node {
             let (starts, since) = (world.starts(id), world.now());
             self.observe();
             select(pin!(world.wait(id)), pin!(join(self.run_started(), self.rejoin()))).await;
-            let may_restart = || world.starts(id) == starts && !self.run.stage.is_kept_down(id);
+            let may_restart =
+                || world.starts(id) == starts && !self.run.stage.context().faults.is_kept_down(id);
             if self.has_quit.take() && may_restart() {
                 if !self.is_set_up.get() && world.exit_of(id).is_some_and(Exit::is_success) {
                     // A failing disk is a fault, which the server must cope with.
@@ -323,7 +323,7 @@ impl Node {
         let mut start = self.start.get();
         start.has_printed_ready |= has(&self.member.ready);
         if has(&self.member.leader) {
-            self.run.stage.show_leader(self.id);
+            self.run.stage.context().evidence.show_leader(self.id);
             start.printed_leader_at = Some(self.run.world.now());
         }
         self.start.set(start);
@@ -332,7 +332,10 @@ impl Node {
     /// Adds to a process's exit record whether a fault asked it to stop and whether it is restarted
     /// automatically. After a requested stop, the node's `stop-code` counts as exit code 0.
     fn end(&self, end: End) -> End {
-        let was_asked = matches!(self.run.stage.fault_of(self.id), Some(Kind::Restarts | Kind::Upgrades));
+        let was_asked = matches!(
+            self.run.stage.context().faults.fault_of(self.id),
+            Some(Kind::Restarts | Kind::Upgrades)
+        );
         let signal = self.member.base.as_ref().map_or(SIGTERM, |base| base.container.stop_signal);
         let has_stop_code = self.member.stop_code.is_some_and(|code| end.exit == Exit::Code(code as i32));
         End {
@@ -340,7 +343,7 @@ impl Node {
             stop_signal: was_asked.then_some(signal),
             is_supervised: self.restarts_after(end.exit) && self.is_set_up.get(),
             is_programming_error: (!self.run.setup.application.is_empty()
-                || self.run.stage.is_leaving(self.id) && !self.restarts_after(end.exit))
+                || self.run.stage.context().faults.is_leaving(self.id) && !self.restarts_after(end.exit))
                 && output::is_programming_error(&end.symptoms.origin),
             output: end.output + self.run.output.advice(),
             ..end
@@ -355,7 +358,10 @@ impl Node {
         let has_quit = exit != Exit::Stopped && end.stop_signal.is_none();
         self.has_quit.set(has_quit);
         self.has_finished.set(
-            has_quit && self.is_set_up.get() && !end.is_supervised && !self.run.stage.is_leaving(self.id),
+            has_quit
+                && self.is_set_up.get()
+                && !end.is_supervised
+                && !self.run.stage.context().faults.is_leaving(self.id),
         );
         if (self.member.is_service || self.member.is_job) && self.has_finished.get() && exit.is_success() {
             self.service.is_done.set(true);

@@ -47,7 +47,7 @@ impl Node {
             let since = self.run.world.now();
             sleep(REJOINING).await;
             self.is_wiped.set(false);
-            self.run.stage.note_ready(self.id, since);
+            self.run.stage.context().faults.note_ready(self.id, since);
         }
     }
 
@@ -103,9 +103,12 @@ impl Node {
 
     /// Returns the last time at which the node met its `leader` condition.
     pub(super) async fn leads_since(&self) -> Option<Duration> {
-        let runs = matches!(self.run.stage.fault_of(self.id), None | Some(Kind::Stalls | Kind::SlowNodes));
+        let runs = matches!(
+            self.run.stage.context().faults.fault_of(self.id),
+            None | Some(Kind::Stalls | Kind::SlowNodes)
+        );
         let leads_now = || {
-            self.run.stage.show_leader(self.id);
+            self.run.stage.context().evidence.show_leader(self.id);
             self.run.world.now()
         };
         match self.member.leader.as_ref().filter(|_| runs)? {
@@ -131,7 +134,7 @@ impl Node {
             return Err(format!("has ended `state` with {exit}: {last_line}"));
         }
         if output.trim_ascii().is_empty() && !last_line.is_empty() {
-            self.run.stage.evidence(|evidence| evidence.quote_error("state", &last_line));
+            self.run.stage.context().evidence.record(|facts| facts.quote_error("state", &last_line));
         }
         let output = output.strip_suffix(b"\n").unwrap_or(&output);
         Ok(str::from_utf8(output).map_or_else(|_| output.escape_ascii().to_string(), str::to_owned))

@@ -2,8 +2,9 @@
 
 use stormglass_sim::{NodeId, trace};
 
-use crate::Stage;
+use super::RunEvidence;
 use crate::dispute::{Contradiction, Dispute};
+use crate::support::units::span;
 
 /// The name and the value of the state that marks the latest known leader in a trace.
 pub(crate) const LEADER: &str = "leader";
@@ -14,41 +15,49 @@ pub(crate) const FAILING_STACK: &str = "failing stack";
 /// The name of the state in which a client holds the server that has answered it last.
 pub(crate) const ANSWERED_BY: &str = "answered by";
 
-impl Stage {
-    /// Shows the stack of a thread of the running node, the innermost frame first.
-    #[doc(hidden)]
-    pub fn show_stack(thread: i32, frames: &[String]) {
-        trace::state(FAILING_STACK, format!("{thread}\n{}", frames.join("\n")));
+/// The number of lies that the outcome of a run lists.
+const MAX_LISTED_LIES: usize = 20;
+
+impl RunEvidence {
+    /// Adds a line about the random faults of the run to its outcome.
+    pub fn add_weather(&self, line: String) {
+        self.state.borrow_mut().collected.weather.push(line);
+    }
+
+    /// Adds a lie to the outcome of the run, which lists the first ones.
+    pub(crate) fn add_lie(&self, lie: String) {
+        let (listed, number) = &mut self.state.borrow_mut().collected.lies;
+        *number += 1;
+        if listed.len() < MAX_LISTED_LIES {
+            listed.push(format!("at {}: {lie}", span(self.world.now())));
+        }
     }
 
     /// Shows that a server has answered the running client.
     pub(crate) fn show_answer_of(&self, server: NodeId) {
         if trace::is_written() {
-            trace::state(ANSWERED_BY, self.world().name(server));
+            trace::state(ANSWERED_BY, self.world.name(server));
         }
     }
 
     /// Keeps the file for `--history`, if that is wanted.
-    #[doc(hidden)]
     pub fn keep_history(&self, file: impl FnOnce() -> String) {
-        let is_wanted = self.record.borrow().wants_history;
-        let history = is_wanted.then(file);
-        self.record.borrow_mut().history = history;
-        self.record.borrow_mut().prefers_violated_history = false;
+        let history = self.setup.wants_history.then(file);
+        self.state.borrow_mut().collected.history = history;
+        self.state.borrow_mut().collected.prefers_violated_history = false;
     }
 
     /// Lets a violated history of the story replace the file that was just kept.
     pub(crate) fn prefer_violated_history(&self) {
-        self.record.borrow_mut().prefers_violated_history = true;
+        self.state.borrow_mut().collected.prefers_violated_history = true;
     }
 
-    #[doc(hidden)]
+    /// Keeps the contradicting operations of a violated history.
     pub fn keep_dispute(&self, dispute: Dispute) {
-        self.record.borrow_mut().dispute = Some(dispute);
+        self.state.borrow_mut().collected.dispute = Some(dispute);
     }
 
     /// Keeps the counterexample, if there is one, of a history that has exactly the operations of the trace.
-    #[doc(hidden)]
     pub fn keep_counterexample(&self, verdict: &stormglass_checker::Verdict) {
         if let Some(found) = verdict.counterexample() {
             self.keep_dispute(Dispute { named: Contradiction::of(found), ..Dispute::default() });
@@ -56,15 +65,19 @@ impl Stage {
     }
 
     /// Shows a server as the leader, until it stops or another one is shown.
-    #[doc(hidden)]
     pub fn show_leader(&self, node: NodeId) {
         if !trace::is_written() {
             return;
         }
-        let former = self.record.borrow_mut().shown_leader.replace(node);
+        let former = self.state.borrow_mut().shown_leader.replace(node);
         if let Some(former) = former.filter(|former| *former != node) {
-            self.world().as_node(former, || trace::state(LEADER, String::new()));
+            self.world.as_node(former, || trace::state(LEADER, String::new()));
         }
-        self.world().as_node(node, || trace::state(LEADER, LEADER.to_owned()));
+        self.world.as_node(node, || trace::state(LEADER, LEADER.to_owned()));
     }
+}
+
+/// Shows the stack of a thread of the running node, the innermost frame first.
+pub fn show_stack(thread: i32, frames: &[String]) {
+    trace::state(FAILING_STACK, format!("{thread}\n{}", frames.join("\n")));
 }

@@ -1,11 +1,12 @@
 //! Settings of the system under test. Their values are dealt to the seeds in shuffled rounds, so that a short campaign
 //! tries each.
 
-use std::fmt::Debug;
+use std::cell::Ref;
+use std::collections::BTreeMap;
 
-use super::stage::Stage;
-use super::starts::SharedStarts;
+use super::RunContext;
 use crate::outcome::{Verdict, Violation};
+use crate::story::starts::SharedStarts;
 use crate::support::streams::RandomStream;
 
 /// A setting that a run has drawn.
@@ -57,27 +58,18 @@ fn mix(number: u64) -> u64 {
     z ^ z >> 31
 }
 
-impl Stage {
-    /// Draws one of `values` for this run, such as a snapshot threshold or the number of servers. Consecutive seeds
-    /// take turns with the values. A failure shows its value, and `shrink` moves it towards the first value.
-    /// A further call with this name returns the same.
-    ///
-    /// `let size = stage.setting("size", [3, 5]);`
-    pub fn setting<T: Debug, const N: usize>(&self, name: &str, values: [T; N]) -> T {
-        const { assert!(N > 0, "a setting needs a value") };
-        let index = self.setting_index(name, &values.each_ref().map(|value| format!("{value:?}")));
-        values.into_iter().nth(index).expect("the index is that of a value")
+impl RunContext {
+    pub(crate) fn settings(&self) -> Ref<'_, BTreeMap<String, Drawn>> {
+        self.settings.borrow()
     }
 
     /// Draws a setting whose values are given as reports show them, and returns the position of its value.
-    #[doc(hidden)]
     pub fn setting_index(&self, name: &str, values: &[String]) -> usize {
-        let earlier =
-            self.record.borrow().settings.get(name).map(|it| (it.values == values).then_some(it.index));
+        let earlier = self.settings.borrow().get(name).map(|it| (it.values == values).then_some(it.index));
         if let Some(index) = earlier {
             return index.unwrap_or_else(|| {
                 let witness = format!("the setting `{name}` is drawn from two different lists");
-                self.end(
+                self.evidence.end(
                     Verdict::Broken,
                     Violation::new("harness", "each setting has a name of its own", witness),
                 );
@@ -86,29 +78,29 @@ impl Stage {
         }
         let dealt = self.dealt_index(name, values);
         let index = self.pinned_index(name, values).unwrap_or(dealt);
-        self.world().note(&format!("setting {name} = {}", values[index]));
-        self.record.borrow_mut().settings.insert(name.to_owned(), Drawn { values: values.to_vec(), index });
+        self.world.note(&format!("setting {name} = {}", values[index]));
+        self.settings.borrow_mut().insert(name.to_owned(), Drawn { values: values.to_vec(), index });
         index
     }
 
     fn dealt_index(&self, name: &str, values: &[String]) -> usize {
-        let record = &mut *self.record.borrow_mut();
-        let rules = &record.rules.settings;
-        let turn = Turn::of(record.course.seed, record.starts.filter(|_| record.shares_start));
-        let dealt = record.rules.switches().rotates_settings.then(|| turn.deal(name, values.len()));
+        let setup = &self.setup;
+        let rules = &setup.options.settings;
+        let turn =
+            Turn::of(setup.random.get().seed, if setup.shares_start.get() { setup.starts } else { None });
+        let dealt = setup.options.switches().rotates_settings.then(|| turn.deal(name, values.len()));
         let [recalled, kept] = [&rules.recalled, &rules.kept].map(|all| {
             let value = all.get(name)?;
             // A list may have a value several times.
             let index = dealt.into_iter().chain(0..values.len()).find(|index| values[*index] == *value);
             if index.is_none() {
-                record
-                    .evidence
+                self.evidence
                     .note(format!("the finding has {name} = {value}, which the story no longer lists"));
             }
             index
         });
         // Each step to the next value is a decision that `shrink` can take back.
-        let stream = RandomStream::Setting(name).open(self.world());
+        let stream = RandomStream::Setting(name).open(self.world);
         let preset = recalled.or(dealt);
         let moves_on = |index: &usize| {
             let left = (values.len() - index) as u64;
@@ -122,7 +114,7 @@ impl Stage {
     }
 
     fn pinned_index(&self, name: &str, values: &[String]) -> Option<usize> {
-        let wanted = self.record.borrow().rules.settings.pinned.get(name)?.clone();
+        let wanted = self.setup.options.settings.pinned.get(name)?.clone();
         // A Rust test shows a text in quotes.
         let index = [wanted.clone(), format!("{wanted:?}")]
             .iter()
@@ -130,7 +122,7 @@ impl Stage {
         if index.is_none() {
             let witness =
                 format!("--setting: `{name}` has no value `{wanted}`, but only {}", values.join(", "));
-            self.end(
+            self.evidence.end(
                 Verdict::Broken,
                 Violation::new("harness", "a pinned value is one of the story's", witness),
             );

@@ -1,48 +1,38 @@
 //! Ends a run that has missed a deadline, after asking its programs where they are stuck.
 
-use std::collections::BTreeMap;
 use std::future::pending;
 
 use futures::future::{LocalBoxFuture, join_all};
 
-use super::stage::Stage;
+use super::RunEvidence;
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::verdict::{Subject, keeps_failing};
 
-#[derive(Default)]
-pub(super) struct Stalls {
-    inquiries: Vec<LocalBoxFuture<'static, String>>,
-    /// For each process of the evidence, what returns the last error of its current execution.
-    pub(super) last_errors: BTreeMap<usize, Box<dyn Fn() -> Option<String>>>,
-    /// Whether diagnostics are being collected from the stuck programs. Collecting them may kill a
-    /// program, and such an exit must not change the verdict.
-    pub(super) is_inquiring: bool,
-}
+impl RunEvidence {
+    pub(crate) fn read_last_error_with(&self, process: usize, read: Box<dyn Fn() -> Option<String>>) {
+        self.state.borrow_mut().last_errors.insert(process, read);
+    }
 
-impl Stage {
     /// Registers a future that collects diagnostics if the run stalls. The future returns lines for
     /// the witness, each preceded by a newline.
-    #[doc(hidden)]
-    pub fn on_stall(&self, inquiry: LocalBoxFuture<'static, String>) {
-        self.record.borrow_mut().stalls.inquiries.push(inquiry);
+    pub fn on_stall(&self, diagnostics: LocalBoxFuture<'static, String>) {
+        self.state.borrow_mut().stall_diagnostics.push(diagnostics);
     }
 
     /// Ends the run with a liveness violation, and never returns. `stuck` names the processes that
     /// the story has waited for.
-    #[doc(hidden)]
     pub async fn stall(&self, claim: &str, mut witness: String, stuck: &[String]) {
         let suspects = self.suspects(stuck);
-        let inquiries = std::mem::take(&mut self.record.borrow_mut().stalls.inquiries);
-        self.record.borrow_mut().stalls.is_inquiring = true;
-        let answers = join_all(inquiries).await.concat();
-        self.record.borrow_mut().stalls.is_inquiring = false;
+        let diagnostics = std::mem::take(&mut self.state.borrow_mut().stall_diagnostics);
+        self.state.borrow_mut().is_diagnosing = true;
+        let answers = join_all(diagnostics).await.concat();
+        self.state.borrow_mut().is_diagnosing = false;
         witness.insert_str(witness.find('\n').unwrap_or(witness.len()), &answers);
         self.end_with(failures(claim, witness, suspects));
         pending().await
     }
 
-    /// Like [`stall`](Stage::stall), but ends the run at once, without asking the programs.
-    #[doc(hidden)]
+    /// Like [`stall`](Self::stall), but ends the run at once, without asking the programs.
     pub fn stall_now(&self, claim: &str, witness: String, stuck: &[String]) {
         self.end_with(failures(claim, witness, self.suspects(stuck)));
     }
@@ -50,15 +40,16 @@ impl Stage {
     /// Returns the nodes that keep failing, and the processes with these names. Clients and the
     /// replicas of a failing node are left out, since they probably wait for it.
     fn suspects(&self, stuck: &[String]) -> Vec<Suspect> {
-        let now = self.world().now();
-        let record = &mut *self.record.borrow_mut();
-        for process in record.evidence.processes.iter_mut().filter(|it| it.is_running()) {
+        let now = self.world.now();
+        let state = &mut *self.state.borrow_mut();
+        let processes = &mut state.collected.facts.processes;
+        for process in processes.iter_mut().filter(|it| it.is_running()) {
             let start = process.current_start(now);
             start.lasted = now - start.at;
         }
-        let failing = Vec::from_iter(record.evidence.processes.iter().filter(|it| keeps_failing(it)));
+        let failing = Vec::from_iter(processes.iter().filter(|it| keeps_failing(it)));
         let mut suspects = Vec::new();
-        for (index, process) in record.evidence.processes.iter().enumerate() {
+        for (index, process) in processes.iter().enumerate() {
             let is_explained = failing
                 .iter()
                 .any(|it| process.subject == Subject::Client || it.identity_role == process.identity_role);
@@ -66,7 +57,7 @@ impl Stage {
                 process.last_exit_message()
             } else if stuck.contains(&process.name) && !is_explained {
                 let of_exit = || process.last_exit_message().filter(|_| !process.is_running());
-                record.stalls.last_errors.get(&index).and_then(|read| read()).or_else(of_exit)
+                state.last_errors.get(&index).and_then(|read| read()).or_else(of_exit)
             } else {
                 continue;
             };

@@ -1,0 +1,182 @@
+//! How a story waits for its clients and for conditions.
+
+use std::future::poll_fn;
+use std::time::Duration;
+
+use stormglass_sim::time::{sleep, timeout};
+use stormglass_sim::{NodeId, Schedule};
+
+use super::ClientTracker;
+use crate::outcome::{Failure, Verdict, Violation};
+use crate::support::units::span;
+use crate::verdict::{Expectation, State};
+
+/// Virtual time between two evaluations of a condition that a story waits for.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// The longest time for which a story relies on being woken by a client. The end of a client wakes only one task, and
+/// none is woken if the story declares that the client runs indefinitely.
+const LONGEST_SLEEP: Duration = Duration::from_millis(500);
+
+/// The timeout, in virtual time, for clients to finish and for servers to recover after the story's
+/// function has returned.
+const DEADLINE: Duration = Duration::from_secs(60);
+
+/// How long programs keep running after the recovery, so that clients check the answers they got.
+const GRACE: Duration = Duration::from_secs(1);
+
+/// What a story waits for.
+#[derive(Clone, Copy)]
+enum Goal<'a> {
+    Clients,
+    Condition(&'a dyn Fn() -> bool),
+}
+
+impl ClientTracker {
+    pub(crate) fn use_fair_schedule(&self) -> bool {
+        let replaced = self.world.default_schedule();
+        if replaced {
+            self.state.borrow_mut().fair_from = self.world.now();
+        }
+        replaced
+    }
+
+    pub(crate) async fn await_all(&self, within: Duration) {
+        self.wait_for(within, "every client finishes", Goal::Clients, &|| self.unfinished(), &Vec::new).await;
+    }
+
+    /// The non-generic body of [`converges`](crate::Stage::converges), so that it is compiled once. `stuck`
+    /// names the processes that keep `condition` from holding.
+    pub async fn wait_until(
+        &self,
+        within: Duration,
+        claim: &str,
+        condition: &dyn Fn() -> bool,
+        describe: &dyn Fn() -> String,
+        stuck: &dyn Fn() -> Vec<String>,
+    ) {
+        self.wait_for(within, claim, Goal::Condition(condition), describe, stuck).await;
+    }
+
+    async fn wait_for(
+        &self,
+        within: Duration,
+        claim: &str,
+        goal: Goal<'_>,
+        describe: &dyn Fn() -> String,
+        stuck: &dyn Fn() -> Vec<String>,
+    ) {
+        let start = self.world.now();
+        // Another wait may have replaced the schedule that was not fair.
+        let waited = || self.world.now().saturating_sub(start.max(self.state.borrow().fair_from));
+        while !self.has_reached(goal) {
+            if waited() >= within && !self.use_fair_schedule() {
+                let mut parts = vec![describe()];
+                parts.extend(self.world.errors());
+                let delay = if waited().is_zero() {
+                    String::new()
+                } else {
+                    format!("after waiting {}: ", span(waited()))
+                };
+                let witness = delay + &parts.join("; ");
+                self.evidence.stall(claim, witness, &stuck()).await;
+            }
+            self.next_poll(goal, within.saturating_sub(waited())).await;
+        }
+        let took = waited();
+        let mut state = self.state.borrow_mut();
+        state.longest_wait = Some(state.longest_wait.unwrap_or_default().max(took));
+    }
+
+    fn has_reached(&self, goal: Goal<'_>) -> bool {
+        match goal {
+            Goal::Clients => {
+                self.state.borrow().unfinished_clients().next().is_none()
+                    && self.unfinished_programs().is_empty()
+            }
+            Goal::Condition(condition) => condition(),
+        }
+    }
+
+    /// Sleeps until the next poll that can find a goal reached, or the time `left` used up.
+    async fn next_poll(&self, goal: Goal<'_>, left: Duration) {
+        let began = self.world.now();
+        if matches!(goal, Goal::Clients) && self.skips_polls() {
+            let clients = poll_fn(|cx| self.state.borrow_mut().poll_clients(cx));
+            _ = timeout(left.min(LONGEST_SLEEP), clients).await;
+        }
+        let slept = self.world.now() - began;
+        let polls = slept.as_nanos().div_ceil(POLL_INTERVAL.as_nanos()).max(1);
+        sleep(POLL_INTERVAL * polls as u32 - slept).await;
+    }
+
+    /// Returns whether polls that cannot end a wait are left out. Each is an event that a schedule may reorder, so plain
+    /// stories of edition 1, older findings and exhaustive searches keep them, and with them their runs.
+    fn skips_polls(&self) -> bool {
+        self.setup.story.covers_native_nodes()
+            && self.setup.options.switches().skips_polls
+            && self.setup.random.get().schedule != Schedule::Asynchronous
+    }
+
+    /// Gives the programs time to finish and to recover. `limit` is the deadline of the whole run.
+    pub(crate) async fn finish(&self, limit: Duration) {
+        if !self.setup.story.edition.awaits_programs {
+            return self.await_all(DEADLINE).await;
+        }
+        // Wait for processes without a known role, since they may still turn out to be servers or clients, or
+        // reach their assertions.
+        let is_undetermined = |node| !self.is_native(node) && !self.has_listened(node);
+        self.run_while(DEADLINE, limit, &|| self.running(Expectation::Unknown).any(is_undetermined)).await;
+        self.administrators_finish(limit).await;
+        self.await_all(DEADLINE).await;
+        let is_starting = |node| self.has_listened(node) && !self.world.is_listening(node);
+        let is_recovering = || self.awaits_answer() || self.running(Expectation::Server).any(is_starting);
+        self.run_while(DEADLINE, limit, &is_recovering).await;
+        let needs_grace = |node| !self.is_native(node) || self.expectation(node) == Expectation::Workload;
+        if self.world.all_nodes().any(needs_grace) {
+            self.run_for(GRACE, limit).await;
+        }
+    }
+
+    /// Waits for the clients that accompany a cluster test. One that repeats its work indefinitely looks like one that is
+    /// stuck, so the run is undecided unless the story says which is meant.
+    async fn administrators_finish(&self, limit: Duration) {
+        let administrators = self.state.borrow().administrators.clone();
+        let is_busy = |node: &NodeId| {
+            self.expectation(*node) == Expectation::Job && self.program_state(*node) == State::Running
+        };
+        self.run_while(DEADLINE, limit, &|| administrators.iter().any(is_busy)).await;
+        for node in administrators.into_iter().filter(is_busy) {
+            self.runs_indefinitely(node);
+            let witness = format!(
+                "{} still runs after the cluster test\nif it is not meant to finish, call `stage.runs_indefinitely` \
+                 for it; if it must, await `stage.clients_finish` after `run`",
+                self.world.name(node)
+            );
+            let violation = Violation::new("unfinished client", "every client finishes", witness);
+            self.evidence.add_final_check(|| vec![Failure::new(Verdict::Undecided, violation)]);
+        }
+    }
+
+    /// Waits as [`run_while`](Self::run_while) does for a condition that stays true.
+    async fn run_for(&self, duration: Duration, limit: Duration) {
+        if !self.skips_polls() || self.world.now() + duration > limit {
+            return self.run_while(duration, limit, &|| true).await;
+        }
+        self.use_fair_schedule();
+        sleep(duration - POLL_INTERVAL).await;
+    }
+
+    /// Waits while a condition is true, but at most for `timeout`, and never beyond the run's limit.
+    async fn run_while(&self, timeout: Duration, limit: Duration, condition: &dyn Fn() -> bool) {
+        let deadline = limit.min(self.world.now() + timeout);
+        while self.world.now() + POLL_INTERVAL < deadline && condition() {
+            self.use_fair_schedule();
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    pub(crate) fn longest_wait(&self) -> Option<Duration> {
+        self.state.borrow().longest_wait
+    }
+}

@@ -1,0 +1,179 @@
+//! Owns the faults of a run. Stories and front ends declare here what faults may do, and ask what they have done.
+//!
+//! `storm.rs` runs the storms. The planners and the injector that it uses are in the top module `faults`.
+
+mod storm;
+
+use std::cell::{Cell, Ref, RefCell};
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use stormglass_sim::{NodeId, World};
+
+use super::{ClientTracker, RunEvidence, RunSetup};
+use crate::faults::actions::{Action, Actions, Changes};
+use crate::faults::administrator::Administrator;
+use crate::faults::record::Record;
+use crate::faults::roster::{Membership, Roster};
+use crate::faults::shared::{Failover, Hooks, Progress, Shared};
+use crate::weather::Kind;
+
+/// The owner of a run's faults. It shares their state only with the injectors and administrators that it creates.
+///
+/// Storms end in order, and a final restart follows the storm that has planned it.
+pub struct FaultControl {
+    world: World,
+    setup: Rc<RunSetup>,
+    evidence: Rc<RunEvidence>,
+    clients: Rc<ClientTracker>,
+    storm: Rc<RefCell<Shared>>,
+    storm_ended_at: Cell<Option<Duration>>,
+}
+
+impl FaultControl {
+    pub(super) fn new(
+        world: World,
+        setup: Rc<RunSetup>,
+        evidence: Rc<RunEvidence>,
+        clients: Rc<ClientTracker>,
+    ) -> Self {
+        Self { world, setup, evidence, clients, storm: Rc::default(), storm_ended_at: Cell::default() }
+    }
+
+    fn with<R>(&self, act: impl FnOnce(&mut Shared) -> R) -> R {
+        act(&mut self.storm.borrow_mut())
+    }
+
+    pub(crate) fn hooks(&self, set: impl FnOnce(&mut Hooks)) {
+        self.with(|storm| set(&mut storm.hooks));
+    }
+
+    pub(crate) fn actions<R>(&self, act: impl FnOnce(&mut Actions) -> R) -> R {
+        self.with(|storm| act(&mut storm.actions))
+    }
+
+    pub(crate) fn progress<R>(&self, act: impl FnOnce(&mut Progress) -> R) -> R {
+        self.with(|storm| act(&mut storm.progress))
+    }
+
+    /// Declares the groups of replicas of a cluster test, and whether its clients perform generated operations.
+    pub(crate) fn set_cluster(&self, groups: Vec<Vec<NodeId>>, has_workload: bool) {
+        self.with(|storm| storm.topology.groups = groups);
+        self.with(|storm| storm.has_workload = has_workload);
+    }
+
+    pub(crate) fn has_workload(&self) -> bool {
+        self.storm.borrow().has_workload
+    }
+
+    pub(crate) fn add_libraries(&self, nodes: &[NodeId]) {
+        self.with(|storm| storm.libraries.extend(nodes));
+    }
+
+    pub(crate) fn has_wrong_clock(&self) -> bool {
+        self.storm.borrow().active.has_wrong_clock()
+    }
+
+    /// Returns, once, whether a server was killed because it outlasted a stop signal.
+    pub(crate) fn take_ignored_stop(&self, server: NodeId) -> bool {
+        self.with(|storm| storm.overdue.remove(&server))
+    }
+
+    /// Returns the time at which the latest storm ended, in nanoseconds.
+    pub fn storm_ended_at(&self) -> Option<u64> {
+        self.storm_ended_at.get().map(|at| at.as_nanos() as u64)
+    }
+
+    /// Names the peers of the storm's servers that are exempt from faults. A network fault of a
+    /// server also affects its links to them.
+    pub fn set_exempt_peers(&self, peers: Vec<NodeId>) {
+        self.with(|storm| storm.topology.exempt = peers);
+    }
+
+    /// Sets what a failover does to its target. The function returns `None` if no name can move now.
+    pub fn on_failover(&self, move_name: impl Fn(NodeId) -> Option<Failover> + 'static) {
+        self.with(|storm| storm.hooks.on_failover = Some(Rc::new(move_name)));
+    }
+
+    /// Returns the strike that keeps a server from working normally now.
+    pub fn fault_of(&self, server: NodeId) -> Option<Kind> {
+        self.with(|storm| storm.active.fault_of(server))
+    }
+
+    /// Returns a future that completes the next time a fault begins or ends, or when the fault
+    /// injector wants a client to send a request.
+    pub(crate) fn next_fault_change(&self) -> impl Future<Output = ()> + use<> {
+        let (listener, changed) = futures::channel::oneshot::channel();
+        self.with(|storm| {
+            storm.progress.listeners.retain(|it| !it.is_canceled());
+            storm.progress.listeners.push(listener)
+        });
+        changed.map(drop)
+    }
+
+    /// Notes that a server has been ready since this time, so that an earlier wipe no longer explains its failures.
+    pub fn note_ready(&self, server: NodeId, since: Duration) {
+        self.with(|storm| storm.losses.note_ready(server, since..self.world.now()));
+    }
+
+    pub(crate) fn is_damaged(&self, server: NodeId) -> bool {
+        self.was_damaged(server, self.world.now())
+    }
+
+    pub(crate) fn was_damaged(&self, server: NodeId, at: Duration) -> bool {
+        self.with(|storm| storm.losses.explain(server, at))
+    }
+
+    /// Returns whether a fault has destroyed data of a node, or has made one of its disk operations fail.
+    pub fn has_fault_that_explains_crash(&self, node: NodeId) -> bool {
+        self.is_damaged(node) || self.world.had_disk_fault(node)
+    }
+
+    /// Adds an action of a front end.
+    pub fn add_action(&self, name: &str, action: Action) {
+        self.with(|storm| storm.actions.all.insert(name.to_owned(), action));
+    }
+
+    /// Sets how many actions may run at once.
+    pub fn set_max_actions(&self, count: usize) {
+        self.with(|storm| storm.actions.limit = count);
+    }
+
+    /// Lets these servers leave and join their cluster.
+    pub fn set_membership(&self, rules: Membership, servers: &[NodeId], changes: Changes) {
+        self.administrator().manage(rules, servers, changes);
+    }
+
+    /// Returns whether a server must stay down, because it is no member.
+    pub fn is_kept_down(&self, server: NodeId) -> bool {
+        self.with(|storm| storm.is_stopped(server))
+    }
+
+    /// Returns whether the cluster may just have removed a server.
+    pub fn is_leaving(&self, server: NodeId) -> bool {
+        self.roster().was_leaving(server, self.world.now())
+    }
+
+    pub(crate) fn roster(&self) -> Rc<Roster> {
+        self.with(|storm| storm.topology.roster.clone())
+    }
+
+    pub(crate) fn administrator(&self) -> Administrator {
+        Administrator { world: self.world, shared: self.storm.clone() }
+    }
+
+    /// Keeps what an action has just printed, for the transcript of a rehearsal.
+    pub fn keep_action_output(&self, output: &str) {
+        self.with(|storm| output.clone_into(&mut storm.actions.output));
+    }
+
+    pub(crate) fn log(&self) -> Ref<'_, Record> {
+        Ref::map(self.storm.borrow(), |storm| &storm.record)
+    }
+
+    /// Takes the log when the run is over, and drops the rest of the state.
+    pub(crate) fn take_log(&self) -> Record {
+        self.storm.take().record
+    }
+}

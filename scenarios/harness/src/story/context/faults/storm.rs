@@ -1,0 +1,184 @@
+//! Runs one storm: chooses its plan from the seed or from a finding, hands that to the injector, and begins the calm.
+//! `Stage::storm`, `Stage::inject` and the phases of a cluster test call it.
+
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::{LocalBoxFuture, select};
+use stormglass_sim::NodeId;
+use stormglass_sim::activity::{Phase, include_native_nodes};
+
+use super::FaultControl;
+use crate::faults::inject::Injector;
+use crate::faults::plan::ending::{FinalRestart, final_outage};
+use crate::faults::plan::repeat::stretch;
+use crate::faults::plan::timeline::{Timed, Timeline};
+use crate::faults::plan::{Context, Plan};
+use crate::faults::record::Missed;
+use crate::faults::topology::Topology;
+use crate::outcome::Gap;
+use crate::support::fault_table::FaultName;
+use crate::support::streams::happens;
+use crate::weather::{Kind, Strike, Target, Weather};
+
+/// How long a server is down in the restart after the final reads.
+const FINAL_DOWNTIME: Duration = Duration::from_millis(10);
+
+impl FaultControl {
+    /// Runs a storm in which most seeds strike only the `dependencies`, if there are any. It is boxed, so that it is
+    /// compiled here and not in each crate of stories.
+    pub fn storm_of_application<'a>(
+        &'a self,
+        weather: Weather,
+        servers: &'a [NodeId],
+        clients: &'a [NodeId],
+        dependencies: &'a [NodeId],
+    ) -> LocalBoxFuture<'a, ()> {
+        Box::pin(async move {
+            let (world, topology) = (self.world, &self.topology(servers, clients));
+            let has_workload = self.with(|it| it.has_workload);
+            let checks_progress = self.with(|it| it.progress.is_checked);
+            let actions = &self.with(|it| Vec::from_iter(it.actions.all.keys().cloned()));
+            let context = Context { world, weather, topology, actions, has_workload, checks_progress };
+            self.with(|storm| storm.record.enabled.extend(Kind::all().filter(|kind| weather.has(*kind))));
+            let plan = self.plan(&context, dependencies);
+            let context =
+                Context { topology: &topology.clone().sparing(world, &plan.script.spared), ..context };
+            let restart = plan.script.final_restart.and_then(|first| FinalRestart::new(&context, first));
+            self.with(|storm| storm.final_restart = restart);
+            self.follow(plan, context.topology, Some(&weather)).await;
+            if let Some(outage) = final_outage(&context) {
+                let mut injector = self.injector(context.topology.clone());
+                injector.max_down = weather.max_down;
+                injector.run(outage).await;
+            }
+            self.end_storm();
+        })
+    }
+
+    fn plan(&self, context: &Context<'_>, dependencies: &[NodeId]) -> Plan {
+        let (Context { world, weather, topology, .. }, rules) = (context, &self.setup.options);
+        if self.setup.story.edition.has_fault_strategies {
+            include_native_nodes();
+        }
+        let final_restart = FinalRestart::draw(context, rules.strategy);
+        if !self.setup.story.edition.has_fault_strategies
+            && !topology.servers.iter().any(|it| world.is_executable(*it))
+        {
+            let mut plan = Plan::without_strategy(context);
+            plan.script.final_restart = final_restart;
+            return plan;
+        }
+        // A finding makes these draws too, because some of its tries copy them.
+        let mut plan = Plan::for_dependencies(context, rules.strategy, dependencies)
+            .unwrap_or_else(|| Plan::with_strategy(context, rules.strategy));
+        plan.script.final_restart = final_restart.filter(|_| !plan.script.has_own_length);
+        let number = self.with(|storm| storm.record.scripts.len());
+        if let Some(script) = rules.scripts.get(number) {
+            plan = Plan::of_script(script.clone(), weather);
+        }
+        if let Some(mut faults) = rules.steps.clone() {
+            faults.retain(|it| it.storm == number && weather.may_repeat(it.kind));
+            rules.stretch.inspect(|by| stretch(&mut faults, *by, plan.script.lasts));
+            let servers = (*topology).clone().sparing(*world, &plan.script.spared).servers;
+            plan.repeat(faults, &servers);
+        }
+        plan
+    }
+
+    pub(crate) async fn inject(&self, strikes: Vec<Strike>, servers: &[NodeId], clients: &[NodeId]) {
+        self.follow(Plan::of_timeline(self.timed(strikes)), &self.topology(servers, clients), None).await;
+        self.end_storm();
+    }
+
+    fn timed(&self, strikes: Vec<Strike>) -> Vec<Timed> {
+        strikes.into_iter().map(|strike| Timed::fixed(self.world, strike)).collect()
+    }
+
+    fn topology(&self, servers: &[NodeId], clients: &[NodeId]) -> Topology {
+        Topology { servers: servers.into(), clients: clients.into(), ..self.with(|it| it.topology.clone()) }
+    }
+
+    fn injector(&self, topology: Topology) -> Injector {
+        Injector::new(self.world, &self.storm, topology)
+    }
+
+    fn follow<'a>(
+        &self,
+        plan: Plan,
+        topology: &Topology,
+        weather: Option<&'a Weather>,
+    ) -> LocalBoxFuture<'a, ()> {
+        self.clients.assign_roles(&topology.servers, &topology.clients);
+        self.world.note("the storm begins");
+        self.world.enter_phase(Phase::Storm);
+        for line in &plan.script.description {
+            self.evidence.add_weather(line.clone());
+        }
+        if let Some(text) = plan.remark {
+            self.evidence.note(text);
+        }
+        let injector = self.injector(topology.clone());
+        Box::pin(async move { injector.storm(&plan.script, plan.planners, weather).await })
+    }
+
+    fn end_storm(&self) {
+        for missed in self.with(|storm| std::mem::take(&mut storm.record.missed)) {
+            let gap = match missed {
+                Missed::Line(text) => Gap::TriggerUnmatched { text },
+                Missed::Role(role) => Gap::RoleVacant { role: role.into() },
+            };
+            self.evidence.add_gap(gap);
+        }
+        self.world.note("the storm ends");
+        self.world.enter_phase(Phase::Calm);
+        let earlier = self.storm_ended_at.replace(Some(self.world.now()));
+        assert!(earlier <= self.storm_ended_at.get(), "storms end in order");
+        self.clients.mark_calm();
+        self.clients.use_fair_schedule();
+    }
+
+    /// Injects faults into explicitly named nodes immediately, and returns when all the faults have
+    /// ended. This is for front ends that plan their own faults.
+    pub async fn strike_now(&self, strikes: Vec<Strike>, servers: &[NodeId]) {
+        self.injector(self.topology(servers, &[])).run(Timeline::boxed(self.timed(strikes))).await;
+    }
+
+    /// Returns the restart that is planned after the final reads, unless `shrink` has removed it.
+    pub(crate) fn take_final_restart(&self) -> Option<FinalRestart> {
+        let restart = self.with(|storm| storm.final_restart.take())?;
+        let is_intact = self.with(|storm| storm.losses.servers().is_empty());
+        (is_intact && happens(self.world, FaultName::FINAL_RESTART)).then_some(restart)
+    }
+
+    /// Restarts the running servers of one batch.
+    pub(crate) async fn restart_finally(&self, restart: &FinalRestart, batch: &[NodeId]) {
+        let world = self.world;
+        assert!(restart.storm_began <= world.now(), "the final restart follows its storm");
+        let targets = batch.iter().copied().filter(|node| world.is_up(*node)).map(Target::Node);
+        let strike = Strike::new(restart.kind, world.now() - restart.storm_began, FINAL_DOWNTIME, targets);
+        let mut injector = self.injector(self.topology(batch, &[]));
+        injector.began = restart.storm_began;
+        injector.run(Timeline::boxed(self.timed(vec![strike]))).await;
+        self.clients.mark_calm();
+    }
+
+    /// Makes the storm end, and its faults heal, as soon as `event` resolves.
+    pub fn end_storm_at(&self, event: LocalBoxFuture<'static, ()>) {
+        self.storm.borrow_mut().early_end = Some(event.shared());
+    }
+
+    /// Runs `storm`, and also ends it as soon as `event` resolves. Returns whether another storm may
+    /// follow, which is not so once the event of [`end_storm_at`](Self::end_storm_at) has resolved.
+    pub async fn interrupt_storm_at(&self, event: LocalBoxFuture<'static, ()>, storm: impl Future) -> bool {
+        let shared = self.storm.clone();
+        let final_end = shared.borrow().early_end.clone();
+        self.end_storm_at(match final_end.clone() {
+            Some(end) => select(end, event).map(drop).boxed_local(),
+            None => event,
+        });
+        storm.await;
+        shared.borrow_mut().early_end.clone_from(&final_end);
+        final_end.is_none_or(|end| end.peek().is_none())
+    }
+}

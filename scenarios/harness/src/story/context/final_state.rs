@@ -1,0 +1,113 @@
+//! Adds the nodes and histories of a Rust story to the evidence, when its run is over.
+
+use stormglass_checker::Model;
+use stormglass_sim::NodeId;
+use stormglass_sim::activity::{CaughtPanic, Ending, Phase};
+
+use super::RunContext;
+use crate::story::history::History;
+use crate::verdict::{Answers, End, NodeRecord, Panic, Process, Start, Subject, Touch};
+
+const SIGTERM: i32 = 15;
+
+impl RunContext {
+    /// Records each node's final state and the caught panics as evidence for the verdict. Call this
+    /// after the run, before the world is dropped.
+    pub(crate) fn record_programs(&self, panics: Vec<CaughtPanic>) {
+        if self.setup.has_front_end {
+            return;
+        }
+        let world = self.world;
+        let rules = &self.setup.story;
+        let is_recorded =
+            rules.covers_native_nodes() || world.all_nodes().any(|node| !self.clients.is_native(node));
+        let nodes = world.all_nodes().filter(|_| is_recorded).map(|node| self.node_record(node)).collect();
+        let describe = |panic: CaughtPanic| Panic {
+            node: world.name(panic.node),
+            message: panic.message,
+            place: panic.place,
+        };
+        let panics = panics.into_iter().map(describe).collect();
+        let awaits_answer = self.clients.awaits_answer();
+        self.evidence.record(|evidence| {
+            let story = &mut evidence.rust;
+            story.is_strict = rules.edition.fails_on_errors;
+            story.nodes = nodes;
+            story.panics = panics;
+            story.awaits_answer = awaits_answer;
+        });
+    }
+
+    /// Adds a history to the evidence, when the run is over.
+    pub(crate) fn record_history<M: Model>(&self, history: &History<M>) {
+        if self.setup.has_front_end {
+            return;
+        }
+        let answers = if self.setup.story.covers_native_nodes() {
+            history.answers()
+        } else {
+            // For a plain `Story` in edition 1, only count the answers, and ignore an empty
+            // history.
+            if history.is_empty() {
+                return;
+            }
+            Answers {
+                answered: history.answered() as u64,
+                last_read: Some(Phase::Before),
+                ..Answers::default()
+            }
+        };
+        let outage = self.clients.calm_since().and_then(|calm| history.outage_since(calm));
+        // A cluster test asks its system, also with operations that the history lacks.
+        let outage = outage.filter(|_| !self.faults.has_workload());
+        self.evidence.record(|evidence| {
+            evidence.rust.histories.push(answers);
+            evidence.rust.has_read_after_fault |= history.has_read_after_fault();
+            evidence.rust.outage = evidence.rust.outage.max(outage);
+        });
+    }
+
+    fn node_record(&self, node: NodeId) -> NodeRecord {
+        let world = self.world;
+        let name = world.name(node);
+        let subject = if self.clients.is_client(node) { Subject::Client } else { Subject::Node };
+        let mut process = Process::new(&name, &name, subject, self.clients.expectation(node));
+        process.node = Some(node);
+        process.starts = world.endings(node).into_iter().map(|ending| self.start(node, ending)).collect();
+        NodeRecord {
+            process,
+            state: self.clients.program_state(node),
+            is_native: self.clients.is_native(node),
+            is_in_storm: self.clients.has_role(node),
+            is_damaged: self.faults.is_damaged(node),
+            has_listened: self.clients.has_listened(node),
+            has_listened_since_start: world.has_listened(node),
+            is_listening: world.is_listening(node),
+            traffic: world.traffic_of(node),
+            failed_attempt: world.failed_attempt(node),
+        }
+    }
+
+    fn start(&self, node: NodeId, ending: Ending) -> Start {
+        let touch = match ending.had_disk_fault {
+            _ if ending.was_damaged && self.faults.was_damaged(node, ending.at) => Some(Touch::Damage),
+            true => Some(Touch::DiskError),
+            false => self.faults.roster().was_leaving(node, ending.at).then_some(Touch::Removal),
+        };
+        // If the program called `exit`, its error text begins with the exit status. Strip that.
+        let error = ending.error.unwrap_or_default();
+        let error = error.trim_start_matches(&ending.exit.to_string()).trim();
+        let mut end = End::new(ending.exit, error.lines().flat_map(|line| ["\n", line]).collect());
+        end.symptoms.origin.message = error.lines().next_back().map(str::to_owned);
+        end.stop_signal = ending.was_terminated.then_some(SIGTERM);
+        // A program is allowed to exit after a disk fault.
+        end.is_supervised = ending.had_disk_fault || self.clients.may_exit(node);
+        Start {
+            at: ending.started_at,
+            lasted: ending.at - ending.started_at,
+            touch,
+            end: Some(end),
+            ..Start::default()
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! The state of one run, which lies behind the user's `Stage`. Front ends reach it through `Stage::context`.
+//!
+//! It has three owners with private fields. Each calls only those to its right, and reads the inputs in `setup.rs`.
+//!
+//! ```text
+//! FaultControl ──► ClientTracker ──► RunEvidence
+//! ```
+
+mod clients;
+pub(crate) mod evidence;
+mod faults;
+mod final_state;
+mod settings;
+mod setup;
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use stormglass_sim::World;
+use stormglass_sim::process::Usage;
+
+use self::clients::ClientTracker;
+use self::evidence::RunEvidence;
+use self::faults::FaultControl;
+pub(crate) use self::setup::{Course, RunSetup};
+use crate::outcome::Pass;
+use crate::support::versions::FormatSwitches;
+
+/// The inputs of a run, the settings that it has drawn, and the owners of its other state.
+pub struct RunContext {
+    world: World,
+    pub(crate) setup: Rc<RunSetup>,
+    settings: RefCell<BTreeMap<String, settings::Drawn>>,
+    pub faults: FaultControl,
+    pub clients: Rc<ClientTracker>,
+    pub evidence: Rc<RunEvidence>,
+}
+
+impl RunContext {
+    pub(crate) fn new(setup: RunSetup) -> Rc<Self> {
+        let world = World::of_this_thread();
+        let setup = Rc::new(setup);
+        let evidence = Rc::new(RunEvidence::new(world, setup.clone()));
+        let clients = Rc::new(ClientTracker::new(world, setup.clone(), evidence.clone()));
+        let faults = FaultControl::new(world, setup.clone(), evidence.clone(), clients.clone());
+        Rc::new(Self { world, setup, settings: RefCell::default(), faults, clients, evidence })
+    }
+
+    /// Returns the behaviour of this run, which differs if it replays an older finding.
+    pub fn switches(&self) -> FormatSwitches {
+        self.setup.options.switches()
+    }
+
+    /// Returns whether this run is a rehearsal, which has no storm.
+    pub fn is_rehearsal(&self) -> bool {
+        matches!(self.setup.pass, Pass::Rehearsal { .. })
+    }
+
+    /// Notes that the test knows how to rehearse, if this run is to.
+    pub fn begin_rehearsal(&self, is_strict: bool) {
+        if self.is_rehearsal() {
+            self.evidence.examination(|found| (found.has_begun, found.is_strict) = (true, is_strict));
+        }
+    }
+
+    /// Notes which programs have run on which nodes.
+    pub(crate) fn note_executed(&self, usage: &[Usage]) {
+        self.evidence.record(|facts| facts.executed = usage.to_vec());
+        if self.is_rehearsal() {
+            self.evidence.examination(|examination| {
+                examination.executed.extend(usage.iter().map(|used| used.program.clone()));
+                examination.executed.sort();
+                examination.executed.dedup();
+            });
+        }
+    }
+
+    /// Drops the story's callbacks when the run is over. They hold clones of its stage, which would keep this alive.
+    pub(crate) fn clear(&self) {
+        self.evidence.clear();
+        self.clients.clear();
+    }
+}

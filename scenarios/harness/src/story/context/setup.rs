@@ -1,0 +1,33 @@
+//! The inputs of a run: its seed, its options and the rules of its story. `run/mod.rs` sets them before the story
+//! starts, and the three owners of the run's state read them.
+
+use std::cell::Cell;
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::Schedule;
+
+use crate::outcome::{Pass, RoleCounts, Rules};
+use crate::story::starts::SharedStarts;
+
+/// What decides a run, or its start, besides overrides.
+#[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Course {
+    pub(crate) seed: u64,
+    pub(crate) schedule: Schedule,
+}
+
+/// The inputs of a run. The two cells change once, when the run leaves its boot snapshot.
+#[derive(Default)]
+pub(crate) struct RunSetup {
+    pub(crate) random: Cell<Course>,
+    /// Whether other seeds have had the same run so far.
+    pub(crate) shares_start: Cell<bool>,
+    pub(crate) starts: Option<SharedStarts>,
+    pub(crate) options: Rules,
+    pub(crate) story: crate::story::edition::Rules,
+    /// Whether a front end, such as that of story files, has built the story and records the evidence itself.
+    pub(crate) has_front_end: bool,
+    pub(crate) pass: Pass,
+    pub(crate) role_counts: RoleCounts,
+    pub(crate) wants_history: bool,
+}
