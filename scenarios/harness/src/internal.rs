@@ -1,5 +1,6 @@
 //! The parts of the harness that the front ends, the built-in systems and `#[stormglass::story]` use. Not a stable interface.
 
+pub use crate::campaign::batch::run_one;
 pub use crate::campaign::{
     Limits, TimeBudget, Workers, cores, seed_of, write_atomically, write_below, write_private,
 };
@@ -10,19 +11,18 @@ pub use crate::cli::output::{input_file, input_name, is_stdout, output_file, out
 pub use crate::cli::programs::{EarlyEnd, Programs};
 pub use crate::cli::progress::Progress;
 pub use crate::cli::publish::Reports;
-pub use crate::cli::run::run_one;
 pub use crate::cli::run_text::describe;
 pub use crate::cli::save_failure::{Saved, save_failure};
 pub use crate::cli::search::{Search, has_shard_variable, search};
 pub use crate::cli::second_run::repeats;
 pub use crate::cli::subject::{Inputs, Named, describe_finding, is_bundle, manifest_of};
 pub use crate::cli::{Harness, parse, parse_words, test_command};
-pub use crate::dispute::{Contradiction, Dispute};
-pub use crate::faults::shared::Failover;
+pub use crate::faults::state::Failover;
+pub use crate::history::dispute::{Contradiction, Dispute};
 pub use crate::outcome::{COMMAND_SUFFIX, EXEC, Profile, Tested, UNTESTED, names_story_file};
 pub use crate::outcome::{Clue, Failure, RunResult, without_values};
 pub use crate::outcome::{FailedTest, Identified, Identity, Origin, Symptoms, TestReport};
-pub use crate::page::{HistoryPage, Operation, Page, circle};
+pub use crate::report::html::{HistoryPage, Operation, Page, circle};
 pub use crate::report::{command as command_line, failure as failure_text, headline as failure_headline};
 pub use crate::report::{
     details as failure_details, remark_lines, title as failure_title, titles as failure_titles,
@@ -52,12 +52,12 @@ pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest};
 
 /// The evidence that front ends record about a run, and the rule for judging a whole campaign.
 pub mod verdict {
-    pub use crate::outcome::{Ability, Gap};
-    pub use crate::story::processes::ProcessLog;
-    pub use crate::verdict::{
+    pub use crate::outcome::verdict::{
         Answers, COMMAND_CLAIM, COMPANION_STAYS, Child, End, Evidence, Expectation, Hang, HangCause, Process,
         SanitizerReport, SanitizerReports, Subject, Touch, is_mostly_untested,
     };
+    pub use crate::outcome::{Ability, Gap};
+    pub use crate::story::processes::ProcessLog;
 }
 
 /// The phases, workloads and invariants of a cluster test, for the front ends that are built on them.
@@ -65,31 +65,39 @@ pub mod cluster {
     pub use crate::cluster::engine::*;
 }
 
+/// The rule that decides whether a system has recovered.
+pub mod recovery {
+    pub use crate::recovery::*;
+}
+
 /// The recording, checking and export of histories.
 pub mod history {
-    pub use crate::cluster::checking::*;
+    pub use crate::cluster::run_history::*;
     pub use crate::history::*;
+    pub use crate::workloads::checking::*;
 }
 
 /// The generators of workloads, and their validation of replies.
 pub mod workloads {
-    pub use crate::cluster::workloads::*;
+    pub use crate::workloads::*;
 }
 
 /// Prepares findings to be repeated on the real kernel, for `stormglass confirm`.
 pub mod confirm {
-    pub use crate::confirm::{Confirmation, MissingFault, RealRun, own_command};
+    pub use crate::cli::confirm::{Confirmation, MissingFault, RealRun, own_command};
 }
 
 /// The source coverage of executables, for the front end that reads their debug information.
 pub mod coverage {
-    pub use crate::source_coverage::{Function, LineReader, LineTable, Statement, Uncovered, content_of};
+    pub use crate::run::source_coverage::{
+        Function, LineReader, LineTable, Statement, Uncovered, content_of,
+    };
 }
 
 /// The recorded inputs of findings.
 pub mod recording {
-    pub use crate::recording::changes::is_installed;
-    pub use crate::recording::{
+    pub use crate::run::inputs::changes::is_installed;
+    pub use crate::run::inputs::{
         FOLDER, Manifest, end, is_hash, is_of_bundle, mark_variable, may_run_on_host,
     };
 }

@@ -39,28 +39,20 @@
 mod campaign;
 mod cli;
 pub mod cluster;
-mod compat;
-mod confirm;
-mod dispute;
-mod explain;
+mod diagnosis;
 mod faults;
 mod history;
 #[doc(hidden)]
 pub mod internal;
-mod mutants;
 mod outcome;
-mod page;
-mod recording;
+mod recovery;
 mod report;
 mod run;
-mod shrink;
-mod source_coverage;
 mod story;
-mod story_macros;
 mod support;
 mod testing;
-mod verdict;
 pub mod weather;
+mod workloads;
 
 pub use stormglass_checker as checker;
 /// Makes `async fn name(stage: Stage)` a test, for `cargo test` and nextest.
@@ -82,7 +74,7 @@ pub use stormglass_checker as checker;
 pub use stormglass_macros::story;
 pub use stormglass_sim as sim;
 
-pub use compat::{Finding, Outcome};
+pub use campaign::compat::{Finding, Outcome};
 pub use outcome::{ActionCounts, Operations, Tested, Verdict, Violation, ViolationKind};
 pub use story::clients::{Client, Step};
 pub use story::history::{Call, History, linearizable};

@@ -13,9 +13,9 @@ mod verdict;
 use stormglass_checker::ClientNames;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
-use stormglass_harness::internal::cluster::availability::Availability;
 use stormglass_harness::internal::history::Completeness;
 use stormglass_harness::internal::history::line::{self, Parsed};
+use stormglass_harness::internal::recovery::Availability;
 
 pub(crate) use self::addresses::Outcomes;
 

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use stormglass_harness::cluster::PartialOutages;
-use stormglass_harness::internal::cluster::availability::{Nature, OperationKind, Participant, Scope};
 use stormglass_harness::internal::history::{attempt_of, changes};
+use stormglass_harness::internal::recovery::{Nature, OperationKind, Participant, Scope};
 use stormglass_harness::internal::verdict::Gap;
 
 use super::{Phase, Recording, Round, Setup, Target};

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use serde::Serialize;
 use stormglass_harness::internal::Failure;
-use stormglass_harness::internal::cluster::availability::Availability;
 use stormglass_harness::internal::cluster::{Errors, Operations};
+use stormglass_harness::internal::recovery::Availability;
 
 use super::history::History;
 use super::message::Message;

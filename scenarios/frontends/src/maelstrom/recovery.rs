@@ -4,10 +4,10 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_harness::internal::cluster::availability::{
+use stormglass_harness::internal::cluster::{Examiner, Strictness, Syntax};
+use stormglass_harness::internal::recovery::{
     Availability, PROBE_TIMEOUT, PartialOutages, Participant, Probe, Scope,
 };
-use stormglass_harness::internal::cluster::{Examiner, Strictness, Syntax};
 use stormglass_harness::internal::workloads::generator::Generator;
 use stormglass_harness::weather::Dice;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::{join, join_all, select};
 use serde_json::{Value, json};
-use stormglass_harness::internal::cluster::availability::Availability;
+use stormglass_harness::internal::recovery::Availability;
 use stormglass_harness::internal::workloads::generator::Generator;
 use stormglass_harness::internal::{Failure as RunFailure, Identity, Profile};
 use stormglass_harness::{Stage, Story, Verdict, Violation};

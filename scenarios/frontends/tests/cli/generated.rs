@@ -32,8 +32,8 @@ fn the_schema_is_up_to_date() {
     let mut types = Types::default();
     types.read(&root.join("src/story_file"));
     types.read(&root.join("../harness/src/support/fault_table.rs"));
-    types.read(&root.join("../harness/src/cluster/workloads/values.rs"));
-    types.read(&root.join("../harness/src/cluster/workloads/store.rs"));
+    types.read(&root.join("../harness/src/workloads/values.rs"));
+    types.read(&root.join("../harness/src/workloads/store.rs"));
     types.read(&root.join("../../sim/src/model/disk/file_system.rs"));
     let mut schema = types.define("File");
     schema["properties"]["check"]["properties"] = check_options();

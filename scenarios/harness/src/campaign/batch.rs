@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use stormglass_sim::chance::Decision;
 
-use super::{Pool, Unit};
+use super::{Limits, Pool, Unit};
 use crate::outcome::RunResult;
 use crate::support::error::CommandError;
 use crate::support::json::from_bytes;
@@ -43,4 +43,14 @@ pub(crate) fn read_decisions(file: &Path) -> Result<Vec<Decision>, CommandError>
 fn decisions_file(unit: &Unit) -> PathBuf {
     let story = unit.story.replace('/', ".");
     std::env::temp_dir().join(format!("stormglass-{}-{story}-{}.json", std::process::id(), unit.seed))
+}
+
+/// Runs one unit in a process of its own, so that the end of that process is an outcome, too.
+pub fn run_one(unit: Unit, limits: Limits) -> Result<RunResult, CommandError> {
+    let (mut unit, mut outcome) = (Some(unit), None);
+    let mut pool = limits.pool(1).with_output();
+    let driven = pool.drive(&mut || unit.take(), &mut |_, result| outcome = Some(result));
+    pool.finish_output();
+    driven?;
+    outcome.ok_or_else(|| CommandError::Internal("the worker process returned no outcome".into()))
 }

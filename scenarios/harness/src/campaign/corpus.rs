@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::tally::known::is_same_story;
 use super::{Answer, Attachments, Campaign, Finding, Known, Pool, Shard, TimeBudget, verify};
 use crate::outcome::{Failure, names_story_file};
 use crate::run::catalog::Catalog;
@@ -220,13 +221,6 @@ pub(crate) fn tolerate(finding: &mut Finding, known: &Known) {
 /// build, or an executable that the story runs, may have changed since the finding was saved.
 fn may_be_stale(finding: &Finding) -> bool {
     finding.is_of_bug() && !finding.is_of_this_program()
-}
-
-/// Returns whether two names mean the same story, however the path of a story file is spelled.
-pub(crate) fn is_same_story(one: &str, other: &str) -> bool {
-    let file = |name| std::fs::canonicalize(name).ok().filter(|_| names_story_file(name));
-    one.trim_start_matches("./") == other.trim_start_matches("./")
-        || file(one).is_some_and(|one| Some(one) == file(other))
 }
 
 /// Returns the name or path with which to load a finding's story. A story file that is not at its

@@ -1,8 +1,7 @@
 //! Findings: failures saved as files that replay.
 
-use std::fs;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -12,8 +11,8 @@ use stormglass_sim::chance::Overrides;
 use super::environment::Environment;
 use super::{Baseline, Unit, build};
 use crate::outcome::{Failure, Identity, Profile, RunResult, Tolerance, is_default};
-use crate::recording::{self, Store};
 use crate::run::catalog::Catalog;
+use crate::run::inputs::{self, Store};
 use crate::support::inputs::Hashes;
 use crate::support::terminal::print_note;
 use crate::support::unguarded::LIKELY_CAUSE;
@@ -233,7 +232,7 @@ impl Finding {
     ) -> io::Result<Vec<u8>> {
         let programs = stories.hashes(&self.story).cloned();
         let is_stream = path == Path::new("-") || fs::symlink_metadata(path).is_ok_and(|it| !it.is_file());
-        let save = || recording::save(&self.story, &Store::next_to(path)?);
+        let save = || inputs::save(&self.story, &Store::next_to(path)?);
         // The finding matters more than its inputs.
         let warn =
             |error: &_| print_note(format!("{}: its inputs are not recorded: {error}", path.display()));

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use clap::builder::RangedU64ValueParser;
 
-use super::Pool;
 use crate::support::units::{bytes, duration};
 
 /// The heading of these options in the help.
@@ -52,12 +51,6 @@ impl Limits {
     pub fn timeout(self) -> Duration {
         self.timeout.unwrap_or(Duration::from_secs(30))
     }
-
-    /// Creates a pool of workers with these limits.
-    #[doc(hidden)]
-    pub fn pool(self, workers: usize) -> Pool {
-        Pool::new(workers, self)
-    }
 }
 
 /// The number of workers and the limits on each run.
@@ -68,7 +61,7 @@ pub struct Workers {
     #[arg(help_heading = HEADING, aliases = ["workers", "threads"])]
     jobs: Option<usize>,
     #[command(flatten)]
-    limits: Limits,
+    pub(super) limits: Limits,
 }
 
 impl Workers {
@@ -100,19 +93,8 @@ impl Workers {
         self.limits
     }
 
-    #[doc(hidden)]
-    pub fn pool(self) -> Pool {
-        self.limits.pool(self.count())
-    }
-
     /// Returns workers with [`Limits::any_addresses`].
     pub(crate) fn at_any_addresses(self) -> Workers {
         Workers { limits: Limits { any_addresses: true, ..self.limits }, ..self }
-    }
-
-    /// Creates a pool with a single worker.
-    #[doc(hidden)]
-    pub fn one(self) -> Pool {
-        self.limits.pool(1)
     }
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::program::both_builds;
 use super::state::State;
 use super::{CampaignResult, Plan, Shard};
-use crate::source_coverage::Coverage;
+use crate::run::source_coverage::Coverage;
 use crate::support::error::CommandError;
 use crate::support::json::from_bytes;
 

@@ -30,6 +30,7 @@ mod admission;
 pub(crate) mod batch;
 mod blocks;
 mod budget;
+pub(crate) mod compat;
 mod corpus;
 mod environment;
 mod exit_status;
@@ -38,23 +39,22 @@ mod first_run;
 mod forks;
 mod format;
 mod job_array;
-mod known;
 mod limits;
 mod lock;
 mod merge;
-pub(crate) mod never_tested;
+pub(crate) mod mutants;
 mod plan;
 mod pool;
 mod process;
 mod program;
 mod protocol;
 mod rate;
-pub(crate) mod rehearsal;
-mod result;
+pub(crate) mod reproduction;
+pub(crate) mod result;
 mod schedules;
 mod shard;
 mod state;
-mod tally;
+pub(crate) mod tally;
 mod timer;
 mod verify;
 mod worker;
@@ -62,27 +62,25 @@ mod write;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
+pub(crate) use self::tally::known::{Known, is_same_story};
 use crate::outcome::{RoleCounts, Rules, RunResult, Tolerance, names_story_file};
-use crate::recording::changes::hash_of_variables;
 pub(crate) use crate::run::Unit;
 use crate::run::catalog::Catalog;
-use crate::source_coverage;
+use crate::run::inputs::changes::hash_of_variables;
+use crate::run::source_coverage;
 use crate::story::Story;
 use crate::support::error::CommandError;
-
 pub(crate) use admission::{Admission, Assignment, StoryCost};
 pub(crate) use budget::Meter;
 pub use budget::TimeBudget;
 use corpus::Corpus;
-pub(crate) use corpus::{SEARCH_TIME, is_same_story, story_near, tolerate, unused_streams};
+pub(crate) use corpus::{SEARCH_TIME, story_near, tolerate, unused_streams};
 pub(crate) use finding::{Attachments, Finding, file_name, read_finding};
 pub(crate) use first_run::FirstRun;
 pub(crate) use job_array::shard_of_environment;
-pub(crate) use known::Known;
 pub use limits::{Limits, Workers, cores};
 use lock::Lock;
 pub(crate) use merge::{Part, merge};
@@ -100,6 +98,7 @@ pub(crate) use tally::{FailureReport, Rejection, StoryTally};
 pub(crate) use timer::{Timer, Times};
 pub(crate) use verify::{Answer, Baseline, OnExt4, Recipe, measure, verify};
 pub(crate) use worker::serve;
+
 #[doc(hidden)]
 pub use write::{write_atomically, write_below, write_private};
 
@@ -293,19 +292,20 @@ impl Campaign {
             return Ok(());
         }
         let stories = self.stories()?;
-        let units = stories.iter().filter(|story| rehearsal::is_possible(story));
+        let units = stories.iter().filter(|story| tally::rehearsal::is_possible(story));
         let units = units
             .map(|story| Unit {
                 rules: Rules { settings: self.plan().setting_rules(), ..known.rules(story.name()) },
-                ..rehearsal::unit(story)
+                ..tally::rehearsal::unit(story)
             })
             .collect();
         for outcome in pool.run_all(units)? {
             if stories.iter().any(|story| story.needs_role_counts && story.name() == outcome.story) {
-                self.role_counts.insert(outcome.story.clone(), RoleCounts::of(&outcome));
+                let counts = RoleCounts::of(&outcome.examination, &outcome.failures);
+                self.role_counts.insert(outcome.story.clone(), counts);
             }
             let tally = self.state.tallies.iter_mut().filter(|tally| tally.story == outcome.story);
-            tally.for_each(|tally| tally.rehearsal = rehearsal::Rehearsed::of(&outcome, titles));
+            tally.for_each(|tally| tally.rehearsal = tally::rehearsal::Rehearsed::of(&outcome, titles));
         }
         Ok(())
     }

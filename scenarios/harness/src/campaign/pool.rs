@@ -9,7 +9,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
 use super::exit_status::{self, Cause};
-use super::limits::Limits;
+use super::limits::{Limits, Workers};
 use super::process::{EXIT_TIMEOUT, Event, Worker};
 use super::program;
 use crate::outcome::{RunResult, Verdict};
@@ -303,5 +303,26 @@ impl CpuClock {
     /// Returns the CPU time used so far, in milliseconds.
     pub(super) fn read(&self) -> u64 {
         self.earlier_ms + ((self.seconds.get() - self.before) * 1e3) as u64
+    }
+}
+
+impl Limits {
+    /// Creates a pool of workers with these limits.
+    #[doc(hidden)]
+    pub fn pool(self, workers: usize) -> Pool {
+        Pool::new(workers, self)
+    }
+}
+
+impl Workers {
+    #[doc(hidden)]
+    pub fn pool(self) -> Pool {
+        self.limits.pool(self.count())
+    }
+
+    /// Creates a pool with a single worker.
+    #[doc(hidden)]
+    pub fn one(self) -> Pool {
+        self.limits.pool(1)
     }
 }

@@ -36,7 +36,7 @@ pub(super) fn command(program: &Path, limits: Limits) -> Command {
     arguments.extend(limits.any_addresses.then(|| "--any-addresses".into()));
     let mut command = Command::new(program);
     pass_arguments(&mut command, &arguments);
-    crate::recording::pass_to(&mut command);
+    crate::run::inputs::pass_to(&mut command);
     os::pass_program_name(&mut command);
     command
 }

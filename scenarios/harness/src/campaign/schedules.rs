@@ -1,10 +1,9 @@
 //! The schedules of a campaign's seeds.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use serde::{Deserialize, Deserializer, Serialize, de::Error};
+use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
 use super::{Known, Unit};
@@ -31,15 +30,6 @@ impl Schedules {
         let rules = Known::default().with_those_of(story).rules(story.name());
         Unit { schedule, rules, ..Unit::new(story.name(), seed, bug) }
     }
-}
-
-/// Reads the number of runs under each schedule. In files of version 0.1.0 several names mean one schedule.
-pub(super) fn read_counts<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<Schedule, u64>, D::Error> {
-    let mut counts = BTreeMap::new();
-    for (name, runs) in BTreeMap::<String, u64>::deserialize(from)? {
-        *counts.entry(name.parse().map_err(D::Error::custom)?).or_default() += runs;
-    }
-    Ok(counts)
 }
 
 impl fmt::Display for Schedules {

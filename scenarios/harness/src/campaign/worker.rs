@@ -44,7 +44,7 @@ static TO_PARENT: OnceLock<File> = OnceLock::new();
 /// once, even if a run hangs.
 pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandError> {
     limit_memory(limits.memory)?;
-    crate::recording::join()?;
+    crate::run::inputs::join()?;
     _ = TO_PARENT.set(os::duplicate_stdout()?);
     let forks = (!limits.any_addresses).then(|| WorkerForks::start(stories, attempt));
     let server = forks.as_ref().and_then(WorkerForks::server);

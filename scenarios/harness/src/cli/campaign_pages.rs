@@ -7,10 +7,10 @@ use stormglass_checker::Sort;
 
 use super::html::{Comparison, WITHOUT_FAULTS, page_html, repeat_with_trace, save};
 use crate::campaign::{FailureReport, Finding, Limits, Unit, Workers, write_atomically};
+use crate::diagnosis::shrink::{Effort, Shrunk, shrink};
 use crate::outcome::{Tolerance, ViolationKind};
-use crate::page::{CampaignPage, Page};
 use crate::report::Overview;
-use crate::shrink::{Effort, Shrunk, shrink};
+use crate::report::html::{CampaignPage, Page};
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::interrupt;

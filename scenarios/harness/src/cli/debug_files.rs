@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use stormglass_sim::inputs::{Answer, Kind};
 
 use super::subject::Source;
-use crate::recording::Manifest;
+use crate::run::inputs::Manifest;
 use crate::support::os;
 
 /// One folder with each file under its hash and its last name. So no recorded path decides where a file is written.

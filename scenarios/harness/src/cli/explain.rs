@@ -8,14 +8,14 @@ use serde::Serialize;
 
 use super::CommandResult;
 use super::html::{Comparison, WITHOUT_FAULTS, cause, repeat_with_trace, write_page, write_page_of_trace};
+use super::output::{output_file, write_output};
 use super::progress::Progress;
 use super::run_text::Verbosity;
 use super::subject::Named;
 use crate::campaign::{Unit, Workers};
-use crate::cli::output::{output_file, write_output};
-use crate::explain::{DecisiveStep, Effort, Explanation, Moment, explain, plot};
-use crate::page::Page;
+use crate::diagnosis::explain::{DecisiveStep, Effort, Explanation, Moment, explain, plot};
 use crate::report;
+use crate::report::html::Page;
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;

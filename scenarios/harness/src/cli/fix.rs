@@ -13,12 +13,13 @@ use crate::campaign::{
     Answer, Attachments, Baseline, Finding, Meter, TimeBudget, Workers, measure, verify, write_atomically,
 };
 use crate::outcome::{RunResult, Verdict};
+use crate::report;
 use crate::run::catalog::Catalog;
+use crate::run::inputs;
 use crate::support::error::CommandError;
 use crate::support::shell::shell_word;
 use crate::support::terminal::print_note;
 use crate::support::units::duration;
-use crate::{recording, report};
 
 /// A stored reproduction rate based on fewer failures than this is measured again, if possible.
 const FEW_FAILURES: u64 = 3;
@@ -122,7 +123,7 @@ fn measure_recorded(
         return Ok(None);
     };
     let original = Finding::load(path).map_err(CommandError::Usage)?;
-    recording::with_recorded(manifest, || measure(&original, &mut workers.pool(), u64::MAX, time))?.map(Some)
+    inputs::with_recorded(manifest, || measure(&original, &mut workers.pool(), u64::MAX, time))?.map(Some)
 }
 
 impl Verification {

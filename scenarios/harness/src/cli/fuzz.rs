@@ -7,19 +7,18 @@ use std::time::Duration;
 use clap::Args;
 use stormglass_sim::Seed;
 
-use super::args;
 use super::progress::Progress;
 use super::publish::{CI, OUTPUT, Publish, Reports};
 use super::second_run::story_files_repeat;
-use super::{CommandResult, first_night, select};
+use super::{CommandResult, args, missing_inputs, select};
 use crate::campaign::{
     Campaign, CampaignResult, Event, Known, Plan, Schedules, Shard, Workers, build, shard_of_environment,
 };
 use crate::faults::Mix;
 use crate::outcome::{Pins, RunResult, names_story_file};
-use crate::recording::changes::hash_of_variables;
 use crate::report::{self, Counts, Overview};
 use crate::run::catalog::Catalog;
+use crate::run::inputs::changes::hash_of_variables;
 use crate::support::error::CommandError;
 use crate::support::interrupt;
 use crate::support::shell::shell_word;
@@ -137,7 +136,7 @@ impl Fuzz {
         let known =
             stories.iter().fold(self.publish.reports.known()?.unwrap_or_default(), Known::with_those_of);
         let earlier = self.publish.earlier()?;
-        let no_corpus = self.corpus.as_deref().map_or(Ok(None), first_night::missing_corpus)?;
+        let no_corpus = self.corpus.as_deref().map_or(Ok(None), missing_inputs::missing_corpus)?;
         self.corpus.take_if(|_| no_corpus.is_some());
         let plan = self.resume.is_none().then(|| self.plan(stories)).transpose()?;
         let _signals = interrupt::catch();

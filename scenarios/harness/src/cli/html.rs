@@ -6,14 +6,13 @@ use std::path::Path;
 
 use tempfile::NamedTempFile;
 
-use super::run::run_one;
-use crate::campaign::batch::read_decisions;
+use super::output::{is_stdout, write_output};
+use crate::campaign::batch::{read_decisions, run_one};
 use crate::campaign::{Limits, Unit};
-use crate::cli::output::{is_stdout, write_output};
+use crate::diagnosis::shrink::without_faults;
 use crate::outcome::{Identity, Profile, RunResult, Verdict};
-use crate::page::{Excerpt, Page};
 use crate::report;
-use crate::shrink::without_faults;
+use crate::report::html::{Excerpt, Page};
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::link::link;

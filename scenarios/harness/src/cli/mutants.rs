@@ -1,4 +1,4 @@
-//! `stormglass mutants`: parses and prints; the search itself is [`crate::mutants`].
+//! `stormglass mutants`: parses and prints; the search itself is [`crate::campaign::mutants`].
 
 use std::collections::BTreeSet;
 use std::io;
@@ -9,11 +9,13 @@ use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
 
+use super::output::{output_file, write_output};
 use super::progress::Progress;
 use super::{CommandResult, args, select};
+use crate::campaign::mutants::{
+    CATALOGUE, Catalogue, Mutant, Report, Run, Saved, markdown, survey, text, trials,
+};
 use crate::campaign::{Schedules, Shard, Unit, Workers, build};
-use crate::cli::output::{output_file, write_output};
-use crate::mutants::{CATALOGUE, Catalogue, Mutant, Report, Run, Saved, markdown, survey, text, trials};
 use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::error::CommandError;

@@ -59,7 +59,7 @@ impl Programs {
         cpu: Option<Duration>,
         reports: &Reports,
     ) -> Result<Programs, CommandError> {
-        let story = Story::new(EXEC, crate::verdict::COMMAND_CLAIM, |_| async {});
+        let story = Story::new(EXEC, crate::outcome::verdict::COMMAND_CLAIM, |_| async {});
         let mut known = reports.known()?.unwrap_or_default();
         names.iter().for_each(|name| known.add_alias(name, EXEC));
         Ok(Programs {
@@ -139,7 +139,7 @@ impl Programs {
     /// Returns whether most runs of a program have tested something.
     pub fn has_tested(&self, program: usize) -> bool {
         let tally = &self.tallies[program];
-        !crate::verdict::is_mostly_untested(tally.runs, tally.tested.untested_runs())
+        !crate::outcome::verdict::is_mostly_untested(tally.runs, tally.tested.untested_runs())
     }
 
     /// Records that a program has passed only by skipping all its tests.

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::campaign_pages::write_pages;
-use super::{CommandResult, first_night};
+use super::output::{html_folder, input_file, output_file, write_output};
+use super::{CommandResult, missing_inputs};
 use crate::campaign::{CampaignResult, Known, Part, Plan, Workers};
-use crate::cli::output::{html_folder, input_file, output_file, write_output};
 use crate::report::{self, Detail, Overview};
-use crate::source_coverage::LCOV_HEADER;
+use crate::run::source_coverage::LCOV_HEADER;
 use crate::story::Story;
 use crate::support::claims::resolve;
 use crate::support::error::CommandError;
@@ -180,7 +180,7 @@ impl Publish {
                 "--json would replace the file of --compare; choose another path",
             ));
         }
-        Ok(match first_night::missing_result(path)? {
+        Ok(match missing_inputs::missing_result(path)? {
             Some(warning) => Earlier::Missing { warning },
             None => Earlier::Found(Box::new(Part::load(path)?.result)),
         })

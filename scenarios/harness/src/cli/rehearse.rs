@@ -5,8 +5,8 @@ use std::time::Duration;
 use clap::Args;
 
 use super::CommandResult;
-use super::run::run_one;
 use super::subject::Named;
+use crate::campaign::batch::run_one;
 use crate::campaign::{Limits, Unit};
 use crate::outcome::{Pass, Pins, RunResult, Verdict};
 use crate::report;

@@ -9,13 +9,14 @@ use stormglass_sim::Seed;
 
 use super::CommandResult;
 use super::html::{Comparison, WITHOUT_FAULTS, excerpt, run_with_logs, run_with_trace, write_page};
+use super::output::{descriptor, output_file, write_output};
 use super::run_text::{self, Verbosity};
 use super::subject::{Named, Subject};
+use crate::campaign::batch::run_one;
 use crate::campaign::{Limits, Unit};
-use crate::cli::output::{descriptor, output_file, write_output};
 use crate::outcome::RunResult;
-use crate::page::Page;
 use crate::report;
+use crate::report::html::Page;
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
@@ -98,16 +99,6 @@ impl Run {
         }
         Ok(outcome.verdict.exit_code())
     }
-}
-
-/// Runs one unit in a process of its own, so that the end of that process is an outcome, too.
-pub fn run_one(unit: Unit, limits: Limits) -> Result<RunResult, CommandError> {
-    let (mut unit, mut outcome) = (Some(unit), None);
-    let mut pool = limits.pool(1).with_output();
-    let driven = pool.drive(&mut || unit.take(), &mut |_, result| outcome = Some(result));
-    pool.finish_output();
-    driven?;
-    outcome.ok_or_else(|| CommandError::Internal("the worker process returned no outcome".into()))
 }
 
 /// Runs one unit and writes its trace to `path`, for which `-` is stdout.

@@ -3,9 +3,9 @@
 use super::trace_diff::{Recording, TraceDiff, trace_diff};
 use crate::campaign::{Campaign, FirstRun, Unit, Workers};
 use crate::outcome::RunResult;
-use crate::recording;
-use crate::recording::changes::read_here;
 use crate::run::catalog::Catalog;
+use crate::run::inputs;
+use crate::run::inputs::changes::read_here;
 use crate::support::error::CommandError;
 use crate::support::terminal::print_note;
 
@@ -15,7 +15,7 @@ pub fn repeats(workers: Workers, unit: &Unit, first: &RunResult) -> Result<bool,
     if !differ(first, &second) {
         return Ok(true);
     }
-    recording::read_for(&unit.story);
+    inputs::read_for(&unit.story);
     let folder = tempfile::tempdir()?;
     let record = |name: &str| -> Result<Recording, CommandError> {
         let path = folder.path().join(name);

@@ -13,9 +13,9 @@ use super::{args, guess, select};
 use crate::campaign::{Attachments, Finding, Limits, Schedules, Unit, story_near};
 use crate::faults::Mix;
 use crate::outcome::{Profile, RunResult, ViolationKind};
-use crate::recording::changes::{Changes, listed};
-use crate::recording::{self, FOLDER, Manifest, Store, Trust};
 use crate::run::catalog::Catalog;
+use crate::run::inputs::changes::{Changes, listed};
+use crate::run::inputs::{self, FOLDER, Manifest, Store, Trust};
 use crate::run::visit::visit;
 use crate::story::Threads;
 use crate::support::error::CommandError;
@@ -227,7 +227,7 @@ impl Named {
         let (here, Attachments { programs, inputs, .. }) =
             (story_near(given, &finding.story), Attachments::read(&path));
         if !self.allow_host_commands {
-            recording::set_trust(Trust::of_finding(given, Path::new(&here)));
+            inputs::set_trust(Trust::of_finding(given, Path::new(&here)));
         }
         let changed = |except: &[String]| changes(programs.as_ref()?, stories.hashes(&here)?, except);
         let tries_fix =
@@ -246,7 +246,7 @@ impl Named {
                         "using the recorded inputs; `--inputs current` uses the host's, which differ: {paths}"
                     ));
                 }
-                recording::replay_with(manifest.clone(), unpacked)?;
+                inputs::replay_with(manifest.clone(), unpacked)?;
                 source.manifest = Some(manifest);
             }
             manifest => {

@@ -3,6 +3,7 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -12,7 +13,6 @@ use futures::future::LocalBoxFuture;
 use stormglass_sim::task;
 use stormglass_sim::time::timeout;
 
-use super::OpError;
 use super::engine::Ending;
 use crate::support::units::span;
 
@@ -152,4 +152,24 @@ fn start_task() -> mpsc::UnboundedSender<LocalBoxFuture<'static, ()>> {
     let (jobs, queue) = mpsc::unbounded();
     drop(task::spawn(queue.for_each(|job| job)));
     jobs
+}
+
+/// Why an operation has no reply.
+///
+/// `?` converts any other error to [`OpError::Other`], so its outcome counts as unknown, which is always safe.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum OpError {
+    /// The operation has certainly had no effect, for example because the server is not the leader. The client tries it on
+    /// the next server.
+    Refused,
+    /// The operation may have taken effect, or may still do so.
+    Unknown,
+    /// The same as `Unknown`, with a message for the report.
+    Other(String),
+}
+
+impl<E: Display> From<E> for OpError {
+    fn from(error: E) -> OpError {
+        OpError::Other(error.to_string())
+    }
 }

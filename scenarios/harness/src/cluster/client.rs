@@ -1,7 +1,6 @@
 //! The clients of a cluster test in Rust: each passes generated operations to the user's function.
 
 use std::cell::RefCell;
-use std::fmt::Display;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -9,13 +8,13 @@ use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
 use super::caller::{Caller, Functions};
-use super::engine::availability::{Attempt, Probe, Task};
 use super::engine::{Adapter, CatchUp, Ending, Exchange, Keep, Meter, Purpose};
 use super::workload::Started;
-use super::workloads::generator::Bias;
 use crate::Stage;
-use crate::faults::roster::Status;
-use crate::support::dice::Dice;
+use crate::faults::membership::Status;
+use crate::recovery::{Attempt, Probe, Task};
+use crate::support::rng::Dice;
+use crate::workloads::generator::Bias;
 
 /// The pause between a client's attempts to get its first answer.
 const STARTUP_PAUSE: Duration = Duration::from_millis(100);
@@ -26,26 +25,6 @@ const SURVEY_TIMEOUT: Duration = Duration::from_millis(250);
 /// The share of operations before which a client switches to the next server. A client that kept to a working server would
 /// rarely meet one that has been deposed.
 const SWITCH_PERCENT: u64 = 50;
-
-/// Why an operation has no reply.
-///
-/// `?` converts any other error to [`OpError::Other`], so its outcome counts as unknown, which is always safe.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum OpError {
-    /// The operation has certainly had no effect, for example because the server is not the leader. The client tries it on
-    /// the next server.
-    Refused,
-    /// The operation may have taken effect, or may still do so.
-    Unknown,
-    /// The same as `Unknown`, with a message for the report.
-    Other(String),
-}
-
-impl<E: Display> From<E> for OpError {
-    fn from(error: E) -> OpError {
-        OpError::Other(error.to_string())
-    }
-}
 
 /// What the clients of a run share.
 pub(super) struct Shared<C, Op, Reply> {

@@ -8,7 +8,6 @@
 
 mod administration;
 mod caller;
-pub(crate) mod checking;
 mod client;
 mod embedded;
 pub(crate) mod engine;
@@ -16,38 +15,39 @@ mod invariant;
 mod library;
 mod member;
 mod run;
+pub(crate) mod run_history;
 mod settings;
 pub(crate) mod workload;
-pub(crate) mod workloads;
 
 use std::cell::RefCell;
 use std::fmt::Debug;
 use std::rc::Rc;
 use std::time::Duration;
 
+pub use stormglass_checker::transactions::Level;
+pub use stormglass_checker::workloads::Kind as Anomaly;
 use stormglass_sim::process::{Main, Program};
 use stormglass_sim::{IntoExit, NodeId};
 
 use self::administration::Administration;
 pub use self::administration::Change;
+pub use self::caller::OpError;
 use self::caller::{Call, OnServer, on_server};
-pub use self::client::OpError;
 pub use self::embedded::Embedded;
-pub use self::engine::availability::PartialOutages;
 use self::engine::{DEADLINE, Pace, Strictness, Syntax};
 pub use self::invariant::Invariant;
+pub use self::workload::built_in::Consistency;
+pub use self::workload::custom::Record;
 pub use self::workload::{Draw, Workload};
-pub use crate::cluster::workloads::custom::Record;
-pub use crate::cluster::workloads::kv::{Consistency, KvOp};
-pub use crate::cluster::workloads::list::ListOp;
-pub use crate::cluster::workloads::logs::{LogOp, Message};
-pub use crate::cluster::workloads::store::{Feature, StoreOp, StoreReply};
-pub use crate::cluster::workloads::transactions::TxnOp;
-pub use crate::faults::roster::Membership;
+pub use crate::faults::membership::Membership;
 pub use crate::history::ScanRule;
+pub use crate::recovery::PartialOutages;
+pub use crate::workloads::kv::KvOp;
+pub use crate::workloads::list::ListOp;
+pub use crate::workloads::logs::{LogOp, Message};
+pub use crate::workloads::store::{Feature, StoreOp, StoreReply};
+pub use crate::workloads::transactions::TxnOp;
 use crate::{Stage, Weather};
-pub use stormglass_checker::transactions::Level;
-pub use stormglass_checker::workloads::Kind as Anomaly;
 
 /// The default time between the storm and the final reads. It is shorter than in a story file, because Rust nodes start at once.
 const RECOVERY: Duration = Duration::from_secs(1);

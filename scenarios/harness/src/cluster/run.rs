@@ -13,7 +13,6 @@ use stormglass_sim::{NodeId, World, activity, task};
 
 use super::caller::{Call, Functions, OnServer, Worker};
 use super::client::{Client, Shared};
-use super::engine::availability::{OperationKind, Participant, Scope};
 use super::engine::{
     self, Cast, CatchUp, Driver, FINAL_TIMEOUT, FrontEnd, Keep, Meter, Monitor, Pace, PendingCall, Phases,
     Plan, RESTART, Server, SprintLimits, Work,
@@ -23,6 +22,7 @@ use super::workload::{Checking, Tally, Workload};
 use super::{Cluster, Connections};
 use crate::history::Level;
 use crate::outcome::{Verdict, Violation};
+use crate::recovery::{OperationKind, Participant, Scope};
 use crate::support::terminal::printable;
 use crate::weather::Kind;
 use crate::{Stage, Weather};

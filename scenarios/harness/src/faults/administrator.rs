@@ -12,8 +12,8 @@ use stormglass_sim::{NodeId, World, task};
 
 use super::actions::{Actions, Changes, Move, Outcome, Perform};
 use super::active;
-use super::roster::{Membership, Roster, Status};
-use super::shared::Shared;
+use super::membership::{Membership, Roster, Status};
+use super::state::Shared;
 use crate::support::terminal::printable;
 use crate::support::units::span;
 

@@ -13,25 +13,25 @@ pub(crate) mod actions;
 mod active;
 pub(crate) mod administrator;
 pub(crate) mod inject;
+pub(crate) mod log;
 mod losses;
+pub(crate) mod membership;
 #[cfg(test)]
 mod overlap_tests;
 mod past;
 pub(crate) mod plan;
 mod planner;
 mod rare_syncs;
-pub(crate) mod record;
 #[cfg(test)]
 mod replay_tests;
-pub(crate) mod roster;
-pub(crate) mod shared;
 pub(crate) mod shorten;
+pub(crate) mod state;
 mod step;
 #[cfg(test)]
 mod tests;
 pub(crate) mod topology;
 mod traffic;
 
+pub(crate) use self::log::{Applied, Injected};
 pub(crate) use plan::mix::Mix;
-pub(crate) use record::{Applied, Injected};
 pub(crate) use step::Script;

@@ -6,7 +6,7 @@ use stormglass_sim::NodeId;
 use stormglass_sim::activity::{Action, Event};
 
 use super::step::{Choice, Source};
-use crate::support::dice::Dice;
+use crate::support::rng::Dice;
 
 /// A message counts as large if it is at least this many times the mean message size.
 const LARGE: usize = 4;

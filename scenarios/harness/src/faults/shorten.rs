@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::log::{Applied, Position};
 use super::planner::Planner;
-use super::record::{Applied, Position};
 use super::step::{Length, Script};
 use crate::weather::{FaultPlan, Kind};
 

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use stormglass_sim::{NodeId, World};
 
-use super::roster::Roster;
+use super::membership::Roster;
 
 /// Returns whether `count` members of a group are more than half of it.
 pub(crate) fn is_majority(count: usize, group: usize) -> bool {

@@ -4,8 +4,6 @@ use clap::ValueEnum;
 use stormglass_checker::transactions::Keys;
 use stormglass_checker::workloads::Workload;
 
-use super::Level;
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ModelName {
     Register,
@@ -76,11 +74,6 @@ impl BuiltIn {
             BuiltIn::Model(model) => model.name(),
             BuiltIn::Workload(workload) => workload.to_string(),
         }
-    }
-
-    /// Returns the consistency levels that this checker supports.
-    pub fn levels(self) -> Vec<Level> {
-        self.model().map(Level::all_of).unwrap_or_default()
     }
 
     /// Returns the model, also of a workload that is checked as one.

@@ -5,6 +5,7 @@ use stormglass_checker::consistency::Guarantee;
 use stormglass_checker::transactions::{self, Isolation};
 
 use super::ModelName;
+use super::built_in::BuiltIn;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Level {
@@ -131,5 +132,12 @@ impl Level {
     /// Returns the levels at which a model can be checked.
     pub fn all_of(model: ModelName) -> Vec<Level> {
         Level::value_variants().iter().copied().filter(|level| level.suits(model)).collect()
+    }
+}
+
+impl BuiltIn {
+    /// Returns the consistency levels that this checker supports.
+    pub fn levels(self) -> Vec<Level> {
+        self.model().map(Level::all_of).unwrap_or_default()
     }
 }

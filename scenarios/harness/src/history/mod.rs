@@ -10,6 +10,7 @@ mod balances;
 mod built_in;
 mod class;
 pub(crate) mod decision;
+pub(crate) mod dispute;
 pub(crate) mod entry;
 pub(crate) mod index;
 mod level;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::RunResult;
+use super::Failure;
 
 /// A kind of request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -87,26 +87,6 @@ impl Baseline {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RoleCounts(Vec<Measurement>);
 
-impl RoleCounts {
-    /// Takes them from a rehearsal, unless that has failed.
-    pub(crate) fn of(rehearsal: &RunResult) -> RoleCounts {
-        let (Some(baseline), []) = (&rehearsal.examination.baseline, &rehearsal.failures[..]) else {
-            return RoleCounts::default();
-        };
-        let is_role = |found: &&Measurement| match found.capability {
-            Capability::Replies
-            | Capability::Servers(Request::Read | Request::Write)
-            | Capability::Clients(Request::Read | Request::Write) => found.share != Share::All,
-            _ => false,
-        };
-        RoleCounts(baseline.measurements.iter().filter(is_role).cloned().collect())
-    }
-
-    pub(crate) fn share_of(&self, capability: &Capability) -> Option<Share> {
-        share_of(&self.0, capability)
-    }
-}
-
 fn share_of(measurements: &[Measurement], capability: &Capability) -> Option<Share> {
     measurements.iter().find(|found| found.capability == *capability).map(|found| found.share)
 }
@@ -168,4 +148,24 @@ pub struct Exchange {
     pub answer: String,
     /// Whether it has succeeded.
     pub ok: bool,
+}
+
+impl RoleCounts {
+    /// Takes them from a rehearsal, unless that has failed.
+    pub(crate) fn of(rehearsal: &Examination, failures: &[Failure]) -> RoleCounts {
+        let (Some(baseline), []) = (&rehearsal.baseline, failures) else {
+            return RoleCounts::default();
+        };
+        let is_role = |found: &&Measurement| match found.capability {
+            Capability::Replies
+            | Capability::Servers(Request::Read | Request::Write)
+            | Capability::Clients(Request::Read | Request::Write) => found.share != Share::All,
+            _ => false,
+        };
+        RoleCounts(baseline.measurements.iter().filter(is_role).cloned().collect())
+    }
+
+    pub(crate) fn share_of(&self, capability: &Capability) -> Option<Share> {
+        share_of(&self.0, capability)
+    }
 }

@@ -1,7 +1,7 @@
 //! One failure of a run, and the rule for when two failures are the same.
 
-use super::identity::comparable;
 use super::reworded::is_same_claim;
+use super::signature::comparable;
 use super::{Clue, Identified, Identity, Verdict, Violation};
 
 /// One reason why a run does not pass. A violation with several identities, such as the exit of a

@@ -4,19 +4,20 @@ mod clue;
 mod examination;
 mod exercised;
 mod failure;
-mod gap;
-mod gap_text;
+mod missing_evidence;
+mod missing_evidence_text;
 mod setting_rules;
+pub(crate) mod verdict;
 
-mod identity;
 mod kind;
 mod lineage;
 mod mask;
+mod options;
 mod phase_costs;
-mod profile;
-mod result;
+pub(crate) mod result;
 mod reworded;
-mod rules;
+mod signature;
+mod story_kind;
 mod symptoms;
 mod tested;
 
@@ -25,34 +26,32 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::missing_evidence::Weight;
+pub use self::missing_evidence::{Ability, Gap};
+pub(crate) use self::options::Rules;
+pub(crate) use self::signature::{HistorySymptom, ID_LENGTH};
+pub use self::signature::{Identity, Origin};
+pub use self::story_kind::{COMMAND_SUFFIX, Profile, names_story_file};
+pub use crate::faults::actions::ActionCounts;
 pub(crate) use crate::support::json::is_default;
+pub(crate) use crate::support::quotes::excerpt;
+pub use crate::support::quotes::{Errors, Quote};
 pub use clue::Clue;
+pub use examination::Exchange;
+pub(crate) use examination::{
+    Baseline, Capability, Examination, Measurement, Pass, Request, RoleCounts, Share,
+};
 pub(crate) use exercised::Exercised;
 pub use failure::Failure;
 pub(crate) use failure::Tolerance;
-pub(crate) use gap::Weight;
-pub use gap::{Ability, Gap};
-pub(crate) use setting_rules::{Pins, SettingRules};
-
-pub(crate) use crate::support::quotes::excerpt;
-pub use crate::support::quotes::{Errors, Quote};
-pub use examination::Exchange;
-pub(crate) use examination::RoleCounts;
-pub(crate) use examination::{Baseline, Capability, Examination, Measurement, Pass, Request, Share};
-pub(crate) use identity::HistorySymptom;
-pub(crate) use identity::ID_LENGTH;
-pub use identity::Identity;
 pub use kind::ViolationKind;
 pub(crate) use lineage::Lineage;
 pub use mask::without_values;
 pub(crate) use phase_costs::PhaseCosts;
-pub use profile::{COMMAND_SUFFIX, Profile, names_story_file};
 pub use result::RunResult;
-pub(crate) use rules::Rules;
-pub use symptoms::{FailedTest, Identified, Origin, Symptoms, TestReport};
+pub(crate) use setting_rules::{Pins, SettingRules};
+pub use symptoms::{FailedTest, Identified, Symptoms, TestReport};
 pub use tested::{Operations, Tested};
-
-pub use crate::faults::actions::ActionCounts;
 
 /// The name of the check that finds a run to have tested nothing.
 pub const UNTESTED: &str = ViolationKind::Untested.name();

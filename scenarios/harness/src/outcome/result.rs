@@ -11,6 +11,7 @@ use super::{
 };
 use crate::faults::{Applied, Injected, Script};
 use crate::support::shell::shell_word;
+use crate::support::terminal::printable;
 
 /// Everything that one run has shown. Workers send it, findings store it, and reports are rendered
 /// from it. The module `compat` defines its JSON.
@@ -224,4 +225,19 @@ impl RunResult {
         }
         reference + &crate::outcome::Pins::arguments(&self.rules.settings.pinned)
     }
+}
+
+/// Names a run by all that is needed to reproduce its failure: `raft/generic, shrunk from seed 7, bug NAME`.
+pub(crate) fn run_name(outcome: &RunResult) -> String {
+    let (origin, schedule) = match outcome.lineage {
+        Lineage::Seed => (format!("seed {}", outcome.seed), outcome.explicit_schedule()),
+        Lineage::Shrunk { seed, schedule } => (format!("shrunk from seed {seed}"), schedule),
+        Lineage::Altered => ("saved run".to_owned(), None),
+    };
+    let mut parts = vec![outcome.story.clone(), origin];
+    parts.extend(outcome.bug.as_ref().map(|bug| format!("bug {bug}")));
+    parts.extend(schedule.map(|schedule| format!("schedule {schedule}")));
+    parts
+        .extend(Some(outcome.rules.strategy).filter(|it| !is_default(it)).map(|it| format!("strategy {it}")));
+    printable(&parts.join(", "))
 }

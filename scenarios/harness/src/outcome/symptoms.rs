@@ -5,52 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use stormglass_sim::process::Exit;
 
-use super::identity::Identity;
-
-/// The error message and stack frames that show why a program ended or a test failed.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Origin {
-    /// The program's panic message, exception, failed assertion or last error.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub message: Option<String>,
-    /// Without a message, the warning or complaint that the program printed just before its exit.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_line: Option<String>,
-    /// The functions at the top of the program's stack, innermost first.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub frames: Vec<String>,
-    /// A second message that may be the real reason, such as the exception that was being handled.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub context: Option<String>,
-    /// The source code of a failed assertion. It is compared exactly.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub statement: Option<String>,
-    /// The exception of a request that the program had survived. Version 0.2.2 identified the exit by it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub superseded: Option<Box<Origin>>,
-}
-
-impl Origin {
-    /// Returns an origin that has only a message.
-    pub fn of(message: impl Into<String>) -> Origin {
-        Origin { message: Some(message.into()), ..Origin::default() }
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        *self == Origin::default()
-    }
-
-    /// Returns the origin's part of a key. `mask` removes the values from a message.
-    pub(super) fn key(&self, mask: fn(&str) -> String) -> String {
-        let frames = self.frames.iter().map(|function| format!(" < {function}"));
-        let message =
-            self.message.iter().chain(&self.last_line).map(|message| format!(": {}", mask(message)));
-        let context = self.context.iter().map(|context| format!(" ({})", mask(context)));
-        let statement = self.statement.iter().map(|statement| format!(" at `{statement}`"));
-        frames.chain(message).chain(context).chain(statement).collect()
-    }
-}
+use super::signature::{Identity, Origin};
 
 /// One failure of a test. A test with several failed assertions has several.
 #[derive(Clone, Debug, Default)]

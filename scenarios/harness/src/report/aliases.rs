@@ -1,6 +1,6 @@
 //! Short names for distinctive values: `v12` is the twelfth value that a run has generated.
 
-use crate::cluster::workloads::values::serial_of;
+use crate::workloads::values::serial_of;
 
 /// Every number in the range of distinctive values has a serial number. A high one is taken for some other number.
 const MAX_SERIAL: u64 = 50_000;
@@ -24,7 +24,7 @@ pub(crate) fn with_aliases(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::workloads::values::distinctive;
+    use crate::workloads::values::distinctive;
 
     #[test]
     fn other_numbers_keep_their_digits() {

@@ -1,21 +1,10 @@
 //! Compares the failures of a campaign with those of an earlier one.
 
-use serde::Serialize;
-
-use super::overview::rate;
+use super::overview::{Change, rate};
 use super::{FailureOverview, Overview, StoryOverview, title};
 use crate::campaign::{CampaignResult, FailureReport, StoryTally, is_same_story};
 use crate::outcome::Tolerance;
 use crate::support::units::counted;
-
-#[derive(Clone, Copy, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Change {
-    New,
-    Ongoing,
-    #[serde(rename = "no longer seen")]
-    Gone,
-}
 
 impl<'a> Overview<'a> {
     pub(crate) fn compare(&mut self, earlier: &'a CampaignResult) {

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use anstream::adapter::strip_str;
 
 use super::publish::plain_failure;
-use super::standing::Standing;
+use super::status::Standing;
 use super::{Overview, StoryOverview};
 use crate::outcome::Verdict;
 

@@ -4,10 +4,10 @@
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 
+use serde::Serialize;
 use stormglass_checker::Sort;
 
-use super::comparison::Change;
-use super::standing::{Counts, Standing};
+use super::status::{Counts, Standing};
 use super::{command, tested, title};
 use crate::campaign::{CampaignResult, FailureReport, Plan, Rate, Rejection, Shard, StoryTally, Timer};
 use crate::outcome::{Pins, Verdict};
@@ -274,4 +274,13 @@ fn acceptance(failure: &FailureReport<'_>) -> Option<String> {
             "listed as known, but the corpus has it as a fixed bug; if it is open, take its finding out of the corpus".to_owned()
         }
     })
+}
+
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Change {
+    New,
+    Ongoing,
+    #[serde(rename = "no longer seen")]
+    Gone,
 }

@@ -6,7 +6,7 @@ use owo_colors::OwoColorize;
 use stormglass_sim::Schedule;
 
 use super::overview::threshold;
-use super::standing::Standing;
+use super::status::Standing;
 use super::tested::brief_error_lines;
 use super::{FailureOverview, Overview, StoryOverview};
 use crate::campaign::{Plan, Rate, StoryTally};

@@ -3,13 +3,13 @@
 
 use owo_colors::{OwoColorize, Style};
 
-use super::values::{cut, without_runs};
+use super::headlines::event;
 use super::{command, title, witness};
-use crate::outcome::{
-    Failure, Identity, Lineage, Profile, RunResult, Verdict, Violation, ViolationKind as Kind, is_default,
-};
+use crate::outcome::result::run_name;
+use crate::outcome::{Failure, Identity, Profile, RunResult, Verdict, ViolationKind as Kind};
 use crate::support::terminal::printable;
 use crate::support::units::span;
+use crate::support::value_text::{cut, without_runs};
 use crate::support::wrap::{WIDTH, wrapped};
 
 /// The maximum number of failed tests that are listed before the witness.
@@ -30,21 +30,6 @@ pub fn failure(outcome: &RunResult, replay: &str) -> String {
 /// Formats a suggested command as an indented line, such as `next: stormglass shrink FILE`.
 pub(crate) fn command_line(label: &str, arguments: &str) -> String {
     format!("  {:<9}{}", format!("{label}:"), command(arguments).cyan())
-}
-
-/// Names a run by all that is needed to reproduce its failure: `raft/generic, shrunk from seed 7, bug NAME`.
-pub(crate) fn run_name(outcome: &RunResult) -> String {
-    let (origin, schedule) = match outcome.lineage {
-        Lineage::Seed => (format!("seed {}", outcome.seed), outcome.explicit_schedule()),
-        Lineage::Shrunk { seed, schedule } => (format!("shrunk from seed {seed}"), schedule),
-        Lineage::Altered => ("saved run".to_owned(), None),
-    };
-    let mut parts = vec![outcome.story.clone(), origin];
-    parts.extend(outcome.bug.as_ref().map(|bug| format!("bug {bug}")));
-    parts.extend(schedule.map(|schedule| format!("schedule {schedule}")));
-    parts
-        .extend(Some(outcome.rules.strategy).filter(|it| !is_default(it)).map(|it| format!("strategy {it}")));
-    printable(&parts.join(", "))
 }
 
 /// Returns the name of a run with its verdict, and below them the witness.
@@ -116,14 +101,6 @@ fn failed_tests(outcome: &RunResult) -> Vec<String> {
     let tests =
         own.filter(|it| matches!(it.identity, Identity::Test { .. }) && outcome.profile == Profile::Cluster);
     tests.take(MAX_TESTS).map(|test| title(test, outcome)).collect()
-}
-
-/// Returns what has happened, if the witness begins with that. The claims of executables are not their user's words, and would
-/// read like the opposite.
-pub(super) fn event(violation: &Violation, profile: Profile) -> Option<&str> {
-    let is_built_in = profile.has_built_in_claims();
-    let is_told = matches!(violation.kind(), Kind::Claim | Kind::History | Kind::Untested);
-    violation.witness.lines().next().filter(|_| is_built_in && is_told)
 }
 
 /// Returns the verdict in a word or two: `VIOLATED`, `NOT LINEARIZABLE`, `PANIC`.

@@ -1,7 +1,7 @@
 //! The witness of a failure as readers get it: one sentence, and a few lines below it.
 
-use super::values::{cut, sentence, without_runs};
 use crate::outcome::{Violation, ViolationKind as Kind};
+use crate::support::value_text::{cut, sentence, without_runs};
 
 /// The most characters of a line.
 const LONGEST: usize = 240;

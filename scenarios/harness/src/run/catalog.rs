@@ -3,11 +3,10 @@
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 
-use super::Unit;
+use super::source_coverage::LineReader;
 use super::visit::DebugRequest;
+use super::{Unit, inputs};
 use crate::outcome::{Profile, RunResult, names_story_file};
-use crate::recording;
-use crate::source_coverage::LineReader;
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::inputs::{Hashes, hash_text};
@@ -67,7 +66,7 @@ impl Catalog {
         let missing =
             || format!("{path}: this program does not read story files: use the command `stormglass`");
         let story = self.reader_of(path).ok_or_else(missing)?.file(path)?;
-        recording::claim_definition().map(|()| story)
+        inputs::claim_definition().map(|()| story)
     }
 
     /// Returns the profile of the named story, loading its file if necessary.
@@ -84,7 +83,7 @@ impl Catalog {
 
     /// Returns the front end, ready to read a story file.
     fn reader_of(&self, name: &str) -> Option<&'static dyn FrontEnd> {
-        self.front_end.filter(|_| names_story_file(name)).inspect(|_| recording::read_for(name))
+        self.front_end.filter(|_| names_story_file(name)).inspect(|_| inputs::read_for(name))
     }
 
     pub(crate) fn line_reader(&self) -> Option<LineReader> {
@@ -114,7 +113,7 @@ impl Catalog {
     /// Returns the story that a worker runs for a unit.
     pub(crate) fn story_of(&self, unit: &Unit) -> Result<Story, String> {
         let has_inputs = names_story_file(&unit.story) || unit.command.is_some();
-        stormglass_sim::inputs::read_for(has_inputs.then(|| recording::key(&unit.story)));
+        stormglass_sim::inputs::read_for(has_inputs.then(|| inputs::key(&unit.story)));
         self.front_end.and_then(|front_end| front_end.story_of(unit)).unwrap_or_else(|| {
             let story = self.stories.iter().find(|story| story.name() == unit.story);
             story.cloned().ok_or_else(|| format!("no story is called `{}` in this process", unit.story))

@@ -3,9 +3,9 @@
 use stormglass_sim::activity::Activity;
 
 use crate::outcome::Exercised;
+use crate::outcome::verdict::Evidence;
 use crate::story::context::RunContext;
 use crate::support::fault_table::{Kind, Occurs};
-use crate::verdict::Evidence;
 use crate::weather::disk_fault;
 
 /// Returns the counts of one run, as if it had passed.

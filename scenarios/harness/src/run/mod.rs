@@ -2,6 +2,8 @@
 
 mod backtrace;
 pub(crate) mod branch;
+pub(crate) mod inputs;
+pub(crate) mod source_coverage;
 
 pub(crate) mod catalog;
 pub(crate) mod costs;
@@ -12,9 +14,9 @@ mod limits;
 pub(crate) mod mode;
 pub(crate) mod passes;
 mod portfolio;
+mod request;
 pub(crate) mod start;
 mod trace_end;
-mod unit;
 pub(crate) mod unsupported;
 pub(crate) mod visit;
 pub(crate) mod waits;
@@ -32,9 +34,10 @@ use stormglass_sim::{Config, Finding, FindingKind, Schedule, Seed, Sim, guard, p
 
 pub(crate) use self::mode::Fork;
 use self::mode::{Attempt, ExecutionMode};
+pub use self::request::Unit;
 use self::start::Course;
-pub use self::unit::Unit;
-use crate::faults::record::Entry;
+use crate::faults::log::Entry;
+use crate::outcome::verdict::{self, Conclusion, Extent, RunRecord};
 use crate::outcome::{EventCounts, Failure, PhaseCosts, Profile, RunResult, Verdict, Violation};
 use crate::story::Story;
 use crate::story::context::evidence::{CollectedEvidence, FinalCheck, RunEvidence};
@@ -42,7 +45,6 @@ use crate::story::context::{RunContext, RunSetup};
 use crate::story::stage::Stage;
 use crate::support::units::counted;
 use crate::support::versions::simulator_rules;
-use crate::verdict::{self, Conclusion, Extent, RunRecord};
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
 pub(crate) const MAX_EVENTS: u64 = 50_000_000;
@@ -149,13 +151,13 @@ fn prepare(
     if unit.traces_packets {
         sim.trace_packets();
     }
-    unit.follows.as_deref().inspect(|value| sim.trace_bytes(&crate::dispute::patterns(value)));
+    unit.follows.as_deref().inspect(|value| sim.trace_bytes(&crate::history::dispute::patterns(value)));
     unit.timeout.inspect(|timeout| sim.limit_cpu_time(*timeout));
     unit.loops.iter().for_each(|endless| sim.pause_in(*endless));
     sim.output(Output::Labelled);
     unit.cores.as_deref().inspect(|folder| process::write_cores_to(folder));
     if let Some((folder, reader)) = unit.coverage.clone().zip(unit.line_reader) {
-        crate::source_coverage::folder::record_in(folder, reader);
+        source_coverage::folder::record_in(folder, reader);
     }
     sim
 }

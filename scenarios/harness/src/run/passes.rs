@@ -109,7 +109,8 @@ impl Rehearsals {
         let has_failed =
             run.failures.iter().any(|failure| failure.verdict.is_failure() && !run.rules.knows(failure));
         let baseline = run.examination.baseline.clone().map(|baseline| Baseline { has_failed, ..baseline });
-        let result = RehearsalResult { baseline, role_counts: RoleCounts::of(run) };
+        let result =
+            RehearsalResult { baseline, role_counts: RoleCounts::of(&run.examination, &run.failures) };
         self.0.insert(key(unit), result.clone());
         result
     }

@@ -5,9 +5,9 @@ use serde_json::json;
 use stormglass_checker::export::Export;
 
 use super::Unit;
-use crate::cluster::checking::HistoryNote;
-use crate::dispute::Dispute;
+use crate::history::dispute::Dispute;
 use crate::outcome::{RunResult, Violation};
+use crate::workloads::checking::HistoryNote;
 
 #[derive(Serialize)]
 struct OrderLine {

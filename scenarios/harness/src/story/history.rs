@@ -16,12 +16,12 @@ use stormglass_checker::{self as checker, Budget, Model, Operation, Role, Verdic
 use stormglass_sim::activity::{Phase, count_operation};
 use stormglass_sim::{World, guard, trace};
 
-use crate::dispute::Dispute;
 use crate::history::decision::linearizability;
+use crate::history::dispute::Dispute;
 use crate::history::{CheckRules, Conclusion, Level, Producer, Recorder};
+use crate::outcome::verdict::Answers;
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::units::span;
-use crate::verdict::Answers;
 
 /// The time of a call that is left out of the check.
 const WITHDRAWN: u64 = u64::MAX;

@@ -3,7 +3,7 @@
 use stormglass_sim::NodeId;
 
 use super::stage::Stage;
-use crate::verdict::{self, Child, ChildRecord, End, Expectation, Hang, Process, Subject, Touch};
+use crate::outcome::verdict::{self, Child, ChildRecord, End, Expectation, Hang, Process, Subject, Touch};
 
 /// A handle for recording the starts and exits of one process. Clones update the same record.
 #[derive(Clone)]

@@ -1,11 +1,13 @@
 //! Small parts that all other modules may use: errors, the terminal, units, real time.
 
 pub(crate) mod claims;
-pub(crate) mod dice;
 pub(crate) mod error;
+pub(crate) mod event_text;
 pub(crate) mod exit;
 pub(crate) mod fault_table;
 pub(crate) mod file_kind;
+pub(crate) mod rng;
+pub(crate) mod value_text;
 
 pub(crate) mod inputs;
 pub(crate) mod interrupt;

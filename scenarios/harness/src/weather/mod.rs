@@ -24,7 +24,7 @@ pub(crate) use rates::{PointCrashes, Rates, disk_fault};
 pub use strike::{Setting, Strike, Target};
 
 #[doc(hidden)]
-pub use crate::support::dice::Dice;
+pub use crate::support::rng::Dice;
 
 /// See [`FaultPlan`].
 #[deprecated(since = "0.2.0", note = "renamed to `FaultPlan`")]

@@ -8,6 +8,9 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
+use stormglass_harness::internal::cluster::{Exchange, Quote};
+use stormglass_harness::internal::history::attempt_of;
+use stormglass_harness::internal::recovery::{Access, Attempt, Ending};
 use stormglass_sim::time::sleep;
 
 use super::{Op, Workload};
@@ -15,9 +18,6 @@ use crate::maelstrom::client::{Client, Failure, Field};
 use crate::maelstrom::history::{is_answered, micro_operations};
 use crate::maelstrom::message::Message;
 use crate::maelstrom::settings::Settings;
-use stormglass_harness::internal::cluster::availability::{Access, Attempt, Ending};
-use stormglass_harness::internal::cluster::{Exchange, Quote};
-use stormglass_harness::internal::history::attempt_of;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -23,9 +23,9 @@ use stormglass_check::CheckSpec;
 use stormglass_check::printed::{
     Decoder, Described, Fields, Line, Role, error_text, looks_like_answer, with_answer,
 };
-use stormglass_harness::internal::cluster::availability::Attempt;
 use stormglass_harness::internal::cluster::{CatchUp, Meter, Purpose};
 use stormglass_harness::internal::history::{Checker, Conclusion, OpenCall, RunHistory};
+use stormglass_harness::internal::recovery::Attempt;
 use stormglass_harness::internal::workloads::store::rare_operations;
 use stormglass_harness::internal::{Failure, printable};
 use stormglass_harness::{Stage, Verdict, Violation};

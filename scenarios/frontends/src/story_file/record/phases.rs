@@ -9,7 +9,7 @@ use std::time::Duration;
 use stormglass_check::Deadline;
 use stormglass_check::recording::Phase;
 use stormglass_harness::internal::cluster::RESTART;
-use stormglass_harness::internal::cluster::availability::{Next, Probe, Probes, Scope, Task};
+use stormglass_harness::internal::recovery::{Next, Probe, Probes, Scope, Task};
 use stormglass_harness::internal::workloads::generator::Mix;
 use stormglass_harness::internal::{Progress, Stopwatch};
 

@@ -15,9 +15,9 @@ use stormglass_check::Deadline;
 use stormglass_check::printed::{Fields, Line, Role, as_checked, is_empty};
 use stormglass_check::recording::{End, Note, Setup};
 use stormglass_checker::workloads::Operation;
-use stormglass_harness::internal::cluster::availability::Task;
 use stormglass_harness::internal::cluster::{FINAL_TIMEOUT, RESTART, RETRY};
 use stormglass_harness::internal::history::DueWrites;
+use stormglass_harness::internal::recovery::Task;
 
 use super::adapter::{Adapter, Launch, Reply};
 use super::journal::{Journal, Open};

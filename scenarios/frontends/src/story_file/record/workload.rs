@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use stormglass_check::printed::Fields;
-use stormglass_harness::internal::cluster::availability::{Nature, Task};
+use stormglass_harness::internal::recovery::{Nature, Task};
 use stormglass_harness::internal::workloads::generator::{Bias, Mix};
 use stormglass_harness::weather::Dice;
 

@@ -9,10 +9,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use stormglass_check::printed::{Line, Role, error_text};
-use stormglass_harness::internal::cluster::availability::{
-    Access, Attempt, Nature, OperationKind, Probe, Task,
-};
 use stormglass_harness::internal::cluster::{self, Driver, Ending, Exchange, Keep, Pace, Purpose};
+use stormglass_harness::internal::recovery::{Access, Attempt, Nature, OperationKind, Probe, Task};
 use stormglass_harness::internal::verdict::{End, Expectation, Process, ProcessLog, Subject};
 use stormglass_harness::internal::workloads::generator::Bias;
 use stormglass_sim::NodeId;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use stormglass_harness::cluster::PartialOutages;
 use stormglass_harness::internal::cluster::Keep;
-use stormglass_harness::internal::cluster::availability::{Depth, Participant, Scope};
+use stormglass_harness::internal::recovery::{Depth, Participant, Scope};
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{Job, Stream};
 use stormglass_sim::sync::mpsc::{UnboundedReceiver, unbounded_channel};

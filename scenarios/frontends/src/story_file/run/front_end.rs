@@ -5,8 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, join_all};
-use stormglass_harness::internal::cluster::availability::Scope;
 use stormglass_harness::internal::cluster::{FrontEnd, Keep};
+use stormglass_harness::internal::recovery::Scope;
 use stormglass_harness::weather::{DEFAULT_STORM, Kind};
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;

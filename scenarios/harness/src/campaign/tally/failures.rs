@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
-use super::{StoryTally, add};
-use crate::campaign::schedules::read_counts;
+use super::{StoryTally, add, read_counts};
 use crate::campaign::{Known, Rate, Unit};
 use crate::outcome::{Failure, RunResult};
 

@@ -1,24 +1,26 @@
 //! The tally of a campaign, one story at a time: counts, distinct failures, and warnings.
 
 mod failures;
+pub(crate) mod known;
+pub(crate) mod rehearsal;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 use stormglass_checker::CollectByInsert;
 use stormglass_sim::Schedule;
 
 use self::failures::{Counted, Group, MAX_FAILURES};
 pub(crate) use self::failures::{FailureReport, Rejection};
+use self::rehearsal::Rehearsed;
 use super::Rate;
-use super::rehearsal::Rehearsed;
-use super::schedules::read_counts;
+use crate::outcome::verdict::is_mostly_untested;
 use crate::outcome::{
     EventCounts, Gap, PhaseCosts, Profile, RunResult, Tested, Verdict, ViolationKind, Weight, is_default,
 };
 use crate::story::Story;
 use crate::support::terminal::printable;
-use crate::verdict::is_mostly_untested;
 
 /// The percentage of inconclusive runs above which a story gets a warning.
 const MAX_INCONCLUSIVE_PERCENT: u64 = 2;
@@ -384,3 +386,12 @@ fn add<K: Ord + Clone>(sums: &mut BTreeMap<K, u64>, counts: &BTreeMap<K, u64>) {
 
 #[cfg(test)]
 mod tests;
+
+/// Reads the number of runs under each schedule. In files of version 0.1.0 several names mean one schedule.
+pub(super) fn read_counts<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<Schedule, u64>, D::Error> {
+    let mut counts = BTreeMap::new();
+    for (name, runs) in BTreeMap::<String, u64>::deserialize(from)? {
+        *counts.entry(name.parse().map_err(D::Error::custom)?).or_default() += runs;
+    }
+    Ok(counts)
+}

@@ -5,11 +5,10 @@
 //! tries with the program that had the failure, and their failure rate determines how many passing tries are
 //! enough.
 
-mod baseline;
 mod coverage;
 mod file_system;
-mod recipe;
 mod saved;
+mod similar_runs;
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -18,9 +17,9 @@ use std::ops::ControlFlow;
 
 use serde::Serialize;
 
-pub(crate) use self::baseline::Baseline;
 use self::coverage::{Coverage, ENOUGH_SEEDS};
-pub(crate) use self::recipe::Recipe;
+pub(crate) use self::similar_runs::Recipe;
+pub(crate) use super::reproduction::Baseline;
 use super::{Finding, Meter, Pool, TimeBudget, Unit};
 use crate::outcome::{Failure, RunResult, Tolerance, Verdict};
 use crate::support::error::CommandError;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use stormglass_sim::activity::Phase;
 
-use crate::verdict;
+use crate::outcome::verdict;
 
 /// What an answered operation has done.
 #[derive(Clone, Copy, Debug)]

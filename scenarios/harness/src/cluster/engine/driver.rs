@@ -10,13 +10,13 @@ use futures::channel::{mpsc, oneshot};
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::availability::Probe;
 use super::pacer::{Pace, Pacer, RESTART, Waiting};
 use super::{Answers, Ending, Meter, Phases, Plan};
 use crate::Stage;
-use crate::cluster::workloads::generator::Bias;
 use crate::outcome::{Capability, Exchange, Request};
-use crate::support::dice::Dice;
+use crate::recovery::Probe;
+use crate::support::rng::Dice;
+use crate::workloads::generator::Bias;
 
 /// The least time for a final read, which may return much.
 pub const FINAL_TIMEOUT: Duration = Duration::from_secs(10);

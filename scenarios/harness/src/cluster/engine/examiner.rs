@@ -1,4 +1,4 @@
-//! Performs the [examination](super::availability) in a simulated world.
+//! Performs the [examination](crate::recovery) in a simulated world.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -7,9 +7,9 @@ use futures::future::LocalBoxFuture;
 use stormglass_sim::time::sleep;
 
 use super::Strictness;
-use super::availability::{Availability, Next, Probe, Probes, Task};
 use crate::Stage;
 use crate::outcome::{Baseline, Exchange, Measurement, Pass, Share};
+use crate::recovery::{Availability, Next, Probe, Probes, Task};
 
 /// A rehearsal repeats its examination until two agree, at most this often and with this pause.
 const MAX_EXAMINATIONS: usize = 5;

@@ -9,9 +9,9 @@ use std::time::Duration;
 use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
-use crate::cluster::workloads::generator::{Bias, Keys};
-use crate::support::dice::Dice;
+use crate::support::rng::Dice;
 use crate::support::streams::WORKLOAD_PHASES;
+use crate::workloads::generator::{Bias, Keys};
 
 /// The factor by which a burst raises the rate of operations.
 pub(super) const BURST: u32 = 4;

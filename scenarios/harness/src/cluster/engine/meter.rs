@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use stormglass_sim::NodeId;
 
-use super::availability::{Access, Attempt, Availability, Ending, PartialOutages};
 use crate::Stage;
+use crate::recovery::{Access, Attempt, Availability, Ending, PartialOutages};
 
 /// Records the operations of a run.
 pub struct Meter {

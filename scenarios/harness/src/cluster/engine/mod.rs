@@ -8,7 +8,6 @@
 
 mod administration;
 mod answers;
-pub mod availability;
 mod catch_up;
 mod convergence;
 mod driver;
@@ -18,7 +17,7 @@ mod idle;
 mod load;
 mod meter;
 mod pacer;
-mod parts;
+mod participants;
 mod peaks;
 mod probing;
 mod progress;
@@ -39,7 +38,6 @@ use stormglass_sim::time::timeout;
 use stormglass_sim::{World, activity, task};
 
 pub use self::answers::{Answers, Effect};
-pub use self::availability::Ending;
 pub use self::catch_up::CatchUp;
 pub use self::convergence::reads_like_error;
 pub use self::driver::{Adapter, Driver, FINAL_TIMEOUT, Keep, Orders, Purpose, RETRY};
@@ -47,7 +45,7 @@ pub use self::examiner::Examiner;
 pub use self::load::Weights;
 pub use self::meter::Meter;
 pub use self::pacer::{Pace, RESTART};
-pub use self::parts::{Cast, Client, FrontEnd, PendingCall, Server, Work};
+pub use self::participants::{Cast, Client, FrontEnd, PendingCall, Server, Work};
 pub use self::peaks::SprintLimits;
 pub use self::strictness::{Strictness, Syntax};
 pub use super::invariant::{CompiledInvariant, Flaw, Monitor};
@@ -55,6 +53,7 @@ use crate::Stage;
 pub use crate::faults::actions::{Action, Changes, Move, Outcome, Perform};
 use crate::outcome::Pass;
 pub use crate::outcome::{Errors, Exchange, Operations, Quote};
+pub use crate::recovery::Ending;
 use crate::support::units::span;
 
 /// The default for [`Plan::deadline`].
@@ -207,7 +206,7 @@ impl Phases {
     /// Runs the storm of a test without a final phase. It ends early if the clients finish first.
     async fn storm_until_clients_finish(self: &Rc<Self>, cast: &Cast, front_end: &dyn FrontEnd) {
         let awaited = cast.clients.clone();
-        let finished = async move { parts::all_end(&awaited).await }.boxed_local().shared();
+        let finished = async move { participants::all_end(&awaited).await }.boxed_local().shared();
         self.stage.context().faults.end_storm_at(finished.clone().boxed_local());
         let storm = pin!(self.storm(cast, front_end));
         let Either::Left((_, rest)) = select(finished, storm).await else {
@@ -254,11 +253,11 @@ impl Phases {
                 .cloned(),
         );
         let describe = || {
-            let obstacles = parts::describe_obstacles(self.world, &servers);
+            let obstacles = participants::describe_obstacles(self.world, &servers);
             format!("{obstacles} (`deadline` gives more time){}", (self.last_lines)(&[]))
         };
         let ready = join_all(servers.iter().map(|server| server.ready()));
-        self.within_deadline(claim, ready, describe, || parts::unready(self.world, &servers)).await;
+        self.within_deadline(claim, ready, describe, || participants::unready(self.world, &servers)).await;
     }
 
     /// Waits for `work`, and ends the run if the deadline passes first. `stuck` names who is to blame then.
@@ -281,8 +280,9 @@ impl Phases {
     /// Waits for clients that prepare the cluster before the storm.
     pub async fn setup_finishes(&self, clients: &[Client]) {
         let describe = || self.describe_unfinished(clients);
-        let stuck = || parts::unfinished(clients);
-        self.within_deadline("the setup clients finish", parts::all_end(clients), describe, stuck).await;
+        let stuck = || participants::unfinished(clients);
+        self.within_deadline("the setup clients finish", participants::all_end(clients), describe, stuck)
+            .await;
     }
 
     /// Waits for clients that work during or after the storm.
@@ -293,7 +293,7 @@ impl Phases {
     /// Waits until `condition` holds. At the deadline, the unfinished clients fail the run.
     async fn wait_for_clients(&self, clients: &dyn Fn() -> Vec<Client>, condition: &dyn Fn() -> bool) {
         let describe = || self.describe_unfinished(&clients());
-        let stuck = || parts::unfinished(&clients());
+        let stuck = || participants::unfinished(&clients());
         self.stage
             .context()
             .clients
@@ -302,7 +302,7 @@ impl Phases {
     }
 
     fn describe_unfinished(&self, clients: &[Client]) -> String {
-        let names = parts::unfinished(clients);
+        let names = participants::unfinished(clients);
         let waits = self.stage.context().clients.describe_waits(&names);
         format!("{waits} (`deadline` gives more time){}", (self.last_lines)(&names))
     }

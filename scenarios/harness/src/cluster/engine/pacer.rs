@@ -10,7 +10,7 @@ use super::Plan;
 use super::load::{BURST, Load, Schedule};
 use super::peaks::Peaks;
 use crate::Stage;
-use crate::cluster::workloads::generator::{Bias, Keys};
+use crate::workloads::generator::{Bias, Keys};
 
 /// The minimum delay before an adapter is restarted. It limits the CPU time spent on restarts.
 pub const RESTART: Duration = Duration::from_millis(300);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
-use crate::support::dice::Dice;
+use crate::support::rng::Dice;
 use crate::support::streams::WORKLOAD_PHASES;
 
 /// A storm is divided into this many periods, unless they would be shorter than `MIN_PERIOD`.

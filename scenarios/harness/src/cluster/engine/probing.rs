@@ -1,14 +1,14 @@
-//! Applies the [examination](super::availability) to the clients and servers of a cluster test.
+//! Applies the [examination](crate::recovery) to the clients and servers of a cluster test.
 
 use std::time::Duration;
 
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::availability::{Depth, Nature, Outage, PROBE_TIMEOUT, PartialOutages, Participant, Scope};
 use super::driver::Keep;
 use super::{Cast, Driver, Examiner, FrontEnd, Phases, Server};
 use crate::outcome::{Baseline, Capability, Gap, Pass, Request, Share};
+use crate::recovery::{Depth, Nature, Outage, PROBE_TIMEOUT, PartialOutages, Participant, Scope};
 
 const POLL: Duration = Duration::from_millis(250);
 

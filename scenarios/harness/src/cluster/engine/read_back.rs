@@ -8,13 +8,13 @@ use std::rc::Rc;
 
 use stormglass_sim::time::sleep;
 
-use super::availability::PartialOutages;
 use super::driver::{Damage, Keep};
 use super::recovery::READY_AGAIN;
 use super::{Cast, Client, Driver, FrontEnd, Phases, Server};
 use crate::faults::plan::ending::FinalRestart;
 use crate::faults::topology::is_majority;
 use crate::outcome::{Capability, Gap, Measurement, Request, Share};
+use crate::recovery::PartialOutages;
 
 impl Phases {
     /// Lets the servers recover, and makes the final reads. Returns whether everything was read, or `None` if a

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use stormglass_sim::time::{sleep, timeout};
 
-use super::availability::PROBE_TIMEOUT;
 use super::{Cast, Phases};
+use crate::recovery::PROBE_TIMEOUT;
 
 /// The time for which nodes run after the storm, in a test without clients.
 const CALM_WITHOUT_CLIENTS: Duration = Duration::from_secs(10);

@@ -13,11 +13,11 @@ use futures::future::join_all;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::availability::{PROBE_TIMEOUT, Probe, Task};
 use super::convergence::reads_like_error;
 use super::{Cast, Driver, FrontEnd, Keep, Phases, RETRY, Server};
+use crate::outcome::verdict::failure_of_gap;
 use crate::outcome::{Baseline, Capability, Exchange, Gap, Pass, Request, Share, Verdict, excerpt};
-use crate::verdict::failure_of_gap;
+use crate::recovery::{PROBE_TIMEOUT, Probe, Task};
 use crate::weather::{Kind, Strike, Target};
 
 /// The time for which the ordinary workload runs first.

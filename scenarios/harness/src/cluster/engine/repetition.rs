@@ -7,10 +7,10 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::{sleep, timeout};
 
-use super::availability::PROBE_TIMEOUT;
 use super::convergence::reads_like_error;
 use super::{Action, Cast, FrontEnd, Keep, Outcome, Phases, RESTART, RETRY};
 use crate::outcome::{Capability, Gap, Measurement, Pass, Share};
+use crate::recovery::PROBE_TIMEOUT;
 
 /// The rounds over the servers in which an action must succeed once. The pause between them doubles.
 const BRIEF_ROUNDS: u32 = 3;

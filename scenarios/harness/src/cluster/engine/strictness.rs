@@ -1,8 +1,8 @@
 //! Reports what a correct system could show too: as a warning, or in a strict test as missing evidence.
 
-use super::availability::{Outage, PartialOutages};
 use crate::Stage;
 use crate::outcome::Gap;
+use crate::recovery::{Outage, PartialOutages};
 
 /// How a test treats behaviour that may or may not be a bug.
 #[derive(Clone, Copy, Debug)]

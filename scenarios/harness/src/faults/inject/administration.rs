@@ -8,8 +8,8 @@ use stormglass_sim::time::sleep;
 use super::{Due, Injector, POLL};
 use crate::faults::actions::Move;
 use crate::faults::administrator::Administrator;
-use crate::faults::record::{Missed, Struck};
-use crate::faults::roster::Status;
+use crate::faults::log::{Missed, Struck};
+use crate::faults::membership::Status;
 use crate::faults::step::Origin;
 
 /// The longest time for which a change in a fixed sequence waits for the one before it.

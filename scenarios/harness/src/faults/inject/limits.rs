@@ -10,7 +10,7 @@ use stormglass_sim::time::sleep;
 use super::wait::Cause;
 use super::{Due, Injector, POLL, before};
 use crate::faults::active::Effect;
-use crate::faults::roster::Status;
+use crate::faults::membership::Status;
 use crate::faults::step::Origin;
 use crate::faults::topology::minority;
 use crate::weather::Kind;

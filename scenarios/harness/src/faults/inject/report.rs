@@ -10,7 +10,7 @@ use stormglass_sim::{CrashPoint, NodeId};
 use super::roles::Leader;
 use super::wait::Cause;
 use super::{Due, Injector};
-use crate::faults::record::{Applied, Entry, Injected, Struck};
+use crate::faults::log::{Applied, Entry, Injected, Struck};
 use crate::faults::step::{Fault, Origin};
 use crate::support::terminal::printable;
 use crate::support::units::span;

@@ -7,7 +7,7 @@ use stormglass_checker::Sort;
 use stormglass_sim::NodeId;
 
 use super::{Injector, Track};
-use crate::faults::record::Missed;
+use crate::faults::log::Missed;
 use crate::faults::step::{Aim, Roles, Whom};
 
 /// The node that the story reported as the leader, and the time of that report.

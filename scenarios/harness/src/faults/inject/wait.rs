@@ -11,7 +11,7 @@ use stormglass_sim::activity::{Action, Event, LogLevel, include_native_nodes, ne
 use stormglass_sim::{CrashPoint, NodeId};
 
 use super::{Injector, Track, before};
-use crate::faults::record::{Awaited, Missed, Position, TOLERANCE, Waited};
+use crate::faults::log::{Awaited, Missed, Position, TOLERANCE, Waited};
 use crate::faults::step::{Aim, Pattern, Wait};
 
 /// A wait for at least this many writes asks the clients for a burst.

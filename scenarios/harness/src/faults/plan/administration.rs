@@ -6,10 +6,10 @@ use stormglass_sim::NodeId;
 
 use super::{Context, Times, pick_kind};
 use crate::faults::actions::Move;
+use crate::faults::membership::Status;
 use crate::faults::planner::{Planner, View};
-use crate::faults::roster::Status;
 use crate::faults::step::{Aim, Choice, Fault, Pattern, Roles, Source, Step, Wait};
-use crate::support::dice::Dice;
+use crate::support::rng::Dice;
 use crate::weather::{Kind, Weather};
 
 /// The percentage of seeds that leave out an action. One action may repair what another has broken.

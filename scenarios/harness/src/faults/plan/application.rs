@@ -12,7 +12,7 @@ use super::mix::Mix;
 use super::timeline::Timed;
 use super::{Context, Plan};
 use crate::faults::step::{Aim, Fault, Pattern, Roles};
-use crate::support::dice::Dice;
+use crate::support::rng::Dice;
 use crate::support::streams::RandomStream;
 use crate::weather::{Kind, Weather};
 

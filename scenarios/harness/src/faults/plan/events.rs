@@ -8,7 +8,7 @@ use super::walk::hold;
 use super::{Context, Times, pick_kind};
 use crate::faults::planner::{Planner, View};
 use crate::faults::step::{Aim, Choice, Fault, Pattern, Roles, Source, Step, Wait};
-use crate::support::dice::Dice;
+use crate::support::rng::Dice;
 use crate::weather::{Kind, Weather};
 
 const MAX_DELAY: Duration = Duration::from_millis(64);

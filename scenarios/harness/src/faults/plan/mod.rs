@@ -6,8 +6,8 @@ pub(crate) mod ending;
 mod episodes;
 mod events;
 pub(crate) mod mix;
+mod periodic;
 pub(crate) mod repeat;
-mod rhythms;
 mod rotation;
 mod strategy;
 pub(crate) mod timeline;
@@ -22,8 +22,8 @@ use self::timeline::Timeline;
 use super::planner::Planner;
 use super::step::{Fault, Script, Step};
 use super::topology::Topology;
-use crate::support::dice::Dice;
 use crate::support::fault_table::Occurs;
+use crate::support::rng::Dice;
 use crate::support::streams::STYLE;
 use crate::weather::{FaultPlan, Kind, Shape, Weather};
 
@@ -76,7 +76,7 @@ impl Plan {
     }
 
     fn of(drawn: FaultPlan, mut planners: Vec<Box<dyn Planner>>) -> Plan {
-        planners.extend(rhythms::of(&drawn));
+        planners.extend(periodic::of(&drawn));
         let script = Script {
             description: drawn.lines(),
             lasts: drawn.lasts,

@@ -10,8 +10,8 @@ use stormglass_checker::Sort;
 use stormglass_sim::NodeId;
 
 use super::Plan;
+use crate::faults::log::{Applied, Position, TOLERANCE, Waited};
 use crate::faults::planner::{Planner, View};
-use crate::faults::record::{Applied, Position, TOLERANCE, Waited};
 use crate::faults::step::{Aim, Fault, Pattern, Step, Wait};
 
 /// A change of the times of faults.

@@ -11,7 +11,7 @@ use super::timeline::Timed;
 use super::{Context, Times};
 use crate::faults::step::{Aim, Fault, Pattern, Roles};
 use crate::faults::topology::minority;
-use crate::support::dice::Dice;
+use crate::support::rng::Dice;
 use crate::weather::{Kind, Weather};
 
 /// The ranks of the leader and the pivot.

@@ -11,7 +11,7 @@ use super::timeline::{Timed, Timeline};
 use super::walk::Walk;
 use super::{Context, LATE, Plan, Times, administration, episodes, events, rotation};
 use crate::faults::planner::Planner;
-use crate::support::dice::Dice;
+use crate::support::rng::Dice;
 use crate::support::streams::RandomStream;
 use crate::weather::{FaultPlan, Kind, PointCrashes, Weather, draw_duration};
 

@@ -18,7 +18,7 @@ use super::{Context, Times, pick_kind};
 use crate::faults::planner::{Planner, View};
 use crate::faults::step::{Aim, Choice, Fault, Pattern, Source, Step, Wait};
 use crate::faults::topology::minority;
-use crate::support::dice::Dice;
+use crate::support::rng::Dice;
 use crate::weather::{Kind, Weather};
 
 /// The probability, in percent, of each choice that a round can make.

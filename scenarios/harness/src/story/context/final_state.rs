@@ -5,8 +5,8 @@ use stormglass_sim::NodeId;
 use stormglass_sim::activity::{CaughtPanic, Ending, Phase};
 
 use super::RunContext;
+use crate::outcome::verdict::{Answers, End, NodeRecord, Panic, Process, Start, Subject, Touch};
 use crate::story::history::History;
-use crate::verdict::{Answers, End, NodeRecord, Panic, Process, Start, Subject, Touch};
 
 const SIGTERM: i32 = 15;
 

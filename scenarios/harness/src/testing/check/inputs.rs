@@ -12,7 +12,7 @@ use std::ops::Range;
 use stormglass_checker::Sort;
 use stormglass_sim::guard;
 
-use super::rerun::{CALL, REQUEST};
+use super::{CALL, REQUEST};
 
 const WORD: usize = size_of::<usize>();
 

@@ -12,16 +12,15 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::{Seed, World, guard};
 
 use self::call::Call;
+use super::seeds::{Seeds, VARIABLE};
+use super::tally;
 use crate::campaign::{Known, StoryTally};
 use crate::outcome::{RunResult, Verdict, Violation};
 use crate::report::{headline, witness};
-use crate::run;
-use crate::run::fork;
 use crate::run::mode::{self, Attempt, ExecutionMode};
+use crate::run::{self, fork};
 use crate::story::Story;
 use crate::support::terminal::printable;
-use crate::testing::seeds::{Seeds, VARIABLE};
-use crate::testing::tally;
 
 /// Virtual time after which a test that has not ended has failed.
 const LIMIT: Duration = Duration::from_secs(3600);
@@ -155,3 +154,9 @@ fn failure_message(outcome: &RunResult) -> String {
         headline(outcome)
     )
 }
+
+/// The environment variable that tells a re-executed test program which `check` call to run.
+pub(super) const CALL: &str = "STORMGLASS_CHECK_CALL";
+
+/// The environment variable that passes a [`Request`], as JSON, to the re-executed test binary.
+pub(super) const REQUEST: &str = "STORMGLASS_CHECK_REQUEST";

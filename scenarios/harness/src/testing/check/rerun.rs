@@ -18,16 +18,10 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::guard;
 
 use super::call::Call;
-use super::{Progress, Run, failure_message, forked};
+use super::{CALL, Progress, REQUEST, Run, failure_message, forked};
 use crate::outcome::RunResult;
 use crate::run::mode::{self, Attempt};
 use crate::testing::tally;
-
-/// The environment variable that tells a re-executed test program which `check` call to run.
-pub(super) const CALL: &str = "STORMGLASS_CHECK_CALL";
-
-/// The environment variable that passes a [`Request`], as JSON, to the re-executed test binary.
-pub(super) const REQUEST: &str = "STORMGLASS_CHECK_REQUEST";
 
 /// What the child needs to run a call of `check` for its parent.
 #[derive(Serialize, Deserialize)]

@@ -3,14 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use super::progress::Progress;
-use super::seeds::Kept;
 use super::{Settings, StoryTest};
 use crate::campaign::{Attachments, Baseline, Finding, Unit, Workers, write_atomically};
+use crate::diagnosis::shrink::{Effort, Minimal, Size, shrink};
 use crate::outcome::{RunResult, ViolationKind};
-use crate::page::Page;
+use crate::report::html::Page;
 use crate::report::{self, headline};
 use crate::run::mode;
-use crate::shrink::{Effort, Minimal, Size, shrink};
 use crate::support::error::CommandError;
 use crate::support::link::link;
 use crate::support::shell::shell_word;
@@ -189,4 +188,10 @@ fn pages() -> PathBuf {
     let is_in_target = program.parent().is_some_and(|folder| folder.ends_with("deps"));
     let target = program.ancestors().nth(3).filter(|_| is_in_target);
     target.map_or_else(std::env::temp_dir, Path::to_owned).join("stormglass")
+}
+
+/// A finding of the corpus.
+pub(super) struct Kept {
+    pub(super) path: PathBuf,
+    pub(super) finding: Finding,
 }

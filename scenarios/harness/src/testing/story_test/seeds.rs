@@ -3,16 +3,17 @@
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::path::Path;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use stormglass_checker::Sort;
 use stormglass_sim::Seed;
 
-use super::failure::Failure;
+use super::failure::{Failure, Kept};
 use super::progress::Progress;
 use super::{Settings, profile, registry, story_name};
-use crate::campaign::rehearsal::{self, Rehearsed};
+use crate::campaign::tally::rehearsal::{self, Rehearsed};
 use crate::campaign::{
     Answer, Attachments, Finding, Known, Pool, SEARCH_TIME, Schedules, StoryTally, Unit, cores, tolerate,
     verify,
@@ -37,12 +38,6 @@ pub(super) enum End {
     /// No run has failed, but they show too little.
     Undecided(String),
     Fails(Box<Failure>),
-}
-
-/// A finding of the corpus.
-pub(super) struct Kept {
-    pub(super) path: PathBuf,
-    pub(super) finding: Finding,
 }
 
 /// Runs a story until it fails.

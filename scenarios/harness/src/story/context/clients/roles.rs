@@ -6,7 +6,7 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 
 use super::ClientTracker;
-use crate::verdict::{Expectation, State};
+use crate::outcome::verdict::{Expectation, State};
 
 impl ClientTracker {
     pub(crate) fn runs_indefinitely(&self, node: NodeId) {

@@ -7,9 +7,9 @@ use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{NodeId, Schedule};
 
 use super::ClientTracker;
+use crate::outcome::verdict::{Expectation, State};
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::units::span;
-use crate::verdict::{Expectation, State};
 
 /// Virtual time between two evaluations of a condition that a story waits for.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -3,7 +3,7 @@
 use stormglass_sim::{NodeId, trace};
 
 use super::RunEvidence;
-use crate::dispute::{Contradiction, Dispute};
+use crate::history::dispute::{Contradiction, Dispute};
 use crate::support::units::span;
 
 /// The name and the value of the state that marks the latest known leader in a trace.

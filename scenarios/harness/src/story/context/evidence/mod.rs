@@ -14,9 +14,9 @@ use futures::future::LocalBoxFuture;
 use stormglass_sim::{NodeId, World};
 
 use super::RunSetup;
-use crate::dispute::Dispute;
+use crate::history::dispute::Dispute;
+use crate::outcome::verdict::{self, Evidence};
 use crate::outcome::{Clue, EventCounts, Examination, Failure, Gap, Verdict, Violation};
-use crate::verdict::{self, Evidence};
 
 /// The maximum number of failures to which the step that ends a run may add more.
 const MAX_FAILURES: usize = 20;

@@ -5,8 +5,8 @@ use std::future::pending;
 use futures::future::{LocalBoxFuture, join_all};
 
 use super::RunEvidence;
+use crate::outcome::verdict::{Subject, keeps_failing};
 use crate::outcome::{Failure, Verdict, Violation};
-use crate::verdict::{Subject, keeps_failing};
 
 impl RunEvidence {
     pub(crate) fn read_last_error_with(&self, process: usize, read: Box<dyn Fn() -> Option<String>>) {

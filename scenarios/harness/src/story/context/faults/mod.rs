@@ -14,9 +14,9 @@ use stormglass_sim::{NodeId, World};
 use super::{ClientTracker, RunEvidence, RunSetup};
 use crate::faults::actions::{Action, Actions, Changes};
 use crate::faults::administrator::Administrator;
-use crate::faults::record::Record;
-use crate::faults::roster::{Membership, Roster};
-use crate::faults::shared::{Failover, Hooks, Progress, Shared};
+use crate::faults::log::Record;
+use crate::faults::membership::{Membership, Roster};
+use crate::faults::state::{Failover, Hooks, Progress, Shared};
 use crate::weather::Kind;
 
 /// The owner of a run's faults. It shares their state only with the injectors and administrators that it creates.

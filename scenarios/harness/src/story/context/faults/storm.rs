@@ -10,11 +10,11 @@ use stormglass_sim::activity::{Phase, include_native_nodes};
 
 use super::FaultControl;
 use crate::faults::inject::Injector;
+use crate::faults::log::Missed;
 use crate::faults::plan::ending::{FinalRestart, final_outage};
 use crate::faults::plan::repeat::stretch;
 use crate::faults::plan::timeline::{Timed, Timeline};
 use crate::faults::plan::{Context, Plan};
-use crate::faults::record::Missed;
 use crate::faults::topology::Topology;
 use crate::outcome::Gap;
 use crate::support::fault_table::FaultName;

@@ -1,0 +1,279 @@
+//! The JSON of a [`RunResult`]. It has every key that an earlier version wrote, and may lack every
+//! key that an earlier version did not write.
+
+use std::collections::BTreeMap;
+
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use stormglass_sim::Schedule;
+
+use crate::faults::{Applied, Injected, Script};
+use crate::outcome::{
+    Clue, EventCounts, Examination, Failure, Gap, Identified, Identity, Lineage, PhaseCosts, Profile,
+    RoleCounts, Rules, RunResult, Tested, Verdict, Violation, hex, is_default,
+};
+
+#[derive(Serialize, Deserialize)]
+struct Json {
+    story: String,
+    seed: u64,
+    #[serde(default, skip_serializing_if = "is_default")]
+    lineage: Lineage,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    bug: Option<String>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    schedule: Schedule,
+    #[serde(default, skip_serializing_if = "is_default")]
+    explicit_schedule: bool,
+    #[serde(default, skip_serializing_if = "Rules::is_default")]
+    rules: Rules,
+    verdict: Verdict,
+    /// The violation of the first failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    fall: Option<Violation>,
+    /// The identities of `fall`, unless its claim identifies it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    identities: Vec<Identity>,
+    /// Left out if the fields above describe the only failure in full.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    failures: Vec<JsonFailure>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    gaps: Vec<Gap>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    clues: Vec<Clue>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    disputed_value: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    excuse: Option<String>,
+    at_ns: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "hex")]
+    digest: Option<u64>,
+    #[serde(default)]
+    events: u64,
+    #[serde(default, skip_serializing_if = "is_default")]
+    costs: PhaseCosts,
+    #[serde(default, skip_serializing_if = "is_default")]
+    role_counts: RoleCounts,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    seen: EventCounts,
+    #[serde(default, skip_serializing_if = "Tested::is_empty")]
+    tested: Tested,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    profile: Option<Profile>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    faults: Vec<Injected>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    longest_faults_ns: BTreeMap<String, u64>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    steps: Vec<Applied>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    scripts: Vec<Script>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    weather: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    converged_ns: Option<u64>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    settings: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    file: Option<String>,
+    /// It only travels between processes, and is never stored.
+    #[serde(default, skip_serializing_if = "is_default")]
+    examination: Examination,
+}
+
+#[derive(Serialize, Deserialize)]
+struct JsonFailure {
+    #[serde(default)]
+    id: String,
+    verdict: Verdict,
+    /// Left out if it equals `fall`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    violation: Option<Violation>,
+    /// Left out if the claim identifies the failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    identity: Option<Identity>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    former: Option<Identity>,
+}
+
+fn is_specific(identity: &Identity) -> bool {
+    !matches!(identity, Identity::Check { .. })
+}
+
+/// The failures of a run that has only one violation, as every run had up to format 5.
+fn failures_of(verdict: Verdict, fall: Violation, identities: Vec<Identity>) -> Vec<Failure> {
+    Failure::new(verdict, fall)
+        .split(identities.into_iter().map(|identity| Identified { identity, former: None }))
+}
+
+impl JsonFailure {
+    fn new(
+        Failure { verdict, violation, identity, mut former }: Failure,
+        fall: Option<&Violation>,
+    ) -> JsonFailure {
+        if let Some(Identity::Check { violation, .. }) = &mut former {
+            violation.witness.clear();
+        }
+        JsonFailure {
+            id: identity.id(),
+            verdict,
+            violation: Some(violation).filter(|it| Some(it) != fall),
+            identity: Some(identity).filter(is_specific),
+            former,
+        }
+    }
+
+    fn read(self, fall: &Violation) -> Failure {
+        let plain = Failure::new(self.verdict, self.violation.unwrap_or_else(|| fall.clone()));
+        Failure { identity: self.identity.unwrap_or(plain.identity), former: self.former, ..plain }
+    }
+}
+
+impl Serialize for RunResult {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let mut run = self.clone();
+        let identities = Vec::from_iter(self.identities().into_iter().filter(is_specific));
+        if let [only] = &run.failures[..]
+            && run.failures == failures_of(run.verdict, only.violation.clone(), identities.clone())
+        {
+            run.failures.clear();
+        }
+        Json {
+            fall: self.violation().cloned(),
+            identities,
+            failures: run.failures.into_iter().map(|it| JsonFailure::new(it, self.violation())).collect(),
+            excuse: run.inconclusive,
+            profile: Some(run.profile).filter(|it| *it != Profile::Linked),
+            story: run.story,
+            seed: run.seed,
+            lineage: run.lineage,
+            bug: run.bug,
+            schedule: run.schedule,
+            explicit_schedule: run.has_explicit_schedule,
+            rules: run.rules,
+            verdict: run.verdict,
+            gaps: run.gaps,
+            clues: run.clues,
+            disputed_value: run.disputed_value,
+            at_ns: run.at_ns,
+            digest: run.digest,
+            events: run.events,
+            costs: run.costs,
+            role_counts: run.role_counts,
+            seen: run.seen,
+            tested: run.tested,
+            faults: run.faults,
+            longest_faults_ns: run.longest_faults_ns,
+            steps: run.steps,
+            scripts: run.scripts,
+            weather: run.weather,
+            converged_ns: run.converged_ns,
+            settings: run.settings,
+            file: run.file,
+            examination: run.examination,
+        }
+        .serialize(to)
+    }
+}
+
+impl<'de> Deserialize<'de> for RunResult {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<RunResult, D::Error> {
+        let json = Json::deserialize(from)?;
+        let failures = match json.fall {
+            None if json.verdict.is_failure() || !json.failures.is_empty() => {
+                return Err(D::Error::missing_field("fall"));
+            }
+            None => Vec::new(),
+            Some(fall) if json.failures.is_empty() => failures_of(json.verdict, fall, json.identities),
+            Some(fall) => json.failures.into_iter().map(|it| it.read(&fall)).collect(),
+        };
+        Ok(RunResult {
+            failures,
+            inconclusive: json.excuse,
+            profile: json.profile.unwrap_or_else(|| Profile::of_stored_name(&json.story)),
+            story: json.story,
+            seed: json.seed,
+            lineage: json.lineage,
+            bug: json.bug,
+            schedule: json.schedule,
+            has_explicit_schedule: json.explicit_schedule,
+            rules: json.rules,
+            verdict: json.verdict,
+            gaps: json.gaps,
+            clues: json.clues,
+            disputed_value: json.disputed_value,
+            at_ns: json.at_ns,
+            digest: json.digest,
+            events: json.events,
+            costs: json.costs,
+            role_counts: json.role_counts,
+            seen: json.seen,
+            tested: json.tested,
+            faults: json.faults,
+            longest_faults_ns: json.longest_faults_ns,
+            steps: json.steps,
+            scripts: json.scripts,
+            weather: json.weather,
+            converged_ns: json.converged_ns,
+            settings: json.settings,
+            file: json.file,
+            examination: json.examination,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json, to_value};
+
+    use super::*;
+    use crate::campaign::compat::Outcome;
+
+    fn result() -> RunResult {
+        let anomaly = |class: &str| Identity::Anomaly { class: class.into() };
+        let history = Failure::new(Verdict::Safety, Violation::new("history", "c", "w"));
+        let mut run =
+            RunResult::lost("kv/x", u64::MAX, Some("b"), Verdict::Safety, history.violation.clone());
+        run.failures = vec![
+            history.clone().identified_as(anomaly("G2")),
+            history.identified_as(anomaly("G")).refined(anomaly("G0")),
+            Failure::new(Verdict::Liveness, Violation::new("converges", "it ends", "it does not")),
+        ];
+        run.rules.known.insert("0123456789".into());
+        run.tested.restarts = 2;
+        RunResult {
+            digest: Some(u64::MAX - 1),
+            gaps: vec![Gap::NoRead],
+            profile: Profile::Executables,
+            ..run
+        }
+    }
+
+    #[test]
+    fn a_result_survives_json_and_the_public_outcome() {
+        let json = to_value(result()).unwrap();
+        assert_eq!(json["digest"], "0xfffffffffffffffe");
+        assert_eq!(json["identities"][1], json!({"kind": "anomaly", "class": "G0"}));
+        assert!(json["profile"] == "executables" && json["seen"].is_null(), "{json}");
+        let outcome: Outcome = from_value(json).unwrap();
+        assert_eq!((outcome.fall.as_ref(), outcome.tested().restarts), (result().violation(), 2));
+        assert_eq!(from_value::<RunResult>(to_value(outcome).unwrap()).unwrap(), result());
+    }
+
+    #[test]
+    fn the_public_outcome_names_the_options_of_its_run() {
+        let mut run = RunResult { seed: 3, has_explicit_schedule: true, ..result() };
+        run.rules.strategy = "walk".parse().unwrap();
+        let outcome: Outcome = from_value(to_value(run).unwrap()).unwrap();
+        assert_eq!(outcome.reference(), "kv/x:3:b --schedule random --strategy walk");
+    }
+
+    #[test]
+    fn an_earlier_outcome_has_a_failure_for_each_identity_and_a_damaged_one_is_refused() {
+        let mut json = to_value(result()).unwrap();
+        json.as_object_mut().unwrap().remove("failures");
+        assert_eq!(from_value::<RunResult>(json.clone()).unwrap().identities(), result().identities());
+        json.as_object_mut().unwrap().remove("fall");
+        assert!(from_value::<RunResult>(json).is_err());
+    }
+}

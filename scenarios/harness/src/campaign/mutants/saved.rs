@@ -1,0 +1,115 @@
+//! The results so far, on disk, so that an interrupted command resumes.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use stormglass_checker::CollectByInsert;
+use stormglass_sim::Schedule;
+
+use crate::campaign::{build, seed_of};
+use crate::support::claims::refuse_link;
+use crate::support::error::CommandError;
+
+/// A file with one line per result.
+pub(crate) struct Saved {
+    path: PathBuf,
+    file: File,
+    answers: BTreeMap<u32, Answer>,
+}
+
+impl Saved {
+    /// Opens the file of this program and this search, which `what` describes.
+    pub(crate) fn open(folder: &Path, what: &str) -> Result<Saved, CommandError> {
+        let path = folder.join(format!("mutants-{:013x}.state", seed_of(&format!("{} {what}", build()))));
+        let error = |error| CommandError::Internal(format!("{}: {error}", path.display()));
+        fs::create_dir_all(folder).map_err(error)?;
+        refuse_link(&path).map_err(error)?;
+        let text = fs::read_to_string(&path).unwrap_or_default();
+        // The last line is incomplete if the command was killed while it wrote.
+        let answers: BTreeMap<u32, Answer> =
+            text.lines().map_while(|line| serde_json::from_str(line).ok()).collect_by_insert();
+        let whole: usize = text.split_inclusive('\n').take(answers.len()).map(str::len).sum();
+        let file = OpenOptions::new().create(true).append(true).open(&path).map_err(error)?;
+        file.set_len(whole as u64).map_err(error)?;
+        Ok(Saved { path, file, answers })
+    }
+
+    /// Returns the number of answers that an earlier command has left.
+    pub(crate) fn count(&self) -> usize {
+        self.answers.len()
+    }
+
+    pub(super) fn answer(&self, mutant: u32) -> Option<Answer> {
+        self.answers.get(&mutant).cloned()
+    }
+
+    pub(super) fn add(&mut self, mutant: u32, answer: &Answer) -> Result<(), CommandError> {
+        let mut line = serde_json::to_vec(&(mutant, answer))?;
+        line.push(b'\n');
+        self.file
+            .write_all(&line)
+            .map_err(|error| CommandError::Internal(format!("{}: {error}", self.path.display())))
+    }
+
+    /// Removes the file: the result has been printed.
+    pub(crate) fn remove(self) -> Result<(), CommandError> {
+        match fs::remove_file(&self.path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error.into()),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// The result of testing a mutant.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "result", rename_all = "snake_case")]
+pub(crate) enum Answer {
+    /// A run failed.
+    Noticed {
+        story: String,
+        seed: u64,
+        schedule: Schedule,
+        /// The check that failed, with the violated claim.
+        check: String,
+        /// The number of runs until then.
+        runs: usize,
+    },
+    /// No run failed.
+    Unnoticed {
+        /// The stories of the runs.
+        stories: Vec<String>,
+        runs: usize,
+        /// The number of runs that differed from the run without the mutant.
+        changed: usize,
+        /// The number of runs without a verdict.
+        undecided: usize,
+    },
+    /// No run reached the mutant.
+    Unreached,
+    /// It is accepted, and was not tried.
+    Accepted,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn answers_survive_an_interruption() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut saved = Saved::open(folder.path(), "a").unwrap();
+        saved.add(7, &Answer::Unreached).unwrap();
+        saved.add(9, &Answer::Accepted).unwrap();
+        saved.file.write_all(b"[10,{\"resu").unwrap();
+        let mut saved = Saved::open(folder.path(), "a").unwrap();
+        assert_eq!((saved.count(), saved.answer(9), saved.answer(10)), (2, Some(Answer::Accepted), None));
+        saved.add(10, &Answer::Accepted).unwrap();
+        assert_eq!(Saved::open(folder.path(), "a").unwrap().count(), 3);
+        assert_eq!(Saved::open(folder.path(), "b").unwrap().count(), 0);
+        saved.remove().unwrap();
+        assert_eq!(Saved::open(folder.path(), "a").unwrap().count(), 0);
+    }
+}

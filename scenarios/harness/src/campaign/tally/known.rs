@@ -1,0 +1,158 @@
+//! The failures that are counted but do not fail a campaign: those of the `--known` file, and of a
+//! test's setting `known`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use crate::campaign::{Rate, StoryTally};
+use crate::outcome::{Failure, ID_LENGTH, Rules, names_story_file};
+use crate::story::Story;
+use crate::support::error::CommandError;
+use crate::support::terminal::printable;
+
+/// The entries in a file of known failures.
+#[derive(Default)]
+pub(crate) struct Known {
+    entries: Vec<Entry>,
+}
+
+/// One known failure, parsed from a line of the form `ID [FAILED/RUNS] STORY: REASON`.
+pub(crate) struct Entry {
+    /// The entry's location as `FILE:LINE`, for messages.
+    place: String,
+    id: String,
+    story: String,
+    pub(crate) reason: String,
+    pub(crate) rate: Option<Rate>,
+}
+
+impl Known {
+    /// Reads a file of known failures. Fails if any line is invalid.
+    pub(crate) fn load(path: &Path) -> Result<Known, CommandError> {
+        let file = path.display();
+        let text = std::fs::read_to_string(path)
+            .map_err(|error| CommandError::usage(format!("--known {file}: {error}")))?;
+        let text = text.replace("\r\n", "\n").replace('\r', "\n");
+        let mut entries = Vec::new();
+        for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
+            if !line.is_empty() && !line.starts_with('#') && line != "format 1" {
+                let place = format!("{file}:{number}");
+                let invalid = |why| CommandError::usage(printable(&format!("{place}: {why}")));
+                entries.push(Entry::parse(line, &place).map_err(invalid)?);
+            }
+        }
+        Ok(Known { entries })
+    }
+
+    /// Adds the failures that a story lists itself.
+    pub(crate) fn with_those_of(mut self, story: &Story) -> Known {
+        self.entries.extend(story.known.iter().map(|id| Entry {
+            place: story.name().to_owned(),
+            id: id.to_ascii_lowercase(),
+            story: story.name().to_owned(),
+            reason: "listed in the test".to_owned(),
+            rate: None,
+        }));
+        self
+    }
+
+    /// Applies the entries for `alias` to `story`.
+    pub(crate) fn add_alias(&mut self, alias: &str, story: &str) {
+        for entry in self.entries.iter_mut().filter(|entry| is_same_story(&entry.story, alias)) {
+            story.clone_into(&mut entry.story);
+        }
+    }
+
+    /// Returns whether a text has the form of a failure's id.
+    pub(crate) fn is_id(text: &str) -> bool {
+        text.len() == ID_LENGTH && text.chars().all(|c| c.is_ascii_hexdigit())
+    }
+
+    fn of<'a>(&'a self, story: &'a str) -> impl Iterator<Item = &'a Entry> {
+        self.entries.iter().filter(move |entry| is_same_story(&entry.story, story))
+    }
+
+    /// Returns the rules under which a story runs with these failures known.
+    pub(crate) fn rules(&self, story: &str) -> Rules {
+        Rules { known: self.of(story).map(|entry| entry.id.clone()).collect(), ..Rules::default() }
+    }
+
+    /// Returns the entry that lists a failure, preferably by its own id.
+    pub(crate) fn entry<'a>(&'a self, failure: &Failure, story: &'a str) -> Option<&'a Entry> {
+        failure.listable_ids().find_map(|id| self.of(story).find(|entry| entry.id == id))
+    }
+
+    /// Returns a message for each known failure of the tally's story that did not occur in any run.
+    pub(crate) fn unseen(&self, tally: &StoryTally) -> Vec<String> {
+        let seen = BTreeSet::from_iter(tally.failure_reports().flat_map(|it| it.failure.ids()));
+        let runs = tally.runs;
+        Vec::from_iter(self.of(&tally.story).filter(|entry| !seen.contains(&entry.id)).map(|Entry { place, id, reason, .. }| {
+            format!("{place}: the known failure {id} ({reason}) did not occur in {runs} runs; remove it if it is fixed")
+        }))
+    }
+
+    /// Returns a message for each entry that accepts failures by their former id.
+    pub(crate) fn coarse(&self, tally: &StoryTally) -> Vec<String> {
+        let mut finer = BTreeMap::<_, Vec<String>>::new();
+        for report in tally.failure_reports() {
+            let id = report.failure.identity.id();
+            if let Some(entry) = self.entry(report.failure, &tally.story).filter(|entry| entry.id != id) {
+                finer.entry([&entry.place, &entry.id]).or_default().push(id);
+            }
+        }
+        Vec::from_iter(finer.into_iter().map(|([place, id], finer)| {
+            if tally.failure_reports().any(|it| it.failure.identity.id() == *id) {
+                return format!(
+                    "{place}: {id} also covers other failures; add their finer ids: {}",
+                    finer.join(", ")
+                );
+            }
+            format!(
+                "{place}: {id} may also cover other bugs; replace it by the finer ids that you mean: {}",
+                finer.join(", ")
+            )
+        }))
+    }
+}
+
+impl Entry {
+    fn parse(line: &str, place: &str) -> Result<Entry, String> {
+        let (id, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
+        if id == "format" {
+            return Err(format!("{line}, this version reads format 1"));
+        }
+        if !Known::is_id(id) {
+            return Err(format!(
+                "`{id:.40}` is not the id of a failure; write `ID STORY: REASON`, with the id that `fuzz` prints"
+            ));
+        }
+        let (story, reason) = rest.split_once(':').unwrap_or((rest, ""));
+        let is_rate =
+            |word: &str| word.contains(['/', '%']) && word.chars().all(|c| "0123456789/%.,-".contains(c));
+        let (rate, story) = match story.trim().split_once(char::is_whitespace).unwrap_or((story.trim(), "")) {
+            (word, story) if is_rate(word) => {
+                let invalid =
+                    || format!("`{word:.40}` is not a rate; write the failed runs and all runs, as in 3/200");
+                (Some(Rate::parse(word).ok_or_else(invalid)?), story)
+            }
+            _ => (None, story),
+        };
+        if story.trim().is_empty() || reason.trim().is_empty() {
+            return Err(format!("an entry needs a story and a reason: `{id} STORY: REASON`"));
+        }
+        Ok(Entry {
+            rate,
+            place: place.to_owned(),
+            id: id.to_ascii_lowercase(),
+            story: story.trim().to_owned(),
+            reason: reason.trim().to_owned(),
+        })
+    }
+}
+
+/// Returns whether two names mean the same story, however the path of a story file is spelled.
+pub(crate) fn is_same_story(one: &str, other: &str) -> bool {
+    let file = |name| std::fs::canonicalize(name).ok().filter(|_| names_story_file(name));
+    one.trim_start_matches("./") == other.trim_start_matches("./")
+        || file(one).is_some_and(|one| Some(one) == file(other))
+}

@@ -1,0 +1,98 @@
+//! What the rehearsal of a story means for its campaign.
+
+use serde::{Deserialize, Serialize};
+
+use crate::campaign::{Known, StoryTally, Unit};
+use crate::outcome::{Pass, Profile, RunResult, Verdict};
+use crate::run::passes::REHEARSAL_SEED;
+use crate::story::Story;
+
+/// If the rehearsal gets stuck, a campaign stops when none of this many seeds has passed. A fault or other settings may
+/// be all that the test needs.
+const FIRST_RUNS: u64 = 3;
+const FIRST_RUNS_WITH_SETTINGS: u64 = 12;
+
+/// The result of a rehearsal. It is empty if all went well.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Rehearsed {
+    /// Why a pass would mean nothing.
+    obstacle: Option<String>,
+    /// The titles of its failures.
+    failure: Option<String>,
+    /// Whether these prevent a pass even if no seed has them.
+    prevents_pass: bool,
+    /// The number of runs after which to give up, if it got stuck.
+    max_runs: Option<u64>,
+    warnings: Vec<String>,
+}
+
+/// Returns whether a story may be a cluster test. For a Rust story, only a run can tell.
+pub(crate) fn is_possible(story: &Story) -> bool {
+    story.profile() == Profile::Cluster
+        || story.profile() == Profile::Linked && story.rules.edition.has_cluster_tests
+}
+
+pub(crate) fn unit(story: &Story) -> Unit {
+    let rules = Known::default().with_those_of(story).rules(story.name());
+    Unit { pass: Pass::REHEARSAL, rules, ..Unit::new(story.name(), REHEARSAL_SEED, None) }
+}
+
+impl Rehearsed {
+    /// `titles` puts the failures of a run into words.
+    pub(crate) fn of(run: &RunResult, titles: fn(&RunResult) -> String) -> Rehearsed {
+        let examination = &run.examination;
+        let has_failed = examination.has_begun && run.failures.iter().any(|it| !run.rules.knows(it));
+        let is_stuck = match run.verdict {
+            Verdict::Undecided | Verdict::Broken => true,
+            // A server that never starts is a mistake of the test. After a later failure, all seeds still run.
+            _ => examination.transcript.is_empty(),
+        };
+        let max_runs = if run.settings.is_empty() { FIRST_RUNS } else { FIRST_RUNS_WITH_SETTINGS };
+        Rehearsed {
+            obstacle: examination.obstacle.clone(),
+            failure: has_failed.then(|| titles(run)),
+            prevents_pass: has_failed && examination.is_strict && run.verdict == Verdict::Safety,
+            max_runs: (has_failed && is_stuck).then_some(max_runs),
+            warnings: examination.warnings.clone(),
+        }
+    }
+}
+
+impl StoryTally {
+    /// Returns whether further seeds would be wasted.
+    pub(crate) fn cannot_work(&self) -> bool {
+        let Rehearsed { obstacle, max_runs, .. } = &self.rehearsal;
+        obstacle.is_some()
+            || max_runs.is_some_and(|max| self.runs >= max)
+                && self.holds == 0
+                && (self.safety_violated == 0 || self.tested.faults.is_empty())
+    }
+
+    /// Returns why the rehearsal keeps the story from passing.
+    pub(crate) fn rehearsal_obstacle(&self) -> Option<String> {
+        let Rehearsed { obstacle, failure, prevents_pass, .. } = &self.rehearsal;
+        match obstacle.as_ref().or(failure.as_ref())? {
+            why if self.cannot_work() => Some(format!("the test cannot work, even without faults: {why}")),
+            _ => self.rehearsal_failure().filter(|_| *prevents_pass),
+        }
+    }
+
+    fn rehearsal_failure(&self) -> Option<String> {
+        // The clients or checks of a correct test may wait for a fault.
+        let needs_fault = self.rehearsal.max_runs.is_some() && self.holds > 0;
+        let titles = self.rehearsal.failure.as_ref().filter(|_| !needs_fault)?;
+        Some(format!("the test also fails without faults, in its rehearsal: {titles}"))
+    }
+
+    /// Returns what else the rehearsal has noticed.
+    pub(crate) fn rehearsal_warnings(&self) -> impl Iterator<Item = String> {
+        let failure = self.rehearsal_failure().filter(|_| self.rehearsal_obstacle().is_none());
+        failure.into_iter().chain(self.rehearsal.warnings.iter().cloned())
+    }
+
+    /// Returns whether the rehearsal is the best place to look first.
+    pub(crate) fn needs_rehearsal(&self) -> bool {
+        self.cannot_work() || self.rehearsal.prevents_pass && self.failures.is_empty()
+    }
+}

@@ -1,0 +1,211 @@
+//! Prepares a finding for `stormglass confirm`, whose front end runs it on the real kernel.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::chance::{Decision, DecisionKind, Overrides};
+use stormglass_sim::{Schedule, World};
+
+use super::subject::replayable_manifest;
+use crate::Story;
+use crate::campaign::{Finding, Limits, Unit};
+use crate::outcome::{RunResult, Tolerance};
+use crate::run::mode::ExecutionMode;
+use crate::run::{self, inputs};
+use crate::support::error::CommandError;
+use crate::support::fault_table::{FaultName, Kind};
+use crate::support::streams::{RandomStream, of_steps};
+use crate::support::{prefix, test_program};
+
+/// How completely a fault can be injected on the real kernel.
+#[derive(PartialEq)]
+enum Injection {
+    Full,
+    /// The fault can be injected only in part. The text describes the difference.
+    Partial(&'static str),
+    None,
+}
+
+impl Injection {
+    /// Returns how completely a fault can be injected, given its name in an outcome's fault counts.
+    fn of(noun: &str) -> Injection {
+        use Kind::*;
+        match Kind::all().find(|kind| kind.name().noun == noun) {
+            Some(
+                Partitions | Delays | Crashes | Pauses | ClientPauses | Restarts | Upgrades | Commands
+                | Wipes | Membership,
+            ) => Injection::Full,
+            Some(PowerLosses) => {
+                Injection::Partial("the node is killed instead, and keeps its unsynced data")
+            }
+            Some(SlowNodes) => Injection::Partial("its messages are delayed, but its disk is not"),
+            None if noun == FaultName::FINAL_RESTART.noun => Injection::Full,
+            _ => Injection::None,
+        }
+    }
+}
+
+fn can_inject(fault: FaultName) -> bool {
+    Injection::of(fault.noun) != Injection::None
+}
+
+/// The name under which an outcome's fault counts list the SIGTERM sent for a restart or an
+/// upgrade.
+const GRACEFUL_STOP: &str = "graceful stop";
+
+/// A kind of fault in the finding that cannot be injected on the real kernel, or only in part.
+#[derive(Serialize, PartialEq, Eq, PartialOrd, Ord)]
+pub struct MissingFault {
+    /// The name of the fault, such as "power loss".
+    pub fault: String,
+    /// What a real run does instead of this fault, if anything.
+    pub instead: Option<&'static str>,
+}
+
+/// Everything that a process needs to repeat a finding's run on the real kernel.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct RealRun {
+    /// The story and seed to run, with overrides that reproduce the finding's faults.
+    pub unit: Unit,
+    /// Whether any message in the simulated run took longer than its link's minimum latency.
+    pub has_jitter: bool,
+    /// The shared libraries that the programs loaded in the simulated run.
+    pub libraries: Vec<PathBuf>,
+}
+
+impl RealRun {
+    /// Calls `prepare` and then runs the story in this process.
+    pub fn perform(&self, mut story: Story, prepare: impl Fn(World) + Send + Sync + 'static) -> RunResult {
+        let body = story.run.clone();
+        story.run = Arc::new(move |stage| {
+            prepare(stage.world());
+            body(stage)
+        });
+        run::on_fresh_thread(&story, &self.unit, ExecutionMode::Tasks, None).attempt.outcome
+    }
+}
+
+/// The information needed to repeat a finding on the real kernel, collected by replaying it.
+pub struct Confirmation {
+    /// The run to repeat.
+    pub run: RealRun,
+    /// The faults that cannot be injected.
+    pub missing: BTreeSet<MissingFault>,
+    /// Whether the simulated replay reproduced the finding's failure.
+    pub has_replayed: bool,
+    finding: Finding,
+}
+
+impl Confirmation {
+    /// Replays the finding at `path`, with its recorded inputs if it has any. `current` describes
+    /// the same run, using the version of the story that is now on the host.
+    pub fn prepare(path: &Path, current: Unit, limits: Limits) -> Result<Confirmation, CommandError> {
+        let finding = Finding::load(path).map_err(CommandError::Usage)?;
+        let manifest = replayable_manifest(path);
+        let files = manifest.iter().flat_map(|it| it.contents()).map(|it| PathBuf::from(&it.query.name));
+        let libraries = files.filter(|path| is_library(path)).collect();
+        let replay = |unit| limits.pool(1).record(unit);
+        let (outcome, decisions) = match manifest {
+            Some(manifest) => inputs::with_recorded(manifest, || replay(finding.unit()))??,
+            None => replay(current.clone())?,
+        };
+        let has_replayed = finding.is_repeated_by(&outcome);
+        // Drop the schedule and the end time: Linux schedules a real run, which may fail later.
+        let mut unit = Unit { schedule: Schedule::default(), until_ns: None, ..current };
+        pin_faults(&mut unit.overrides, &decisions);
+        // Findings up to format 5 store no steps, but their replay has them.
+        let stored = finding.expected.as_ref().filter(|it| !it.steps.is_empty());
+        let mut steps = stored.unwrap_or(&outcome).steps.clone();
+        let has_steps =
+            !steps.is_empty() || !outcome.tested.strategies.is_empty() && outcome.verdict.is_failure();
+        steps.retain(|step| can_inject(step.kind.name()) && !step.is_at_crash_point);
+        let taken = Vec::from_iter(decisions.into_iter().filter(|it| it.value != it.calm));
+        let has_jitter = taken.iter().any(|it| it.decision_kind() == Some(DecisionKind::Latency));
+        let mut missing = missing_faults(finding.expected.as_ref().unwrap_or(&outcome), &taken);
+        let untimed = steps.iter_mut().filter_map(|step| step.forget_hidden_events().then_some(step.kind));
+        missing.extend(untimed.map(|kind| MissingFault {
+            fault: format!("{} at a certain disk operation or message", kind.name().noun),
+            instead: Some("it comes at the same time of the storm instead"),
+        }));
+        if has_steps {
+            unit = unit.with_scripts(&outcome.scripts).with_steps(steps);
+        }
+        FaultName::all().filter(|it| !can_inject(*it)).for_each(|it| unit.overrides.calm(of_steps(it)));
+        Ok(Confirmation { run: RealRun { unit, has_jitter, libraries }, missing, has_replayed, finding })
+    }
+
+    /// Brings back the clients and operations that `shrink` has removed.
+    pub fn restore_workload(&mut self) {
+        let is_step = |name: &str| matches!(name.into(), RandomStream::Clients | RandomStream::Step(_));
+        let overrides = &mut self.run.unit.overrides;
+        overrides.calm_streams.retain(|stream| !is_step(stream));
+        overrides.points.retain(|stream, _| !is_step(stream));
+    }
+
+    /// Counts the faults injected in a run on the real kernel, by kind. Power losses count as
+    /// crashes, and kinds that cannot be injected are left out.
+    pub fn real_faults(outcome: &RunResult) -> BTreeMap<String, u64> {
+        let mut faults = outcome.tested.faults.clone();
+        if let Some(count) = faults.remove(Kind::PowerLosses.name().noun) {
+            *faults.entry(Kind::Crashes.name().noun.to_owned()).or_default() += count;
+        }
+        faults.retain(|noun, _| noun == GRACEFUL_STOP || Injection::of(noun) != Injection::None);
+        faults
+    }
+
+    /// Returns whether a run on the real kernel reproduced the finding's failure.
+    pub fn recurs_in(&self, outcome: &RunResult) -> bool {
+        self.finding.recurs_in(outcome, Tolerance::RealKernel)
+    }
+}
+
+fn is_library(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    path.is_absolute() && (name.ends_with(".so") || name.contains(".so.")) && path.is_file()
+}
+
+/// Sets overrides so that a run gets only the faults in `decisions` that can be injected on the
+/// real kernel. A real run may last longer than the finding, and would otherwise get additional
+/// faults.
+fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
+    use RandomStream::{Happens, Timing, Weather};
+    overrides.redraws.clear();
+    FaultName::all().for_each(|fault| overrides.calm(Happens(fault).to_string()));
+    for decision in decisions {
+        if let RandomStream::Kind(_) | Happens(_) | Timing(_) | Weather(_) = decision.stream.as_str().into() {
+            overrides.set(decision.stream.clone(), decision.index, decision.value);
+        }
+    }
+    overrides.points.retain(|stream, _| match stream.as_str().into() {
+        // The faults of a strategy have a suffix on the name of their stream. They come from the record.
+        plain @ Happens(fault) => can_inject(fault) && *stream == plain.to_string(),
+        _ => true,
+    });
+}
+
+/// Returns the fault kinds of a simulated run that cannot be fully injected on the real kernel.
+fn missing_faults(outcome: &RunResult, taken: &[Decision]) -> BTreeSet<MissingFault> {
+    // Collect faults from both the decisions and the outcome's counts: the counts do not say what
+    // caused a crash, and the `Happens` decisions omit faults that affect single messages.
+    let decided = taken.iter().filter_map(|decision| match decision.stream.as_str().into() {
+        RandomStream::Happens(fault) => Some(fault.noun.to_owned()),
+        _ => None,
+    });
+    let counted = outcome.tested.faults.keys().filter(|name| *name != GRACEFUL_STOP).cloned();
+    let describe = |fault: String| match Injection::of(&fault) {
+        Injection::Full => None,
+        Injection::Partial(instead) => Some(MissingFault { fault, instead: Some(instead) }),
+        Injection::None => Some(MissingFault { fault, instead: None }),
+    };
+    decided.chain(counted).filter_map(describe).collect()
+}
+
+/// Returns the command that starts this program again with a subcommand.
+pub fn own_command(subcommand: &str) -> Command {
+    let mut command = Command::new("/proc/self/exe");
+    test_program::pass_arguments(&mut command, &[prefix::prefix(), &[subcommand.into()]].concat());
+    command
+}

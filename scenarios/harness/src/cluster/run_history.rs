@@ -1,0 +1,310 @@
+//! Connects a history to a simulated run: to its clock, its trace, its evidence and its final checks.
+
+#![expect(missing_docs, reason = "only the front ends use it")]
+
+use std::cell::{Cell, Ref, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_checker::workloads::{Kind, Operation, Outcome};
+use stormglass_checker::{ClientNames, CollectByInsert};
+use stormglass_sim::activity::{Phase, count_operation};
+use stormglass_sim::trace;
+
+use super::engine::{Answers, Effect, Keep, Purpose};
+use crate::Stage;
+use crate::history::access::{Verb, accesses, canonical, is_refusal};
+use crate::history::{CheckRules, Coverage, Decision, DueWrites, Level, Recorder, changes, observes};
+use crate::outcome::{Failure, Gap, verdict};
+use crate::recovery::{self, Attempt, Ending};
+use crate::support::units::span;
+use crate::workloads::checking::{Assessment, Circumstances, Completeness, check, export};
+
+pub type Checker = Box<dyn Fn(&CheckRules, &[Operation], &ClientNames) -> Decision>;
+
+/// The history of a run. It is checked after each round of final reads, and when the run is over.
+pub struct RunHistory {
+    stage: Stage,
+    pub rules: CheckRules,
+    checker: Option<Checker>,
+    pub answers: Rc<RefCell<Answers>>,
+    checked: RefCell<Recorder>,
+    /// The probes that only the trace shows.
+    unchecked: RefCell<Recorder>,
+    latest: RefCell<BTreeMap<String, LatestCall>>,
+    /// It is built at the first final read after a write.
+    due_writes: RefCell<Option<DueWrites>>,
+    is_overdue: Cell<bool>,
+    /// The failures of the complete history, if it has not changed since its check.
+    failures: RefCell<Option<Vec<Failure>>>,
+}
+
+/// A call that has not ended. A client has at most one.
+#[derive(Clone, Copy)]
+pub struct OpenCall {
+    pub(crate) index: usize,
+    pub(crate) purpose: Purpose,
+}
+
+/// The latest call of a client.
+struct LatestCall {
+    call: OpenCall,
+    /// Its text in the trace.
+    text: String,
+}
+
+impl RunHistory {
+    /// Begins a history. Without a checker, it only shows that clients were served.
+    pub fn open(
+        stage: &Stage,
+        rules: CheckRules,
+        checker: Option<Checker>,
+        answers: Rc<RefCell<Answers>>,
+    ) -> Rc<RunHistory> {
+        if checker.is_some() {
+            stage.context().evidence.record(|facts| facts.request_check(&rules.title()));
+        }
+        let history = Rc::new(RunHistory {
+            stage: stage.clone(),
+            rules,
+            checker,
+            answers,
+            checked: RefCell::default(),
+            unchecked: RefCell::default(),
+            latest: RefCell::default(),
+            due_writes: RefCell::default(),
+            is_overdue: Cell::default(),
+            failures: RefCell::default(),
+        });
+        let checked = history.clone();
+        stage.context().evidence.add_final_check(move || {
+            let is_complete = checked.answers.borrow().is_complete();
+            checked.take_failures(is_complete)
+        });
+        let waited = Rc::downgrade(&history);
+        stage.describe_wait(move |client| waited.upgrade()?.describe_wait(client));
+        history
+    }
+
+    /// Records a call that is made now, or was made `since` an earlier time. `text` describes it in the trace.
+    pub fn call(
+        &self,
+        client: &str,
+        mut operation: Operation,
+        text: String,
+        since: Option<u64>,
+        purpose: Purpose,
+    ) -> OpenCall {
+        let world = self.stage.world();
+        if purpose == Purpose::Workload {
+            self.answers.borrow_mut().call(&operation.f, changes(&operation), world.now());
+        }
+        operation.client = self.checked.borrow_mut().number(client);
+        world.client_event(operation.client, "call", &text);
+        let mut recorder = self.recorder(purpose).borrow_mut();
+        let at = since.unwrap_or_else(|| recorder.timestamp(world.now()));
+        let call = OpenCall { index: recorder.call(operation, at), purpose };
+        drop(recorder);
+        self.latest.borrow_mut().insert(client.to_owned(), LatestCall { call, text });
+        self.note_change(call);
+        call
+    }
+
+    /// Records the connection that has carried a call, if the level is about sessions.
+    pub(crate) fn set_session(&self, call: OpenCall, session: u32) {
+        if self.rules.level != Level::Linearizable {
+            let client = self.client_of(call);
+            let number = self.checked.borrow_mut().session(&client, session);
+            self.recorder(call.purpose).borrow_mut().operations[call.index].client = number;
+        }
+    }
+
+    /// Replaces a call with the `answered` operation.
+    pub fn answer(&self, call: OpenCall, answered: Operation, text: String) {
+        let world = self.stage.world();
+        if call.purpose == Purpose::Workload {
+            let effect = Effect {
+                observes: observes(&answered),
+                changes: changes(&answered),
+                is_refusal: is_refusal(&answered),
+            };
+            self.answers.borrow_mut().answer(&answered.f, effect, world.activity(|activity| activity.phase));
+        }
+        self.recorder(call.purpose).borrow_mut().end(call.index, answered, world.now());
+        self.latest.borrow_mut().insert(self.client_of(call), LatestCall { call, text });
+        self.trace_end(call, "return");
+    }
+
+    /// Records that a call has certainly had no effect.
+    pub fn fail(&self, call: OpenCall) {
+        self.recorder(call.purpose).borrow_mut().fail(call.index, self.stage.world().now());
+        self.trace_end(call, "fail");
+    }
+
+    fn trace_end(&self, call: OpenCall, event: &str) {
+        let client = self.client_of(call);
+        let number = self.checked.borrow_mut().number(&client);
+        let text = &self.latest.borrow()[&client].text;
+        if self.rules.has_typed_format && self.operation(call).has_failed() {
+            count_operation(number, event);
+            trace::operation(number, 0, event, text);
+        } else {
+            self.stage.world().client_event(number, event, text);
+        }
+        self.note_change(call);
+    }
+
+    fn note_change(&self, call: OpenCall) {
+        if call.purpose != Purpose::Probe(Keep::InTrace) {
+            self.failures.take();
+            self.due_writes.borrow_mut().take_if(|_| changes(&self.operation(call)));
+        }
+    }
+
+    fn recorder(&self, purpose: Purpose) -> &RefCell<Recorder> {
+        if purpose == Purpose::Probe(Keep::InTrace) { &self.unchecked } else { &self.checked }
+    }
+
+    fn operation(&self, call: OpenCall) -> Ref<'_, Operation> {
+        Ref::map(self.recorder(call.purpose).borrow(), |recorder| &recorder.operations[call.index])
+    }
+
+    fn client_of(&self, call: OpenCall) -> String {
+        self.checked.borrow().clients.get(self.operation(call).client).unwrap_or_default().to_owned()
+    }
+
+    /// Describes for the recovery rule a call that has just ended, or that will get no answer.
+    pub fn attempt(&self, call: OpenCall) -> Attempt {
+        attempt_of(&self.operation(call), self.stage.world().now())
+    }
+
+    /// Returns the present time of the history, for a call that is recorded later.
+    pub fn timestamp(&self) -> u64 {
+        self.checked.borrow_mut().timestamp(self.stage.world().now())
+    }
+
+    /// Describes the latest operation of a client, with its answer if it has one.
+    pub fn describe_latest(&self, client: &str) -> Option<String> {
+        Some(self.latest.borrow().get(client)?.text.clone())
+    }
+
+    fn describe_wait(&self, client: &str) -> Option<String> {
+        let latest = self.latest.borrow();
+        let LatestCall { call, text } = latest.get(client)?;
+        let operation = self.operation(*call);
+        let waited = span(self.stage.world().now().saturating_sub(Duration::from_nanos(operation.call)));
+        (operation.outcome == Outcome::Unknown)
+            .then(|| format!("{client} has waited {waited} for its {text}"))
+    }
+
+    /// Returns whether the latest final read of a client lacks a write that its replica may still get.
+    pub fn is_behind(&self, client: &str) -> bool {
+        let history = &self.checked.borrow().operations;
+        let mut due = self.due_writes.borrow_mut();
+        *due = due.take().or_else(|| self.rules.due_writes(history));
+        let read = self.latest.borrow().get(client).map(|latest| latest.call);
+        due.as_ref().zip(read).is_some_and(|(due, read)| due.is_behind(history, &self.operation(read)))
+    }
+
+    /// Records that a replica has not caught up in time.
+    pub fn note_overdue(&self) {
+        self.is_overdue.set(true);
+    }
+
+    /// Turns the final reads so far into ordinary ones.
+    pub fn reopen(&self) {
+        self.checked.borrow_mut().reopen();
+    }
+
+    /// Returns whether the history passes its check after a round of final reads.
+    pub fn is_valid(&self) -> bool {
+        let failures = self.take_failures(true);
+        self.failures.borrow_mut().insert(failures).is_empty()
+    }
+
+    fn take_failures(&self, is_complete: bool) -> Vec<Failure> {
+        if let Some(failures) = self.failures.take() {
+            return failures;
+        }
+        let completeness = match is_complete {
+            false => Completeness::Unfinished,
+            true if self.is_overdue.get() => Completeness::Settled,
+            true => Completeness::MayLag,
+        };
+        let final_from = self.answers.borrow().final_from.filter(|_| self.rules.has_typed_format);
+        let circumstances = Circumstances {
+            storm_ended_at: self.stage.context().faults.storm_ended_at(),
+            final_from: final_from.map(|time| time.as_nanos() as u64),
+            ..completeness.into()
+        };
+        let history = self.checked.borrow();
+        self.stage.context().evidence.keep_history(|| export::write(&history, &self.rules, &circumstances));
+        let has_answers = history.operations.iter().any(|operation| operation.answer().is_some());
+        let Some(checker) = self.checker.as_ref().filter(|_| has_answers) else { return Vec::new() };
+        let failures = check(&history, &self.rules, &circumstances, &mut |it| {
+            checker(&self.rules, it, &history.clients)
+        })
+        .record(&self.stage, &self.rules);
+        if failures.is_empty() && self.rules.has_typed_format {
+            self.stage.context().evidence.prefer_violated_history();
+        }
+        failures
+    }
+
+    /// Summarizes the answered reads and writes, from which the verdict decides whether the run has tested enough.
+    pub fn evidence(&self) -> verdict::Answers {
+        let Coverage { acknowledged, unread } = Coverage::of(&self.checked.borrow().operations);
+        let answers = self.answers.borrow().evidence(acknowledged, unread);
+        match self.checker {
+            Some(_) => answers,
+            // The comparison of the replicas' states takes the place of the final reads.
+            None => verdict::Answers { last_read: Some(Phase::Calm), unread_writes: 0, ..answers },
+        }
+    }
+}
+
+/// Describes for the recovery rule an operation that has ended at the time `end`.
+pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
+    let writes = accesses(operation).into_iter().filter(|it| !matches!(it.verb, Verb::Read | Verb::Lookup));
+    let mut keys: BTreeSet<String> = writes.filter_map(|write| write.key).collect_by_insert();
+    if Verb::of(&operation.f) == Verb::Transfer {
+        keys.extend(["from", "to"].iter().filter_map(|side| operation.value.get(side)).map(canonical));
+    }
+    let access = match changes(operation) {
+        true => recovery::Access::Write(Vec::from_iter(keys)),
+        false => recovery::Access::Read,
+    };
+    let ending = match operation.outcome {
+        Outcome::Ok { .. } if is_refusal(operation) => Ending::Declined,
+        Outcome::Ok { .. } => Ending::Answered,
+        Outcome::Failed { .. } => Ending::Failed,
+        Outcome::Unknown => Ending::Unknown,
+    };
+    Attempt {
+        name: operation.f.clone(),
+        access,
+        during: Duration::from_nanos(operation.call)..end,
+        ending,
+        error: None,
+    }
+}
+
+impl Assessment {
+    /// Adds the check, the anomalies that it has tolerated and its dispute to a run, and returns all failures.
+    pub fn record(self, stage: &Stage, rules: &CheckRules) -> Vec<Failure> {
+        stage.context().evidence.record(|facts| {
+            if self.is_decided {
+                facts.check_ran(&rules.title());
+            }
+            for anomaly in &self.allowed {
+                match anomaly.kind {
+                    Kind::NoRead => facts.add_gap(Gap::NoRead),
+                    kind => facts.note(format!("the history has the allowed anomaly `{kind}`")),
+                }
+            }
+        });
+        self.dispute.into_iter().for_each(|dispute| stage.context().evidence.keep_dispute(dispute));
+        self.failures.into_iter().chain(self.further).collect()
+    }
+}

@@ -1,0 +1,135 @@
+//! The constructors of the built-in workloads of a Rust cluster test. Each joins a generator, a codec and a checker
+//! from the top module `workloads`.
+
+use stormglass_checker::transactions::Isolation;
+use stormglass_checker::workloads;
+
+use crate::cluster::Workload;
+use crate::history::{BuiltIn, Level, ModelName, ScanRule};
+use crate::workloads::generator::{Mix, Op};
+use crate::workloads::kv::{KvCodec, KvOp, generator};
+use crate::workloads::list::{ListCodec, ListOp};
+use crate::workloads::logs::{LogCodec, LogOp, Logs, Message};
+use crate::workloads::store::{Feature, Store, StoreCodec, StoreOp, StoreReply, named, rare_operations};
+use crate::workloads::transactions::{TxnCodec, TxnOp, typed};
+use crate::workloads::values::Values;
+use crate::workloads::{Encoded, Plain};
+
+impl Workload<KvOp, Option<String>> {
+    /// Creates gets and puts on a key/value store that starts empty.
+    ///
+    /// Most operations compete for a few keys. Some keys are written only once, because an overwrite would hide a lost
+    /// write. The final reads get every key that was written.
+    pub fn kv() -> Self {
+        let mut workload =
+            Workload::untyped(generator(), KvCodec, BuiltIn::Model(ModelName::Kv), Level::Linearizable);
+        workload.rules.has_typed_format = true;
+        workload
+    }
+
+    /// Creates the operations of [`kv`](Workload::kv), and checks them at a weaker level. The final reads must still
+    /// come to have every acknowledged write.
+    pub fn kv_at(level: Consistency) -> Self {
+        let level = match level {
+            Consistency::Sequential => Level::Sequential,
+            Consistency::Causal => Level::Causal,
+            Consistency::ReadYourWrites => Level::ReadYourWrites,
+            Consistency::MonotonicReads => Level::MonotonicReads,
+            Consistency::MonotonicWrites => Level::MonotonicWrites,
+            Consistency::WritesFollowReads => Level::WritesFollowReads,
+        };
+        Workload::untyped(generator(), KvCodec, BuiltIn::Model(ModelName::Kv), level).distinctive_values()
+    }
+}
+
+/// A consistency level that allows stale reads. A *session* is the operations on one connection.
+///
+/// Eventual consistency restricts no single read, so it is not a level. Test it with [`Workload::custom`] and
+/// [`converges`](crate::cluster::Cluster::converges).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Consistency {
+    /// One order explains all operations, and keeps the order of each session.
+    Sequential,
+    /// The four guarantees below hold together, with one order of all writes.
+    Causal,
+    /// A read returns what its session wrote before, or something later.
+    ReadYourWrites,
+    /// A read returns what its session read before, or something later.
+    MonotonicReads,
+    /// All see the writes of a session in their order.
+    MonotonicWrites,
+    /// All see what a session read before what it wrote afterwards.
+    WritesFollowReads,
+}
+
+impl Workload<ListOp, Vec<u64>> {
+    /// Returns a workload of appends and reads on one list that starts empty, such as a replicated log. It also
+    /// detects an append that takes effect twice.
+    pub fn list() -> Self {
+        let encode = |op| match op {
+            Op::Read => ListOp::Read,
+            Op::AddElement(element) => ListOp::Append { element },
+            other => unreachable!("a list has no {other:?}"),
+        };
+        let generator = Encoded::new(Plain::new(Mix::Set), encode);
+        let mut workload = Workload::untyped(
+            generator,
+            ListCodec,
+            BuiltIn::Model(ModelName::AppendList),
+            Level::Linearizable,
+        );
+        workload.rules.has_typed_format = true;
+        workload
+    }
+}
+
+impl Workload<LogOp, Vec<Message>> {
+    /// Creates sends and polls on logs that start empty and keep their messages. A watch is a poll whose offset is a
+    /// revision.
+    ///
+    /// Each message must have one offset, and polls may lag but must not skip, repeat or reorder messages. In the end,
+    /// each client must get every acknowledged message.
+    pub fn logs() -> Self {
+        let checker = BuiltIn::Workload(workloads::Workload::Kafka);
+        Workload {
+            may_block: true,
+            ..Workload::untyped(Logs::new(Values::Distinctive), LogCodec, checker, Level::Linearizable)
+        }
+    }
+}
+
+impl Workload<StoreOp, StoreReply> {
+    /// Creates gets, puts and the operations of these features, on a key/value store that starts empty. Each seed uses
+    /// some of the features.
+    ///
+    /// Each key must be linearizable. A clear need not be atomic across keys, and a scan only if
+    /// [`scans`](Workload::scans) says so.
+    pub fn store(supports: impl IntoIterator<Item = Feature>) -> Self {
+        let supports = Vec::from_iter(supports);
+        let codec = StoreCodec { rare: rare_operations(&supports) };
+        let generator = Encoded::new(Store::new(supports, Values::Distinctive), named);
+        Workload::untyped(generator, codec, BuiltIn::Model(ModelName::Kv), Level::Linearizable)
+    }
+
+    /// Requires scans to be atomic, sorted, or both.
+    pub fn scans(mut self, rules: impl IntoIterator<Item = ScanRule>) -> Self {
+        self.rules.scans.extend(rules);
+        self
+    }
+}
+
+impl Workload<Vec<TxnOp>, Vec<Vec<u64>>> {
+    /// Creates transactions of up to four steps on lists that start empty, and checks them at an isolation
+    /// [`Level`](crate::checker::transactions::Level). The reply has one list for each read, in their order. A
+    /// transaction that has certainly aborted is [`Refused`](crate::cluster::OpError::Refused).
+    pub fn transactions(level: impl Into<Isolation>) -> Self {
+        let isolation = Some(level.into());
+        let level =
+            Level::all_of(ModelName::ListAppend).into_iter().find(|level| level.isolation() == isolation);
+        let level = level.expect("each isolation level has a name");
+        let generator = Encoded::new(Plain::new(Mix::ListAppend), typed);
+        Workload::untyped(generator, TxnCodec, BuiltIn::Model(ModelName::ListAppend), level)
+            .distinctive_values()
+    }
+}

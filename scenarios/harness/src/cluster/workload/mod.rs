@@ -1,0 +1,428 @@
+//! Typed workloads: a generator of operations, and the check of their history.
+
+pub(crate) mod built_in;
+pub(crate) mod custom;
+pub(crate) mod untyped;
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use stormglass_checker::{Model, Phrase};
+
+use self::untyped::Untyped;
+use super::Anomaly;
+use super::engine::{Answers, Effect, Ending, Keep, Purpose};
+use super::run_history::{Checker, RunHistory};
+use crate::history::{BuiltIn, CheckRules, Level, Producer};
+use crate::recovery::{Access, Nature, OperationKind, Task};
+use crate::story::history::is_blind_write;
+use crate::support::rng::Dice;
+use crate::workloads::Generate;
+use crate::workloads::checking::decide;
+use crate::workloads::codec::Codec;
+use crate::workloads::generator::Bias;
+use crate::workloads::values::{Values, distinctive};
+use crate::{Call, History, Stage};
+
+/// How often the user's generator is asked for an operation that suits a probe.
+const MAX_DRAWS: usize = 200;
+
+/// The operations of a cluster test, and the check of their history.
+///
+/// | to test | use |
+/// | --- | --- |
+/// | gets and puts | [`kv`](Workload::kv), or [`kv_at`](Workload::kv_at) if reads may be stale |
+/// | also deletes, compare-and-sets, appends or scans | [`store`](Workload::store) |
+/// | one replicated list | [`list`](Workload::list) |
+/// | a message log, or watches | [`logs`](Workload::logs) |
+/// | transactions | [`transactions`](Workload::transactions) |
+/// | another linearizable object | [`new`](Workload::new), with your own model |
+/// | eventual consistency, or a rule of your own | [`custom`](Workload::custom) |
+#[must_use = "pass it to `Cluster::run`"]
+pub struct Workload<Op, Reply> {
+    pub(crate) generator: Box<dyn Generate<Op, Reply>>,
+    /// The final reads, if they are not those of the generator.
+    pub(crate) final_reads: Option<Vec<Op>>,
+    pub(crate) classify: Classify<Op>,
+    pub(crate) rules: CheckRules,
+    /// Whether a correct system may leave an operation unanswered until another one is performed.
+    pub(crate) may_block: bool,
+    pub(crate) checking: Checking<Op, Reply>,
+}
+
+pub(crate) type Classify<Op> = Rc<dyn Fn(&Op) -> OperationClass>;
+
+/// The name of an operation, and what it does to the data.
+pub(crate) struct OperationClass {
+    pub(crate) name: String,
+    pub(crate) access: Access,
+}
+
+/// How a history is recorded and checked.
+pub(crate) enum Checking<Op, Reply> {
+    Model(OpenJournal<Op, Reply>),
+    Untyped { codec: Rc<dyn Codec<Op, Reply>>, checker: Option<Checker> },
+}
+
+type OpenJournal<Op, Reply> = Box<dyn FnOnce(&Stage, Tally, Option<u64>) -> Box<dyn Journal<Op, Reply>>>;
+
+/// The random choices for one operation. `shrink` can leave out an operation without changing the others.
+#[derive(Debug)]
+pub struct Draw {
+    dice: Dice,
+    bias: Bias,
+    number: u64,
+}
+
+impl Draw {
+    /// Draws a number in `0..limit`.
+    pub fn below(&mut self, limit: u64) -> u64 {
+        self.dice.below(limit)
+    }
+
+    /// Decides whether the operation should only read. The share of reads varies between seeds and during a storm, because
+    /// writes often repair a stale replica before anything reads it.
+    pub fn is_read(&mut self) -> bool {
+        self.dice.percent(self.bias.read_percent.unwrap_or(50))
+    }
+
+    /// Returns a number that no other operation of the run gets, as a value to write.
+    pub fn unique(&self) -> u64 {
+        self.number
+    }
+}
+
+impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
+    /// Creates a workload from your own model, and a function that draws one of its operations.
+    ///
+    /// The final reads repeat the latest [read-only](Model::read_only) operation of each [key](Model::key), unless you set
+    /// them with [`final_reads`](Workload::final_reads). Clients always pause between these operations, because
+    /// many overlaps would exhaust the [`budget`](Workload::budget).
+    ///
+    /// ```
+    /// use stormglass_harness::checker::models::counter::{Counter, Input};
+    /// use stormglass_harness::cluster::Workload;
+    ///
+    /// let workload = Workload::new(Counter, |draw| match draw.is_read() {
+    ///     true => Input::Read { key: "visits".into() },
+    ///     false => Input::Inc { key: "visits".into(), by: 1 },
+    /// });
+    /// ```
+    pub fn new<M>(model: M, draw: impl FnMut(&mut Draw) -> Op + 'static) -> Self
+    where
+        M: Model<Input = Op, Output = Reply> + Clone + 'static,
+    {
+        let generator = Own {
+            model: model.clone(),
+            draw: Box::new(draw),
+            drawn: 0,
+            values: Values::Small,
+            reads: BTreeMap::new(),
+            verbs: Vec::new(),
+        };
+        let classifier = model.clone();
+        let classify = Rc::new(move |op: &Op| OperationClass {
+            name: classifier.describe(op, None).verb.to_owned(),
+            access: access_of(&classifier, op),
+        });
+        let open_journal = move |stage: &Stage, tally: Tally, budget| -> Box<dyn Journal<Op, Reply>> {
+            let answers = tally.clone();
+            let unchecked = History::new(model.clone());
+            let final_from = move || answers.borrow().final_from.map(|time| time.as_nanos() as u64);
+            let history = stage.history_with_final_reads(model, final_from);
+            history.set_budget(budget);
+            Box::new(Typed { stage: stage.clone(), history, unchecked, tally })
+        };
+        Workload {
+            generator: Box::new(generator),
+            final_reads: None,
+            classify,
+            rules: CheckRules::new(Producer::RustTest, None, Level::Linearizable),
+            may_block: true,
+            checking: Checking::Model(Box::new(open_journal)),
+        }
+    }
+
+    /// Sets how many states the check of the history may explore before the run is undecided.
+    pub fn budget(mut self, states: u64) -> Self {
+        self.rules.budget = Some(states);
+        self
+    }
+
+    /// Tolerates these anomalies, which a run then only notes. Logs have [several](crate::checker::workloads::Workload::forbids).
+    /// The levels that allow stale reads have `Lost` and `Diverged`.
+    pub fn allow(mut self, anomalies: impl IntoIterator<Item = Anomaly>) -> Self {
+        self.rules.allow.extend(anomalies);
+        self
+    }
+
+    /// Fails on these anomalies, which the workload would otherwise only note.
+    pub fn forbid(mut self, anomalies: impl IntoIterator<Item = Anomaly>) -> Self {
+        self.rules.forbid.extend(anomalies);
+        self
+    }
+
+    /// Sets the operations that each client performs after the recovery. They should read everything that was written.
+    pub fn final_reads(self, reads: impl IntoIterator<Item = Op>) -> Self {
+        Workload { final_reads: Some(Vec::from_iter(reads)), ..self }
+    }
+
+    /// Writes numbers of ten digits instead of small ones, so that they can be found in network and disk bytes. They fit
+    /// an `i32`. In a workload of your own, this applies to [`Draw::unique`].
+    pub fn distinctive_values(mut self) -> Self {
+        self.generator.set_values(Values::Distinctive);
+        self
+    }
+
+    /// Creates a workload that has the history and the check of a story file's.
+    pub(crate) fn untyped(
+        generator: impl Generate<Op, Reply> + 'static,
+        codec: impl Codec<Op, Reply> + 'static,
+        checker: BuiltIn,
+        level: Level,
+    ) -> Self {
+        let codec = Rc::new(codec);
+        let classifier = codec.clone();
+        Workload {
+            generator: Box::new(generator),
+            final_reads: None,
+            classify: Rc::new(move |op| OperationClass::of(&classifier.request(op))),
+            rules: CheckRules::new(Producer::RustTest, Some(checker), level),
+            may_block: false,
+            checking: Checking::Untyped { codec, checker: Some(Box::new(decide)) },
+        }
+    }
+
+    /// Fails if nothing would be checked, or if the workload has an option that its check cannot use.
+    pub(super) fn start(
+        self,
+        stage: &Stage,
+        tally: Tally,
+        checks_convergence: bool,
+    ) -> Result<Started<Op, Reply>, String> {
+        validate(&self.rules)?;
+        let journal = match self.checking {
+            Checking::Model(open) => open(stage, tally, self.rules.budget),
+            _ if self.rules.budget.is_some() && self.rules.model().is_none() => {
+                return Err(
+                    "`budget` limits a search, which the check of this workload does not make".to_owned()
+                );
+            }
+            Checking::Untyped { checker: None, .. } if !checks_convergence => {
+                return Err("`Workload::custom` needs `checked_by`, or a cluster with `converges`".to_owned());
+            }
+            Checking::Untyped { codec, checker } => {
+                tally.borrow_mut().rare = codec.rare();
+                let history = RunHistory::open(stage, self.rules, checker, tally);
+                Box::new(Untyped { stage: stage.clone(), history, codec, classify: self.classify })
+            }
+        };
+        Ok(Started { generator: RefCell::new(self.generator), final_reads: self.final_reads, journal })
+    }
+}
+
+fn validate(rules: &CheckRules) -> Result<(), String> {
+    if let Some(kind) = rules.allow.iter().chain(&rules.forbid).find(|kind| !rules.can_allow(**kind)) {
+        return Err(format!("the check of this workload has no anomaly `{kind:?}` to allow or forbid"));
+    }
+    if let Some(kind) = rules.allow.iter().find(|kind| rules.forbid.contains(kind)) {
+        return Err(format!("the anomaly `{kind:?}` is both allowed and forbidden"));
+    }
+    if rules.checker.is_none() && !rules.scans.is_empty() {
+        return Err(
+            "`scans` is for the check of `Workload::store`, which this workload does not use".to_owned()
+        );
+    }
+    Ok(())
+}
+
+fn access_of<M: Model>(model: &M, input: &M::Input) -> Access {
+    match model.read_only(input, None) {
+        true => Access::Read,
+        false => Access::Write(Vec::from_iter(model.key(input).map(str::to_owned))),
+    }
+}
+
+/// A workload during a run.
+pub(crate) struct Started<Op, Reply> {
+    pub(crate) generator: RefCell<Box<dyn Generate<Op, Reply>>>,
+    pub(crate) final_reads: Option<Vec<Op>>,
+    pub(crate) journal: Box<dyn Journal<Op, Reply>>,
+}
+
+/// The user's generator.
+struct Own<M: Model> {
+    model: M,
+    draw: Box<DrawOperation<M::Input>>,
+    drawn: u64,
+    values: Values,
+    /// The latest read-only operation of each key.
+    reads: BTreeMap<Option<String>, M::Input>,
+    /// The verbs of the operations so far.
+    verbs: Vec<&'static str>,
+}
+
+type DrawOperation<Op> = dyn FnMut(&mut Draw) -> Op;
+
+impl<M: Model> Own<M> {
+    fn draw(&mut self, random: u64, bias: Bias) -> M::Input {
+        self.drawn += 1;
+        let number = if self.values == Values::Distinctive { distinctive(self.drawn) } else { self.drawn };
+        (self.draw)(&mut Draw { dice: Dice(random), bias, number })
+    }
+}
+
+impl<M: Model<Input: Clone>> Generate<M::Input, M::Output> for Own<M> {
+    fn set_values(&mut self, values: Values) {
+        self.values = values;
+    }
+
+    fn next(&mut self, _: &str, random: u64, bias: Bias) -> M::Input {
+        let op = self.draw(random, bias);
+        let verb = self.model.describe(&op, None).verb;
+        if verb != Phrase::NO_VERB && !self.verbs.contains(&verb) {
+            self.verbs.push(verb);
+        }
+        if self.model.read_only(&op, None) {
+            self.reads.insert(self.model.key(&op).map(str::to_owned), op.clone());
+        }
+        op
+    }
+
+    fn probe(&mut self, task: &Task, random: u64) -> Option<M::Input> {
+        if *task == Task::Read {
+            return self.reads.values().next().cloned();
+        }
+        let mut dice = Dice(random);
+        if let Task::Operation(name) = task {
+            return (0..MAX_DRAWS).find_map(|_| {
+                Some(self.draw(dice.below(u64::MAX), Bias::default()))
+                    .filter(|op| self.model.describe(op, None).verb == name)
+            });
+        }
+        let bias = Bias { read_percent: Some(0), ..Bias::default() };
+        (0..MAX_DRAWS).find_map(|_| {
+            let op = self.draw(dice.below(u64::MAX), bias);
+            let has_other_key = matches!(task, Task::WriteKey(key) if self.model.key(&op) != Some(key));
+            (!self.model.read_only(&op, None) && !has_other_key).then_some(op)
+        })
+    }
+
+    fn kinds(&self) -> Vec<OperationKind> {
+        self.verbs
+            .iter()
+            .map(|verb| OperationKind { name: (*verb).to_owned(), nature: Nature::Custom })
+            .collect()
+    }
+
+    fn final_reads(&self) -> Vec<M::Input> {
+        self.reads.values().cloned().collect()
+    }
+}
+
+/// What the phases and the check need to know about a history.
+pub(crate) type Tally = Rc<RefCell<Answers>>;
+
+/// The history of a cluster test in Rust, in the types of its workload.
+///
+/// A client reports each operation with `call`, then with `set_session` for each server that it tries, and at last with
+/// `answer` or `fail`, unless the outcome is unknown. All get the same purpose. A reply of the wrong form ends the run.
+/// `is_valid` and `reopen` come between two rounds of final reads, and `record_end` comes last.
+pub(crate) trait Journal<Op, Reply> {
+    fn name(&self, op: &Op) -> String;
+
+    fn access(&self, op: &Op) -> Access;
+
+    /// Describes the latest operation of a client, which had this purpose, with its answer if it has one.
+    fn describe_latest(&self, client: &str, purpose: Purpose) -> Option<String>;
+    fn call(&self, client: &str, op: &Op, purpose: Purpose) -> Call;
+    fn answer(&self, call: Call, op: &Op, reply: Reply, purpose: Purpose) -> Ending;
+    /// Records that a call has certainly had no effect.
+    fn fail(&self, call: Call, purpose: Purpose);
+    /// Records the connection that has carried a call.
+    fn set_session(&self, _: &Call, _session: u64, _: Purpose) {}
+    /// Returns whether the latest final read of a client lacks a write that its replica may still get.
+    fn is_behind(&self, _client: &str) -> bool {
+        false
+    }
+    /// Records that a replica has not caught up in time.
+    fn note_overdue(&self) {}
+    /// Turns the final reads so far into ordinary ones.
+    fn reopen(&self) {}
+    /// Returns whether the history so far passes its check. No operation may be in flight.
+    fn is_valid(&self) -> bool;
+    /// Adds the summary of the history to the evidence.
+    fn record_end(&self);
+}
+
+/// The history of the user's own model, whose operations have no untyped form.
+struct Typed<M: Model> {
+    stage: Stage,
+    history: History<M>,
+    /// The probes that only the trace shows.
+    unchecked: History<M>,
+    tally: Tally,
+}
+
+impl<M: Model> Typed<M> {
+    fn history_for(&self, purpose: Purpose) -> &History<M> {
+        if purpose == Purpose::Probe(Keep::InTrace) { &self.unchecked } else { &self.history }
+    }
+}
+
+impl<M: Model<Input: Clone>> Journal<M::Input, M::Output> for Typed<M> {
+    fn name(&self, input: &M::Input) -> String {
+        self.history.with_model(|model| model.describe(input, None).verb.to_owned())
+    }
+
+    fn describe_latest(&self, client: &str, purpose: Purpose) -> Option<String> {
+        self.history_for(purpose).describe_latest(client)
+    }
+
+    fn access(&self, input: &M::Input) -> Access {
+        self.history.with_model(|model| access_of(model, input))
+    }
+
+    fn call(&self, client: &str, input: &M::Input, purpose: Purpose) -> Call {
+        let now = self.stage.world().now();
+        if purpose == Purpose::Workload {
+            self.history.with_model(|model| {
+                let name = model.describe(input, None).verb;
+                self.tally.borrow_mut().call(name, !model.read_only(input, None), now);
+            });
+        }
+        self.history_for(purpose).call(client, input.clone())
+    }
+
+    fn answer(&self, call: Call, input: &M::Input, output: M::Output, purpose: Purpose) -> Ending {
+        let phase = self.stage.world().activity(|activity| activity.phase);
+        let effect = self.history.with_model(|model| {
+            let effect = Effect {
+                observes: !is_blind_write(&model.role(input, Some(&output))),
+                changes: !model.read_only(input, None),
+                is_refusal: model.read_only(input, Some(&output)),
+            };
+            if purpose == Purpose::Workload {
+                self.tally.borrow_mut().answer(model.describe(input, None).verb, effect, phase);
+            }
+            effect
+        });
+        self.history_for(purpose).returned(call, output);
+        if effect.changes && effect.is_refusal { Ending::Declined } else { Ending::Answered }
+    }
+
+    fn fail(&self, call: Call, purpose: Purpose) {
+        self.history_for(purpose).withdraw(call);
+    }
+
+    fn is_valid(&self) -> bool {
+        self.history.check(None, |_| {}).is_empty()
+    }
+
+    fn record_end(&self) {
+        let counted = self.history.answers();
+        let answers = self.tally.borrow().evidence(counted.writes, counted.unread_writes);
+        self.stage.context().evidence.record(|facts| facts.answers = Some(answers));
+    }
+}

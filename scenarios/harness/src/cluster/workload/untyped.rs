@@ -1,0 +1,113 @@
+//! Records the typed operations of a Rust cluster test in the untyped history that all front ends share.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use stormglass_checker::workloads::Operation;
+use stormglass_sim::guard::unguarded;
+
+use super::{Classify, Journal, OperationClass};
+use crate::cluster::VALID;
+use crate::cluster::engine::{Ending, Keep, Purpose};
+use crate::cluster::run_history::{OpenCall, RunHistory, attempt_of};
+use crate::outcome::{Verdict, Violation};
+use crate::recovery::{Access, Attempt};
+use crate::workloads::codec::Codec;
+use crate::{Call, Stage};
+
+impl OperationClass {
+    pub(crate) fn of(request: &Operation) -> OperationClass {
+        let Attempt { name, mut access, .. } = attempt_of(request, Duration::ZERO);
+        if let Access::Write(keys) = &mut access {
+            // The keys of a transaction are JSON.
+            keys.iter_mut().for_each(|key| key.retain(|c| c != '"'));
+        }
+        OperationClass { name, access }
+    }
+}
+
+pub(crate) struct Untyped<Op, Reply> {
+    pub(crate) stage: Stage,
+    pub(crate) history: Rc<RunHistory>,
+    pub(crate) codec: Rc<dyn Codec<Op, Reply>>,
+    pub(crate) classify: Classify<Op>,
+}
+
+// The history is used as code of the simulator, so that no thread is preempted while it has borrowed it.
+impl<Op, Reply> Journal<Op, Reply> for Untyped<Op, Reply> {
+    fn name(&self, op: &Op) -> String {
+        unguarded(|| (self.classify)(op).name)
+    }
+
+    fn access(&self, op: &Op) -> Access {
+        unguarded(|| (self.classify)(op).access)
+    }
+
+    fn describe_latest(&self, client: &str, _: Purpose) -> Option<String> {
+        unguarded(|| self.history.describe_latest(client))
+    }
+
+    fn call(&self, client: &str, op: &Op, purpose: Purpose) -> Call {
+        unguarded(|| {
+            let mut request = self.codec.request(op);
+            request.is_final =
+                purpose == Purpose::Workload && self.history.answers.borrow().final_from.is_some();
+            let index =
+                self.history.call(client, request, self.codec.describe(op, None), None, purpose).index;
+            if purpose != Purpose::Probe(Keep::InTrace) {
+                self.codec.keep(index, op, None);
+            }
+            Call(index)
+        })
+    }
+
+    fn set_session(&self, call: &Call, session: u64, purpose: Purpose) {
+        unguarded(|| self.history.set_session(OpenCall { index: call.0, purpose }, session as u32));
+    }
+
+    fn answer(&self, Call(index): Call, op: &Op, reply: Reply, purpose: Purpose) -> Ending {
+        unguarded(|| match self.codec.answered(op, &reply) {
+            Ok(answered) => {
+                let call = OpenCall { index, purpose };
+                self.history.answer(call, answered, self.codec.describe(op, Some(&reply)));
+                if purpose != Purpose::Probe(Keep::InTrace) {
+                    self.codec.keep(index, op, Some(reply));
+                }
+                self.history.attempt(call).ending
+            }
+            Err(expected) => {
+                let witness = format!("the reply to `{}` must be {expected}", self.codec.describe(op, None));
+                self.stage.context().evidence.end(Verdict::Broken, Violation::new("harness", VALID, witness));
+                Ending::Unknown
+            }
+        })
+    }
+
+    fn fail(&self, Call(index): Call, purpose: Purpose) {
+        unguarded(|| self.history.fail(OpenCall { index, purpose }));
+    }
+
+    fn is_behind(&self, client: &str) -> bool {
+        unguarded(|| self.history.is_behind(client))
+    }
+
+    fn note_overdue(&self) {
+        self.history.note_overdue();
+    }
+
+    fn reopen(&self) {
+        self.history.reopen();
+    }
+
+    fn is_valid(&self) -> bool {
+        self.history.is_valid()
+    }
+
+    fn record_end(&self) {
+        // A check of the user's runs inside the world, where a panic is an ordinary failure.
+        if self.history.answers.borrow().is_complete() {
+            self.is_valid();
+        }
+        self.stage.context().evidence.record(|facts| facts.answers = Some(self.history.evidence()));
+    }
+}

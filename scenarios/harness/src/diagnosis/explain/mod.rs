@@ -1,0 +1,225 @@
+//! Finds the decision that made a failure likely.
+//!
+//! The run is repeated up to a moment, with other random decisions after it, many times. The share of these
+//! continuations that fail is the probability of the failure at that moment. The decision at which it rises
+//! most is the one to look at.
+//!
+//! A moment is a number of decisions that are kept ([`Redraw`]), so a binary search finds the single
+//! decision. The continuations of all moments use the same salts, so two moments differ almost only in the
+//! decisions between them.
+
+mod plot;
+mod sentence;
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use stormglass_sim::chance::{Decision, Overrides, Redraw};
+
+use super::shrink::{Goal, event_limit};
+use crate::campaign::{Pool, Unit, Workers};
+use crate::outcome::{RunResult, Verdict};
+use crate::support::error::CommandError;
+pub(crate) use plot::plot;
+use sentence::Trace;
+
+/// The resolution of the search.
+pub(crate) struct Effort {
+    pub(crate) workers: Workers,
+    /// The number of moments between the start of the run and its end.
+    pub(crate) moments: u64,
+    /// The number of continuations per moment.
+    pub(crate) futures: u64,
+}
+
+/// The probability of the failure at one moment.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+pub(crate) struct Moment {
+    /// Virtual time.
+    pub(crate) at_ns: u64,
+    /// The number of decisions before it.
+    pub(crate) kept: u64,
+    /// The number of continuations.
+    pub(crate) futures: u64,
+    /// The number of continuations with the same failure.
+    pub(crate) failed: u64,
+}
+
+impl Moment {
+    pub(crate) fn probability(self) -> f64 {
+        self.failed as f64 / self.futures.max(1) as f64
+    }
+}
+
+/// The decision at which the probability of the failure rises most.
+#[derive(Debug, Serialize)]
+pub(crate) struct DecisiveStep {
+    pub(crate) before: Moment,
+    pub(crate) after: Moment,
+    pub(crate) decision: Decision,
+    /// A description of the decision.
+    pub(crate) sentence: String,
+}
+
+/// The result of the search.
+#[derive(Debug, Serialize)]
+pub struct Explanation {
+    /// The probability over the whole run.
+    pub(crate) curve: Vec<Moment>,
+    /// The two consecutive moments of the curve between which the probability rises most.
+    pub(crate) steepest: [Moment; 2],
+    /// `None` if the probability does not rise at a single decision: the failure was certain from the start,
+    /// or became likely gradually.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) step: Option<DecisiveStep>,
+    /// The number of runs that the search took.
+    pub(crate) runs: u64,
+    #[serde(skip)]
+    pub(crate) outcome: RunResult,
+    /// The overrides of a run that holds, and is the same until the decisive step.
+    #[serde(skip)]
+    pub(crate) holding: Option<Overrides>,
+}
+
+/// Explains the failing run `unit`. Calls `progress` with the number of runs so far.
+///
+/// # Errors
+/// If the run does not fail or makes no decisions, or a worker cannot be started.
+pub(crate) fn explain(
+    unit: Unit,
+    effort: &Effort,
+    progress: &mut dyn FnMut(u64),
+) -> Result<Explanation, CommandError> {
+    let mut pool = effort.workers.pool();
+    let trace = std::env::temp_dir().join(format!("stormglass-explain-{}.jsonl", std::process::id()));
+    let unit = without_cut_off(&mut pool, unit)?;
+    let traced = Unit { trace: Some(trace.clone()), ..unit.clone() };
+    let (outcome, decisions) = pool.record(traced)?;
+    let lines = std::fs::read_to_string(&trace).unwrap_or_default();
+    _ = std::fs::remove_file(&trace);
+    let failure = Goal::of(&outcome)?;
+    if decisions.is_empty() || outcome.digest.is_none() {
+        return Err(CommandError::usage(format!(
+            "{}: cannot be explained: the run made no random decisions, or it ended its process",
+            outcome.reference()
+        )));
+    }
+    let trace = Trace::read(&lines);
+    let unit = Unit { max_events: event_limit(&outcome), ..unit };
+    let times = times(&decisions, &trace);
+    let holding = BTreeMap::new();
+    let mut estimator = Estimator { pool, unit, failure, times, runs: 1, progress, holding };
+
+    let moments = grid(&estimator.times, outcome.at_ns, effort.moments);
+    let curve = estimator.estimate(&moments, effort.futures)?;
+    let steepest = curve.windows(2).max_by(|a, b| rise(a).total_cmp(&rise(b)));
+    let steepest = steepest.map_or([curve[0]; 2], |pair| [pair[0], pair[1]]);
+    let [mut low, mut high] = steepest;
+    // More continuations than for the curve, so that a difference between two moments is not mere chance.
+    if high.kept > low.kept + 1 {
+        let ends = estimator.estimate(&[low.kept, high.kept], 2 * effort.futures)?;
+        (low, high) = (ends[0], ends[1]);
+    }
+    while high.kept > low.kept + 1 {
+        let middle = estimator.estimate(&[low.kept + (high.kept - low.kept) / 2], low.futures)?[0];
+        // On a tie take the later half: the failure was not decided before it.
+        if rise(&[low, middle]) > rise(&[middle, high]) { high = middle } else { low = middle }
+    }
+    let decision = decisions[usize::try_from(low.kept).unwrap_or(0).min(decisions.len() - 1)].clone();
+    let sentence = sentence::sentence(&decision, &decisions, &trace);
+    let step =
+        (high.failed > low.failed).then_some(DecisiveStep { before: low, after: high, decision, sentence });
+    let holding = estimator.holding.remove(&low.kept);
+    Ok(Explanation { curve, steepest, step, runs: estimator.runs, outcome, holding })
+}
+
+/// Removes the run's cut-off time if it fails the same way without one, since a continuation may take longer
+/// to fail.
+fn without_cut_off(pool: &mut Pool, unit: Unit) -> Result<Unit, CommandError> {
+    if unit.until_ns.is_none() {
+        return Ok(unit);
+    }
+    let whole = Unit { until_ns: None, ..unit.clone() };
+    let outcomes = pool.run_all(vec![unit.clone(), whole.clone()])?;
+    Ok(if Goal::of(&outcomes[0])?.matches(&outcomes[1]) { whole } else { unit })
+}
+
+fn rise(pair: &[Moment]) -> f64 {
+    pair[1].probability() - pair[0].probability()
+}
+
+/// Returns the time of each decision: that of the event that caused it, but never earlier than the decision
+/// before.
+fn times(decisions: &[Decision], trace: &Trace) -> Vec<u64> {
+    let mut last = 0;
+    let at = decisions.iter().map(|decision| {
+        last = trace.at(decision.cause).unwrap_or(0).max(last);
+        last
+    });
+    at.collect()
+}
+
+/// Returns the moments of the curve, as numbers of decisions that are kept. They are evenly spaced in time,
+/// from none to all.
+fn grid(times: &[u64], end: u64, moments: u64) -> Vec<u64> {
+    let until = |at| times.partition_point(|time| *time <= at) as u64;
+    let mut kept: Vec<u64> = std::iter::once(0)
+        .chain((0..moments).map(|n| until((u128::from(end) * u128::from(n) / u128::from(moments)) as u64)))
+        .chain([times.len() as u64])
+        .collect();
+    kept.dedup();
+    kept
+}
+
+/// Estimates probabilities.
+struct Estimator<'a> {
+    pool: Pool,
+    unit: Unit,
+    failure: Goal,
+    times: Vec<u64>,
+    runs: u64,
+    progress: &'a mut dyn FnMut(u64),
+    /// The overrides of a continuation that held, for each moment that has one.
+    holding: BTreeMap<u64, Overrides>,
+}
+
+impl Estimator<'_> {
+    /// Estimates the probability of the failure at each moment.
+    fn estimate(&mut self, moments: &[u64], futures: u64) -> Result<Vec<Moment>, CommandError> {
+        let mut estimates = Vec::new();
+        for &kept in moments {
+            let units: Vec<Unit> = (0..futures)
+                .map(|salt| {
+                    let mut overrides = self.unit.overrides.clone();
+                    overrides.redraws.retain(|redraw| redraw.after < kept);
+                    overrides.redraws.push(Redraw { after: kept, salt });
+                    Unit { overrides, may_branch: true, ..self.unit.clone() }
+                })
+                .collect();
+            let outcomes = self.pool.run_all(units.clone())?;
+            let holds = outcomes.iter().position(|outcome| outcome.verdict == Verdict::Holds);
+            if let Some(index) = holds {
+                self.holding.insert(kept, units[index].overrides.clone());
+            }
+            let failed = outcomes.iter().filter(|outcome| self.failure.matches(outcome)).count() as u64;
+            let at_ns = kept.checked_sub(1).map_or(0, |last| self.times[last as usize]);
+            estimates.push(Moment { at_ns, kept, futures, failed });
+            self.runs += futures;
+            (self.progress)(self.runs);
+        }
+        Ok(estimates)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn moments_are_evenly_spaced_and_distinct() {
+        let times = [0, 0, 10, 20, 20, 90];
+        assert_eq!(grid(&times, 100, 10), [0, 2, 3, 5, 6]);
+        assert_eq!(grid(&times, 100, 1), [0, 2, 6]);
+        assert_eq!(grid(&[5], 5, 4), [0, 1]);
+    }
+}

@@ -1,0 +1,464 @@
+//! Runs candidates and checks whether they have the same failure.
+
+use stormglass_sim::chance::{Decision, Overrides};
+
+use super::{Effort, Limit, Save};
+use crate::campaign::batch::read_decisions;
+use crate::campaign::{Baseline, Finding, Meter, Pool, TimeBudget, Unit, measure};
+use crate::outcome::{Failure, Lineage, Profile, RunResult, Tolerance, Verdict, Violation};
+use crate::run::MAX_EVENTS;
+use crate::support::error::CommandError;
+use crate::support::unguarded::LIKELY_CAUSE;
+
+/// The maximum number of events of a candidate, as a multiple of the failing run's. A longer one does not
+/// count.
+const MAX_GROWTH: u64 = 4;
+
+/// The virtual time that even a short run may gain, in nanoseconds. It allows for some timeouts of clients.
+const MIN_EXTRA_NS: u64 = 5_000_000_000;
+
+/// Failures count as rare after this many candidates without one.
+const RARE_FAILURES: u64 = 3;
+
+/// Runs the candidates of a search, within its budget.
+pub(super) trait Candidates {
+    /// Returns the run of which the candidates are variations.
+    fn subject(&mut self) -> &mut Unit;
+
+    /// Returns the failures that every smaller run must have.
+    fn goal(&self) -> Goal;
+
+    /// Runs units in order, and shows each with a safety violation or the same failure to `accepts`. Returns the index of the first that is
+    /// accepted. Stops when the part `deadline` of the budget is spent.
+    fn first_accepted(
+        &mut self,
+        units: &[Unit],
+        deadline: f64,
+        accepts: &mut dyn FnMut(Record) -> bool,
+    ) -> Result<Option<usize>, CommandError>;
+
+    /// Makes a run that has the failure the subject.
+    fn switch_to(&mut self, record: &Record) -> Result<(), CommandError>;
+
+    /// Stops reusing records and snapshots.
+    fn treat_as_cheap(&mut self) {}
+
+    /// Returns the index of the first of `count` candidates that has the same failure. `None` also if the
+    /// budget is used up.
+    fn first(
+        &mut self,
+        count: usize,
+        candidate: &dyn Fn(usize) -> Overrides,
+    ) -> Result<Option<usize>, CommandError>;
+
+    /// Repeats a run that has the same failure, and returns its decisions. An error if the code under test is
+    /// not deterministic.
+    fn record(&mut self, overrides: &Overrides) -> Result<(RunResult, Vec<Decision>), CommandError>;
+
+    /// Returns whether the run has the same failure if it is cut off at this virtual time, in nanoseconds. If
+    /// so, all later runs are cut off there.
+    fn end_at(&mut self, overrides: &Overrides, until_ns: u64) -> Result<bool, CommandError>;
+
+    /// See [`Effort::keeps_many_delays`].
+    fn keeps_many_delays(&self) -> bool {
+        false
+    }
+
+    /// Limits the events of later candidates. `None` restores the original limit.
+    fn limit_events(&mut self, events: Option<u64>);
+
+    /// Reserves a part of the budget for later. Replaces the previous reservation.
+    fn reserve(&mut self, runs: u64);
+
+    /// Returns the number of runs so far.
+    fn runs(&self) -> u64;
+
+    /// Returns the number of runs that are left.
+    fn left(&self) -> u64;
+
+    /// Returns the part of the budget that is used, from 0 to 1.
+    fn spent(&self) -> f64;
+
+    /// Returns whether no runs are left.
+    fn is_exhausted(&self) -> bool {
+        self.left() == 0
+    }
+}
+
+/// The failures that every smaller run must have, too.
+#[derive(Clone)]
+pub(crate) struct Goal {
+    verdict: Verdict,
+    failures: Vec<Failure>,
+    /// Whether they are of the run's first violation. That must stay so, since reports explain it.
+    comes_first: bool,
+}
+
+impl Goal {
+    /// Returns the main failures of a run, or an error if it did not fail.
+    pub(crate) fn of(outcome: &RunResult) -> Result<Goal, CommandError> {
+        Goal::among(outcome, &[])
+    }
+
+    /// Like `of`, but takes the run's failures whose id is in `ids`, if there are any.
+    fn among(outcome: &RunResult, ids: &[String]) -> Result<Goal, CommandError> {
+        let is_named = |failure: &&Failure| ids.contains(&failure.identity.id());
+        let named = Vec::from_iter(outcome.failures.iter().filter(is_named));
+        let failures = if named.is_empty() { outcome.main_failures() } else { named };
+        let Some(first) = failures.first().filter(|it| it.verdict.is_failure() || it.is_of_system()) else {
+            return Err(CommandError::usage(format!(
+                "{}: {}, there is no failure to explain or to shrink",
+                crate::outcome::result::run_name(outcome),
+                failures.first().map_or(outcome.verdict, |it| it.verdict)
+            )));
+        };
+        Ok(Goal {
+            verdict: first.verdict,
+            comes_first: outcome.violation() == Some(&first.violation),
+            failures: failures.into_iter().cloned().collect(),
+        })
+    }
+
+    fn includes(&self, failure: &Failure) -> bool {
+        self.failures.iter().any(|own| own.recurs_as(failure, Tolerance::SameBuild))
+    }
+
+    /// Returns whether a run had this failure before its event limit. A history that was cut off at the limit
+    /// does not count, since it could fail differently if the run continued.
+    pub(super) fn matches_within(&self, outcome: &RunResult, max_events: Option<u64>) -> bool {
+        let is_complete =
+            outcome.verdict != Verdict::Safety || max_events.is_none_or(|max| outcome.events <= max);
+        is_complete && self.matches(outcome)
+    }
+
+    /// Returns whether a run had this failure.
+    pub(crate) fn matches(&self, outcome: &RunResult) -> bool {
+        let is_first = |it: &Failure| outcome.violation() == Some(&it.violation) && self.includes(it);
+        self.failures.iter().all(|failure| outcome.has(failure, Tolerance::SameBuild))
+            && (!self.comes_first || outcome.failures.iter().any(is_first))
+    }
+}
+
+/// Runs candidates in worker processes.
+pub(super) struct WorkerCandidates<'a> {
+    save: Save<'a>,
+    /// The lineage of every smaller run.
+    lineage: Lineage,
+    pub(super) profile: Profile,
+    unit: Unit,
+    /// The limit on the events of a candidate, which is computed from the failing run.
+    max_events: Option<u64>,
+    /// The same for its virtual time, in nanoseconds.
+    max_ns: u64,
+    failure: Goal,
+    pool: Pool,
+    workers: usize,
+    /// The budget that is left, including the reserved part.
+    left: u64,
+    reserved: u64,
+    runs: u64,
+    /// The number of the latest run that `first_accepted` has seen fail.
+    last_failure: u64,
+    /// The time of the search. Its last quarter counts as reserved.
+    time: TimeBudget,
+    meter: Meter,
+    keeps_many_delays: bool,
+    /// Whether there is time for only few candidates.
+    pub(super) is_costly: bool,
+    /// The latest recorded run, which is reused if runs are costly or the time budget is spent.
+    latest: Record,
+}
+
+/// The number of events from which a Rust story with fault strategies is reduced like a cluster of real servers.
+const LARGE_RUN: u64 = 3000;
+
+fn has_large_storm(outcome: &RunResult) -> bool {
+    outcome.profile.has_code_in_worker()
+        && !outcome.tested.strategies.is_empty()
+        && outcome.events >= LARGE_RUN
+}
+
+/// A run with its decisions.
+#[derive(Clone)]
+pub(super) struct Record {
+    pub(super) unit: Unit,
+    pub(super) outcome: RunResult,
+    pub(super) decisions: Vec<Decision>,
+}
+
+impl Record {
+    fn make(pool: &mut Pool, unit: Unit) -> Result<Record, CommandError> {
+        let (outcome, decisions) = pool.record(unit.clone())?;
+        Ok(Record { unit, outcome, decisions })
+    }
+}
+
+impl<'a> WorkerCandidates<'a> {
+    /// Runs the original unit. Returns an error if it does not fail.
+    pub(super) fn new(
+        mut unit: Unit,
+        ids: &[String],
+        effort: &Effort,
+        save: Save<'a>,
+    ) -> Result<Self, CommandError> {
+        let Effort { workers, budget, time, is_costly, keeps_many_delays } = *effort;
+        let mut pool = workers.pool();
+        let meter = Meter::start(&pool);
+        let latest = Record::make(&mut pool, unit.clone())?;
+        let outcome = latest.outcome.clone();
+        let failure = Goal::among(&outcome, ids)?;
+        let max_events = event_limit(&outcome);
+        unit.max_events = max_events;
+        Ok(WorkerCandidates {
+            save,
+            lineage: outcome.lineage_of_shrunk(),
+            profile: outcome.profile,
+            max_ns: max_virtual_ns(&unit, &outcome),
+            unit,
+            max_events,
+            failure,
+            pool,
+            workers: workers.count(),
+            left: budget.saturating_sub(1),
+            reserved: 0,
+            runs: 1,
+            last_failure: 0,
+            time,
+            meter,
+            keeps_many_delays,
+            is_costly: is_costly || has_large_storm(&outcome),
+            latest,
+        })
+    }
+
+    /// Removes from the finding all failures that shrinking did not have to preserve, and notes where it came from.
+    pub(super) fn narrow(&self, finding: &mut Finding) {
+        if let Some(outcome) = &mut finding.expected {
+            outcome.failures.retain(|it| self.failure.includes(it));
+            outcome.lineage = self.lineage;
+        }
+    }
+
+    /// Saves a candidate that still fails. Skips one whose random choices were drawn again, since it may be larger.
+    fn save(&mut self, unit: Unit, outcome: &RunResult) -> Result<(), CommandError> {
+        if !unit.overrides.redraws.is_empty() {
+            return Ok(());
+        }
+        let mut finding =
+            Finding { until_ns: unit.until_ns, ..Finding::new(outcome.clone(), unit.overrides) };
+        self.narrow(&mut finding);
+        (self.save)(finding)
+    }
+
+    /// Measures the shrunk finding's reproduction rate, using what is left of the run budget. Stops
+    /// once `time` has passed since shrinking began.
+    pub(super) fn measure(&mut self, finding: &Finding, time: TimeBudget) -> Result<Baseline, CommandError> {
+        measure(finding, &mut self.pool, self.left.saturating_sub(1), self.meter.left(time))
+    }
+
+    /// Returns the limit that has been reached, if any.
+    pub(super) fn reached_limit(&self) -> Option<Limit> {
+        self.is_exhausted().then_some(if self.left == 0 { Limit::Runs } else { Limit::Time })
+    }
+
+    fn unit(&self, overrides: &Overrides) -> Unit {
+        Unit { overrides: overrides.clone(), may_branch: self.is_costly, ..self.unit.clone() }
+    }
+
+    /// Runs as many candidates at once as there are workers. Neither the result nor the count of runs depends
+    /// on their number.
+    fn first_failing(
+        &mut self,
+        count: usize,
+        candidate: &dyn Fn(usize) -> Unit,
+    ) -> Result<Option<usize>, CommandError> {
+        let count = count.min(usize::try_from(self.left()).unwrap_or(usize::MAX));
+        for from in (0..count).step_by(self.workers) {
+            if self.is_exhausted() {
+                break;
+            }
+            let outcomes =
+                self.pool.run_all((from..count.min(from + self.workers)).map(candidate).collect())?;
+            let found = outcomes.iter().position(|outcome| self.has_failure(outcome));
+            self.count_runs(found.map_or(outcomes.len(), |found| found + 1));
+            if let Some(found) = found {
+                self.save(candidate(from + found), &outcomes[found])?;
+                return Ok(Some(from + found));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Runs a unit with a record of its decisions, unless that has just been done.
+    fn recorded(&mut self, unit: Unit) -> Result<(RunResult, Vec<Decision>), CommandError> {
+        let known = &self.latest.unit;
+        let is_same = known.seed == unit.seed
+            && known.rules == unit.rules
+            && known.overrides == unit.overrides
+            && known.until_ns == unit.until_ns;
+        // Reuse the latest record only if runs are costly or time is up. Otherwise run again, which
+        // also reveals nondeterminism in the code under test.
+        if !is_same || !self.is_costly && self.meter.is_within(self.time) {
+            self.count_runs(1);
+            self.latest = Record::make(&mut self.pool, unit)?;
+        }
+        Ok((self.latest.outcome.clone(), self.latest.decisions.clone()))
+    }
+
+    fn has_failure(&self, outcome: &RunResult) -> bool {
+        outcome.at_ns <= self.max_ns && self.failure.matches_within(outcome, self.unit.max_events)
+    }
+
+    fn spent_runs(&self) -> f64 {
+        self.runs as f64 / self.runs.saturating_add(self.left) as f64
+    }
+
+    fn count_runs(&mut self, runs: usize) {
+        self.runs += runs as u64;
+        self.left = self.left.saturating_sub(runs as u64);
+    }
+}
+
+impl Candidates for WorkerCandidates<'_> {
+    fn subject(&mut self) -> &mut Unit {
+        &mut self.unit
+    }
+
+    fn goal(&self) -> Goal {
+        self.failure.clone()
+    }
+
+    fn first_accepted(
+        &mut self,
+        units: &[Unit],
+        deadline: f64,
+        accepts: &mut dyn FnMut(Record) -> bool,
+    ) -> Result<Option<usize>, CommandError> {
+        let max_events = self.max_events;
+        let folder = tempfile::tempdir()?;
+        let file = |index: usize| folder.path().join(format!("{index}.jsonl"));
+        let unit = |index: usize| Unit { max_events, ..units[index].clone() };
+        for from in (0..units.len()).step_by(self.workers) {
+            if self.spent() >= deadline {
+                break;
+            }
+            // Recording slows a run down, so while failures are rare it is cheaper to repeat them.
+            let is_recorded = self.runs < self.last_failure + RARE_FAILURES;
+            let batch = from..units.len().min(from + self.workers);
+            let sent = batch
+                .clone()
+                .map(|index| Unit { decisions: is_recorded.then(|| file(index)), ..unit(index) });
+            for (index, outcome) in batch.zip(self.pool.run_all(sent.collect())?) {
+                self.count_runs(1);
+                let has_failed = outcome.verdict == Verdict::Safety || self.failure.matches(&outcome);
+                if has_failed && outcome.at_ns <= self.max_ns {
+                    self.last_failure = self.runs;
+                    let record = match is_recorded {
+                        true => {
+                            Record { unit: unit(index), outcome, decisions: read_decisions(&file(index))? }
+                        }
+                        false => Record::make(&mut self.pool, unit(index))?,
+                    };
+                    if accepts(record) {
+                        return Ok(Some(index));
+                    }
+                }
+                // The result must not depend on the number of workers.
+                if self.spent_runs() >= deadline {
+                    return Ok(None);
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn switch_to(&mut self, record: &Record) -> Result<(), CommandError> {
+        self.unit = record.unit.clone();
+        self.latest = record.clone();
+        self.save(record.unit.clone(), &record.outcome)
+    }
+
+    fn treat_as_cheap(&mut self) {
+        self.is_costly = false;
+    }
+
+    fn first(
+        &mut self,
+        count: usize,
+        candidate: &dyn Fn(usize) -> Overrides,
+    ) -> Result<Option<usize>, CommandError> {
+        let unit = self.unit(&Overrides::default());
+        self.first_failing(count, &|nth| Unit { overrides: candidate(nth), ..unit.clone() })
+    }
+
+    fn record(&mut self, overrides: &Overrides) -> Result<(RunResult, Vec<Decision>), CommandError> {
+        let (outcome, decisions) = self.recorded(self.unit(overrides))?;
+        if !self.failure.matches(&outcome) {
+            return Err(CommandError::Internal(format!(
+                "{0} did not repeat its failure;\n    `determinism {0}` finds the reason{LIKELY_CAUSE}",
+                outcome.story
+            )));
+        }
+        Ok((outcome, decisions))
+    }
+
+    fn end_at(&mut self, overrides: &Overrides, until_ns: u64) -> Result<bool, CommandError> {
+        // A liveness violation must run until its deadline.
+        if self.is_exhausted() || self.failure.verdict != Verdict::Safety {
+            return Ok(false);
+        }
+        let unit = Unit { until_ns: Some(until_ns), ..self.unit(overrides) };
+        self.count_runs(1);
+        let outcome = self.pool.run_all(vec![Unit { may_branch: false, ..unit }])?.remove(0);
+        let fails = self.has_failure(&outcome);
+        if fails {
+            self.unit.until_ns = Some(until_ns);
+            self.save(self.unit(overrides), &outcome)?;
+        }
+        Ok(fails)
+    }
+
+    fn spent(&self) -> f64 {
+        let time_left = self.meter.left(self.time).amount().div_duration_f64(self.time.amount());
+        if self.is_exhausted() { 1.0 } else { self.spent_runs().max(1.0 - time_left) }
+    }
+
+    fn limit_events(&mut self, events: Option<u64>) {
+        self.unit.max_events = events.or(self.max_events);
+    }
+
+    fn keeps_many_delays(&self) -> bool {
+        self.keeps_many_delays
+    }
+
+    fn reserve(&mut self, runs: u64) {
+        self.reserved = runs;
+    }
+
+    fn runs(&self) -> u64 {
+        self.runs
+    }
+
+    fn left(&self) -> u64 {
+        let time = if self.reserved > 0 { self.time.map(|it| it / 4 * 3) } else { self.time };
+        if self.meter.is_within(time) { self.left.saturating_sub(self.reserved) } else { 0 }
+    }
+}
+
+/// Returns the latest end of a candidate. A cluster test with a wrong history has run through all its phases, so a
+/// candidate that takes much longer waits for something that was removed. Other failures may just come later.
+fn max_virtual_ns(unit: &Unit, outcome: &RunResult) -> u64 {
+    let is_cluster = !outcome.tested.exercised.operations.is_empty();
+    if is_cluster && unit.until_ns.is_none() && outcome.violation().is_some_and(Violation::is_of_history) {
+        outcome.at_ns.saturating_add(outcome.at_ns.max(MIN_EXTRA_NS))
+    } else {
+        u64::MAX
+    }
+}
+
+/// Returns the most events of a run with the same failure. `None` if the run ended its process, so that its
+/// events are unknown.
+pub(crate) fn event_limit(outcome: &RunResult) -> Option<u64> {
+    let limit = outcome.events.saturating_mul(MAX_GROWTH).saturating_add(10_000);
+    outcome.digest.map(|_| limit.min(MAX_EVENTS))
+}

@@ -1,0 +1,146 @@
+//! Reduces a failing run: finds the same failure with as few faults, operations and choices of the schedule
+//! as possible.
+//!
+//! A run is a seed with overrides. A smaller run has more of its decisions set to their calm values. Overrides name a
+//! decision by its stream and index, so they stay valid when other streams have more or fewer decisions. A candidate
+//! is accepted only if it fails with the same verdict and identity. [`storm`] first makes the run short, for which it may
+//! change the seed. [`passes`] lists what is tried, in order.
+
+mod candidates;
+mod ddmin;
+mod part;
+mod passes;
+mod search;
+mod shorter_run;
+mod stalls;
+mod storm;
+#[cfg(test)]
+mod tests;
+
+use crate::campaign::{Baseline, Finding, TimeBudget, Unit, Workers};
+use crate::support::error::CommandError;
+use candidates::WorkerCandidates;
+pub(crate) use candidates::{Goal, event_limit};
+pub(crate) use part::{Size, without_faults};
+use passes::{Cost, search};
+use search::Search;
+
+/// The resources of a search.
+pub(crate) struct Effort {
+    pub(crate) workers: Workers,
+    /// The most runs.
+    pub(crate) budget: u64,
+    /// The time after which no further candidate begins.
+    pub(crate) time: TimeBudget,
+    /// Whether the story is known to have runs that take seconds. A large run of another story begins as a costly one.
+    pub(crate) is_costly: bool,
+    /// Whether the search ends with minimal faults and operations, if many single delays remain.
+    pub(crate) keeps_many_delays: bool,
+}
+
+/// Which budget of an [`Effort`] ran out: the number of runs or the time.
+#[derive(Clone, Copy, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Limit {
+    Runs,
+    Time,
+}
+
+/// What a search has shown to be necessary, one by one. Each variant includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Minimal {
+    Nothing,
+    Faults,
+    Operations,
+    Everything,
+}
+
+/// The result of a search.
+pub(crate) struct Shrunk {
+    /// The smallest run that was found.
+    pub(crate) finding: Finding,
+    /// The size of the original run.
+    pub(crate) before: Size,
+    /// The size of the smallest run.
+    pub(crate) after: Size,
+    /// The number of runs that the search took.
+    pub(crate) runs: u64,
+    pub(crate) minimal: Minimal,
+    /// The limit that has ended the search, if one has.
+    pub(crate) ended_by: Option<Limit>,
+    /// How often runs similar to the shrunk one reproduce its failure, measured with the budget
+    /// left over after shrinking.
+    pub(crate) baseline: Baseline,
+    pub(crate) other: Option<OtherFailure>,
+}
+
+/// A much smaller run that fails in another way. It may show the same bug, or another one.
+pub(crate) struct OtherFailure {
+    pub(crate) finding: Finding,
+    pub(crate) size: Size,
+}
+
+impl Shrunk {
+    /// Returns all that the failure takes; `None` if it may need fewer faults.
+    pub(crate) fn summary(&self) -> Option<String> {
+        (self.minimal >= Minimal::Faults).then(|| self.after.to_string())
+    }
+}
+
+/// Reduces the failing run `unit`. Calls `progress` with the size after each step. If the run has
+/// several failures, `ids` may name those to keep.
+///
+/// # Errors
+/// If the run does not fail, does not repeat its failure, or a worker cannot be started.
+pub(crate) fn shrink(
+    unit: Unit,
+    ids: &[String],
+    effort: &Effort,
+    progress: &mut dyn FnMut(&Size),
+) -> Result<Shrunk, CommandError> {
+    shrink_and_save(unit, ids, effort, progress, &mut |_| Ok(()))
+}
+
+/// Receives each smaller run that has the failure, as soon as it is found.
+type Save<'a> = &'a mut dyn FnMut(Finding) -> Result<(), CommandError>;
+
+/// Does the same as [`shrink`], and passes each improvement to `save`.
+pub(crate) fn shrink_and_save(
+    unit: Unit,
+    ids: &[String],
+    effort: &Effort,
+    progress: &mut dyn FnMut(&Size),
+    save: Save<'_>,
+) -> Result<Shrunk, CommandError> {
+    // Reserve a sixth of the time for measuring the reproduction rate of the result.
+    let mut candidates = WorkerCandidates::new(
+        unit,
+        ids,
+        &Effort { time: effort.time.map(|it| it / 6 * 5), ..*effort },
+        save,
+    )?;
+    let is_file = candidates.profile.is_loaded_from_file();
+    let sized = |size: &Size, has_fixed_clients| {
+        if has_fixed_clients { size.with_fixed_clients() } else { size.clone() }
+    };
+    let cost = match candidates.is_costly {
+        true if effort.is_costly => Cost::High,
+        true => Cost::HighAtFirst,
+        false => Cost::Low,
+    };
+    let mut shrunk = search(&mut candidates, cost, &mut |size| progress(&sized(size, is_file)))?;
+    // Only cluster tests count their operations by kind.
+    let is_cluster =
+        shrunk.finding.expected.as_ref().is_some_and(|run| !run.tested.exercised.operations.is_empty());
+    let named = |size: &Size| sized(size, is_file || is_cluster);
+    shrunk.before = named(&shrunk.before);
+    shrunk.after = named(&shrunk.after);
+    shrunk.ended_by = candidates.reached_limit().filter(|_| shrunk.minimal < Minimal::Everything);
+    if let Some(OtherFailure { finding, size }) = &mut shrunk.other {
+        *size = named(size);
+        finding.summary = Some(size.to_string());
+    }
+    candidates.narrow(&mut shrunk.finding);
+    shrunk.baseline = candidates.measure(&shrunk.finding, effort.time)?;
+    Ok(shrunk)
+}

@@ -1,0 +1,304 @@
+//! Derives candidates from a failing run: a shorter storm, some of its faults at earlier times, fewer operations.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::Duration;
+
+use stormglass_sim::chance::Decision;
+
+use crate::campaign::{Recipe, Unit};
+use crate::diagnosis::shrink::candidates::{Goal, Record};
+use crate::diagnosis::shrink::part::{Part, Size, is_fault, is_operation};
+use crate::diagnosis::shrink::search::keep_only;
+use crate::faults::shorten::{Gaps, bridge, close_gaps, widen};
+use crate::faults::{Applied, Script};
+use crate::support::rng::Dice;
+use crate::support::streams::{RandomStream, WORKLOAD_PHASES};
+
+/// The most faults that a variation picks. The last ones usually do the damage, and a few before them prepare it.
+const WINDOW: usize = 8;
+
+/// A failing run whose unit has the scripts of its storms. Only the last storm is varied.
+pub(super) struct Sample {
+    pub(super) record: Record,
+    pub(super) size: Size,
+    recipe: Recipe,
+    script: Script,
+    /// The faults of whole nodes and links that took effect in this storm.
+    steps: Vec<Applied>,
+}
+
+/// The order of runs, the smallest first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Rank {
+    faults: usize,
+    operations: usize,
+}
+
+impl Sample {
+    /// Returns `None` if the run had no storm with a strategy.
+    pub(super) fn new(mut record: Record) -> Option<Sample> {
+        let Record { unit, outcome, decisions } = &mut record;
+        let storm = outcome.scripts.len().checked_sub(1)?;
+        // Scripts that the unit already has must stay, because its overrides count their steps.
+        if unit.rules.steps.is_some() || unit.rules.scripts.len() <= storm {
+            *unit = unit.clone().with_scripts(&outcome.scripts);
+        }
+        unit.rules.scripts.truncate(storm + 1);
+        Some(Sample {
+            size: Size::of(decisions),
+            recipe: Recipe::new(unit.clone(), decisions, Vec::new()),
+            script: unit.rules.scripts.last()?.clone(),
+            steps: outcome.steps.iter().filter(|it| it.storm == storm).cloned().collect(),
+            record,
+        })
+    }
+
+    pub(super) fn has(&self, goal: &Goal) -> bool {
+        goal.matches_within(&self.record.outcome, self.record.unit.max_events)
+    }
+
+    pub(super) fn rank(&self) -> Rank {
+        Rank { faults: self.size.faults(), operations: self.size.operations }
+    }
+
+    /// Returns the length of the storm, or of the run if that ended sooner.
+    pub(super) fn length(&self) -> Duration {
+        self.script.lasts.min(self.record.outcome.at())
+    }
+
+    pub(super) fn ending_at(&self, time: Duration) -> Unit {
+        edited(self.record.unit.clone(), |script| script.end_at(time))
+    }
+
+    pub(super) fn without_background(&self) -> Unit {
+        edited(self.record.unit.clone(), |script| script.retain_background(|| false))
+    }
+
+    /// The seed 0 stands for the run's own. Healthy servers are the most costly to run, so other seeds get less time.
+    pub(super) fn without_faults(&self, seed: usize) -> Unit {
+        edited(self.with_steps(Vec::new(), seed), |script| {
+            script.retain_background(|| false);
+            script.final_restart = None;
+            script.end_at(if seed == 0 { self.length() } else { self.length() / 2 });
+        })
+    }
+
+    pub(super) fn at_fixed_times(&self, seed: usize) -> Unit {
+        let mut unit = self.with_steps(self.steps.clone(), seed);
+        unit.rules.steps.iter_mut().flatten().for_each(Applied::forget_progress);
+        unit
+    }
+
+    pub(super) fn with_fewer_faults(&self, dice: &mut Dice) -> Unit {
+        match dice.below(100) {
+            0..25 => self.moved_forward(self.window(dice), dice),
+            25..60 => self.moved_forward(self.related(dice), dice),
+            60..80 => self.moved_forward(self.thinned(dice), dice),
+            // A run that depends on many small faults is hard to vary, and a frequent bug has simpler ones.
+            80..90 if self.size.faults() > self.steps.len() + WINDOW => {
+                self.recipe.plain(below(dice, u32::MAX as usize))
+            }
+            80..85 => self.ending_sooner(dice),
+            // The run stays the same up to the first removed fault, so a lucky beginning is kept.
+            _ => self.without(is_fault, |count| {
+                let start = count.saturating_sub(1 + below(dice, count.min(WINDOW)));
+                start..count.min(start + 1 + below(dice, count.div_ceil(4).min(3)))
+            }),
+        }
+    }
+
+    pub(super) fn with_fewer_operations(&self, dice: &mut Dice) -> Unit {
+        match dice.below(100) {
+            0..10 => self.ending_sooner(dice),
+            10..50 => self.with_lighter_load(dice),
+            _ => self.without(is_operation, |count| {
+                let length = (count * (1 + below(dice, 5))).div_ceil(8);
+                let starts = [0, below(dice, count - length), count - length, count - length];
+                let start = dice.pick(&starts).unwrap_or(0);
+                start..start + length
+            }),
+        }
+    }
+
+    fn ending_sooner(&self, dice: &mut Dice) -> Unit {
+        self.ending_at(self.length() / 10 * (5 + dice.below(5) as u32))
+    }
+
+    /// Calms some consecutive decisions of a kind. `choose` gets their number.
+    fn without(&self, is_of_kind: fn(&Decision) -> bool, choose: impl FnOnce(usize) -> Range<usize>) -> Unit {
+        let Record { unit, decisions, .. } = &self.record;
+        let taken = decisions.iter().filter(|it| it.value != it.calm);
+        let mut kept = Vec::from_iter(taken.clone().filter(|it| is_of_kind(it)).cloned());
+        let all = kept.clone();
+        kept.drain(choose(all.len()));
+        let streams = BTreeSet::from_iter(all.iter().map(|it| &it.stream));
+        kept.extend(taken.filter(|it| streams.contains(&it.stream) && !is_of_kind(it)).cloned());
+        Unit { overrides: keep_only(&unit.overrides, &all, &kept), ..unit.clone() }
+    }
+
+    fn with_lighter_load(&self, dice: &mut Dice) -> Unit {
+        let mut unit = self.moved_forward(self.steps.clone(), dice);
+        let clients = RandomStream::Clients.to_string();
+        for client in self.record.decisions.iter().filter(|it| it.stream == clients && dice.percent(50)) {
+            unit.overrides.set(client.stream.clone(), client.index, client.calm);
+        }
+        if dice.percent(50) {
+            unit.overrides.points.remove(WORKLOAD_PHASES);
+            unit.overrides.calm(WORKLOAD_PHASES);
+        }
+        if dice.percent(70) {
+            unit.rules.steps.iter_mut().flatten().for_each(Applied::forget_progress);
+        }
+        edited(unit, |script| script.final_restart = self.script.final_restart)
+    }
+
+    /// Returns whether the run has faults other than its steps and its final restart.
+    fn has_background_faults(&self) -> bool {
+        self.size.faults() > self.steps.len() + usize::from(self.script.final_restart.is_some())
+    }
+
+    /// Draws how many steps a variation keeps, so that it has fewer faults.
+    fn draw_count(&self, dice: &mut Dice) -> usize {
+        let most = self.steps.len().saturating_sub(usize::from(!self.has_background_faults()));
+        let most = most.min(self.size.faults().saturating_sub(1)).min(WINDOW);
+        most.min(1 + below(dice, most).max(below(dice, most.min(4))))
+    }
+
+    /// Picks consecutive steps, mostly the last ones.
+    fn window(&self, dice: &mut Dice) -> Vec<Applied> {
+        let count = self.draw_count(dice);
+        let latest = self.steps.len() - count;
+        let start = if dice.percent(60) { latest } else { below(dice, latest + 1) };
+        self.steps[start..start + count].to_vec()
+    }
+
+    /// Picks one of the last steps, and preferably steps that are near it, last long, or strike the same server.
+    fn related(&self, dice: &mut Dice) -> Vec<Applied> {
+        let count = self.draw_count(dice);
+        if count == 0 {
+            return Vec::new();
+        }
+        let pivot = dice.skewed(self.steps.len());
+        let mut lots = Vec::new();
+        for (index, step) in self.steps.iter().enumerate() {
+            let reasons = [
+                step.targets.iter().any(|it| self.steps[pivot].targets.contains(it)),
+                step.end.saturating_sub(step.at) > self.beat() / 2,
+                step.is_triggered(),
+                step.end >= self.steps[pivot].at,
+                index.abs_diff(pivot) < WINDOW,
+            ];
+            lots.extend(std::iter::repeat_n(
+                index,
+                reasons.map(|it| if it { 3 } else { 1 }).iter().product(),
+            ));
+        }
+        let mut chosen = BTreeSet::from([pivot]);
+        while chosen.len() < count {
+            chosen.extend(dice.pick(&lots));
+        }
+        chosen.into_iter().map(|index| self.steps[index].clone()).collect()
+    }
+
+    /// Leaves out all steps of one kind, or up to a third of all.
+    fn thinned(&self, dice: &mut Dice) -> Vec<Applied> {
+        let mut steps = self.steps.clone();
+        if steps.len() > WINDOW / 2 && dice.percent(30) {
+            let kind = steps[below(dice, steps.len())].kind;
+            steps.retain(|it| it.kind != kind);
+            return steps;
+        }
+        let least = usize::from(!self.has_background_faults());
+        for _ in 0..steps.len().min(least + below(dice, steps.len() / 3 + 1)) {
+            steps.remove(below(dice, steps.len()));
+        }
+        steps
+    }
+
+    /// Returns the unit of the times in variations. A story with slower servers has a longer storm.
+    fn beat(&self) -> Duration {
+        self.script.planned_length() / 10
+    }
+
+    /// Returns a run whose storm ends with these steps. Mostly it begins with them too, and has no other faults.
+    fn moved_forward(&self, mut steps: Vec<Applied>, dice: &mut Dice) -> Unit {
+        let beat = self.beat();
+        let is_bridged = steps.len() < self.steps.len() && dice.percent(35) && bridge(&mut steps, beat);
+        let stretch = if !is_bridged && dice.percent(20) { 2 } else { 1 };
+        let mut draw = |percents: &[u32]| beat / 100 * dice.pick(percents).unwrap_or(100);
+        let gaps = Gaps {
+            stretch,
+            before_first: draw(&[25, 50, 50, 100, 300]),
+            between_faults: draw(&[50, 100, 200]),
+            during_faults: draw(if is_bridged { &[500, 1000] } else { &[100, 200, 1000, 1000] }),
+            extra_timeout: draw(&[0, 50, 100]),
+        };
+        let tail = draw(&[30, 80]);
+        // Some failures need what servers only do after a while, such as taking a snapshot.
+        let is_similar = self.steps.len() <= WINDOW || 2 * steps.len() > self.steps.len();
+        let keeps_times = dice.percent(if is_similar { 25 } else { 10 });
+        if !keeps_times {
+            close_gaps(&mut steps, gaps);
+        }
+        if dice.percent(25) {
+            widen(&mut steps, beat / 3);
+        }
+        let end = steps.iter().map(|it| it.end).max().unwrap_or(self.length() / 2) + tail;
+        // A restart at the end can stand in for the crashes that only showed what was wrong on a disk.
+        let may_restart = self.record.unit.rules.strategy.final_restart > 0
+            && self.steps.iter().any(|it| it.kind.restarts());
+        let has_room_for_restart = steps.len() + 1 < self.size.faults();
+        let keeps_rates = self.has_background_faults() && dice.percent(self.percent_with_rates());
+        let seed = if dice.percent(40) { 0 } else { below(dice, u32::MAX as usize) };
+        edited(self.with_steps(steps, seed), |script| {
+            script.end_at(end);
+            script.retain_background(|| keeps_rates && dice.percent(70));
+            script.final_restart = script
+                .final_restart
+                .or((may_restart && dice.percent(50)).then_some(0))
+                .filter(|_| has_room_for_restart);
+        })
+    }
+
+    /// Returns how many of a hundred variations keep some rates. If few faults remain, each is likely to be necessary.
+    fn percent_with_rates(&self) -> u64 {
+        if self.steps.is_empty() {
+            100
+        } else if self.size.faults() <= WINDOW {
+            50
+        } else {
+            25
+        }
+    }
+
+    /// Returns a run with the same settings, clients and operations. The seed 0 stands for the run's own.
+    fn with_steps(&self, steps: Vec<Applied>, seed: usize) -> Unit {
+        let Record { unit: own, outcome, .. } = &self.record;
+        let mut unit = self.recipe.with_other_seed(seed);
+        if seed == 0 {
+            unit.seed = own.seed;
+        }
+        let is_of_story = |stream: &String| Part::of(stream) == Part::Story;
+        unit.overrides
+            .calm_streams
+            .extend(own.overrides.calm_streams.iter().filter(|it| is_of_story(it)).cloned());
+        unit.overrides
+            .points
+            .extend(own.overrides.points.clone().into_iter().filter(|(it, _)| is_of_story(it)));
+        let earlier = outcome.steps.iter().filter(|it| it.storm + 1 < outcome.scripts.len());
+        unit.with_steps(earlier.cloned().chain(steps).collect())
+    }
+}
+
+/// Changes the script of the last storm.
+fn edited(mut unit: Unit, edit: impl FnOnce(&mut Script)) -> Unit {
+    if let Some(script) = unit.rules.scripts.last_mut() {
+        edit(script);
+    }
+    unit
+}
+
+fn below(dice: &mut Dice, limit: usize) -> usize {
+    dice.below(limit as u64) as usize
+}

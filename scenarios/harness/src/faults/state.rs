@@ -1,0 +1,116 @@
+//! What a story, its clients and its storms tell each other.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures::channel::oneshot;
+use futures::future::{self, LocalBoxFuture};
+use stormglass_sim::NodeId;
+
+use super::actions::Actions;
+use super::active::{ActiveEffects, Imposed};
+use super::log::Record;
+use super::losses::Losses;
+use super::plan::ending::FinalRestart;
+use super::topology::Topology;
+
+type Hook<T = ()> = Rc<dyn Fn(NodeId) -> T>;
+
+#[derive(Default)]
+pub(crate) struct Shared {
+    pub(crate) hooks: Hooks,
+    /// The groups and the exempt nodes. Each storm adds its own servers and clients.
+    pub(crate) topology: Topology,
+    pub(crate) progress: Progress,
+    pub(crate) active: Rc<ActiveEffects>,
+    pub(crate) record: Record,
+    pub(crate) losses: Losses,
+    /// The servers that were killed because they outlasted a stop signal, until that is recorded.
+    pub(crate) overdue: BTreeSet<NodeId>,
+    /// The nodes of embedded libraries, which get as much time to close as executables.
+    pub(crate) libraries: Vec<NodeId>,
+    pub(crate) final_restart: Option<FinalRestart>,
+    /// Whether clients perform generated operations, and so report their `progress`.
+    pub(crate) has_workload: bool,
+    pub(crate) actions: Actions,
+    /// Keeps the servers down that are no members.
+    pub(super) stopped: BTreeMap<NodeId, Imposed>,
+    /// Resolves when the story wants to end the storm early.
+    pub(crate) early_end: Option<future::Shared<LocalBoxFuture<'static, ()>>>,
+}
+
+impl Shared {
+    pub(crate) fn is_stopped(&self, server: NodeId) -> bool {
+        self.stopped.contains_key(&server)
+    }
+}
+
+/// The parts of faults that only the story knows.
+#[derive(Clone, Default)]
+pub(crate) struct Hooks {
+    pub(crate) find_leader: Option<Rc<dyn Fn() -> LocalBoxFuture<'static, Option<NodeId>>>>,
+    /// Waits until a server is ready.
+    pub(crate) ready: Option<Hook<LocalBoxFuture<'static, ()>>>,
+    pub(crate) on_upgrade: Option<Hook>,
+    pub(crate) on_wipe: Option<Hook>,
+    pub(crate) on_failover: Option<Hook<Option<Failover>>>,
+}
+
+/// A host name that has moved.
+pub struct Failover {
+    /// The host name.
+    pub name: String,
+    /// The server that had it.
+    pub from: NodeId,
+    /// The server that has it now.
+    pub to: NodeId,
+}
+
+/// What a generated workload and its storm tell each other.
+#[derive(Default)]
+pub(crate) struct Progress {
+    /// The number of acknowledged writes.
+    pub(super) writes: u64,
+    /// The latest time at which a write began that has been acknowledged.
+    pub(crate) written_at: Cell<Duration>,
+    /// Is dropped at the next acknowledged write.
+    pub(super) next_write: Option<oneshot::Sender<()>>,
+    /// The clients to notify when the next fault begins or ends.
+    pub(crate) listeners: Vec<oneshot::Sender<()>>,
+    /// Whether the clients should send a burst of writes now.
+    pub(crate) wants_writes: bool,
+    /// Whether they should mostly read during this storm.
+    pub(crate) wants_reads: bool,
+    /// Whether the test has the check `progress`.
+    pub(crate) is_checked: bool,
+    /// Whether that check waits for a connected majority that has stopped. The faults must then stay as they are.
+    pub(crate) is_stalled: bool,
+    /// The total time of such waits in this storm.
+    pub(crate) stalled_for: Duration,
+}
+
+impl Progress {
+    /// Sets the number of acknowledged writes.
+    pub(crate) fn update(&mut self, writes: u64) {
+        if std::mem::replace(&mut self.writes, writes) < writes {
+            self.next_write = None;
+        }
+    }
+
+    /// Lets one waiting client send its next request now.
+    pub(super) fn prompt_client(&mut self, random: u64) {
+        self.listeners.retain(|listener| !listener.is_canceled());
+        if let Some(index) = random.checked_rem(self.listeners.len() as u64) {
+            self.listeners.remove(index as usize);
+        }
+    }
+
+    pub(super) fn announce_change(&mut self) {
+        // Readers would all block on the outdated server, and no client would write to the others.
+        if !self.wants_reads {
+            self.listeners.clear();
+        }
+    }
+}

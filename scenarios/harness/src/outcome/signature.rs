@@ -1,0 +1,315 @@
+//! Defines the identity of a failure, which decides whether two runs failed in the same way.
+//!
+//! A front end that knows the details, such as the names of the failed tests, attaches identities
+//! to the violation. Otherwise the identity is the name of the failed check plus its claim.
+
+use serde::{Deserialize, Serialize};
+
+use super::mask::{without_numbered_names, without_operands, without_values};
+use super::{Verdict, Violation, ViolationKind};
+use crate::support::inputs::hash_text;
+
+/// The number of hexadecimal digits of [`Identity::id`].
+pub(crate) const ID_LENGTH: usize = 10;
+
+/// One way in which a run failed. A role is the name of a group of nodes, such as `db` for `db2`.
+///
+/// Messages are stored as the program printed them, so compare identities by [`key`](Self::key).
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+#[doc(hidden)]
+pub enum Identity {
+    /// A program exited when it should not have, or with an error.
+    Exit {
+        role: String,
+        code: i32,
+        #[serde(flatten)]
+        origin: Origin,
+    },
+    /// A signal ended a program.
+    Signal {
+        role: String,
+        signal: i32,
+        #[serde(flatten)]
+        origin: Origin,
+    },
+    /// A sanitizer or a race detector reported an error. The message is its kind.
+    Sanitizer {
+        role: String,
+        detector: String,
+        #[serde(flatten)]
+        origin: Origin,
+    },
+    /// A node did not complete its initialisation handshake.
+    NotInitialized,
+    /// A test runner reported a failed test.
+    Test {
+        role: String,
+        name: String,
+        /// The text of the test's failed assertion. It is ignored when identities are compared.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        assertion: Option<String>,
+        /// Whether `name` certainly comes from a test runner, so that numbers in it are not values.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        has_exact_name: bool,
+        /// The parts of the assertion or exception that are compared.
+        #[serde(default, skip_serializing_if = "Origin::is_empty")]
+        cause: Origin,
+    },
+    /// A test runner has failures that its output does not name, or it ended before its summary.
+    Unexplained { role: String },
+    /// An assertion in a program failed. The message is a constant, so it is compared exactly,
+    /// including any numbers in it.
+    Assertion { message: String },
+    /// The history has an anomaly of this class.
+    Anomaly { class: String },
+    /// The history is not linearizable, and shows this symptom.
+    History { symptom: HistorySymptom },
+    /// A role did not do what `claim` expects of it in time, or did not recover from the faults.
+    Stall {
+        claim: String,
+        role: String,
+        /// The last error that the stuck program printed.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        error: Option<String>,
+        /// Without an error, the [`Origin::last_line`] of a program that keeps exiting.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        last_line: Option<String>,
+    },
+    /// Any other violation.
+    Check { verdict: Verdict, violation: Violation },
+}
+
+/// A way in which a history is not linearizable, the most serious first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum HistorySymptom {
+    /// A read returned something that no client had written.
+    NeverWritten,
+    /// The final reads of a key all miss an acknowledged write.
+    Lost,
+    /// They all miss a write that was not acknowledged, but that an earlier read had returned.
+    Undone,
+    /// Any other read misses a write that was acknowledged or read.
+    Stale,
+    /// Nothing is missing or foreign, but writes took effect twice or in no consistent order.
+    Misordered,
+}
+
+impl HistorySymptom {
+    pub(crate) fn sentence(self) -> &'static str {
+        match self {
+            HistorySymptom::NeverWritten => "a read returned what was never written",
+            HistorySymptom::Lost => "an acknowledged write is lost at the final read",
+            HistorySymptom::Undone => "a write that had been read is lost at the final read",
+            HistorySymptom::Stale => "a read is stale",
+            HistorySymptom::Misordered => "no order explains all answers",
+        }
+    }
+
+    /// Returns the name that is part of the failure's id, and so must not change.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            HistorySymptom::NeverWritten => "never written",
+            HistorySymptom::Lost => "lost",
+            HistorySymptom::Undone => "undone",
+            HistorySymptom::Stale => "stale",
+            HistorySymptom::Misordered => "misordered",
+        }
+    }
+}
+
+impl Identity {
+    /// Returns the string by which identities are compared. Within one build, it is the same for
+    /// every occurrence of this failure.
+    ///
+    /// Campaign results store keys, and users commit hashes of them, so the format must not change.
+    pub fn key(&self) -> String {
+        match self {
+            Identity::Exit { role, code, origin } => {
+                format!("exit {code}: {role}{}", origin.key(without_values))
+            }
+            Identity::Signal { role, signal, origin } => {
+                format!("signal {signal}: {role}{}", origin.key(without_values))
+            }
+            // Mask the values in a test name that looks like a sentence. It may really be a
+            // script's error message, such as `FAIL: order 17 is lost`.
+            Identity::Test { role, name, cause, has_exact_name: false, .. }
+                if name.contains(' ') && !name.starts_with("test") && !name.contains("::") =>
+            {
+                format!("test: {role}: {}{}", without_values(name), cause.key(without_operands))
+            }
+            Identity::Test { role, name, cause, .. } => {
+                format!("test: {role}: {name}{}", cause.key(without_operands))
+            }
+            Identity::Sanitizer { role, detector, origin } => {
+                format!("{detector}: {role}{}", origin.key(without_values))
+            }
+            Identity::Unexplained { role } => format!("unexplained: {role}"),
+            Identity::Assertion { message } => format!("claim: {message}"),
+            Identity::NotInitialized => "not initialized".to_owned(),
+            Identity::Anomaly { class } => format!("anomaly: {class}"),
+            Identity::History { symptom } => {
+                format!("linearizable: the history is linearizable: {}", symptom.name())
+            }
+            Identity::Stall { claim, role, error, last_line } => {
+                let error = error.as_deref().or(last_line.as_deref());
+                format!("stall: {claim}: {role}: {}", without_values(error.unwrap_or_default()))
+            }
+            Identity::Check { verdict, violation } => match (verdict, violation.kind()) {
+                // Add a suffix so that a history check that ran out of budget never has the same
+                // key as one that failed.
+                (Verdict::Undecided, ViolationKind::Linearizable | ViolationKind::History) => {
+                    format!("{} (undecided)", violation.signature())
+                }
+                _ => comparable(violation).signature(),
+            },
+        }
+    }
+
+    /// Returns the identity that this failure would have if the program had printed nothing.
+    pub(crate) fn without_message(mut self) -> Identity {
+        if let Identity::Exit { origin, .. } | Identity::Signal { origin, .. } = &mut self {
+            *origin = Origin { frames: std::mem::take(&mut origin.frames), ..Origin::default() };
+        } else if let Identity::Stall { error, last_line, .. } = &mut self {
+            *error = None;
+            *last_line = None;
+        }
+        self
+    }
+
+    /// Returns the coarser identity that version 0.2.2 gave to this failure, if there was one.
+    pub(super) fn coarser(&self) -> Option<Identity> {
+        let mut coarser = self.clone();
+        match &mut coarser {
+            Identity::History { symptom: symptom @ HistorySymptom::Undone } => {
+                *symptom = HistorySymptom::Lost
+            }
+            Identity::Exit { origin, .. } | Identity::Signal { origin, .. }
+                if origin.superseded.is_some() =>
+            {
+                *origin = *origin.superseded.take()?
+            }
+            Identity::Exit { origin: Origin { last_line, .. }, .. } | Identity::Stall { last_line, .. } => {
+                _ = last_line.take()?
+            }
+            _ => return None,
+        }
+        Some(coarser)
+    }
+
+    /// Returns the short name by which users refer to this failure. Unlike the key, it stays the
+    /// same when a Rust panic moves to another line of its file.
+    pub fn id(&self) -> String {
+        self.id_with(comparable)
+    }
+
+    /// Returns the id that a panic had while the numbers in its names counted, if that is another.
+    pub(super) fn unmasked_id(&self) -> Option<String> {
+        Some(self.id_with(Violation::clone)).filter(|id| *id != self.id())
+    }
+
+    fn id_with(&self, mask: fn(&Violation) -> Violation) -> String {
+        let portable = match self {
+            Identity::Check { violation: violation @ Violation { place: Some(place), .. }, .. } => {
+                let path = place.rsplitn(3, ':').last().unwrap_or_default();
+                // Strip an absolute path up to `/src/`, since dependencies are in different folders
+                // on different hosts.
+                let file = path.rsplit_once("/src/").filter(|_| path.starts_with('/'));
+                format!("{} at {}", mask(violation).portable_signature(), file.map_or(path, |(_, file)| file))
+            }
+            _ => self.key(),
+        };
+        format!("{:.ID_LENGTH$}", hash_text(portable.as_bytes()))
+    }
+}
+
+/// Returns a violation without the parts of a panic's message that differ from run to run.
+pub(super) fn comparable(violation: &Violation) -> Violation {
+    let mut violation = violation.clone();
+    if violation.kind() == ViolationKind::Panic && violation.place.is_some() {
+        violation.claim = without_numbered_names(&violation.claim);
+        if violation.claim.len() > super::SIGNATURE_CHARS {
+            violation.claim = super::with_short_numbers(&violation.claim);
+        }
+    }
+    violation
+}
+
+/// The error message and stack frames that show why a program ended or a test failed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Origin {
+    /// The program's panic message, exception, failed assertion or last error.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    /// Without a message, the warning or complaint that the program printed just before its exit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_line: Option<String>,
+    /// The functions at the top of the program's stack, innermost first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub frames: Vec<String>,
+    /// A second message that may be the real reason, such as the exception that was being handled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub context: Option<String>,
+    /// The source code of a failed assertion. It is compared exactly.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub statement: Option<String>,
+    /// The exception of a request that the program had survived. Version 0.2.2 identified the exit by it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub superseded: Option<Box<Origin>>,
+}
+
+impl Origin {
+    /// Returns an origin that has only a message.
+    pub fn of(message: impl Into<String>) -> Origin {
+        Origin { message: Some(message.into()), ..Origin::default() }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        *self == Origin::default()
+    }
+
+    /// Returns the origin's part of a key. `mask` removes the values from a message.
+    pub(super) fn key(&self, mask: fn(&str) -> String) -> String {
+        let frames = self.frames.iter().map(|function| format!(" < {function}"));
+        let message =
+            self.message.iter().chain(&self.last_line).map(|message| format!(": {}", mask(message)));
+        let context = self.context.iter().map(|context| format!(" ({})", mask(context)));
+        let statement = self.statement.iter().map(|statement| format!(" at `{statement}`"));
+        frames.chain(message).chain(context).chain(statement).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn panic_at(place: &str) -> Identity {
+        let violation = Violation { place: Some(place.into()), ..Violation::new("panic", "lost 3", "") };
+        Identity::Check { verdict: Verdict::Safety, violation }
+    }
+
+    #[test]
+    fn one_assertion_is_one_failure_whatever_it_names() {
+        let of = |message: &str| Identity::Check {
+            verdict: Verdict::Safety,
+            violation: Violation { place: Some("a.rs:1:1".into()), ..Violation::new("panic", message, "") },
+        };
+        let [one, other] = ["T7-N2 of node1 is stale", "T1234-N3 of node2 is stale"].map(of);
+        assert!(one.key() == other.key() && one.id() == other.id() && one.unmasked_id().is_some());
+        let [one, other] = [9, 1234].map(|index| of(&format!("index: {index}, ").repeat(20)));
+        assert!(one.key() == other.key() && one.id() == other.id() && other.unmasked_id().is_some());
+        for constant in ["I4 is violated", "SAFE2: no", "assertion failed: x1 > 0", "a u64, 7 Utf8Error"] {
+            assert_eq!(of(constant).unmasked_id(), None);
+        }
+    }
+
+    #[test]
+    fn the_id_of_a_panic_survives_a_moved_line_and_another_host() {
+        assert_ne!(panic_at("src/a.rs:3:5").key(), panic_at("src/a.rs:9:5").key());
+        assert_eq!(panic_at("src/a.rs:3:5").id(), panic_at("src/a.rs:9:1").id());
+        assert_ne!(panic_at("src/a.rs:3:5").id(), panic_at("src/b.rs:3:5").id());
+        assert_eq!(panic_at("/me/dep/src/a.rs:3:5").id(), panic_at("/ci/dep/src/a.rs:3:5").id());
+    }
+}

@@ -1,0 +1,127 @@
+//! Collects the facts that a front end records about a run, from which the verdict is computed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use stormglass_sim::activity::Activity;
+
+use super::answers::Answers;
+use super::rust_story::RustStory;
+use super::{Gap, Process, exits};
+use crate::outcome::{ActionCounts, Errors, Operations, Quote, Tested};
+
+/// The recorded facts about a run, from which its verdict is computed.
+#[derive(Debug, Default)]
+pub struct Evidence {
+    pub(crate) processes: Vec<Process>,
+    pub(crate) rust: RustStory,
+    /// What sanitizers have reported.
+    pub sanitizers: super::SanitizerReports,
+    /// The virtual time at the end of the run.
+    pub(crate) ended_at: Duration,
+    /// For each check that the story has requested, whether it ran.
+    checks: BTreeMap<String, bool>,
+    gaps: Vec<Gap>,
+    notes: BTreeSet<String>,
+    /// The events that this run has lacked, and that some run of a campaign must have.
+    pub(crate) missed: BTreeSet<String>,
+    /// The summary of the clients' operations, if the story records them.
+    pub answers: Option<Answers>,
+    /// The outcomes of the requests to each server, if the front end knows them.
+    pub servers: BTreeMap<String, Operations>,
+    pub(crate) actions: BTreeMap<String, ActionCounts>,
+    /// For each kind of operation of the workload, whether one was answered.
+    pub(crate) operations: BTreeMap<String, bool>,
+    /// The errors of the operations and actions.
+    pub errors: Errors,
+    /// What the system has last answered to a request that no longer works.
+    pub(crate) outage_error: Option<String>,
+    /// The programs that have run. Only final checks see them.
+    pub executed: Vec<stormglass_sim::process::Usage>,
+    /// The longest time for which a thread was stalled, if the front end measures it.
+    pub longest_stall: Duration,
+    /// Whether the story asks for faults.
+    pub expects_faults: bool,
+    /// The time at which the clients finished their work. Servers may shut down after that.
+    pub clients_finished_at: Option<Duration>,
+    /// The programs' last output lines, shown to explain an undecided run. Each line is preceded by
+    /// a newline.
+    pub last_output: String,
+}
+
+impl Evidence {
+    /// Records that the run cannot pass unless this check runs.
+    pub fn request_check(&mut self, check: &str) {
+        self.checks.entry(check.to_owned()).or_default();
+    }
+
+    /// Records that a check has examined the run.
+    pub fn check_ran(&mut self, check: &str) {
+        self.checks.insert(check.to_owned(), true);
+    }
+
+    /// Records missing evidence that the harness cannot detect by itself, such as a story file's
+    /// fault command that failed every time.
+    pub fn add_gap(&mut self, gap: Gap) {
+        self.gaps.push(gap);
+    }
+
+    /// Adds a note to the result. Campaigns group notes by their text, so leave out values and
+    /// times.
+    pub fn note(&mut self, text: impl Into<String>) {
+        self.notes.insert(text.into());
+    }
+
+    /// Counts an error of an operation, an action or another `subject`.
+    pub fn quote_error(&mut self, subject: &str, text: &str) {
+        self.errors.add(Quote { subject, text, count: 1 });
+    }
+
+    /// Adds the checks that ran, the tolerated exits and the notes to the statistics in `tested`.
+    pub(super) fn summarize(&self, tested: &mut Tested) {
+        for exit in
+            self.processes.iter().flat_map(|it| exits::tolerated(it).chain(exits::tolerated_children(it)))
+        {
+            if !exit.is_explained {
+                *tested.unexplained_exits.entry(exit.text.clone()).or_default() += 1;
+            }
+            *tested.exits.entry(exit.text).or_default() += 1;
+        }
+        tested
+            .checks
+            .extend(self.checks.iter().filter(|(_, ran)| **ran).map(|(check, _)| (check.clone(), 1)));
+        tested.notes.extend(self.notes.iter().map(|note| (note.clone(), 1)));
+        tested.missed.extend(self.missed.iter().map(|event| (event.clone(), 1)));
+        tested.errors.clone_from(&self.errors);
+        tested.servers.clone_from(&self.servers);
+        tested.actions.clone_from(&self.actions);
+        tested.longest_stall_ns = self.longest_stall.as_nanos() as u64;
+        tested.notes.extend(self.processes.iter().filter_map(exits::hidden_failure).map(|note| (note, 1)));
+        tested.unread_writes = self.answers.map_or(0, |answers| answers.unread_writes);
+    }
+
+    fn skipped_checks(&self) -> impl Iterator<Item = Gap> {
+        self.checks
+            .iter()
+            .filter(|(_, ran)| !**ran)
+            .map(|(check, _)| Gap::CheckSkipped { check: check.clone() })
+    }
+
+    /// Returns the evidence that a run lacks if it has ended before its last phase.
+    pub(super) fn gaps_of_early_end(&self) -> Vec<Gap> {
+        std::iter::once(Gap::StoryUnfinished).chain(self.skipped_checks()).collect()
+    }
+
+    /// Returns the evidence that a completed run lacks, such as answered operations, requested
+    /// checks or injected faults. Causes are listed before their effects.
+    pub(super) fn gaps(&self, activity: &Activity) -> Vec<Gap> {
+        let has_faults = !activity.faults.is_empty();
+        let mut gaps =
+            Vec::from_iter(self.answers.and_then(|it| it.gap(activity, self.expects_faults && has_faults)));
+        gaps.extend(self.gaps.iter().cloned());
+        gaps.extend(self.skipped_checks());
+        let no_fault = if activity.has_unnoticed_partition() { Gap::NoTrafficBlocked } else { Gap::NoFault };
+        gaps.extend((self.expects_faults && !has_faults).then_some(no_fault));
+        gaps
+    }
+}

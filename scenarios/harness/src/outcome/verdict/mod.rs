@@ -1,0 +1,145 @@
+//! Turns the record of a run into its verdict.
+//!
+//! Front ends only record what they expect of each process and what happened, as [`Evidence`].
+//! [`conclude`] is the only function that lets a run pass, and it does so only if no check has
+//! failed and no required evidence is missing.
+
+mod answers;
+mod caller;
+mod command;
+mod evidence;
+mod exits;
+mod findings;
+mod process;
+mod recovery;
+mod rust_story;
+mod sanitizers;
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use stormglass_sim::activity::Activity;
+
+pub use self::answers::Answers;
+pub(crate) use self::recovery::failures_of_last_exit;
+use super::{Failure, Gap, Rules, Tested, UNTESTED, Verdict, Violation, Weight, excerpt};
+use crate::support::terminal::printable;
+pub use command::{COMMAND_CLAIM, Hang, HangCause};
+pub use evidence::Evidence;
+pub(crate) use exits::survives_last_exit;
+pub(crate) use findings::failure_of;
+pub use process::{Child, End, Expectation, Process, Subject, Touch};
+pub(crate) use process::{ChildRecord, Start};
+pub use recovery::COMPANION_STAYS;
+pub(crate) use recovery::{has_failed_node, is_recovering, keeps_failing};
+pub(crate) use rust_story::{NodeRecord, Panic, State};
+pub use sanitizers::{SanitizerReport, SanitizerReports};
+
+/// Everything that is known about a run when it is over.
+pub(crate) struct RunRecord {
+    pub(crate) extent: Extent,
+    pub(crate) evidence: Evidence,
+    /// The faults that took effect, and the number of operations.
+    pub(crate) activity: Activity,
+    /// The failed assertions, exits and checks, in the order in which they were found.
+    pub(crate) failures: Vec<Failure>,
+    pub(crate) rules: Rules,
+    /// The reason given by the story, if it declared that the faults exceeded what its protocol
+    /// tolerates.
+    pub(crate) inconclusive: Option<String>,
+}
+
+/// The verdict on a run, with its reasons and with what the run has tested.
+pub(crate) struct Conclusion {
+    pub(crate) verdict: Verdict,
+    pub(crate) failures: Vec<Failure>,
+    pub(crate) gaps: Vec<Gap>,
+    pub(crate) inconclusive: Option<String>,
+    pub(crate) tested: Tested,
+}
+
+/// Returns the verdict on a run.
+pub(crate) fn conclude(record: RunRecord) -> Conclusion {
+    let RunRecord { extent, evidence, activity, mut failures, rules, inconclusive } = record;
+    let mut tested = Tested::of(&activity);
+    evidence.summarize(&mut tested);
+    let mut gaps = Vec::new();
+    let mut is_down = false;
+    if let Some(role) = recovery::role_lost_to_damage(&evidence) {
+        // A system cannot make progress without its data, so liveness violations are dropped. Wrong answers
+        // still count.
+        let before = failures.len();
+        failures.retain(|failure| failure.verdict != Verdict::Liveness);
+        if failures.len() < before || extent == Extent::Complete {
+            gaps.push(Gap::LostToDamage { role: role.to_owned() });
+        }
+    } else if extent == Extent::Complete {
+        recovery::check(&evidence, &mut failures, &mut gaps);
+        is_down = has_failed_node(&evidence);
+    }
+    failures.extend(evidence.processes.iter().flat_map(exits::crashes_of_children));
+    evidence.sanitizers.check(&mut failures);
+    evidence.rust.check(extent, &activity, &mut failures, &mut gaps, &mut tested);
+    match extent {
+        // A failure that leaves a program down explains the evidence that is missing afterwards.
+        Extent::Complete if is_down || evidence.rust.is_down() => gaps = evidence.gaps_of_early_end(),
+        Extent::Complete => gaps.extend(evidence.gaps(&activity)),
+        Extent::Aborted => gaps.extend(evidence.gaps_of_early_end()),
+        Extent::CutOff => {}
+    }
+
+    if inconclusive.is_some() {
+        failures.retain(|failure| failure.verdict > Verdict::Liveness);
+        if failures.is_empty() {
+            return Conclusion { verdict: Verdict::Excused, failures, gaps, inconclusive, tested };
+        }
+    }
+    let suspicious = gaps.iter().filter(|gap| gap.weight() == Weight::Suspicious);
+    failures.extend(suspicious.map(|gap| failure_of_gap(gap, &evidence)));
+    if let Some(gap) = Gap::worst(&gaps).filter(|_| failures.is_empty()) {
+        tested.nothing.insert(gap.summary(), 1);
+        failures.extend((gap.weight() == Weight::Untested).then(|| failure_of_gap(gap, &evidence)));
+    }
+    // Equally severe failures keep their order, since the first often causes the later ones.
+    failures.sort_by_cached_key(|failure| (rules.knows(failure), Reverse(failure.verdict)));
+    let mut keys = BTreeSet::new();
+    failures.retain(|failure| keys.insert(failure.identity.key()));
+    let verdict = failures.iter().map(|failure| failure.verdict).max().unwrap_or(Verdict::Holds);
+    Conclusion { verdict, failures, gaps, inconclusive: None, tested }
+}
+
+pub(crate) fn failure_of_gap(gap: &Gap, evidence: &Evidence) -> Failure {
+    let text = gap.text();
+    let answers = match &evidence.outage_error {
+        Some(error) => format!("\n| {}", excerpt(error)),
+        None if gap.is_about_errors() => {
+            evidence.errors.commonest().map(|it| format!("\n| {}: {}", it.subject, it.text)).collect()
+        }
+        None => String::new(),
+    };
+    let witness = format!("{}{}\n{}{}", text.what, printable(&answers), text.advice, evidence.last_output);
+    let failure = Failure::new(Verdict::Undecided, Violation::new(UNTESTED, text.claim, witness));
+    match gap.stuck_role() {
+        Some(role) => failure.stuck(role, None),
+        None => failure,
+    }
+}
+
+/// Returns whether a campaign is undecided because most of its runs tested nothing.
+pub fn is_mostly_untested(runs: u64, untested: u64) -> bool {
+    untested > runs / 2
+}
+
+/// Whether a story ran to completion or was stopped early.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Extent {
+    /// The story has returned.
+    Complete,
+    /// The run was stopped early on purpose, for example by `shrink`. Only the part that ran is
+    /// checked.
+    CutOff,
+    /// The run ended before the story returned, for example because of a failure.
+    Aborted,
+}

@@ -1,0 +1,282 @@
+//! Decides whether the servers are up and the jobs have finished at the end of a run.
+//!
+//! A process fails the run only if it violates an expectation that the story declared. If it merely
+//! looks like a server that has died, the run is undecided.
+
+use std::time::Duration;
+
+use super::exits::{self, failures, is_failure, violation};
+use super::process::Start;
+use super::{Evidence, Expectation, Gap, Process, Subject, Touch};
+use crate::outcome::{Failure, Verdict, Violation};
+use crate::support::units::span;
+
+/// The uptime after which a process counts as having started successfully, even if it fails later.
+const STAYED_UP: Duration = Duration::from_secs(5);
+
+/// If a fault stops a process with less uptime than this, that execution is not taken as evidence
+/// that the process can stay up.
+const BARELY_STARTED: Duration = Duration::from_millis(100);
+
+/// The lower and upper bounds on how long a process must run to count as out of a crash loop.
+const MIN_STABLE_UPTIME: Duration = Duration::from_secs(1);
+const MAX_STABLE_UPTIME: Duration = Duration::from_secs(30);
+
+/// If a server exits with 0 at most this long before its clients finish, they are assumed to have
+/// shut it down.
+const SHUTDOWN_WINDOW: Duration = Duration::from_secs(2);
+
+/// The uptime after which a [companion](Expectation::Companion) counts as a server.
+pub const COMPANION_STAYS: Duration = Duration::from_secs(2);
+
+/// A problem with a process at the end of a run: a definite failure, or missing evidence.
+enum Trouble {
+    Failure(Vec<Failure>),
+    Gap(Gap),
+}
+
+/// Checks each process at the end of a run, and adds its problems to `failures` or `gaps`.
+pub(super) fn check(evidence: &Evidence, failures: &mut Vec<Failure>, gaps: &mut Vec<Gap>) {
+    for trouble in evidence.processes.iter().filter_map(|process| trouble(evidence, process)) {
+        match trouble {
+            Trouble::Failure(found) => failures.extend(found),
+            Trouble::Gap(gap) => gaps.push(gap),
+        }
+    }
+    gaps.extend(no_server(evidence));
+}
+
+/// Returns whether some node has a problem from which it may recover with more time.
+pub(crate) fn is_recovering(evidence: &Evidence) -> bool {
+    evidence.processes.iter().filter(|process| process.subject != Subject::Client).any(|process| {
+        let is_alive = process.expectation == Expectation::Companion
+            || process.last_end().is_none_or(|end| end.is_supervised);
+        is_alive && quiet_exit(evidence, process).is_none() && trouble(evidence, process).is_some()
+    })
+}
+
+/// Returns whether ending the run now would report a failed node.
+pub(crate) fn has_failed_node(evidence: &Evidence) -> bool {
+    let mut nodes = evidence.processes.iter().filter(|process| process.subject != Subject::Client);
+    nodes.any(|process| matches!(trouble(evidence, process), Some(Trouble::Failure(_))))
+}
+
+/// Returns whether a node's program has ended with an error, and has not stayed up since.
+pub(crate) fn keeps_failing(process: &Process) -> bool {
+    process.subject != Subject::Client
+        && unsettled_start(process).and_then(Start::own_end).is_some_and(|end| !end.exit.is_success())
+}
+
+/// Returns the name of a group of replicas in which at least half the nodes are down because faults
+/// destroyed their data, if there is such a group.
+pub(super) fn role_lost_to_damage(evidence: &Evidence) -> Option<&str> {
+    let is_lost = |node: &Process| is_down_by_damage(evidence, node);
+    let mut lost = evidence.processes.iter().filter(|process| process.may_be_server() && is_lost(process));
+    let process = lost.find(|process| {
+        2 * replicas(evidence, process).filter(|node| is_lost(node)).count()
+            >= replicas(evidence, process).count()
+    })?;
+    Some(&process.role)
+}
+
+fn replicas<'a>(evidence: &'a Evidence, process: &'a Process) -> impl Iterator<Item = &'a Process> {
+    evidence
+        .processes
+        .iter()
+        .filter(|other| other.role == process.role && other.subject == process.subject && !other.is_unused())
+}
+
+/// Returns whether this process's node is down because its program or setup command exited after a
+/// fault had damaged its data.
+fn is_down_by_damage(evidence: &Evidence, process: &Process) -> bool {
+    let is_relevant =
+        |other: &&Process| other.subject != Subject::Started || process.subject == Subject::Started;
+    evidence.processes.iter().filter(|other| other.name == process.name).filter(is_relevant).any(|other| {
+        unsettled_start(other).is_some_and(|start| {
+            let has_failed = start.own_end().is_some_and(|end| !end.exit.is_success());
+            start.touch == Some(Touch::Damage) && (has_failed || other.expectation == Expectation::Server)
+        })
+    })
+}
+
+/// Returns the latest execution that exited by itself, or `None` if there is none or the process
+/// has since recovered by staying up long enough.
+fn unsettled_start(process: &Process) -> Option<&Start> {
+    let index = process.starts.iter().rposition(|start| start.own_end().is_some())?;
+    let start = &process.starts[index];
+    // If a fault caused the exit, require only the minimum uptime afterwards, since the failed
+    // execution's uptime says nothing about when the process would fail again.
+    let is_explained = matches!(start.touch, Some(Touch::DiskError | Touch::Removal))
+        || start.own_end()?.stop_signal.is_some();
+    let needed = if is_explained { MIN_STABLE_UPTIME } else { stable_uptime(start) };
+    process.starts[index + 1..].iter().all(|later| later.lasted < needed).then_some(start)
+}
+
+fn stable_uptime(failed: &Start) -> Duration {
+    (2 * failed.lasted + MIN_STABLE_UPTIME).min(MAX_STABLE_UPTIME)
+}
+
+fn trouble(evidence: &Evidence, process: &Process) -> Option<Trouble> {
+    match process.expectation {
+        Expectation::Workload => None,
+        _ if process.is_unused() => None,
+        // The exit itself is reported.
+        _ if unsettled_start(process).is_some_and(|start| exits::has_failed(process, start)) => None,
+        _ if process.subject != Subject::Client && is_down_by_damage(evidence, process) => None,
+        Expectation::Job | Expectation::Prerequisite => unfinished_job(evidence, process),
+        Expectation::Companion => failed_companion(process),
+        _ => quiet_exit(evidence, process)
+            .or_else(|| crash_loop(process))
+            .or_else(|| seems_down(evidence, process).map(Trouble::Gap)),
+    }
+}
+
+fn stalled(process: &Process, claim: String, witness: String) -> Trouble {
+    let failure = Failure::new(Verdict::Liveness, Violation::new("claim", claim, witness));
+    Trouble::Failure(vec![
+        failure
+            .stuck(&process.identity_role, process.last_exit_message())
+            .after_line(process.last_exit_line()),
+    ])
+}
+
+fn unfinished_job(evidence: &Evidence, process: &Process) -> Option<Trouble> {
+    if process.has_succeeded() {
+        return None;
+    }
+    let name = process.title(&process.name);
+    if process.starts.last().is_some_and(|start| start.touch == Some(Touch::Damage)) {
+        let is_covered = replicas(evidence, process).any(Process::has_succeeded);
+        return (!is_covered).then_some(Trouble::Gap(Gap::CheckSkipped { check: name }));
+    }
+    let how = process.last_end().map(|end| format!(": it ended with {}", end.exit)).unwrap_or_default();
+    let claim = format!("{} finishes", process.title(&process.role));
+    Some(stalled(process, claim, format!("{name} has not finished{how}{}", evidence.last_output)))
+}
+
+/// Checks a node's `started` command. If it never exited with 0, it is treated as a server: an
+/// unsupervised exit after `COMPANION_STAYS` is a failure, while earlier exits count as retries.
+fn failed_companion(process: &Process) -> Option<Trouble> {
+    let was_server = |start: &&Start| {
+        start.lasted >= COMPANION_STAYS && start.touch != Some(Touch::Damage) && !process.has_succeeded()
+    };
+    let mut ends = process.starts.iter().filter(was_server).filter_map(Start::own_end);
+    let Some(end) = ends.find(|end| !end.is_supervised) else { return crash_loop(process) };
+    Some(Trouble::Failure(exits::failures(process, end, exits::violation(process, end))))
+}
+
+/// Returns whether the process served its clients and exited with 0 when they had finished.
+fn was_shut_down(evidence: &Evidence, start: &Start) -> bool {
+    (start.was_ready || start.has_listened)
+        && start.own_end().is_some_and(|end| end.exit.is_success())
+        && evidence.clients_finished_at.is_some_and(|at| start.at + start.lasted + SHUTDOWN_WINDOW >= at)
+}
+
+/// Reports a failure if a server exited with 0 unprompted. In production it would stay down.
+fn quiet_exit(evidence: &Evidence, process: &Process) -> Option<Trouble> {
+    let is_unexplained = |start: &&Start| {
+        start.touch.is_none() && !exits::has_failed(process, start) && !was_shut_down(evidence, start)
+    };
+    let mut ends = process.starts.iter().filter(is_unexplained).filter_map(Start::own_end);
+    let end = ends.find(|end| !end.is_supervised).filter(|_| process.expectation == Expectation::Server)?;
+    let advice = "a node that has been ready is a server; if it is meant to finish, give it `job = true`";
+    let witness = format!("{} ended by itself with {}\n{advice}{}", process.name, end.exit, end.output);
+    Some(stalled(process, format!("the node {} stays up", process.role), witness))
+}
+
+fn crash_loop(process: &Process) -> Option<Trouble> {
+    let start = unsettled_start(process)?;
+    let end = start.own_end().filter(|end| !end.exit.is_success())?;
+    let name = process.title(&process.name);
+    let has_worked = |other: &Start| other.was_ready || other.lasted >= STAYED_UP.min(stable_uptime(start));
+    if !process.starts.iter().any(has_worked) {
+        return Some(Trouble::Gap(Gap::NeverStayedUp { name, exit: end.exit.to_string() }));
+    }
+    let witness = format!(
+        "{name} keeps failing\n{} of its {} starts ended by themselves, the latest after {} with {}{}",
+        process.starts.iter().filter_map(Start::own_end).count(),
+        process.starts.len(),
+        span(start.lasted),
+        end.exit,
+        end.output
+    );
+    Some(stalled(process, format!("the node {} recovers", process.role), witness))
+}
+
+/// Returns whether the story's commands may have removed a server that has quit. Some of its peers must remain, and only
+/// as many commands can have removed most of them.
+fn may_be_removed(evidence: &Evidence, process: &Process) -> bool {
+    let mut peers = Vec::from_iter(replicas(evidence, process));
+    if peers.len() == 1 {
+        peers = evidence.processes.iter().filter(|it| it.may_be_server()).collect();
+    }
+    let gone = peers.iter().filter(|peer| unsettled_start(peer).is_some()).count();
+    let commands: u64 = evidence.actions.values().map(|it| it.ok + it.failed + it.unknown).sum();
+    gone < peers.len() && (2 * gone <= peers.len() || gone as u64 <= commands)
+}
+
+/// Checks whether a process that looks like a server is not running or has stopped listening.
+fn seems_down(evidence: &Evidence, process: &Process) -> Option<Gap> {
+    let name = process.name.clone();
+    let Some(last) = process.starts.last().filter(|it| it.end.is_none() || it.own_end().is_some()) else {
+        return Some(Gap::NotRunning { name });
+    };
+    let has_listened = process.starts.iter().any(|start| start.has_listened);
+    if let Some(start) = unsettled_start(process)
+        .filter(|start| start.touch != Some(Touch::Command) || !may_be_removed(evidence, process))
+    {
+        let end = start.own_end()?;
+        let own = process.starts.iter().filter(|start| start.own_end().is_some());
+        let longest = own.max_by_key(|start| start.lasted)?;
+        // A crash loop is likely if the process was stable until a fault stopped it, and every start
+        // since then has been much shorter.
+        let mut earlier = process.starts.iter().take_while(|other| other.own_end().is_none());
+        let ran_longer = earlier.any(|other| other.lasted >= stable_uptime(longest));
+        let is_suspicious = match process.expectation {
+            _ if end.is_supervised => ran_longer,
+            Expectation::Server => !was_shut_down(evidence, start),
+            Expectation::Starting => true,
+            _ if has_listened => !was_shut_down(evidence, start),
+            expectation => expectation == Expectation::Service && ran_longer,
+        };
+        return is_suspicious.then_some(Gap::SeemsToHaveQuit { name });
+    }
+    // In some systems only the leader listens, so one replica is enough unless all used to listen.
+    let did_all_listen = process.starts.iter().any(|start| start.has_listened && start.had_listening_peers);
+    let is_served = last.has_listened
+        || !did_all_listen
+            && replicas(evidence, process).any(|it| it.starts.last().is_some_and(|it| it.has_listened));
+    let is_excepted = last.end.is_some() || last.touch == Some(Touch::Damage) || last.was_probed;
+    (has_listened && !is_served && !is_excepted).then_some(Gap::StoppedListening { name })
+}
+
+/// Detects a run in which every possible server exited soon after starting, as happens when a
+/// program daemonises or has a wrong command line.
+fn no_server(evidence: &Evidence) -> Option<Gap> {
+    let has_stayed = |process: &Process| {
+        let ends_by_itself = process.starts.iter().any(|start| start.own_end().is_some());
+        let is_evidence = |start: &Start| {
+            let was_interrupted = start.end.as_ref().is_some_and(|end| end.is_injected());
+            start.lasted
+                >= if was_interrupted { BARELY_STARTED } else { STAYED_UP.min(evidence.ended_at / 2) }
+                || was_shut_down(evidence, start)
+        };
+        !ends_by_itself || unsettled_start(process).is_none() || process.starts.iter().any(is_evidence)
+    };
+    let mut servers =
+        evidence.processes.iter().filter(|process| process.may_be_server() && !process.is_unused());
+    let first = servers.clone().next().filter(|_| !servers.any(has_stayed))?;
+    Some(Gap::NeverStayedUp {
+        name: first.name.clone(),
+        exit: unsettled_start(first)?.own_end()?.exit.to_string(),
+    })
+}
+
+/// Returns the failures of the latest exit of a process, if it fails the run regardless of what happens later.
+pub(crate) fn failures_of_last_exit(evidence: &Evidence, process: &Process) -> Option<Vec<Failure>> {
+    let start = process.starts.last()?;
+    // Ignore a failed client if faults destroyed its servers' data. Such a run is undecided.
+    let lacks_servers = || process.subject == Subject::Client && role_lost_to_damage(evidence).is_some();
+    let end = start.own_end().filter(|end| is_failure(process, start, end) && !lacks_servers())?;
+    Some(failures(process, end, violation(process, end)))
+}

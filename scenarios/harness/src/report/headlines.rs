@@ -1,0 +1,95 @@
+//! Formats a one-line headline for each distinct failure.
+
+use stormglass_sim::process::Exit;
+
+use crate::outcome::{Failure, Identity, Origin, Profile, RunResult, Verdict, Violation, ViolationKind};
+use crate::support::terminal::printable;
+use crate::support::value_text::{cut, without_runs};
+
+/// The maximum number of characters of a headline.
+const MAX_LENGTH: usize = 240;
+
+/// Says in one line what went wrong in one failure of a run.
+pub fn title(failure: &Failure, outcome: &RunResult) -> String {
+    let of_claim = || {
+        event(&failure.violation, outcome.profile)
+            .map_or_else(|| of_check(failure.verdict, &failure.violation), str::to_owned)
+    };
+    let text = match &failure.identity {
+        Identity::Exit { role, code, origin } => ended(role, Exit::Code(*code), origin),
+        Identity::Signal { role, signal, origin } => ended(role, Exit::Signal(*signal), origin),
+        Identity::Test { role, name, assertion: None, .. } => format!("{role}: {name} failed"),
+        Identity::Test { role, name, assertion: Some(assertion), cause, .. } => {
+            format!("{role}: {name} failed: {assertion}{}{}", frames(cause), details(cause))
+        }
+        Identity::Sanitizer { role, detector, origin } => {
+            format!("{role}: {detector}: {}{}", origin.message.as_deref().unwrap_or_default(), frames(origin))
+        }
+        Identity::Unexplained { role } => {
+            format!("{role}: the test runner has a failure that its output does not name")
+        }
+        Identity::Assertion { message } => format!("assertion failed: {message}"),
+        Identity::NotInitialized => "a node did not answer `init`".to_owned(),
+        Identity::Anomaly { class } => format!("the history has the anomaly {class}"),
+        Identity::History { symptom } => format!("{}: {}", of_claim(), symptom.sentence()),
+        Identity::Stall { role, error, last_line, .. } => {
+            let mut text = of_claim();
+            text.extend(
+                (failure.violation.kind() == ViolationKind::Converges).then(|| format!(": {role} is stuck")),
+            );
+            text.extend(error.iter().chain(last_line).map(|error| format!(", after: {error}")));
+            text
+        }
+        Identity::Check { .. } => of_claim(),
+    };
+    printable(&cut(&without_runs(&text), MAX_LENGTH)).replace('\n', " ")
+}
+
+/// Returns the titles of all failures of a run.
+pub fn titles(outcome: &RunResult) -> String {
+    Vec::from_iter(outcome.failures.iter().map(|failure| title(failure, outcome))).join("; ")
+}
+
+fn ended(role: &str, exit: Exit, origin: &Origin) -> String {
+    let message =
+        String::from_iter(origin.message.iter().chain(&origin.last_line).map(|it| format!(": {it}")));
+    format!("{role} ended with {exit}{}{message}{}", frames(origin), details(origin))
+}
+
+fn frames(origin: &Origin) -> String {
+    if origin.frames.is_empty() { String::new() } else { format!(" in {}", origin.frames.join(" < ")) }
+}
+
+fn details(origin: &Origin) -> String {
+    let statement = origin.statement.iter().map(|statement| format!(" at `{statement}`"));
+    statement.chain(origin.context.iter().map(|context| format!(" ({context})"))).collect()
+}
+
+/// Returns the headline for a failed check. A claim states the expected behaviour, so it gets a
+/// prefix such as `violated:`.
+fn of_check(verdict: Verdict, violation: &Violation) -> String {
+    use ViolationKind::*;
+    let Violation { oracle, claim, witness, place, .. } = violation;
+    match violation.kind() {
+        Untested if verdict == Verdict::Undecided => witness.lines().next().unwrap_or(claim).to_owned(),
+        _ if verdict == Verdict::Undecided => format!("undecided ({oracle}) whether {claim}"),
+        Linearizable => "the history is not linearizable".to_owned(),
+        Panic => match place {
+            Some(place) => format!("panic: {claim} at {place}"),
+            None => format!("panic: {claim}"),
+        },
+        Always | Invariant | Claim | History => format!("violated: {claim}"),
+        Unreachable => format!("reached: {claim}"),
+        Converges => format!("timed out waiting until {claim}"),
+        _ => format!("{oracle}: {}", witness.lines().next().unwrap_or_default()),
+    }
+}
+
+/// Returns what has happened, if the witness begins with that. The claims of executables are not their user's words, and would
+/// read like the opposite.
+pub(super) fn event(violation: &Violation, profile: Profile) -> Option<&str> {
+    let is_built_in = profile.has_built_in_claims();
+    let is_told =
+        matches!(violation.kind(), ViolationKind::Claim | ViolationKind::History | ViolationKind::Untested);
+    violation.witness.lines().next().filter(|_| is_built_in && is_told)
+}

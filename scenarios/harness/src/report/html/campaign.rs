@@ -1,0 +1,140 @@
+//! Builds a campaign's HTML report: the result of each story, links to the reports of its distinct
+//! failures, and what was tested.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::Serialize;
+
+use super::document;
+use crate::campaign::FailureReport;
+use crate::campaign::result::never_tested;
+use crate::outcome::{ActionCounts, Identity, Operations};
+use crate::report::{self, Change, FailureOverview, Overview, StoryOverview};
+use crate::run::source_coverage::Coverage;
+use crate::support::units::real_time;
+
+/// The input for a campaign's HTML overview, which links to the reports of its failures.
+pub(crate) struct CampaignPage<'a> {
+    pub(crate) overview: &'a Overview<'a>,
+    /// Maps a failure's `replay` arguments to the file name of its HTML report.
+    pub(crate) page_of: &'a dyn Fn(&FailureReport<'_>) -> Option<String>,
+}
+
+#[derive(Serialize)]
+struct Data<'a> {
+    verdict: String,
+    failed: bool,
+    passed: bool,
+    title: String,
+    about: String,
+    /// What keeps the campaign from passing, and the warnings about no particular story.
+    open_parts: Vec<String>,
+    stories: Vec<StoryData<'a>>,
+    never_tested: Vec<never_tested::Item>,
+    source_coverage: Option<String>,
+}
+
+#[derive(Serialize)]
+struct StoryData<'a> {
+    name: &'a str,
+    claim: Option<&'a str>,
+    verdict: String,
+    /// The CSS class of the verdict.
+    look: &'static str,
+    runs: u64,
+    passed: u64,
+    failed: u64,
+    undecided: u64,
+    inconclusive: u64,
+    failures: Vec<FailureData>,
+    gone: Vec<FailureData>,
+    /// What the runs have tested, a line for each subject.
+    coverage: Vec<String>,
+    faults: &'a BTreeMap<String, u64>,
+    servers: &'a BTreeMap<String, Operations>,
+    actions: &'a BTreeMap<String, ActionCounts>,
+    warnings: &'a [String],
+    /// Pairs of an event and the number of times that it occurred.
+    seen: Vec<(&'a str, u64)>,
+}
+
+#[derive(Serialize)]
+struct FailureData {
+    status: Option<Change>,
+    facts: Vec<String>,
+    headline: String,
+    witness: String,
+    replay: String,
+    page: Option<String>,
+}
+
+impl CampaignPage<'_> {
+    /// Returns the HTML.
+    pub(crate) fn html(&self) -> String {
+        let overview = self.overview;
+        let result = overview.result;
+        let mut about = vec![format!("seeds {}", overview.seeds())];
+        let took = overview.timer.map(|timer| timer.read());
+        let cpu = took.map_or(Duration::from_millis(result.cpu_ms), |took| took.cpu);
+        about.extend(took.map(|took| format!("took {}", real_time(took.real))));
+        about.extend((!cpu.is_zero()).then(|| format!("{} of CPU time", real_time(cpu))));
+        about.extend(result.plan.shard.map(|shard| format!("shard {shard} of the campaign")));
+        about.extend(result.plan.bug.as_ref().map(|bug| format!("planted bug {bug}")));
+        about.push(format!("Stormglass {}", result.plan.stormglass));
+        let data = Data {
+            verdict: overview.standing().to_string().to_uppercase(),
+            failed: result.verdict.is_failure(),
+            passed: overview.standing().is_pass(),
+            title: overview.totals(),
+            about: about.join(" · "),
+            open_parts: [overview.obstacles(), overview.warnings.clone()].concat(),
+            stories: self.overview.stories.iter().map(|story| self.story(story)).collect(),
+            never_tested: result.never_tested(),
+            source_coverage: result.coverage.as_ref().map(Coverage::summary),
+        };
+        document::page("Stormglass campaign", &data, document::Kind::Campaign)
+    }
+
+    fn story<'a>(&'a self, story: &'a StoryOverview<'a>) -> StoryData<'a> {
+        let tally = story.tally;
+        let failure = |overview: &FailureOverview<'_>| {
+            let FailureOverview { report: failure, title, change, replays, .. } = overview;
+            FailureData {
+                status: *change,
+                facts: overview.report_facts(),
+                headline: match failure.failure.identity {
+                    Identity::Check { .. } => report::headline(&failure.outcome.focused_on(failure.failure)),
+                    _ => title.clone(),
+                },
+                witness: report::witness(&failure.failure.violation).join("\n"),
+                page: (self.page_of)(failure),
+                replay: replays[0].clone(),
+            }
+        };
+        let counts = story.counts();
+        StoryData {
+            name: story.name,
+            claim: story.claim,
+            verdict: story.standing().to_string(),
+            look: match story.standing() {
+                standing if standing.is_pass() => "good",
+                standing if standing.is_failure() => "bad",
+                _ => "unsure",
+            },
+            runs: counts.runs,
+            passed: counts.passed,
+            failed: counts.failed,
+            undecided: counts.undecided(),
+            inconclusive: counts.inconclusive,
+            failures: story.failures.iter().map(failure).collect(),
+            gone: story.gone.iter().map(failure).collect(),
+            coverage: story.details(),
+            faults: &tally.tested.faults,
+            servers: &tally.tested.servers,
+            actions: &tally.tested.actions,
+            warnings: &story.warnings,
+            seen: tally.seen.iter().map(|(event, times)| (event.as_str(), *times)).collect(),
+        }
+    }
+}

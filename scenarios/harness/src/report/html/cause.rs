@@ -1,0 +1,156 @@
+//! A run as text for the terminal: the steps that matter most.
+
+use stormglass_checker::Sort;
+
+use super::cluster::Cluster;
+use super::steps::{Look, Run, Step};
+use super::trace::{Kind, Trace};
+use super::trail::{Row, Subject, Trail};
+use super::words::time;
+use crate::support::terminal::printable;
+use crate::support::value_text::cut;
+
+/// The most steps that are chosen by their scores, and the least score of one.
+const STEPS: usize = 10;
+const LEAST_SCORE: f64 = 2.5;
+
+/// The number of outages that are listed for a run that is not shrunk.
+const OUTAGES: usize = 3;
+
+/// The most characters of a line.
+const LONGEST: usize = 200;
+
+/// The columns of the terminal that remain after the indentation.
+const ROW: usize = crate::support::wrap::WIDTH - 4;
+
+/// The most tasks that are named for a stalled run.
+const WAITS: usize = 8;
+
+/// Returns the most important steps before the failure in the order of time, and then `waits`.
+fn cause(run: &Run<'_, '_>, steps: &[Step], waits: &[String]) -> String {
+    let mut chosen: Vec<&Step> =
+        steps.iter().filter(|step| step.look != Look::Violation && step.score >= LEAST_SCORE).collect();
+    chosen.dedup_by(|a, b| (a.first, &a.text) == (b.first, &b.text));
+    chosen.sort_by(|a, b| b.score.total_cmp(&a.score));
+    chosen.truncate(STEPS);
+    chosen.extend(omitted_outages(run, steps, |step| chosen.iter().any(|it| std::ptr::eq(*it, step))));
+    chosen.order_by_key(|step| (step.first, step.look));
+    let mut lines: Vec<String> = chosen.into_iter().map(|step| step_line(run.trace, step)).collect();
+    lines.extend(waits.iter().take(WAITS).map(|wait| one_line(wait)));
+    lines.join("\n")
+}
+
+/// Returns the text for a run whose messages are readable. Once it is shrunk, they tell more than a trail without copies.
+pub(super) fn of_linked_run(
+    run: &Run<'_, '_>,
+    steps: &[Step],
+    waits: &[String],
+    trail: Option<&Trail>,
+) -> String {
+    let steps = cause(run, steps, waits);
+    match trail {
+        Some(trail) if !run.is_reduced && run.past.explained.is_some() => titled_trail(run.trace, trail),
+        Some(trail) if trail.has_copies => format!("{steps}\n{}", titled_trail(run.trace, trail)),
+        Some(Trail { note: Some(note), .. }) => format!("{steps}\n{}", one_line(note)),
+        _ => steps,
+    }
+}
+
+/// Returns the text for a run of executables.
+pub(super) fn of_cluster(run: &Run<'_, '_>, steps: &[Step], cluster: &Cluster) -> String {
+    let titled = |subject| cluster.trail(subject).map(|trail| titled_trail(run.trace, trail));
+    let first = match titled(Subject::Ending) {
+        _ if cluster.is_explained_by_trail => Some(trail(run, steps, &cluster.trails[0])),
+        None if run.past.explained.is_some() && cluster.trail(Subject::Dispute).is_some() => None,
+        // Leave out the waiting threads, because a server has many idle ones that explain nothing.
+        ending => ending.or_else(|| Some(cause(run, steps, &[]))),
+    };
+    Vec::from_iter(first.into_iter().chain(titled(Subject::Dispute))).join("\n")
+}
+
+/// Formats a trail that has a title.
+fn titled_trail(trace: &Trace<'_>, trail: &Trail) -> String {
+    let row = |row: &Row| {
+        let remarks =
+            if row.remarks.is_empty() { String::new() } else { format!(" ({})", row.remarks.join("; ")) };
+        line(
+            trace,
+            row.event,
+            row.node,
+            &format!("{}{remarks}", predicate(&row.text, trace.called(row.node))),
+        )
+    };
+    let mut lines = Vec::from_iter(
+        trail
+            .title
+            .iter()
+            .filter(|_| trail.value.is_some() || trail.subject == Subject::Ending)
+            .map(|title| one_line(title) + ":"),
+    );
+    lines.extend(trail.rows.iter().filter(|row| row.is_shown).map(row));
+    lines.extend(trail.note.as_deref().map(one_line));
+    lines.join("\n")
+}
+
+/// Returns the outages that are not shown yet: crashes, pauses, partitions and the like. Those that shrinking has kept
+/// matter whatever their scores are. Of another run, only the last few are returned.
+fn omitted_outages<'a>(
+    run: &Run<'_, '_>,
+    steps: &'a [Step],
+    is_shown: impl Fn(&Step) -> bool,
+) -> Vec<&'a Step> {
+    let is_outage = |step: &&Step| {
+        step.outage.is_some() || step.look == Look::Fault && run.trace.events[step.first].kind == Kind::Node
+    };
+    let outages = steps.iter().rev().filter(is_outage).filter(|step| step.first <= run.past.end);
+    outages.take(if run.is_reduced { usize::MAX } else { OUTAGES }).filter(|step| !is_shown(step)).collect()
+}
+
+/// Returns a sentence without its subject, if that is only `node`.
+fn predicate<'a>(sentence: &'a str, node: &str) -> &'a str {
+    let rest =
+        sentence.strip_prefix(node).and_then(|rest| rest.strip_prefix(": ").or(rest.strip_prefix(' ')));
+    rest.filter(|rest| !rest.starts_with("and ")).unwrap_or(sentence)
+}
+
+pub(super) fn step_line(trace: &Trace<'_>, step: &Step) -> String {
+    let text = predicate(&step.text, trace.called(step.node));
+    // A payload without a string rarely has the data of a client, so it gets only the rest of the line.
+    let used = line(trace, step.first, step.node, text).chars().count() + " (…)".chars().count();
+    let room = if step.said.contains('"') { LONGEST } else { ROW.saturating_sub(used) };
+    let text = match cut(&step.said, room) {
+        said if said.is_empty() || room == 0 => text.to_owned(),
+        said => format!("{text} ({said})"),
+    };
+    line(trace, step.first, step.node, &cut(&text, LONGEST))
+}
+
+/// Formats a trail (the events that involve a value from the failure) for the terminal. Includes
+/// only the rows that are initially visible in the HTML report, and the outages.
+fn trail(run: &Run<'_, '_>, steps: &[Step], trail: &Trail) -> String {
+    struct Line {
+        event: usize,
+        text: String,
+    }
+    let trace = run.trace;
+    let row = |row: &Row| {
+        let receiver = row.to.map(|to| format!("to {}: ", trace.called(to))).unwrap_or_default();
+        let remarks = String::from_iter(row.remarks.iter().map(|remark| format!(" ({remark})")));
+        line(trace, row.event, row.node, &format!("{receiver}{}{remarks}", cut(&row.text, LONGEST)))
+    };
+    let shown = trail.rows.iter().filter(|row| row.is_shown);
+    let mut lines = Vec::from_iter(shown.map(|it| Line { event: it.event, text: row(it) }));
+    let outages = omitted_outages(run, steps, |step| lines.iter().any(|line| line.event == step.first));
+    lines.extend(outages.into_iter().map(|step| Line { event: step.first, text: step_line(trace, step) }));
+    lines.order_by_key(|line| line.event);
+    Vec::from_iter(lines.into_iter().map(|line| line.text)).join("\n")
+}
+
+pub(super) fn line(trace: &Trace<'_>, event: usize, node: usize, text: &str) -> String {
+    let event = &trace.events[event];
+    one_line(&format!("[{} {}] {text}", time(event.at), trace.nodes[node]))
+}
+
+fn one_line(text: &str) -> String {
+    printable(text).replace('\n', "\\n")
+}

@@ -1,0 +1,77 @@
+//! Compares a failed run with one that holds.
+
+use std::cmp::Ordering;
+
+use super::data::{MAX_COMPARED_EVENTS, is_cause, run_data};
+use super::drawn::RunData;
+use super::messages::Messages;
+use super::past::past;
+use super::spans::spans;
+use super::steps::{Look, Run, Step, steps};
+use super::trace::Trace;
+use super::words::time;
+
+/// Returns the index of the first event in which two runs differ.
+pub(super) fn first_difference(one: &Trace<'_>, other: &Trace<'_>) -> usize {
+    let events = one.events.len().min(other.events.len());
+    (0..events).find(|index| one.line(*index) != other.line(*index)).unwrap_or(events.saturating_sub(1))
+}
+
+/// Returns the first event from `difference` on that is meaningful to a reader, with its time. Task steps are
+/// skipped.
+fn different_event(trace: &Trace<'_>, difference: usize) -> (String, u64) {
+    let events = difference..trace.events.len();
+    let index = events.clone().find(|index| is_cause(trace.events[*index].kind)).unwrap_or(difference);
+    let line = serde_json::from_str(trace.line(index)).unwrap_or_default();
+    (crate::report::event(&line), trace.events[index].at)
+}
+
+/// Adds a step where the run begins to differ from the other one.
+pub(super) fn mark_difference(
+    steps: &mut Vec<Step>,
+    trace: &Trace<'_>,
+    other: &Trace<'_>,
+    difference: usize,
+) {
+    let [(own, at), (others, others_at)] = [trace, other].map(|trace| different_event(trace, difference));
+    let apart = time(at.abs_diff(others_at));
+    let text = match at.cmp(&others_at) {
+        _ if own != others => own,
+        Ordering::Less => format!("{own}, {apart} earlier"),
+        Ordering::Equal => format!("{own}, with different content"),
+        Ordering::Greater => format!("{own}, {apart} later"),
+    };
+    let text = format!("the runs differ from here on: {text}");
+    let step = Step::new(Look::Difference, difference, trace.events[difference].node, text, 1e6);
+    let place = steps.partition_point(|step| step.first < difference);
+    steps.insert(place, step);
+}
+
+/// Returns the data of the comparison run, from the first difference until shortly after the other run
+/// failed.
+pub(super) fn second_run(
+    name: &str,
+    trace: &Trace<'_>,
+    first: &Trace<'_>,
+    difference: usize,
+    until: u64,
+) -> RunData {
+    let messages = Messages::of(trace);
+    let spans = spans(trace, None);
+    let mut past = past(trace, &spans, None, messages.usual_delay);
+    let until = until.max(trace.events[difference].at + 50 * messages.usual_delay);
+    past.end = trace.events.partition_point(|event| event.at <= until).saturating_sub(1);
+    let run = Run {
+        trace,
+        messages: &messages,
+        spans: &spans,
+        past: &past,
+        violation: None,
+        witness: &[],
+        is_reduced: true,
+    };
+    let mut steps = steps(&run);
+    steps.iter_mut().filter(|step| step.first < difference).for_each(|step| step.score = 0.0);
+    mark_difference(&mut steps, trace, first, difference);
+    run_data(name, trace, &messages, &past, steps, MAX_COMPARED_EVENTS)
+}

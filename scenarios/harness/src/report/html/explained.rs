@@ -1,0 +1,90 @@
+//! Finds the operations that a check has named among those of the trace.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use stormglass_checker::{CollectByInsert, Sort};
+
+use super::spans::{Answer, Span, What};
+use super::trace::{Kind, Trace};
+use crate::history::dispute::{Dispute, Stamp};
+
+/// The most nanoseconds by which a history's time exceeds that of the trace. It counts up within one instant.
+const MAX_LEAD: u64 = 100_000;
+
+/// The result of a check. Operations are indices of spans, except in `dispute`.
+#[derive(Debug)]
+pub(super) struct Explained {
+    /// An order that explains as many operations as possible.
+    pub(super) order: Vec<usize>,
+    /// Operations that contradict each other.
+    pub(super) contradiction: Vec<usize>,
+    /// The one of them whose result cannot be explained.
+    pub(super) culprit: usize,
+    /// The acknowledged writes that the last read of their key lacks.
+    pub(super) missing: BTreeSet<usize>,
+    pub(super) dispute: Dispute,
+    /// The span of each operation that `dispute` mentions.
+    pub(super) spans: BTreeMap<usize, usize>,
+}
+
+impl Explained {
+    pub(super) fn of(trace: &Trace<'_>, all: &[Span]) -> Option<Explained> {
+        let line = trace.events.iter().rposition(|event| event.kind == Kind::Order)?;
+        let dispute: Dispute = serde_json::from_str(trace.line(line)).ok()?;
+        let spans = if dispute.stamps.is_empty() {
+            let is_checked =
+                |it: &usize| all[*it].what == What::Operation && all[*it].answer != Answer::Failed;
+            (0..all.len()).filter(is_checked).enumerate().collect_by_insert()
+        } else {
+            by_time(trace, all, &dispute.stamps)
+        };
+        let find = |numbers: &[usize]| Vec::from_iter(numbers.iter().filter_map(|it| spans.get(it).copied()));
+        let contradiction = find(&dispute.named.operations);
+        let latest = contradiction.iter().max_by_key(|span| all[**span].last);
+        let culprit = *dispute.named.culprit.and_then(|it| spans.get(&it)).or(latest)?;
+        let (order, missing) = (find(&dispute.named.order), find(&dispute.missing).into_iter().collect());
+        Some(Explained { order, contradiction, culprit, missing, dispute, spans })
+    }
+
+    /// Returns the name by which the witness calls a transaction, with a space after it; nothing for other operations.
+    pub(super) fn label(&self, span: usize) -> String {
+        let mut named = self.dispute.named.operations.iter().filter(|_| self.dispute.has_transactions);
+        named.find(|it| self.spans.get(it) == Some(&span)).map(|it| format!("T{it} ")).unwrap_or_default()
+    }
+}
+
+/// The call or the end of an operation in the trace.
+struct Edge {
+    event: usize,
+    span: usize,
+    is_end: bool,
+    /// The time that a history gives it.
+    time: u64,
+}
+
+fn by_time(trace: &Trace<'_>, spans: &[Span], stamps: &[Stamp]) -> BTreeMap<usize, usize> {
+    let mut edges = Vec::new();
+    for (span, it) in spans.iter().enumerate().filter(|(_, it)| it.what == What::Operation) {
+        let end = it.last.filter(|_| it.answer != Answer::Unknown);
+        let edge = |event| Edge { event, span, is_end: event != it.first, time: trace.events[event].at };
+        edges.extend([it.first].into_iter().chain(end).map(edge));
+    }
+    edges.order_by_key(|edge| edge.event);
+    let mut latest = 0_u64;
+    for edge in &mut edges {
+        latest = edge.time.max(latest.saturating_add(1));
+        edge.time = latest;
+    }
+    let at = |edge: &Edge| trace.events[edge.event].at;
+    let find = |stamp: &Stamp| {
+        let earlier = &edges[..edges.partition_point(|edge| at(edge) <= stamp.at)];
+        let instant = earlier.last().map(at).filter(|at| stamp.at.abs_diff(*at) <= MAX_LEAD)?;
+        let near = earlier.iter().rev().take_while(|edge| at(edge) == instant);
+        let is_foreign = |edge: &Edge| spans[edge.span].client.map(|(client, _)| client) != stamp.client;
+        let edge = near
+            .filter(|it| it.is_end == stamp.is_end)
+            .min_by_key(|it| (is_foreign(it), it.time.abs_diff(stamp.at)))?;
+        Some((stamp.operation, edge.span))
+    };
+    stamps.iter().filter_map(find).collect_by_insert()
+}

@@ -1,0 +1,151 @@
+//! Chooses the few log lines that tell the cause of a failure: by their level, by their words, and by what the story does not
+//! print when it passes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::log_entries::Entry;
+use crate::support::log_line::Level;
+
+const MOST: usize = 6;
+const LEAST_SCORE: f64 = 3.0;
+
+/// Words in lines about a change of roles.
+const ROLES: [&str; 11] = [
+    "elected",
+    "became leader",
+    "new leader",
+    "lost leader",
+    "leading",
+    "switch-master",
+    "promoted",
+    "master mode",
+    "step down",
+    "stepping down",
+    "transition to",
+];
+
+/// Words in lines about data or rights that are given up.
+const LOSSES: [&str; 14] = [
+    "discard",
+    "expire",
+    "revok",
+    "truncat",
+    "corrupt",
+    "flushing",
+    "rollback",
+    "roll back",
+    "not found",
+    "mismatch",
+    "out of range",
+    "full resync",
+    "invalid",
+    "bad file",
+];
+
+/// Words in lines about connections. They repeat what the faults already say.
+const CONNECTIONS: [&str; 7] =
+    ["connect", "dial ", "timed out", "timeout", "unhealthy", "inactive", "broken pipe"];
+
+/// The words of a message, without numbers, ids and addresses. Equal ones come from one statement of the program.
+type Template<'a> = BTreeSet<&'a str>;
+
+fn template(entry: &Entry) -> Template<'_> {
+    let words = entry.message.split(|c: char| !c.is_alphanumeric());
+    words.filter(|word| word.len() > 2 && word.chars().all(char::is_alphabetic)).collect()
+}
+
+/// The times between which the cause lies, in nanoseconds.
+#[derive(Clone, Copy)]
+pub(in crate::report) struct Window {
+    pub(in crate::report) first_fault: u64,
+    pub(in crate::report) violation: u64,
+}
+
+struct Candidate<'a> {
+    index: usize,
+    template: Template<'a>,
+    score: f64,
+    is_about_roles: bool,
+}
+
+/// Returns the indices of the chosen entries, in order. `passing` are those of a run that holds, if there is one.
+pub(in crate::report) fn choose(entries: &[Entry], passing: &[Entry], window: Window) -> Vec<usize> {
+    let is_early = |entry: &&Entry| entry.at < window.first_fault;
+    let at_start: BTreeSet<Template<'_>> =
+        entries.iter().chain(passing).filter(is_early).map(template).collect();
+    let usual: BTreeSet<Template<'_>> =
+        passing.iter().filter(|entry| !is_early(entry)).map(template).collect();
+    // Of equal lines, the last before the violation, or else the first after it.
+    let mut nearest: BTreeMap<Template<'_>, usize> = BTreeMap::new();
+    for (index, entry) in
+        entries.iter().enumerate().filter(|(_, entry)| !is_early(entry) && !entry.is_shown_elsewhere)
+    {
+        let known = nearest.entry(template(entry)).or_insert(index);
+        if entry.at <= window.violation {
+            *known = index;
+        }
+    }
+    let mut candidates = Vec::new();
+    for (template, index) in nearest.into_iter().filter(|(template, _)| !template.is_empty()) {
+        let novelty = match (usual.contains(&template), at_start.contains(&template)) {
+            (true, _) => -4.0,
+            // An election is news, although each start has one. A banner after a restart is not.
+            (false, true) => 0.5,
+            (false, false) => 3.0,
+        };
+        candidates.push(Candidate {
+            index,
+            template,
+            is_about_roles: says(&entries[index], &ROLES),
+            score: novelty + weight(&entries[index], window),
+        });
+    }
+    let mut chosen = Vec::new();
+    while chosen.len() < MOST {
+        candidates.sort_by(|a, b| a.score.total_cmp(&b.score).then(a.index.cmp(&b.index)));
+        let Some(best) = candidates.pop().filter(|best| best.score >= LEAST_SCORE) else { break };
+        // Similar lines add little.
+        for other in &mut candidates {
+            let shared = other.template.intersection(&best.template).count() as f64;
+            other.score -= 4.0 * (shared / other.template.len().min(best.template.len()) as f64).powi(2);
+            other.score -= 1.5 * f64::from(other.is_about_roles && best.is_about_roles);
+        }
+        chosen.push(best.index);
+    }
+    chosen.sort_unstable();
+    chosen
+}
+
+pub(in crate::report) fn names_loss(entry: &Entry) -> bool {
+    says(entry, &LOSSES)
+}
+
+/// Returns whether a line speaks of data that is given up, or is a warning about something other than a connection.
+pub(in crate::report) fn tells_of_loss(entry: &Entry) -> bool {
+    names_loss(entry) || entry.level >= Level::Warning && !says(entry, &CONNECTIONS)
+}
+
+/// Returns whether a word of the message begins with one of these. "expired: 0" and "not expired" say nothing.
+fn says(entry: &Entry, words: &[&str]) -> bool {
+    let message = entry.message.to_lowercase();
+    let is_said = |(at, word): (usize, &str)| {
+        let after = message[at + word.len()..].trim_start_matches(char::is_alphabetic);
+        let before = &message[..at];
+        !before.ends_with(char::is_alphabetic) && !before.ends_with("not ") && !after.starts_with(": 0")
+    };
+    words.iter().any(|word| message.match_indices(word).any(is_said))
+}
+
+fn weight(entry: &Entry, window: Window) -> f64 {
+    let says = |words: &[&str]| f64::from(says(entry, words));
+    let level = match entry.level {
+        Level::Debug => -2.0,
+        Level::Info => 0.0,
+        Level::Warning => 1.0,
+        Level::Error => 2.0,
+        Level::Fatal => 8.0,
+    };
+    level + 4.0 * says(&ROLES).max(says(&LOSSES))
+        - 3.0 * says(&CONNECTIONS)
+        - f64::from(entry.at > window.violation)
+}

@@ -1,0 +1,85 @@
+//! All that the nodes printed, in the order of time. A stack trace is one entry.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use super::trace::{Kind, Trace};
+use crate::support::log_line::{Level, Line};
+use crate::support::value_text::cut;
+
+/// The most characters of a line.
+const LONGEST: usize = 2000;
+
+/// The most nanoseconds between the first line of a stack trace and its last.
+const TOGETHER: u64 = 100_000_000;
+
+#[derive(Serialize)]
+pub(in crate::report) struct Entry {
+    #[serde(skip)]
+    pub(in crate::report) event: usize,
+    pub(in crate::report) at: u64,
+    pub(in crate::report) node: usize,
+    pub(in crate::report) level: Level,
+    pub(in crate::report) message: String,
+    /// The lines as they were printed.
+    pub(in crate::report) lines: Vec<String>,
+    /// Whether this entry reports a client operation or a test result. The report shows those
+    /// separately, so they are never chosen as the most relevant log lines.
+    #[serde(skip)]
+    pub(in crate::report) is_shown_elsewhere: bool,
+}
+
+impl Entry {
+    /// Adds a line without a level, if it continues a stack trace. Returns whether it does.
+    fn absorb(&mut self, at: u64, text: &str) -> bool {
+        if at.saturating_sub(self.at) > TOGETHER {
+            return false;
+        }
+        let is_frame = text.is_empty() || text.starts_with([' ', '\t']);
+        let is_part =
+            ["Caused by", "stack backtrace", "note: run with"].iter().any(|start| text.starts_with(start));
+        // Go prints the names of functions without indentation.
+        let is_of_go =
+            ["panic:", "fatal error:", "goroutine "].iter().any(|start| self.lines[0].starts_with(start));
+        if self.message.starts_with("Traceback (") && !is_frame {
+            // Python names the exception last.
+            (self.level, self.message) = (Level::Error, text.to_owned());
+        } else if !(is_frame || is_part || is_of_go) {
+            return false;
+        }
+        self.lines.push(text.to_owned());
+        true
+    }
+}
+
+pub(in crate::report) fn entries(trace: &Trace<'_>) -> Vec<Entry> {
+    let clients: BTreeSet<usize> = trace.of_kind(Kind::Client).map(|(_, event)| event.node).collect();
+    let mut entries: Vec<Entry> = Vec::new();
+    let mut latest: BTreeMap<usize, usize> = BTreeMap::new();
+    for (index, event) in trace.of_kind(Kind::Log) {
+        let detail = trace.detail(index);
+        let Line { level, message } = Line::parse(&detail.message);
+        let text = cut(&detail.message, LONGEST);
+        if level.is_none()
+            && latest.get(&event.node).is_some_and(|last| entries[*last].absorb(event.at, &text))
+        {
+            continue;
+        }
+        latest.insert(event.node, entries.len());
+        let names_error = ["Error", "Exception", "panicked"].iter().any(|word| message.contains(word));
+        entries.push(Entry {
+            event: index,
+            at: event.at,
+            node: event.node,
+            level: level
+                .or(names_error.then_some(Level::Error))
+                .or(Level::named(&detail.level))
+                .unwrap_or(Level::Info),
+            is_shown_elsewhere: clients.contains(&event.node) && message.starts_with('{'),
+            message: cut(&message, 300),
+            lines: vec![text],
+        });
+    }
+    entries
+}

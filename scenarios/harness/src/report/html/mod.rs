@@ -1,0 +1,340 @@
+//! The HTML report that explains a run: a single file that loads nothing else.
+//!
+//! This module reads the trace and decides what matters; the scripts only draw. [`trace`] reads the events,
+//! [`messages`] and [`spans`] join them into messages and intervals, [`past`] follows the causes of the
+//! violation, [`steps`] says in words what happened and how important it is, and [`data`] chooses what the
+//! report contains; [`cause`] does that for the terminal. [`history`] does the same for histories without a trace. All texts reach the report as JSON,
+//! and the scripts insert them as text, never as HTML.
+
+mod breakpoint;
+mod campaign;
+mod cause;
+mod cluster;
+mod comparison;
+mod data;
+mod document;
+mod drawn;
+mod explained;
+mod failures;
+mod files;
+mod history;
+pub(crate) mod key_lines;
+mod log;
+pub(crate) mod log_entries;
+mod messages;
+mod past;
+mod segments;
+mod silence;
+mod spans;
+mod steps;
+#[cfg(test)]
+mod tests;
+mod trace;
+mod trail;
+mod words;
+
+use serde::Serialize;
+
+use self::breakpoint::debug_options;
+pub(crate) use self::campaign::CampaignPage;
+use self::cluster::Cluster;
+use self::comparison::{first_difference, mark_difference, second_run};
+use self::data::{MAX_EVENTS, run_data};
+use self::drawn::RunData;
+use self::failures::{Failure, failures};
+pub use self::history::{HistoryPage, Operation, circle};
+use self::messages::Messages;
+use self::past::past;
+use self::spans::spans;
+use self::steps::{Run, Step, steps};
+use self::trace::Trace;
+use self::trail::Subject;
+use self::words::{cut, time};
+use crate::diagnosis::explain::{DecisiveStep, Explanation, Moment};
+use crate::outcome::{Clue, RunResult, Violation, ViolationKind};
+use crate::report;
+
+/// The number of log lines from which a trace is taken for one of real servers.
+const MANY_LOG_LINES: usize = 30;
+
+/// The input for a run's HTML report. Only `trace` is required.
+#[derive(Default)]
+#[doc(hidden)]
+pub struct Page<'a> {
+    /// The trace, as JSON lines.
+    pub trace: &'a str,
+    /// The name of the trace's file, if the run is not known.
+    pub title: &'a str,
+    pub outcome: Option<&'a RunResult>,
+    /// What the story claims.
+    pub claim: Option<&'a str>,
+    /// What `shrink` has left of the run.
+    pub summary: Option<&'a str>,
+    /// The command that replays the run.
+    pub replay: Option<&'a str>,
+    /// The arguments that name the run in other commands.
+    pub reference: Option<&'a str>,
+    pub explanation: Option<&'a Explanation>,
+    /// A run that holds with its label, for comparison.
+    pub other: Option<(&'a str, &'a str)>,
+    /// Whether the other run is hidden until the reader asks for it.
+    pub hides_other: bool,
+}
+
+/// What the terminal shows of a run's trace.
+#[derive(Default)]
+pub(crate) struct Excerpt {
+    pub(crate) text: String,
+    debug_options: Option<String>,
+}
+
+impl Excerpt {
+    /// Returns the arguments of the command that debugs the failure, if its server is known.
+    pub(crate) fn debug(&self, reference: &str) -> Option<String> {
+        self.debug_options.as_ref().map(|options| format!("debug {reference} {options}"))
+    }
+
+    pub(crate) fn debug_line(&self, reference: &str) -> Option<String> {
+        self.debug(reference).map(|arguments| report::command_line("debug", &arguments))
+    }
+}
+
+/// The data that is embedded in the HTML report as JSON, for its scripts to display.
+#[derive(Default, Serialize)]
+struct Data<'a> {
+    title: String,
+    verdict: String,
+    /// Whether the run failed.
+    failed: bool,
+    /// The failed tests or program exits. If there are any, they form the headline in place of the
+    /// first line of `witness`.
+    failures: Vec<Failure>,
+    /// The titles of the failures that this report does not explain.
+    other_failures: Vec<String>,
+    /// The evidence, the most important line first.
+    witness: &'a [String],
+    /// The evidence as it was reported, if `witness` is shorter.
+    whole_witness: Option<String>,
+    clues: &'a [Clue],
+    /// What the tasks of a stalled run wait for.
+    waits: Vec<String>,
+    /// The failed check, and what the story claims.
+    violated: Option<&'a str>,
+    claim: Option<&'a str>,
+    about: String,
+    /// What the run needs to fail, after `shrink`.
+    summary: Option<&'a str>,
+    replay: Option<&'a str>,
+    /// The command that debugs the failure.
+    debug: Option<String>,
+    silence: Option<String>,
+    /// What else the reader should know.
+    remarks: &'a [String],
+    /// Whether it is a history without messages, and whether its times are only event numbers.
+    is_history: bool,
+    untimed: bool,
+    /// Whether the second run is hidden at first.
+    hides_other: bool,
+    curve: &'a [Moment],
+    decision: Option<&'a DecisiveStep>,
+    runs: Vec<RunData>,
+    cluster: Option<Cluster>,
+    /// The lanes of a run that has operations but no `cluster`.
+    timeline: Option<Cluster>,
+}
+
+impl Page<'_> {
+    /// Returns the HTML.
+    ///
+    /// # Errors
+    /// If the text is not a trace.
+    pub(crate) fn html(&self) -> Result<String, String> {
+        let trace = Trace::read(self.trace)?;
+        let found = finding(&trace);
+        let violation = self.outcome.and_then(|outcome| outcome.violation()).or(found.as_ref());
+        let other =
+            self.other.map(|(name, text)| Trace::read(text).map(|trace| (name, trace))).transpose()?;
+        let difference = other.as_ref().map(|(_, other)| first_difference(&trace, other));
+
+        let messages = Messages::of(&trace);
+        let spans = spans(&trace, self.outcome);
+        let mut past = past(&trace, &spans, violation, messages.usual_delay);
+        let silence =
+            silence::confirm(&mut past, &trace, &messages, &spans, other.as_ref().map(|(_, other)| other));
+        let witness = violation.map(report::witness).unwrap_or_default();
+        let run = Run {
+            trace: &trace,
+            messages: &messages,
+            spans: &spans,
+            past: &past,
+            violation,
+            witness: &witness,
+            is_reduced: self.summary.is_some(),
+        };
+        let mut steps = steps(&run);
+        let cluster = self.cluster(&run, other.as_ref().map(|(_, other)| other), &mut steps);
+        if let (Some((_, other)), Some(difference)) = (&other, difference) {
+            mark_difference(&mut steps, &trace, other, difference);
+        }
+        let mut runs = vec![run_data("this run", &trace, &messages, &past, steps, MAX_EVENTS)];
+        if let Some((name, other)) = &other {
+            runs.push(second_run(name, other, &trace, difference.unwrap_or(0), trace.events[past.end].at));
+        }
+        let title = self.outcome.map_or_else(|| self.title.to_owned(), report::run_name);
+        let data = Data {
+            verdict: self.outcome.map_or_else(|| verdict(violation), report::label),
+            failed: violation.is_some(),
+            failures: self.outcome.filter(|_| cluster.is_some()).map(failures).unwrap_or_default(),
+            other_failures: self.outcome.into_iter().flat_map(report::other_failures).collect(),
+            witness: &witness,
+            whole_witness: violation
+                .filter(|it| it.witness != witness.join("\n"))
+                .map(|it| cut(&it.witness, 20_000)),
+            clues: self.outcome.map_or(&[], |outcome| &outcome.clues),
+            waits: waits(&trace, &witness),
+            violated: violation.map(check_name),
+            claim: self.claim,
+            about: self.about(&title, &trace),
+            summary: self.summary,
+            replay: self.replay,
+            debug: self
+                .reference
+                .zip(debug_options(&run, self.outcome))
+                .map(|(run, options)| report::command(&format!("debug {run} {options}"))),
+            silence,
+            curve: self.explanation.map_or(&[], |explanation| &explanation.curve),
+            decision: self.explanation.and_then(|explanation| explanation.step.as_ref()),
+            timeline: (cluster.is_none() && spans.iter().any(|it| it.client.is_some()))
+                .then(|| Cluster::without_logs(&run, self.outcome)),
+            title,
+            runs,
+            cluster,
+            hides_other: self.hides_other,
+            ..Data::default()
+        };
+        Ok(document::page(&data.title, &data, document::Kind::Run))
+    }
+
+    /// Formats the steps most relevant to the failure as terminal lines, such as
+    /// `[248 ms a] power loss: …`. The HTML report initially shows the same steps.
+    ///
+    /// # Errors
+    /// If the text is not a trace.
+    pub(crate) fn cause(&self) -> Result<Excerpt, String> {
+        self.with_run(|run| {
+            let mut steps = steps(run);
+            let text = match self.cluster(run, None, &mut steps) {
+                Some(cluster) => cause::of_cluster(run, &steps, &cluster),
+                None => {
+                    let timeline = Cluster::without_logs(run, self.outcome);
+                    cause::of_linked_run(
+                        run,
+                        &steps,
+                        &waits(run.trace, run.witness),
+                        timeline.trail(Subject::Dispute),
+                    )
+                }
+            };
+            Excerpt { text, debug_options: debug_options(run, self.outcome) }
+        })
+    }
+
+    /// Parses and analyses the trace, then calls `look` with the resulting `Run`.
+    fn with_run<T>(&self, look: impl FnOnce(&Run<'_, '_>) -> T) -> Result<T, String> {
+        let trace = Trace::read(self.trace)?;
+        let found = finding(&trace);
+        let violation = self.outcome.and_then(|outcome| outcome.violation()).or(found.as_ref());
+        let (messages, spans) = (Messages::of(&trace), spans(&trace, self.outcome));
+        let past = past(&trace, &spans, violation, messages.usual_delay);
+        let witness = violation.map(report::witness).unwrap_or_default();
+        let is_reduced = self.summary.is_some();
+        let run = Run {
+            trace: &trace,
+            messages: &messages,
+            spans: &spans,
+            past: &past,
+            violation,
+            witness: &witness,
+            is_reduced,
+        };
+        Ok(look(&run))
+    }
+
+    /// Returns whether the report of this failure should include a passing run for comparison.
+    pub(crate) fn needs_comparison(&self) -> bool {
+        let Some(outcome) = self.outcome.filter(|outcome| outcome.verdict.is_failure()) else { return false };
+        let is_explained = |run: &Run<'_, '_>| Cluster::of(run, None, self.outcome).is_explained_by_trail;
+        !outcome.profile.is_explained_by_logs()
+            || outcome.violation().is_some_and(Violation::is_of_history)
+            || self.with_run(is_explained) != Ok(true)
+    }
+
+    /// Returns the overview of a run of real servers, and weighs its steps accordingly.
+    fn cluster(
+        &self,
+        run: &Run<'_, '_>,
+        passing: Option<&Trace<'_>>,
+        steps: &mut Vec<Step>,
+    ) -> Option<Cluster> {
+        // Of a trace alone, the story is unknown.
+        let has_many_logs = || run.trace.of_kind(trace::Kind::Log).count() >= MANY_LOG_LINES;
+        let is_cluster =
+            self.outcome.map_or_else(has_many_logs, |outcome| outcome.profile.is_explained_by_logs());
+        is_cluster
+            .then(|| Cluster::of(run, passing, self.outcome))
+            .inspect(|cluster| cluster.weigh(run.trace, steps))
+    }
+
+    /// Returns what the nodes printed and did, as lines for a terminal.
+    ///
+    /// # Errors
+    /// If the text is not a trace.
+    pub(crate) fn log(&self, has_messages: bool) -> Result<Vec<String>, String> {
+        self.with_run(|run| log::log(run, has_messages))
+    }
+
+    /// Returns the line with the facts of the run.
+    fn about(&self, title: &str, trace: &Trace<'_>) -> String {
+        let mut parts = vec![title.to_owned()];
+        if let Some(outcome) = self.outcome {
+            parts.extend(outcome.tested.file_system().map(|model| format!("file system {model}")));
+        }
+        let end = trace.events.last().map_or(0, |event| event.at);
+        parts.push(format!("{} events in {} (simulated)", trace.count(), time(end)));
+        parts.join(" · ")
+    }
+}
+
+/// Returns the violation that the trace itself reports, for one whose run is not known.
+fn finding(trace: &Trace<'_>) -> Option<Violation> {
+    let index = trace.events.iter().position(|event| event.kind == trace::Kind::Finding)?;
+    let detail = trace.detail(index);
+    let message = detail.message.strip_prefix("story: ").unwrap_or(&detail.message);
+    let (claim, witness) = message.split_once(": ").unwrap_or((message, message));
+    Some(Violation::new(&detail.kind, claim, witness))
+}
+
+fn verdict(violation: Option<&Violation>) -> String {
+    if violation.is_some() { "VIOLATED" } else { "TRACE" }.into()
+}
+
+/// Names the check that has failed. Its claim identifies the failure, but would read like a result.
+fn check_name(violation: &Violation) -> &str {
+    if violation.kind() == ViolationKind::Linearizable { "linearizability" } else { &violation.claim }
+}
+
+/// Returns what the tasks of a stalled run wait for, unless the witness has it. The story itself only waits for the recovery.
+fn waits(trace: &Trace<'_>, witness: &[String]) -> Vec<String> {
+    let waits = (0..trace.events.len()).filter(|index| trace.events[*index].kind == trace::Kind::Wait);
+    let waits: Vec<String> = waits.map(|index| cut(&trace.detail(index).message, 400)).collect();
+    if waits.first().is_some_and(|first| witness.contains(first)) {
+        return Vec::new();
+    }
+    // An idle server or a timer says little.
+    let is_idle = |wait: &str| {
+        ["the test itself", "waits for a request", "waits for a timer", "blocking pool"]
+            .iter()
+            .any(|words| wait.contains(words))
+    };
+    waits.into_iter().filter(|wait| !is_idle(wait)).collect()
+}

@@ -1,0 +1,32 @@
+//! The steps for preemptions: where a thread was interrupted, and where another one continued.
+
+use super::{Look, Run, Step};
+use crate::report::html::trace::Kind;
+
+/// The number of preemptions before the end that rank like faults, unless the run is reduced to a [`FEW`].
+const RECENT: usize = 3;
+const FEW: usize = 6;
+
+pub(super) fn switch_steps(run: &Run<'_, '_>) -> Vec<Step> {
+    let mut steps: Vec<Step> = Vec::new();
+    for (index, event) in run.trace.events.iter().enumerate().filter(|(_, event)| event.kind == Kind::Thread)
+    {
+        let detail = run.trace.detail(index);
+        if detail.what == "preempted" {
+            let text = format!("{}: {}", run.trace.called(event.node), detail.message);
+            steps.push(Step::new(Look::Note, index, event.node, text, 0.2));
+        } else if let Some(step) = steps.iter_mut().rfind(|step| step.node == event.node) {
+            step.text = format!("{}; {}", step.text, detail.message);
+        }
+    }
+    let are_needed = run.is_reduced && steps.len() <= FEW;
+    // The last preemptions can explain the crash of one program. In a cluster with clients, the cause is usually much earlier.
+    if !are_needed && run.spans.iter().any(|span| span.client.is_some()) {
+        return steps;
+    }
+    let before_end = steps.iter_mut().rev().filter(|step| step.first <= run.past.end);
+    for step in before_end.take(if are_needed { FEW } else { RECENT }) {
+        step.score = if are_needed { 9.0 } else { 4.0 };
+    }
+    steps
+}

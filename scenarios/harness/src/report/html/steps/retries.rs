@@ -1,0 +1,74 @@
+//! Requests that a client sends again although they had arrived. A server may then execute one operation twice.
+
+use super::{Look, Run, Step, values};
+use crate::report::html::messages::Message;
+use crate::report::html::spans::{Span, What};
+use crate::report::html::words::time;
+
+/// The score of the steps that show a retry: above that of the operations that contradict each other.
+const SCORE: f64 = 20.0;
+
+/// Marks and raises the latest retry of a request with a value that the witness names, its first attempt, and what both wrote.
+pub(super) fn raise(run: &Run<'_, '_>, steps: &mut [Step], wanted: &[&str]) {
+    let is_about_value = |span: &&Span| {
+        span.what == What::Operation && values(&span.text).iter().any(|value| wanted.contains(value))
+    };
+    let mut operations = run.spans.iter().rev().filter(is_about_value);
+    let Some(Retry { first, last, value }) = operations.find_map(|span| retry(run, steps, span, wanted))
+    else {
+        return;
+    };
+    let earlier = time(run.trace.events[steps[first].first].at);
+    let retry = format!("a retry, although the attempt at {earlier} had arrived");
+    for (index, remark) in [(first, "the client will send it again"), (last, &retry)] {
+        let text = &mut steps[index].text;
+        // After a quoted request, a colon begins the remarks.
+        let has_remarks = text.rsplit('"').next().is_some_and(|rest| rest.contains(": "));
+        text.extend([if has_remarks { "; " } else { ": " }, remark]);
+        let request = &run.messages.all[steps[index].messages[0]];
+        steps[index].score += SCORE;
+        let is_its_write = |step: &&mut Step| {
+            step.look == Look::Disk
+                && step.node == request.to
+                && request.arrived.is_some_and(|arrived| step.first > arrived)
+                && values(&step.text).contains(value)
+        };
+        if let Some(write) = steps.iter_mut().find(is_its_write) {
+            write.score += SCORE / 2.0;
+        }
+    }
+}
+
+/// Two steps with the same request, by index, and the value of the witness in it.
+struct Retry<'a> {
+    first: usize,
+    last: usize,
+    value: &'a str,
+}
+
+/// Finds in an operation a request that has arrived twice, unless the server had turned it down the first time.
+fn retry<'a>(run: &Run<'_, '_>, steps: &[Step], span: &Span, wanted: &[&'a str]) -> Option<Retry<'a>> {
+    let begin = steps.partition_point(|step| step.first < span.first);
+    let end = steps.partition_point(|step| step.first <= span.last.unwrap_or(usize::MAX));
+    let is_request = |index: &usize| steps[*index].look == Look::Message && steps[*index].node == span.node;
+    let message = |index: usize| &run.messages.all[steps[index].messages[0]];
+    let payload = |request: &Message| run.trace.detail(request.sent).payload;
+    let value = |index| {
+        let payload = payload(message(index));
+        wanted.iter().copied().find(|value| values(&payload).contains(value))
+    };
+    let requests: Vec<usize> =
+        (begin..end).filter(is_request).filter(|index| value(*index).is_some()).collect();
+    let last = *requests.iter().rfind(|index| message(**index).arrived.is_some())?;
+    let answer = |request: &Message| request.answer.map(|answer| &run.messages.all[answer]);
+    let is_first_attempt = |pair: &&[usize]| {
+        let (request, next) = (message(pair[0]), message(pair[1]));
+        let is_late = answer(request).and_then(|answer| answer.arrived).is_none_or(|at| at > next.sent);
+        pair[0] < last
+            && request.arrived.is_some()
+            && (is_late || answer(request).map(payload) == answer(message(last)).map(payload))
+            && (request.kind, payload(request)) == (message(last).kind, payload(message(last)))
+    };
+    let first = requests.windows(2).find(is_first_attempt)?[0];
+    Some(Retry { first, last, value: value(last)? })
+}

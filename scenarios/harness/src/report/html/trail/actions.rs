@@ -1,0 +1,146 @@
+//! Collects the texts in which a value is searched for: the nodes' log entries and network
+//! messages.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::report::html::log_entries::Entry;
+use crate::report::html::segments::Role;
+use crate::report::html::steps::Run;
+use crate::report::html::trace::Detail;
+use crate::support::log_line::Level;
+
+/// TCP segments are joined into one message if they are at most this many nanoseconds apart.
+const SEGMENT_GAP: u64 = 1_000_000;
+
+/// An HTTP body is joined to its headers if it follows within this many nanoseconds.
+const BODY_GAP: u64 = 100_000_000;
+
+/// Once a message reaches this length, no more segments are appended to it.
+const MAX_LENGTH: usize = 4000;
+
+/// Something that a node wrote: a log entry, or a network message reassembled from its segments.
+pub(super) struct Action {
+    pub(super) event: usize,
+    pub(super) node: usize,
+    pub(super) text: String,
+    pub(super) level: Level,
+    pub(super) transfer: Option<Transfer>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Transfer {
+    pub(super) to: usize,
+    /// The event at which the message's last segment arrived, perhaps after retransmissions.
+    pub(super) arrived: Option<usize>,
+    /// Whether the receiver reset the connection when the message arrived.
+    pub(super) is_rejected: bool,
+    /// The index of the request that this message answers.
+    pub(super) request: Option<usize>,
+}
+
+impl Action {
+    /// Returns the event at which `node` logged this entry, or sent or received this message.
+    pub(super) fn event_on(&self, node: usize) -> Option<usize> {
+        if self.node == node { Some(self.event) } else { self.transfer.filter(|it| it.to == node)?.arrived }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Socket {
+    node: usize,
+    port: u64,
+}
+
+/// Returns all actions up to the failure: first the network messages, then the log entries.
+pub(super) fn actions(run: &Run<'_, '_>, logs: &[Entry]) -> Vec<Action> {
+    let mut actions = messages(run);
+    actions.extend(logs.iter().filter(|entry| entry.event <= run.past.end).map(|entry| Action {
+        event: entry.event,
+        node: entry.node,
+        // For a JSON log entry, include the raw line, because ids may be in fields other than the
+        // message.
+        text: match entry.lines[0].starts_with('{') && !entry.message.starts_with('{') {
+            true => format!("{} {}", entry.message, entry.lines[0]),
+            false => entry.message.clone(),
+        },
+        level: entry.level,
+        transfer: None,
+    }));
+    actions
+}
+
+fn messages(run: &Run<'_, '_>) -> Vec<Action> {
+    let at = |event: usize| run.trace.events[event].at;
+    let mut actions: Vec<Action> = Vec::new();
+    // `latest` maps each direction of a connection to its most recent action. `lost` maps each lost
+    // segment to the action that contains it.
+    let mut latest: BTreeMap<[Socket; 2], usize> = BTreeMap::new();
+    let mut lost = BTreeMap::new();
+    // The `[client, server]` sockets of each connection. The side that sends data first is assumed
+    // to be the client.
+    let mut clients = BTreeSet::new();
+    let all = run.messages.all.iter().filter(|it| it.sent <= run.past.end && !it.is_copy);
+    for message in all.filter(|it| matches!(it.role, Role::Data | Role::Resent | Role::Reset)) {
+        let detail = run.trace.detail(message.sent);
+        let from = Socket { node: message.from, port: detail.from_port };
+        let to = Socket { node: message.to, port: detail.to_port };
+        if message.role == Role::Resent {
+            let first = detail.seq.unwrap_or(0);
+            for (_, index) in
+                lost.range(([from, to], first)..([from, to], first.saturating_add(message.bytes)))
+            {
+                let action: &mut Action = &mut actions[*index];
+                action.transfer.iter_mut().for_each(|it| it.arrived = it.arrived.or(message.arrived));
+            }
+            continue;
+        }
+        let opposite = latest.get(&[to, from]).copied();
+        if message.role == Role::Reset {
+            if let Some(transfer) = opposite.and_then(|index| actions[index].transfer.as_mut()) {
+                transfer.is_rejected |= transfer.arrived.map(at) == Some(at(message.sent));
+            }
+            continue;
+        }
+        let is_continued = |index: &usize| {
+            detail.seq.is_some()
+                && opposite < Some(*index)
+                && actions[*index].text.len() < MAX_LENGTH
+                && at(message.sent).saturating_sub(at(actions[*index].event))
+                    <= max_gap(&actions[*index].text)
+        };
+        let index = latest.get(&[from, to]).copied().filter(is_continued).unwrap_or(actions.len());
+        clients.extend(opposite.is_none().then_some([from, to]));
+        if index == actions.len() {
+            let request = opposite
+                .filter(|index| !clients.contains(&[from, to]) && Some(index) > latest.get(&[from, to]));
+            let transfer = Some(Transfer { to: message.to, arrived: None, is_rejected: false, request });
+            let text = String::new();
+            actions.push(Action {
+                event: message.sent,
+                node: message.from,
+                text,
+                level: Level::Info,
+                transfer,
+            });
+        }
+        let action = &mut actions[index];
+        action.text = format!("{} {}", action.text, text(&detail)).trim().to_owned();
+        action.transfer.iter_mut().for_each(|transfer| transfer.arrived = message.arrived);
+        latest.insert([from, to], index);
+        if let (Some(seq), None) = (detail.seq, message.arrived) {
+            lost.insert(([from, to], seq), index);
+        }
+    }
+    actions
+}
+
+fn max_gap(text: &str) -> u64 {
+    let is_http = text.starts_with("HTTP/1.") || text.split(' ').nth(1).is_some_and(|it| it.starts_with('/'));
+    if is_http { BODY_GAP } else { SEGMENT_GAP }
+}
+
+fn text<'a>(detail: &'a Detail<'_>) -> &'a str {
+    let is_byte = |word: &str| word.len() == 2 && u8::from_str_radix(word, 16).is_ok();
+    let is_dump = detail.payload.split(' ').next().is_some_and(is_byte);
+    if is_dump || !detail.text.is_empty() { &detail.text } else { detail.payload.trim_matches('"') }
+}

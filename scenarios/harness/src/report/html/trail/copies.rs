@@ -1,0 +1,359 @@
+//! Tells where the bytes of the disputed value were found, and what removed them from a file.
+//!
+//! Compression and encryption hide bytes, so no sentence here says that a server lacks the value.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use stormglass_checker::Sort;
+
+use super::rows::{Rank, Row};
+use crate::report::html::messages::Message;
+use crate::report::html::segments::Role;
+use crate::report::html::steps::Run;
+use crate::report::html::trace::{Kind, Sighting};
+use crate::report::html::words::list;
+
+const NO_OTHER: &str = "it is found in no other file there";
+
+/// The words of a removal that does not name the fault which closed the file.
+pub(super) const LOST_WITH_UNLINKED: &str = "is lost with the unlinked";
+
+/// The files of one server that have the value, by inode.
+type Files<'a> = BTreeMap<u64, &'a Sighting>;
+
+pub(super) struct Copies<'a> {
+    run: &'a Run<'a, 'a>,
+    /// The value as the report calls it.
+    pub(super) name: &'a str,
+    pub(super) messages: Vec<&'a Message>,
+    pub(super) files: Vec<&'a Sighting>,
+}
+
+/// The disk operation that has changed a file.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    Wipe,
+    PowerLoss,
+    Rename,
+    Deletion,
+    Truncation,
+    Write,
+    Sync,
+    Unknown,
+}
+
+impl<'a> Copies<'a> {
+    /// `since` is the time of the value's write. An earlier match is a coincidence.
+    pub(super) fn of(run: &'a Run<'a, 'a>, name: &'a str, since: u64) -> Copies<'a> {
+        // The times of a history are slightly ahead of those of the trace.
+        let is_early = |it: &&Sighting| run.trace.events[it.event].at < since.saturating_sub(1000);
+        let all = &run.trace.sightings;
+        let early = BTreeSet::from_iter(all.iter().filter(is_early).map(|it| (it.node, it.inode)));
+        let files =
+            all.iter().filter(|it| it.inode.is_some() && !early.contains(&(it.node, it.inode))).collect();
+        let sends = BTreeSet::from_iter(
+            all.iter().filter(|it| it.inode.is_none() && !is_early(it)).map(|it| it.event),
+        );
+        let messages = run.messages.all.iter().filter(|it| sends.contains(&it.sent)).collect();
+        Copies { run, name, messages, files }
+    }
+
+    pub(super) fn files_at(&self, node: usize, event: usize) -> Files<'a> {
+        let mut files = Files::new();
+        self.files
+            .iter()
+            .filter(|it| it.node == node && it.event < event)
+            .for_each(|it| apply(&mut files, it));
+        files
+    }
+
+    /// Counts the durable copies at an event, unless no file ever shows the value.
+    pub(super) fn census(&self, event: usize, servers: &BTreeSet<usize>) -> Option<String> {
+        self.files.first()?;
+        let (mut durable, mut volatile, mut received) = (Vec::new(), Vec::new(), Vec::new());
+        for (node, name) in self.run.trace.nodes.iter().enumerate() {
+            match self.files_at(node, event) {
+                files if is_durable(&files) => durable.push(name.as_str()),
+                files if !files.is_empty() => volatile.push(name.as_str()),
+                _ if self.messages.iter().any(|it| {
+                    it.to == node
+                        && servers.contains(&it.from)
+                        && servers.contains(&node)
+                        && it.arrived.is_some_and(|at| at < event)
+                }) =>
+                {
+                    received.push(name.as_str())
+                }
+                _ => {}
+            }
+        }
+        let mut text = match durable.len() {
+            0 => "no durable copy found".to_owned(),
+            1 => format!("1 durable copy found, on {}", durable[0]),
+            count => format!("{count} durable copies found, on {}", list(&durable)),
+        };
+        text.extend((!volatile.is_empty()).then(|| format!("; not yet durable on {}", list(&volatile))));
+        text.extend(
+            (!received.is_empty()).then(|| format!("; received but found in no file on {}", list(&received))),
+        );
+        Some(text)
+    }
+
+    /// Says what has been found of the value on a server up to an event.
+    pub(super) fn state_of(&self, node: usize, event: usize) -> Option<String> {
+        let (name, server) = (self.name, self.run.trace.called(node));
+        if let Some(file) = self.files_at(node, event).values().next() {
+            Some(format!("{name} is in {server}'s {}", file_name(file)))
+        } else if self.files.iter().any(|it| it.node == node && it.event < event) {
+            Some(format!("{name} is no longer found in {server}'s files"))
+        } else if self.messages.iter().any(|it| it.to == node && it.arrived.is_some_and(|at| at < event)) {
+            Some(format!("{name} had reached {server}"))
+        } else if !self.files.is_empty() {
+            Some(format!("{name} was not found on {server} until then"))
+        } else {
+            self.messages.first().map(|_| format!("{name} was found in no message that had reached {server}"))
+        }
+    }
+
+    /// Returns a row for the first arrival and the first loss on each link to one of `servers`.
+    pub(super) fn transfers(&self, servers: &BTreeSet<usize>) -> Vec<Row> {
+        let Copies { run, name, .. } = self;
+        let mut messages = Vec::from_iter(self.messages.iter().filter(|it| servers.contains(&it.to)));
+        messages.order_by_key(|it| it.arrived.unwrap_or(it.sent));
+        let (mut links, mut reached, mut rows) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+        for message in messages {
+            let [from, to] = [message.from, message.to].map(|node| run.trace.called(node));
+            let is_request = !servers.contains(&message.from);
+            let event = message.arrived.unwrap_or(message.sent);
+            let is_stored = !self.files_at(message.to, event).is_empty();
+            // After a server has lost its last copy, the next one is news again.
+            let removed_at = self
+                .files
+                .iter()
+                .rfind(|it| !is_stored && it.node == message.to && it.event < event)
+                .map(|it| it.event);
+            let is_new = links.insert((from, to, message.arrived.is_some(), removed_at));
+            let is_retry = is_request && !is_new && message.role != Role::Resent && message.arrived.is_some();
+            if !is_new && !is_retry {
+                continue;
+            }
+            if let Some(arrived) = message.arrived {
+                let rank = match is_request {
+                    // Another process of the same node, such as a gateway, has passed it on.
+                    _ if from == to && rows.iter().any(|row: &Row| row.node == message.to) => {
+                        Rank::Repetition
+                    }
+                    // A server that does nothing else with a request has probably redirected it.
+                    true => Rank::Mention,
+                    false if !is_stored && reached.insert((to, removed_at)) => Rank::Notable,
+                    false => Rank::Repetition,
+                };
+                let again = if is_retry { " again" } else { "" };
+                rows.push(Row::new(
+                    run,
+                    arrived,
+                    message.to,
+                    rank,
+                    format!("receives {name}{again} from {from}"),
+                ));
+            } else if let Some(loss) =
+                message.lost.as_ref().filter(|_| !is_stored && !reached.contains(&(to, removed_at)))
+            {
+                let fate = match &*loss.why {
+                    "Partition" | "CutInFlight" => "but the link is cut",
+                    "NodeDown" => "which is down",
+                    _ => "but the message is lost",
+                };
+                rows.push(Row::new(
+                    run,
+                    // The fault may have begun while the message was in flight.
+                    loss.at,
+                    message.from,
+                    Rank::Notable,
+                    format!("sends {name} to {to}, {fate}"),
+                ));
+            }
+        }
+        rows
+    }
+
+    /// Returns a row for each change of a file that has the value.
+    pub(super) fn changes(&self) -> Vec<Row> {
+        let (mut disks, mut rows) = (BTreeMap::<usize, Files<'_>>::new(), Vec::new());
+        let mut unlinked = BTreeSet::new();
+        for together in self.files.chunk_by(|one, next| (one.event, one.node) == (next.event, next.node)) {
+            let files = disks.entry(together[0].node).or_default();
+            let before = files.clone();
+            together.iter().for_each(|file| apply(files, file));
+            let is_orphan = |it: &&&Sighting| it.unlinked != 0 && unlinked.insert((it.node, it.inode));
+            rows.extend(together.iter().filter(is_orphan).filter_map(|it| self.unlinking(it, files)));
+            match self.cause(together[0]) {
+                Cause::PowerLoss => rows.extend(self.power_loss(together[0], &before, files)),
+                _ => rows.extend(together.iter().filter_map(|file| self.change(file, &before, files))),
+            }
+        }
+        rows
+    }
+
+    /// Returns the rename or deletion that took the name of a file which is still open, unless the value is in another.
+    fn unlinking(&self, file: &Sighting, files: &Files<'_>) -> Option<Row> {
+        let trace = self.run.trace;
+        let is_own =
+            |event: &usize| trace.events[*event].kind == Kind::Disk && trace.events[*event].node == file.node;
+        let row = (0..=file.event).rev().filter(is_own).find_map(|event| {
+            let detail =
+                Some(trace.detail(event)).filter(|it| it.path == file.path && it.error.is_empty())?;
+            let text = match &*detail.op {
+                "rename_to" => {
+                    format!("replaces {} by a rename, but keeps the old file open", file_name(file))
+                }
+                "remove_file" => format!("deletes {}, but keeps it open", file_name(file)),
+                _ => return None,
+            };
+            Some(Row::new(self.run, event, file.node, Rank::Removal, text))
+        });
+        row.filter(|_| files.values().all(|it| it.unlinked != 0))
+    }
+
+    /// Tells in one row what a power loss has done to all copies on a server.
+    fn power_loss(&self, first: &Sighting, before: &Files<'_>, after: &Files<'_>) -> Option<Row> {
+        let names =
+            |files: &[&Sighting]| Vec::from_iter(files.iter().take(3).map(|it| file_name(it))).join(" and ");
+        let dropped =
+            Vec::from_iter(before.iter().filter(|(inode, _)| !after.contains_key(inode)).map(|(_, it)| *it));
+        let (name, lost, kept) =
+            (self.name, names(&dropped), names(&Vec::from_iter(after.values().copied())));
+        let row = |rank, text| Row::new(self.run, first.event, first.node, rank, text);
+        if dropped.is_empty() {
+            let text = format!("the bytes of {name} in {kept} survive the power loss");
+            return (!after.is_empty() && !is_durable(before)).then(|| row(Rank::Notable, text));
+        }
+        let text = if dropped.iter().all(|it| it.unlinked != 0) {
+            format!("{name} {LOST_WITH_UNLINKED} {lost}")
+        } else if dropped.iter().all(|it| it.synced == 0) {
+            format!("the power loss drops the unsynced {name} from {lost}")
+        } else if dropped.iter().all(|it| it.synced != 0 && it.durable == 0) {
+            format!("the power loss drops {lost}, which had {name} but no durable directory entry")
+        } else {
+            format!("the power loss drops {name} from {lost}")
+        };
+        let rest =
+            if after.is_empty() { NO_OTHER.to_owned() } else { format!("its bytes survive in {kept}") };
+        let rank = if is_durable(before) && is_durable(after) { Rank::Repetition } else { Rank::Removal };
+        Some(Row { remarks: vec![rest], ..row(rank, text) })
+    }
+
+    fn change(&self, file: &Sighting, before: &Files<'_>, after: &Files<'_>) -> Option<Row> {
+        let (name, path, cause) = (self.name, file_name(file), self.cause(file));
+        let path = if file.unlinked == 0 { path } else { format!("the unlinked {path}") };
+        let row = |is_news, text| {
+            Row::new(
+                self.run,
+                file.event,
+                file.node,
+                if is_news { Rank::Notable } else { Rank::Repetition },
+                text,
+            )
+        };
+        let Some(old) = before.get(&file.inode?) else {
+            let text = format!("writes {name} to {path}{}", if file.durable == 0 { "" } else { " durably" });
+            return (file.readable != 0).then(|| row(before.is_empty(), text));
+        };
+        if file.readable == 0 {
+            let is_last = after.is_empty() || is_durable(before) && !is_durable(after);
+            let rest = match after.values().next() {
+                None => NO_OTHER.to_owned(),
+                Some(other) if is_durable(after) => format!("it is still in {}", file_name(other)),
+                Some(other) => format!("the remaining copy, in {}, is not durable", file_name(other)),
+            };
+            let rank = match cause {
+                _ if is_last => Rank::Removal,
+                // The remaining copy may be one that the server never reads.
+                Cause::Rename | Cause::Truncation if after.values().all(|it| it.path != old.path) => {
+                    Rank::Notable
+                }
+                _ => Rank::Repetition,
+            };
+            return Some(Row { rank, remarks: vec![rest], ..row(true, removal(cause, name, old)) });
+        }
+        let text = match cause {
+            _ if file.synced <= old.synced && file.durable <= old.durable => return None,
+            _ if file.unlinked != 0 => format!("syncs {path}"),
+            _ if file.durable == 0 => format!("syncs {path}, whose directory entry is not durable yet"),
+            _ if old.synced != 0 => format!("the directory entry of {path} becomes durable"),
+            Cause::Sync if after.len() > 1 => format!("syncs the copy in {path}"),
+            Cause::Sync => format!("syncs {path}"),
+            _ => format!("the kernel writes {path} back"),
+        };
+        Some(row(!is_durable(before), text))
+    }
+
+    /// Finds the cause among the disk events that directly precede a sighting.
+    fn cause(&self, file: &Sighting) -> Cause {
+        let trace = self.run.trace;
+        let is_near = |index: &usize| {
+            let event = &trace.events[*index];
+            event.kind == Kind::Disk && event.node == file.node && event.at == trace.events[file.event].at
+        };
+        let cause = |index| {
+            let detail = trace.detail(index);
+            match &*detail.op {
+                "wipe" => Cause::Wipe,
+                "power_loss" => Cause::PowerLoss,
+                "sync_everything" => Cause::Sync,
+                // A file may be truncated through a hard link, which has another path.
+                "set_len" | "open"
+                    if file.readable == 0
+                        && index == file.event
+                        && (detail.op == "set_len" || detail.message == "truncated") =>
+                {
+                    Cause::Truncation
+                }
+                _ if detail.path != file.path => Cause::Unknown,
+                "sync_file" => Cause::Sync,
+                _ if file.readable != 0 => Cause::Unknown,
+                "rename_to" => Cause::Rename,
+                "remove_file" => Cause::Deletion,
+                "set_len" | "open" => Cause::Truncation,
+                "write" => Cause::Write,
+                _ => Cause::Unknown,
+            }
+        };
+        (0..=file.event).rev().take_while(is_near).map(cause).min().unwrap_or(Cause::Unknown)
+    }
+}
+
+fn removal(cause: Cause, name: &str, file: &Sighting) -> String {
+    let path = file_name(file);
+    match cause {
+        Cause::Wipe => format!("loses {path}, which had {name}, with its disk"),
+        Cause::Rename => format!("replaces {path}, which had {name}, by a rename"),
+        Cause::Deletion => format!("deletes {path}, which had {name}"),
+        Cause::Truncation => format!("truncates {path}, which removes {name}"),
+        Cause::Write => format!("overwrites {name} in {path}"),
+        _ if file.unlinked != 0 => format!("{name} {LOST_WITH_UNLINKED} {path}"),
+        Cause::PowerLoss | Cause::Sync | Cause::Unknown => format!("{name} is no longer found in {path}"),
+    }
+}
+
+fn apply<'a>(files: &mut Files<'a>, file: &'a Sighting) {
+    let inode = file.inode.unwrap_or_default();
+    if file.readable == 0 {
+        files.remove(&inode);
+    } else {
+        files.insert(inode, file);
+    }
+}
+
+fn is_durable(files: &Files<'_>) -> bool {
+    files.values().any(|file| file.durable != 0)
+}
+
+/// Returns the name of a file; of a long one, only the end.
+pub(super) fn file_name(file: &Sighting) -> String {
+    let name = file.path.rsplit('/').next().unwrap_or_default();
+    match name.char_indices().nth_back(12).filter(|_| name.len() > 30) {
+        Some((start, _)) => format!("…{}", &name[start..]),
+        None => name.to_owned(),
+    }
+}

@@ -1,0 +1,335 @@
+//! The trail of a violated history: its contradicting operations, the copies of the disputed value, and the faults,
+//! elections and log lines between them.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+
+use stormglass_checker::Sort;
+
+use super::copies::{Copies, LOST_WITH_UNLINKED};
+use super::duplicates::duplications;
+use super::operations::{Operation, has_content, operations, servers};
+use super::rows::{Rank, Row};
+use super::{Subject, Trail, values};
+use crate::history::dispute::{Dispute, Disputed};
+use crate::outcome::{Profile, RunResult};
+use crate::report::html::explained::Explained;
+use crate::report::html::key_lines::{self, Window};
+use crate::report::html::log_entries::Entry;
+use crate::report::html::spans::{Outage, Span, What};
+use crate::report::html::steps::{Run, describe_fault};
+use crate::report::html::trace::Kind;
+use crate::report::html::words::cut;
+use crate::report::with_aliases;
+
+/// The maximum number of rows that are shown at first, and of all rows.
+const SHOWN: usize = 15;
+const MAX_ROWS: usize = 200;
+
+/// The steps of a server within this many nanoseconds share a row, up to this many bytes of text.
+const TOGETHER: u64 = 50_000_000;
+const MAX_JOINED: usize = 130;
+
+/// A warning within this many nanoseconds of a removal is quoted with it.
+const NEAR: u64 = 200_000_000;
+
+/// The part of a run in which the anomaly arose.
+struct Scene<'a> {
+    run: &'a Run<'a, 'a>,
+    /// The events from the write to the first wrong read.
+    events: RangeInclusive<usize>,
+    /// The servers that answered these two operations, or that lost a copy.
+    suspects: BTreeSet<usize>,
+    /// The times at which they did.
+    moments: Vec<u64>,
+}
+
+/// Rows of one kind, the most telling first. The first `reserved` are preferred to the further rows of other kinds.
+struct Group {
+    rows: Vec<Row>,
+    reserved: usize,
+}
+
+pub(in crate::report) fn disputed_trail(
+    run: &Run<'_, '_>,
+    logs: &[Entry],
+    outcome: Option<&RunResult>,
+) -> Option<Trail> {
+    // The history may be wrong besides the failure that the report is about.
+    let explained = &Explained::of(run.trace, run.spans)?;
+    let disputed = explained.dispute.disputed.as_ref();
+    let name = disputed.map(|it| cut(&with_aliases(&it.value), 40)).unwrap_or_default();
+    let copies = Copies::of(run, &name, disputed.map_or(0, |it| it.since));
+    let operations = operations(run, explained, &copies, &name);
+    let servers = servers(run);
+    let mut steps = copies.transfers(&servers);
+    steps.extend(copies.changes());
+    let scene = Scene::of(run, &operations, &steps)?;
+    let is_duplicated = disputed.is_some_and(|it| it.reads.iter().any(|read| read.occurrences > 1));
+    let wrong_read = operations.iter().find(|it| it.is_first_wrong && is_duplicated);
+    let duplications = wrong_read
+        .map(|it| duplications(run, &copies, &servers, it.row.event, it.server))
+        .unwrap_or_default();
+    steps.retain(|step| duplications.iter().all(|it| it.event != step.event));
+    let mut repeats = Vec::from_iter(steps.extract_if(.., |row| row.rank == Rank::Repetition));
+    let mut steps = joined(run, steps, &barriers(run, &operations, &duplications));
+    let mut removals = Vec::from_iter(steps.extract_if(.., |row| row.rank == Rank::Removal));
+    removals.iter_mut().for_each(|row| row.remarks.extend(warning_near(logs, row)));
+    steps.order_by_key(|row| (row.rank == Rank::Mention, !scene.events.contains(&row.event)));
+    let mut faults = scene.faults(&servers);
+    repeats.extend(faults.extract_if(.., |fault| removals.iter().any(|it| names_fault(it, fault))));
+    let mut lines = scene.log_lines(logs);
+    lines.retain(|line| !removals.iter().flat_map(|it| &it.remarks).any(|it| *it == line.text));
+    for row in removals.iter_mut().chain(lines.iter_mut().filter(|it| it.rank == Rank::Notable)) {
+        row.remarks.extend(scene.last_sender(row, &servers));
+    }
+    let subject = subject(run, disputed, &removals);
+    let is_central = |it: &Operation<'_>| {
+        it.is_write || it.row.rank == Rank::Contradiction && (it.is_reading || disputed.is_none())
+    };
+    let (central, others): (Vec<_>, Vec<_>) = operations.into_iter().partition(is_central);
+    let [central, others] = [central, others].map(|it| Vec::from_iter(it.into_iter().map(|it| it.row)));
+    let mut rows = choose([
+        Group { rows: central, reserved: SHOWN },
+        Group { rows: duplications, reserved: 3 },
+        Group { rows: removals, reserved: 5 },
+        Group { rows: steps, reserved: 3 },
+        Group { rows: faults, reserved: 2 },
+        Group { rows: scene.elections(), reserved: 2 },
+        Group { rows: lines, reserved: 1 },
+        Group { rows: others, reserved: 1 },
+    ]);
+    rows.extend(repeats);
+    rows.truncate(MAX_ROWS);
+    rows.order_by_key(|row| (row.event, row.rank != Rank::Fault));
+    // Advice on changing the workload does not help someone who is looking at a planted bug.
+    let profile = outcome.filter(|it| it.bug.is_none()).map(|it| it.profile);
+    let note = note(&explained.dispute, &copies, &name, profile);
+    Some(Trail {
+        value: disputed.map(|_| name.clone()),
+        rows,
+        subject,
+        title: Some(title(run, disputed, &name)),
+        has_copies: !run.trace.sightings.is_empty(),
+        note,
+    })
+}
+
+/// Returns whether the row of a removal already names the power loss or the wipe that caused it.
+fn names_fault(removal: &Row, fault: &Row) -> bool {
+    (removal.node, removal.at) == (fault.node, fault.at) && !removal.text.contains(LOST_WITH_UNLINKED)
+}
+
+/// Decides whether a violated history has to do with the failure, if that is another one.
+fn subject(run: &Run<'_, '_>, disputed: Option<&Disputed>, removals: &[Row]) -> Subject {
+    let is_named = |it: &Disputed| {
+        it.is_distinctive && run.violation.is_some_and(|why| values::find(&why.witness, &it.value).is_some())
+    };
+    let is_related = run.past.explained.is_some()
+        || disputed.is_some_and(is_named)
+        || removals.iter().any(|it| it.node == run.past.node);
+    if is_related { Subject::Dispute } else { Subject::UnrelatedDispute }
+}
+
+fn title(run: &Run<'_, '_>, disputed: Option<&Disputed>, name: &str) -> String {
+    let title = match disputed {
+        Some(it) if it.value != name && it.is_distinctive => {
+            format!("What happened to {name}, short for {}", it.value)
+        }
+        Some(Disputed { key: Some(key), .. }) => {
+            format!("What happened to the value {name} of key {}", cut(key, 40))
+        }
+        Some(_) => format!("What happened to the value {name}"),
+        None => "The operations that contradict each other".to_owned(),
+    };
+    if run.past.explained.is_some() { title } else { format!("The history is wrong too. {title}") }
+}
+
+/// Returns all rows, beginning with those that are shown. After their reserved rows, the groups take turns.
+fn choose<const N: usize>(groups: [Group; N]) -> Vec<Row> {
+    let mut ranked = Vec::new();
+    for Group { rows, reserved } in groups {
+        ranked.extend((1_usize..).map(|place| place.saturating_sub(reserved)).zip(rows));
+    }
+    ranked.order_by_key(|(turn, _)| *turn);
+    ranked.into_iter().enumerate().map(|(place, (_, row))| Row { is_shown: place < SHOWN, ..row }).collect()
+}
+
+/// Returns the events of the rows that a later step may be an effect of.
+fn barriers(run: &Run<'_, '_>, operations: &[Operation<'_>], duplications: &[Row]) -> BTreeSet<usize> {
+    let changes = run.spans.iter().filter(|it| it.what == What::Fault || it.is_leader).map(|it| it.first);
+    operations.iter().map(|it| &it.row).chain(duplications).map(|row| row.event).chain(changes).collect()
+}
+
+/// Joins the consecutive steps of each server. A joined step appears earlier than it happened, so it must not pass
+/// its cause: one of the `barriers`, or for a message any step of another server.
+fn joined(run: &Run<'_, '_>, mut steps: Vec<Row>, barriers: &BTreeSet<usize>) -> Vec<Row> {
+    steps.order_by_key(|row| row.event);
+    let mut rows: Vec<Row> = Vec::new();
+    for step in steps {
+        let may_pass_sender = run.trace.events[step.event].kind == Kind::Deliver
+            && rows.last().is_some_and(|it| it.node != step.node);
+        let continues = |row: &&mut Row| {
+            row.rank.max(step.rank) != Rank::Removal
+                && step.at.abs_diff(row.at) <= TOGETHER
+                && row.text.len() + step.text.len() <= MAX_JOINED
+                && !may_pass_sender
+                && barriers.range(row.event..=step.event).next().is_none()
+        };
+        match rows.iter_mut().rfind(|row| row.node == step.node).filter(continues) {
+            Some(row) => {
+                row.text.push_str(&format!("; {}", step.text));
+                row.rank = row.rank.max(step.rank);
+            }
+            None => rows.push(step),
+        }
+    }
+    rows
+}
+
+fn warning_near(logs: &[Entry], row: &Row) -> Option<String> {
+    let near = logs.iter().filter(|it| it.node == row.node && it.at.abs_diff(row.at) <= NEAR);
+    near.filter(|it| key_lines::tells_of_loss(it)).min_by_key(|it| it.at.abs_diff(row.at)).map(quoted)
+}
+
+fn quoted(entry: &Entry) -> String {
+    format!("logs: {}", cut(&entry.message, 140))
+}
+
+impl<'a> Scene<'a> {
+    fn of(run: &'a Run<'a, 'a>, operations: &[Operation<'_>], steps: &[Row]) -> Option<Scene<'a>> {
+        let has_wrong_read = operations.iter().any(|it| it.is_first_wrong);
+        let central = operations.iter().filter(|it| it.is_write || it.is_first_wrong || !has_wrong_read);
+        let removals = steps.iter().filter(|row| row.rank == Rank::Removal);
+        // What makes a single operation wrong may go back to the first fault.
+        let start = central.clone().map(|it| it.span.first).min().filter(|_| central.clone().count() > 1);
+        let first_fault = run.spans.iter().find(|it| it.what == What::Fault).map(|it| it.first);
+        Some(Scene {
+            run,
+            events: start.or(first_fault).unwrap_or(0)..=central.clone().map(|it| it.row.event).max()?,
+            suspects: central
+                .clone()
+                .filter_map(|it| it.server)
+                .chain(removals.clone().map(|it| it.node))
+                .collect(),
+            moments: central.map(|it| it.row.at).chain(removals.map(|it| it.at)).collect(),
+        })
+    }
+
+    fn at(&self, event: usize) -> u64 {
+        self.run.trace.events[event].at
+    }
+
+    /// Returns the time between a span and the nearest moment.
+    fn distance(&self, span: &Span) -> Option<u64> {
+        let (from, until) = (self.at(span.first), span.last.map_or(u64::MAX, |last| self.at(last)));
+        self.moments.iter().map(|at| from.saturating_sub(*at).max(at.saturating_sub(until))).min()
+    }
+
+    fn faults(&self, servers: &BTreeSet<usize>) -> Vec<Row> {
+        let run = self.run;
+        let earlier = run.spans.iter().filter(|it| it.what == What::Fault && it.first <= *self.events.end());
+        let is_over = |it: &Span| it.last.is_some_and(|last| last < *self.events.start());
+        let is_outage = |it: &Span| match run.trace.events[it.first].kind {
+            Kind::Node => true,
+            Kind::Note => it.last != Some(it.first),
+            _ => it.outage.is_some(),
+        };
+        // The state of a server at the write may stem from its last outage before it.
+        let last_outages = Vec::from_iter(self.suspects.iter().filter_map(|node| {
+            earlier.clone().rfind(|it| it.node == *node && is_over(it) && is_outage(it)).map(|it| it.first)
+        }));
+        let mut faults = Vec::from_iter(
+            earlier.filter(|it| run.is_reduced || !is_over(it) || last_outages.contains(&it.first)),
+        );
+        faults.order_by_key(|it| {
+            let is_related = self.suspects.contains(&it.node) || it.outage == Some(Outage::CutOff);
+            (!servers.contains(&it.node), is_over(it), !is_outage(it), !is_related, self.distance(it))
+        });
+        let rows = faults
+            .into_iter()
+            .map(|it| Row::new(run, it.first, it.node, Rank::Fault, describe_fault(run, it)));
+        let mut seen = BTreeSet::new();
+        rows.filter(|row| seen.insert(row.text.clone())).collect()
+    }
+
+    /// Names the server whose message came right before a row, since it may have given the order.
+    fn last_sender(&self, row: &Row, servers: &BTreeSet<usize>) -> Option<String> {
+        let Run { trace, messages, .. } = self.run;
+        let of_peers = messages.all.iter().filter(|it| {
+            it.to == row.node && it.from != it.to && servers.contains(&it.from) && has_content(it)
+        });
+        let last = of_peers.filter(|it| it.arrived < Some(row.event)).max_by_key(|it| it.arrived)?;
+        let arrived = last.arrived.filter(|it| self.at(*it).abs_diff(row.at) <= TOGETHER)?;
+        let mut since = trace.events[arrived..].iter().take_while(|it| it.at <= row.at);
+        let was_stopped = since.any(|it| it.kind == Kind::Node && it.node == row.node);
+        (!was_stopped).then(|| format!("right after a message from {}", trace.called(last.from)))
+    }
+
+    /// Returns the changes of the leader, beginning with the last one before the scene if it deposed a suspect.
+    fn elections(&self) -> Vec<Row> {
+        let mut leaders =
+            Vec::from_iter(self.run.spans.iter().filter(|it| it.is_leader && it.first <= *self.events.end()));
+        leaders.dedup_by(|later, first| later.node == first.node && later.first < *self.events.start());
+        let earlier = leaders.partition_point(|it| it.first < *self.events.start());
+        let deposes_suspect = earlier > 1 && self.suspects.contains(&leaders[earlier - 2].node);
+        leaders.drain(..earlier - usize::from(deposes_suspect));
+        leaders.order_by_key(|it| self.distance(it));
+        let row = |it: &Span| {
+            Row::new(self.run, it.first, it.node, Rank::Mention, format!("is now the {}", it.text))
+        };
+        leaders.into_iter().map(row).collect()
+    }
+
+    fn log_lines(&self, logs: &[Entry]) -> Vec<Row> {
+        let window =
+            Window { first_fault: self.at(*self.events.start()), violation: self.at(*self.events.end()) };
+        let logs = &logs[..logs.partition_point(|it| it.event <= *self.events.end())];
+        let mut lines =
+            Vec::from_iter(key_lines::choose(logs, &[], window).into_iter().map(|index| &logs[index]));
+        // Of equal lines only one is chosen, but a loss matters on each suspect.
+        for node in &self.suspects {
+            let loss = logs
+                .iter()
+                .rfind(|it| it.node == *node && self.events.contains(&it.event) && key_lines::names_loss(it));
+            lines.extend(loss.filter(|loss| lines.iter().all(|it| it.event != loss.event)));
+        }
+        lines.order_by_key(|it| Reverse((key_lines::names_loss(it), self.suspects.contains(&it.node))));
+        let row = |it: &Entry| Row {
+            level: it.level,
+            ..Row::new(
+                self.run,
+                it.event,
+                it.node,
+                if key_lines::tells_of_loss(it) { Rank::Notable } else { Rank::Mention },
+                quoted(it),
+            )
+        };
+        lines.into_iter().map(row).collect()
+    }
+}
+
+/// Says which half of the trail is missing, and why.
+fn note(dispute: &Dispute, copies: &Copies<'_>, name: &str, profile: Option<Profile>) -> Option<String> {
+    if !dispute.disputed.as_ref().filter(|it| it.write.is_some())?.is_distinctive {
+        let setting = match profile? {
+            Profile::Cluster => "values = \"distinctive\" in [workload]",
+            Profile::Linked | Profile::Executables => "Workload::distinctive_values()",
+            Profile::Command | Profile::Maelstrom => return None,
+        };
+        return Some(format!(
+            "To follow a value through messages and files, write long, unique values: {setting}"
+        ));
+    }
+    let (place, reason) = match (copies.messages.is_empty(), copies.files.is_empty()) {
+        _ if !dispute.is_searched => return None,
+        (false, false) => return None,
+        (true, true) => ("message or file", ""),
+        (true, false) => ("message", ""),
+        (false, true) => ("file", "kept only in memory, "),
+    };
+    Some(format!(
+        "{name} was found in no {place}: it may be {reason}encrypted, compressed or encoded otherwise"
+    ))
+}

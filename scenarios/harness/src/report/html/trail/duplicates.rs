@@ -1,0 +1,93 @@
+//! Finds the steps that may have made a read return the disputed value twice.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use stormglass_checker::Sort;
+
+use super::copies::{Copies, file_name};
+use super::rows::{Rank, Row};
+use crate::report::html::segments::Role;
+use crate::report::html::steps::Run;
+use crate::report::html::trace::Kind;
+
+/// Returns the steps before the event `read`, beginning with those of the server that answered it.
+pub(super) fn duplications(
+    run: &Run<'_, '_>,
+    copies: &Copies<'_>,
+    servers: &BTreeSet<usize>,
+    read: usize,
+    reader: Option<usize>,
+) -> Vec<Row> {
+    let SecondArrivals { requests, transfers } = second_arrivals(run, copies, servers);
+    let mut rows = second_writes(run, copies);
+    rows.extend(restarts_with_two_files(run, copies));
+    rows.extend(transfers);
+    rows.order_by_key(|row| Some(row.node) != reader);
+    // Earlier repetitions of a request were probably refused or redirected.
+    let request = requests.into_iter().rfind(|row| row.event < read);
+    request.into_iter().chain(rows).filter(|row| row.event < read).collect()
+}
+
+struct SecondArrivals {
+    /// The requests that clients have repeated.
+    requests: Vec<Row>,
+    /// The second message with the value that has reached each server from another one.
+    transfers: Vec<Row>,
+}
+
+fn second_arrivals(run: &Run<'_, '_>, copies: &Copies<'_>, servers: &BTreeSet<usize>) -> SecondArrivals {
+    let mut arrivals =
+        Vec::from_iter(copies.messages.iter().filter(|it| servers.contains(&it.to) && it.from != it.to));
+    arrivals.order_by_key(|it| it.arrived);
+    let (mut requests, mut transfers) = (Vec::new(), Vec::new());
+    let mut segments = BTreeSet::new();
+    let mut counts = BTreeMap::<Option<usize>, usize>::new();
+    for message in arrivals {
+        let Some(arrived) = message.arrived else { continue };
+        let detail = run.trace.detail(message.sent);
+        // TCP discards a segment that it already has.
+        let is_first = segments.insert((message.from, message.to, detail.from_port));
+        if !is_first && detail.seq.is_some() && (message.role == Role::Resent || message.is_copy) {
+            continue;
+        }
+        let is_request = !servers.contains(&message.from);
+        let count = counts.entry((!is_request).then_some(message.to)).or_default();
+        *count += 1;
+        let text = format!("receives {} from {}", copies.name, run.trace.called(message.from));
+        let row = |remark: &str| Row {
+            remarks: vec![
+                if message.is_copy { "the network has duplicated the message" } else { remark }.to_owned(),
+            ],
+            ..Row::new(run, arrived, message.to, Rank::Notable, text)
+        };
+        match *count {
+            2.. if is_request => requests.push(row("the client has sent it again")),
+            2 => transfers.push(row("for the second time")),
+            _ => {}
+        }
+    }
+    SecondArrivals { requests, transfers }
+}
+
+fn second_writes(run: &Run<'_, '_>, copies: &Copies<'_>) -> Vec<Row> {
+    let mut nodes = BTreeSet::new();
+    let usual = copies.files.first().map_or(1, |first| first.copies);
+    let files = copies.files.iter().filter(|it| it.copies > usual && nodes.insert(it.node));
+    let text = |file| format!("writes {} to {} a second time", copies.name, file_name(file));
+    files.map(|it| Row::new(run, it.event, it.node, Rank::Notable, text(it))).collect()
+}
+
+/// Returns the last restart of each server that may have loaded the value twice, as from a snapshot and a log.
+fn restarts_with_two_files(run: &Run<'_, '_>, copies: &Copies<'_>) -> impl Iterator<Item = Row> {
+    let mut rows = BTreeMap::new();
+    for (event, it) in run.trace.of_kind(Kind::Node).filter(|(event, _)| *event < run.past.end) {
+        if run.trace.detail(event).what == "restart"
+            && let [one, other, ..] = Vec::from_iter(copies.files_at(it.node, event).into_values())[..]
+        {
+            let text =
+                format!("restarts with {} in both {} and {}", copies.name, file_name(one), file_name(other));
+            rows.insert(it.node, Row::new(run, event, it.node, Rank::Notable, text));
+        }
+    }
+    rows.into_values()
+}

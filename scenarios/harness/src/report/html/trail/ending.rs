@@ -1,0 +1,143 @@
+//! The trail of a failed assertion or a crash: the latest faults, what servers were doing when they were stopped, their
+//! last log lines, and the stack of the failing thread.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use stormglass_checker::Sort;
+
+use super::operations::servers;
+use super::rows::{Rank, Row};
+use super::server::Server;
+use super::{Subject, Trail, is_failure_of_client};
+use crate::outcome::{Identity, Profile, RunResult};
+use crate::report::html::log_entries::Entry;
+use crate::report::html::spans::{Span, What};
+use crate::report::html::steps::{Run, describe_fault};
+use crate::report::html::trace::Kind;
+
+/// The most faults, and the most stops whose circumstances are shown.
+const FAULTS: usize = 6;
+const STOPS: usize = 3;
+
+/// The number of last log lines of the failing node, and of each other server.
+const OWN_LINES: usize = 4;
+const OTHER_LINES: usize = 2;
+
+/// Lost messages, and the preemptions of a shrunk run, are likely to matter if there are at most this many.
+const FEW: usize = 6;
+
+/// The steps of a server within this many nanoseconds share a row, up to this many bytes of text.
+const TOGETHER: u64 = 50_000_000;
+const MAX_JOINED: usize = 240;
+
+pub(in crate::report) fn ending_trail(
+    run: &Run<'_, '_>,
+    logs: &[Entry],
+    outcome: &RunResult,
+) -> Option<Trail> {
+    let identities = outcome.identities();
+    let is_of_program = match identities.first()? {
+        Identity::Assertion { .. } | Identity::Signal { .. } | Identity::Sanitizer { .. } => true,
+        Identity::Exit { .. } => !is_failure_of_client(run, &identities),
+        _ => false,
+    };
+    let failed = run.past.node;
+    if !is_of_program || failed == 0 || outcome.profile == Profile::Command {
+        return None;
+    }
+    let mut nodes = servers(run);
+    nodes.insert(failed);
+    let servers = Vec::from_iter(nodes.iter().map(|node| Server::new(run, logs, *node, &nodes)));
+    let mut rows = faults(run, &nodes);
+    rows.extend(small_faults(run));
+    let mut stops = Vec::from_iter(servers.iter().flat_map(Server::stops));
+    stops.order_by_key(|stop| (Reverse(stop.weight), Reverse(stop.event)));
+    rows.extend(stops.into_iter().take(STOPS).flat_map(|stop| stop.rows));
+    for server in &servers {
+        rows.extend(
+            server.last_lines(run.past.end, if server.node == failed { OWN_LINES } else { OTHER_LINES }),
+        );
+        if server.node == failed {
+            rows.extend(server.steps_before_failure());
+        }
+    }
+    rows.order_by_key(|row| row.event);
+    let mut seen = BTreeSet::new();
+    rows.retain(|row| seen.insert((row.event, row.text.clone())));
+    let place = stack(run).map(|frames| format!(" in {frames}")).unwrap_or_default();
+    rows.push(Row::new(run, run.past.end, failed, Rank::Contradiction, format!("fails{place}")));
+    Some(Trail {
+        subject: Subject::Ending,
+        title: Some(format!("What led to the failure on {}", run.trace.called(failed))),
+        rows: joined(rows),
+        ..Trail::default()
+    })
+}
+
+/// Returns the latest faults. Those of clients and of clocks come only if there is room.
+fn faults(run: &Run<'_, '_>, servers: &BTreeSet<usize>) -> Vec<Row> {
+    let kind = |span: &Span| run.trace.events[span.first].kind;
+    let mut faults = Vec::from_iter(
+        run.spans.iter().rev().filter(|it| it.what == What::Fault && it.first <= run.past.end),
+    );
+    faults.order_by_key(|it| (!servers.contains(&it.node), kind(it) == Kind::Clock, kind(it) == Kind::Disk));
+    let mut seen = BTreeSet::new();
+    let rows =
+        faults.into_iter().map(|it| Row::new(run, it.first, it.node, Rank::Fault, describe_fault(run, it)));
+    rows.filter(|row| seen.insert(row.text.clone())).take(FAULTS).collect()
+}
+
+fn small_faults(run: &Run<'_, '_>) -> impl Iterator<Item = Row> {
+    let trace = run.trace;
+    let losses = run.messages.all.iter().filter(|it| it.is_accident()).map(|it| {
+        Row::new(
+            run,
+            it.sent,
+            it.from,
+            Rank::Notable,
+            format!("a message to {} is lost", trace.called(it.to)),
+        )
+    });
+    let preemptions = trace.of_kind(Kind::Thread).filter(|_| run.is_reduced).map(|(event, it)| {
+        Row::new(run, event, it.node, Rank::Notable, trace.detail(event).message.into_owned())
+    });
+    let end = run.past.end;
+    let groups = [Vec::from_iter(losses.take(FEW + 1)), Vec::from_iter(preemptions.take(FEW + 1))];
+    groups.into_iter().filter(|rows| rows.len() <= FEW).flatten().filter(move |row| row.event <= end)
+}
+
+/// Describes the stack of the failing thread, the innermost function first.
+fn stack(run: &Run<'_, '_>) -> Option<String> {
+    let Run { trace, past, .. } = run;
+    let is_recent = |event: &usize| trace.events[*event].at + TOGETHER >= trace.events[past.end].at;
+    let own = |kind| {
+        trace.of_kind(kind).filter(|(_, it)| it.node == past.node).map(|(event, _)| event).filter(is_recent)
+    };
+    let stacks = Vec::from_iter(own(Kind::Stack).filter(|event| *event < past.end));
+    let last = *stacks.last()?;
+    // A step runs one thread, so its system calls tell which of several stacks is meant.
+    let call = own(Kind::Syscall).find(|call| trace.events[*call].cause == trace.events[last].cause);
+    let running = call.and_then(|call| trace.detail(call).thread).map(|id| id.to_string());
+    let mut texts = stacks.iter().rev().map(|event| trace.detail(*event).value);
+    let text = texts.find(|text| running.is_none() || text.lines().next() == running.as_deref())?;
+    Some(text.split_once('\n')?.1.replace('\n', ", from "))
+}
+
+/// Joins the steps of a server that no other row separates.
+fn joined(all: Vec<Row>) -> Vec<Row> {
+    let mut rows: Vec<Row> = Vec::new();
+    for next in all {
+        let continues = |row: &&mut Row| {
+            [row.rank, next.rank] == [Rank::Step; 2]
+                && row.node == next.node
+                && next.at.abs_diff(row.at) <= TOGETHER
+                && row.text.len() + next.text.len() <= MAX_JOINED
+        };
+        match rows.last_mut().filter(continues) {
+            Some(row) => row.text.push_str(&format!("; {}", next.text)),
+            None => rows.push(Row { is_shown: true, ..next }),
+        }
+    }
+    rows
+}

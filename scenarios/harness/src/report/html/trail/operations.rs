@@ -1,0 +1,211 @@
+//! The rows for the operations of a dispute, each with the server that answered it.
+
+use std::collections::BTreeSet;
+
+use super::copies::Copies;
+use super::rows::{Rank, Row};
+use crate::history::dispute::Reading;
+use crate::report::html::explained::Explained;
+use crate::report::html::messages::Message;
+use crate::report::html::segments::Role;
+use crate::report::html::spans::{Answer, Span, What};
+use crate::report::html::steps::Run;
+use crate::report::html::trace::Kind;
+use crate::report::html::words::{cut, list, time};
+use crate::report::with_aliases;
+
+/// The maximum number of a contradiction's operations that get a row.
+const MAX_NAMED: usize = 4;
+
+/// A row gives the duration of an operation that took at least this many nanoseconds.
+const SLOW: u64 = 100_000_000;
+
+pub(super) struct Operation<'a> {
+    pub(super) span: &'a Span,
+    pub(super) server: Option<usize>,
+    /// Whether it writes the disputed value, and whether it reads its key.
+    pub(super) is_write: bool,
+    pub(super) is_reading: bool,
+    pub(super) is_first_wrong: bool,
+    pub(super) row: Row,
+}
+
+/// Returns the nodes that are not only clients.
+pub(super) fn servers(run: &Run<'_, '_>) -> BTreeSet<usize> {
+    let mut servers = BTreeSet::from_iter(1..run.trace.nodes.len());
+    run.trace.of_kind(Kind::Client).for_each(|(_, event)| _ = servers.remove(&event.node));
+    servers
+        .extend(run.messages.all.iter().filter(|it| it.is_answer && it.role == Role::Data).map(|it| it.from));
+    servers
+}
+
+/// Returns the write and the reads of the disputed value, which is called `name`, and the operations that the check names.
+pub(super) fn operations<'a>(
+    run: &'a Run<'_, '_>,
+    explained: &Explained,
+    copies: &Copies<'_>,
+    name: &str,
+) -> Vec<Operation<'a>> {
+    let disputed = explained.dispute.disputed.as_ref();
+    let span_of = |operation: usize| explained.spans.get(&operation).copied();
+    let write = disputed.and_then(|it| span_of(it.write?));
+    let readings = disputed.map_or(&[][..], |it| &it.reads);
+    let mut chosen = BTreeSet::from_iter(explained.contradiction.iter().rev().take(MAX_NAMED).copied());
+    let is_extra =
+        |it: &&Reading| it.is_first_wrong || !explained.dispute.named.operations.contains(&it.operation);
+    chosen.extend(readings.iter().filter(is_extra).filter_map(|it| span_of(it.operation)));
+    chosen.extend(write.into_iter().chain([explained.culprit]));
+    let servers = servers(run);
+    let operation = |index: usize| {
+        let (span, is_write) = (&run.spans[index], write == Some(index));
+        let own = readings.iter().filter(|it| span_of(it.operation) == Some(index));
+        let reading = own.max_by_key(|it| it.is_first_wrong).filter(|_| !is_write);
+        let is_first_wrong = reading.is_some_and(|it| it.is_first_wrong);
+        let text = match reading {
+            Some(reading) => describe(reading, disputed.and_then(|it| it.key.as_deref()), name),
+            None => cut(&span.text, 110),
+        };
+        let reply = reply(run, span, servers.contains(&span.node));
+        let server = reply.map(|it| it.from).or_else(|| noted_server(run, span));
+        let end = span.last.filter(|_| span.answer != Answer::Unknown).unwrap_or(span.first);
+        let rank = if is_first_wrong || explained.contradiction.contains(&index) {
+            Rank::Contradiction
+        } else {
+            Rank::Operation
+        };
+        let mut row = Row::new(run, end, span.node, rank, explained.label(index) + &text);
+        let decided = reply.map_or(end, |reply| reply.sent);
+        let by = server.map(|it| format!(" by {}{}", run.trace.called(it), role(run, it, decided)));
+        row.remarks.push(outcome(run, span, is_write) + &by.unwrap_or_default());
+        row.remarks.extend(
+            reply.filter(|_| is_write || is_first_wrong).and_then(|it| consulted(run, span, it, &servers)),
+        );
+        if is_write && span.answer != Answer::Unknown {
+            row.remarks.extend(copies.census(decided, &servers));
+        } else if is_first_wrong {
+            row.remarks.extend(server.and_then(|server| copies.state_of(server, decided)));
+        }
+        Operation { span, server, is_write, is_reading: reading.is_some(), is_first_wrong, row }
+    };
+    chosen.into_iter().map(operation).collect()
+}
+
+fn describe(reading: &Reading, key: Option<&str>, name: &str) -> String {
+    let key = key.map(|key| format!(" {}", cut(key, 40))).unwrap_or_default();
+    let excerpt = with_aliases(&reading.excerpt);
+    let remark = match reading.occurrences {
+        _ if excerpt == name => String::new(),
+        0 => format!(", without {name}"),
+        1 => format!(", with {name}"),
+        times => format!(", with {name} {times} times"),
+    };
+    format!("read{key} = {excerpt}{remark}")
+}
+
+/// Returns the server that has answered an operation, if that is certain.
+pub(in crate::report) fn answering_server(run: &Run<'_, '_>, span: &Span) -> Option<usize> {
+    reply(run, span, servers(run).contains(&span.node)).map(|it| it.from).or_else(|| noted_server(run, span))
+}
+
+/// Returns the server that the client itself has noted. An embedded library answers without a message.
+fn noted_server(Run { trace, .. }: &Run<'_, '_>, span: &Span) -> Option<usize> {
+    let end = span.last.filter(|_| span.answer == Answer::Returned)?;
+    let noted =
+        trace.events[..end].iter().rposition(|it| it.kind == Kind::Answerer && it.node == span.node)?;
+    trace.node(&trace.detail(noted).value)
+}
+
+/// Returns the message that completed an operation, unless other traffic of the client's node makes that uncertain.
+fn reply<'a>(run: &'a Run<'_, '_>, span: &Span, is_on_server: bool) -> Option<&'a Message> {
+    let during = span.first..span.last.filter(|_| span.answer != Answer::Unknown)?;
+    let arrivals = run.messages.all.iter().filter(|it| {
+        it.to == span.node && has_content(it) && it.arrived.is_some_and(|at| during.contains(&at))
+    });
+    let last = arrivals.clone().max_by_key(|it| it.arrived)?;
+    let overlaps = |it: &&Span| {
+        it.what == What::Operation
+            && it.node == span.node
+            && it.first < during.end
+            && it.last > Some(during.start)
+    };
+    let is_alone = run.spans.iter().filter(overlaps).count() == 1;
+    let is_certain = if is_on_server {
+        last.from == span.node
+    } else {
+        is_alone || arrivals.clone().all(|it| it.from == last.from)
+    };
+    is_certain.then(|| original(run, last))
+}
+
+/// Returns the first transmission of a segment, at which the server had already decided.
+fn original<'a>(run: &'a Run<'_, '_>, message: &'a Message) -> &'a Message {
+    let segment = |it: &Message| {
+        let detail = run.trace.detail(it.sent);
+        (detail.to_port, detail.seq)
+    };
+    let is_same = |it: &&Message| {
+        it.role == Role::Data
+            && (it.from, it.to) == (message.from, message.to)
+            && it.sent < message.sent
+            && segment(it) == segment(message)
+    };
+    if message.role == Role::Resent {
+        run.messages.all.iter().rfind(is_same).unwrap_or(message)
+    } else {
+        message
+    }
+}
+
+/// Says which servers the sender of a reply heard from after the request had arrived.
+fn consulted(run: &Run<'_, '_>, span: &Span, reply: &Message, servers: &BTreeSet<usize>) -> Option<String> {
+    let arrivals = run.messages.all.iter().filter(|it| {
+        it.to == reply.from
+            && has_content(it)
+            && it.arrived.is_some_and(|at| (span.first..reply.sent).contains(&at))
+    });
+    let request = arrivals.clone().filter(|it| it.from == span.node).filter_map(|it| it.arrived).min()?;
+    let peers =
+        arrivals.filter(|it| it.from != it.to && servers.contains(&it.from) && it.arrived > Some(request));
+    let peers = Vec::from_iter(peers.map(|it| run.trace.called(it.from)));
+    let peers = if peers.is_empty() { "no other server".to_owned() } else { list(&peers) };
+    (servers.len() > 1).then(|| format!("since the request it had heard from {peers}"))
+}
+
+pub(super) fn has_content(message: &Message) -> bool {
+    matches!(message.role, Role::Call | Role::Data | Role::Resent)
+}
+
+fn outcome(run: &Run<'_, '_>, span: &Span, is_write: bool) -> String {
+    let mut text = match span.answer {
+        Answer::Unknown => return "called now; its outcome is unknown".to_owned(),
+        Answer::Failed => "reported as failed",
+        Answer::Returned if is_write => "acknowledged",
+        Answer::Returned => "answered",
+    }
+    .to_owned();
+    let at = |event: usize| run.trace.events[event].at;
+    let took = at(span.last.unwrap_or(span.first)).saturating_sub(at(span.first));
+    text.extend((took >= SLOW).then(|| format!(" after {}", time(took))));
+    text
+}
+
+/// Says how a server relates to the latest known leader at an event.
+fn role(run: &Run<'_, '_>, server: usize, event: usize) -> &'static str {
+    // Numbered servers whose names differ otherwise, such as `a1` and `b1`, belong to groups with their own leaders.
+    let group = |node| {
+        let name = run.trace.called(node).to_string();
+        Some(name.strip_suffix(char::is_numeric)?.trim_end_matches(char::is_numeric).to_owned())
+    };
+    let leaders = run.spans.iter().rev().filter(|it| it.is_leader && it.first < event);
+    let mut leaders = leaders.filter(|it| group(it.node).zip(group(server)).is_none_or(|(a, b)| a == b));
+    let Some(latest) = leaders.next() else { return "" };
+    if latest.node == server && latest.last.is_none_or(|last| last > event) {
+        ", the latest leader"
+    } else if latest.node == server
+        || leaders.find(|it| it.node != latest.node).is_some_and(|it| it.node == server)
+    {
+        ", the previous leader"
+    } else {
+        ""
+    }
+}

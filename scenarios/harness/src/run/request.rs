@@ -1,0 +1,228 @@
+//! The description of one run, which a worker receives.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use stormglass_sim::chance::Overrides;
+use stormglass_sim::{Schedule, process};
+
+use crate::faults::{Applied, Script};
+use crate::outcome::{Lineage, Pass, Pins, RoleCounts, Rules, RunResult, Verdict, Violation, is_default};
+use crate::support::fault_table::FaultName;
+use crate::support::inputs::hash_text;
+use crate::support::streams::{RandomStream, of_steps};
+
+/// One run that a worker is to do.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Unit {
+    pub story: String,
+    pub seed: u64,
+    /// The lineage of the finding that it repeats.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub inherited: Lineage,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bug: Option<String>,
+    #[serde(default)]
+    pub schedule: Schedule,
+    #[serde(default)]
+    pub overrides: Overrides,
+    #[serde(default, skip_serializing_if = "Rules::is_default")]
+    pub rules: Rules,
+    /// Virtual time, in nanoseconds, at which the run is cut off. What happened until then is checked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until_ns: Option<u64>,
+    /// The file for the run's trace. Without it the run has only a digest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trace: Option<PathBuf>,
+    /// Whether the trace has the bytes of all packets.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub traces_packets: bool,
+    /// Whether the result lists its faults for a report, as that of a story file always does.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lists_faults: bool,
+    /// The value whose copies in messages and files the trace shows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follows: Option<String>,
+    /// Whether the last line of the trace has the file for `--history`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub traces_history: bool,
+    /// The file for the run's decisions: JSON lines, each written when the decision is made.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decisions: Option<PathBuf>,
+    /// The folder for the core files of executables.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cores: Option<PathBuf>,
+    /// The folder in which executables record their coverage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub coverage: Option<PathBuf>,
+    /// What reads their debug information, set by the worker.
+    #[serde(skip)]
+    pub line_reader: Option<super::source_coverage::LineReader>,
+    /// The number of events after which the run is a liveness violation; `MAX_EVENTS` by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_events: Option<u64>,
+    /// The number of the mutant that is in effect, in a program that `stormglass mutants` has built.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mutant: Option<u32>,
+    /// The file to which the run writes its CPU time, in milliseconds, and the mutants whose code
+    /// it reached. If this is set, no mutant is active.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reached: Option<PathBuf>,
+    /// Whether a run that turns out to need threads ends there.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_first_attempt: bool,
+    /// Whether similar units follow, so that a snapshot pays.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_branch: bool,
+    /// The CPU time, in seconds, after which a run with a mutant counts as hanging.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cpu_limit: Option<u64>,
+    /// The settings from which the front end makes the story, for `stormglass exec`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command: Option<serde_json::Value>,
+    /// Whether a story of executables prints their output.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shows_logs: bool,
+    /// How the run relates to the rehearsal of its test.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub pass: Pass,
+    /// The roles in that rehearsal. If they are not known yet, the worker rehearses first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role_counts: Option<RoleCounts>,
+    /// The run's maximum CPU time, set by the worker.
+    #[serde(skip)]
+    pub timeout: Option<Duration>,
+    /// The memory limit for each node, set by the worker.
+    #[serde(skip)]
+    pub memory: Option<u64>,
+    /// The endless loops that earlier attempts at this run have found.
+    #[serde(skip)]
+    pub loops: Vec<process::EndlessLoop>,
+    /// Whether this run must capture stack traces, because it will not be rerun to collect them if
+    /// it fails.
+    #[serde(skip)]
+    pub captures_stacks: bool,
+    /// Whether the run is on the thread of a test, whose output the test runner may capture.
+    #[serde(skip)]
+    pub runs_in_test: bool,
+    /// A number by which the sender recognizes the unit. It is not sent.
+    #[serde(skip)]
+    pub tag: usize,
+}
+
+impl Unit {
+    #[doc(hidden)]
+    pub fn new(story: &str, seed: u64, bug: Option<&str>) -> Unit {
+        Unit { story: story.into(), seed, bug: bug.map(str::to_owned), ..Unit::default() }
+    }
+
+    /// Returns the unit of a run that had no overrides.
+    pub(crate) fn of(run: &RunResult) -> Unit {
+        Unit {
+            schedule: run.schedule,
+            rules: run.rules.clone(),
+            role_counts: run.known_role_counts(),
+            ..Unit::new(&run.story, run.seed, run.bug.as_deref())
+        }
+    }
+
+    /// Returns the unit with another schedule.
+    pub(crate) fn under(self, schedule: Schedule) -> Unit {
+        Unit { schedule, ..self }
+    }
+
+    /// Returns the unit that repeats a run of this one from the scripts that it has recorded, if there are any.
+    pub(crate) fn with_scripts(mut self, scripts: &[Script]) -> Unit {
+        // A redraw counts the decisions before it, of which a script makes fewer.
+        if !scripts.is_empty() && self.overrides.redraws.is_empty() {
+            self.restore_steps();
+            self.rules.scripts = scripts.to_vec();
+            self.rules.steps = None;
+        }
+        self
+    }
+
+    /// Returns the unit that gives its settings these values, wherever they are in their lists.
+    pub(crate) fn with_settings(mut self, values: BTreeMap<String, String>) -> Unit {
+        // A redraw counts the decisions before it, so these must stay.
+        if !self.overrides.redraws.is_empty() {
+            self.rules.settings.kept.extend(values);
+            return self;
+        }
+        self.rules.settings.kept.clear();
+        for name in values.keys() {
+            let stream = RandomStream::Setting(name).to_string();
+            self.overrides.points.remove(&stream);
+            self.overrides.calm_streams.remove(&stream);
+        }
+        self.rules.settings.recalled.extend(values);
+        self
+    }
+
+    /// Returns the unit with faults like these in place of those of its strategy.
+    pub(crate) fn with_steps(mut self, steps: Vec<Applied>) -> Unit {
+        self.restore_steps();
+        self.rules.steps = Some(steps);
+        self
+    }
+
+    /// Drops the removals and the stretch of faults, which their record already reflects.
+    fn restore_steps(&mut self) {
+        self.rules.stretch = None;
+        for stream in FaultName::all().map(of_steps) {
+            self.overrides.points.remove(&stream);
+            self.overrides.calm_streams.remove(&stream);
+        }
+    }
+
+    pub(crate) fn lineage(&self) -> Lineage {
+        let is_altered =
+            !self.overrides.is_empty() || self.until_ns.is_some() || self.rules.stretch.is_some();
+        if self.inherited == Lineage::Seed && is_altered { Lineage::Altered } else { self.inherited }
+    }
+
+    /// Returns whether story, seed, bug and schedule determine the run.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.overrides.is_empty() && self.until_ns.is_none() && self.rules.is_default()
+    }
+
+    /// Returns the name for files about this run: story, seed, bug, schedule.
+    pub(crate) fn name(&self) -> String {
+        // The name of a story may be a path.
+        let story =
+            self.story.replace('/', ".").replace(|c: char| !c.is_alphanumeric() && c != '.' && c != '-', "_");
+        let mut name = format!("{}-{}", story.trim_start_matches(['.', '-']), self.seed);
+        if let Some(bug) = &self.bug {
+            name.push_str(&format!("-{bug}"));
+        }
+        if self.schedule != Schedule::default() {
+            name.push_str(&format!("-{}", self.schedule));
+        }
+        if self.rules.strategy != Default::default() {
+            name.push_str(&format!("-{}", self.rules.strategy).replace([',', '='], "-"));
+        }
+        if !self.rules.settings.pinned.is_empty() {
+            name.push_str(&format!(
+                "-{:.6}",
+                hash_text(Pins::arguments(&self.rules.settings.pinned).as_bytes())
+            ));
+        }
+        name
+    }
+
+    /// Returns the outcome if the worker's process ended before it answered.
+    pub(crate) fn lost(&self, verdict: Verdict, violation: Violation) -> RunResult {
+        let lost = RunResult::lost(&self.story, self.seed, self.bug.as_deref(), verdict, violation);
+        let has_explicit_schedule = self.schedule != super::portfolio::schedule_of(self.seed);
+        RunResult {
+            lineage: self.lineage(),
+            schedule: self.schedule,
+            has_explicit_schedule,
+            rules: self.rules.clone(),
+            ..lost
+        }
+    }
+}

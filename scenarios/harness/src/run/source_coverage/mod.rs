@@ -1,0 +1,183 @@
+//! The source coverage of a campaign's executables. It is only reported, and never guides the search.
+//!
+//! ```text
+//! DWARF ──► line table ──► copy with probes, in the folder ──► runs ──► Coverage ──► JSON, LCOV
+//! ```
+
+pub(crate) mod folder;
+mod table;
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use serde::{Deserialize, Serialize};
+
+use crate::support::terminal::printable;
+pub use folder::content_of;
+pub use table::{Function, LineReader, LineTable, Statement, Uncovered};
+
+/// The first line of an LCOV file.
+pub(crate) const LCOV_HEADER: &str = "TN:stormglass\n";
+
+/// The lines and functions of all programs, and which of them ran.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Coverage {
+    pub(crate) files: BTreeMap<String, SourceFile>,
+    /// The programs that ran without coverage.
+    pub(crate) not_covered: BTreeMap<String, Uncovered>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct SourceFile {
+    lines: Lines,
+    pub(crate) functions: BTreeMap<String, FunctionCoverage>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct FunctionCoverage {
+    pub(crate) line: u32,
+    /// The number of its lines with statements.
+    pub(crate) lines: u32,
+    pub(crate) ran: bool,
+}
+
+/// For each line with a statement, whether it ran.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(try_from = "LineLists", into = "LineLists")]
+struct Lines(BTreeMap<u32, bool>);
+
+/// Line numbers with spaces between them. An array would take a line of JSON for each.
+#[derive(Serialize, Deserialize)]
+struct LineLists {
+    ran: String,
+    missed: String,
+}
+
+impl From<Lines> for LineLists {
+    fn from(lines: Lines) -> LineLists {
+        let list = |wanted| {
+            Vec::from_iter(
+                lines.0.iter().filter(|(_, ran)| **ran == wanted).map(|(line, _)| line.to_string()),
+            )
+            .join(" ")
+        };
+        LineLists { ran: list(true), missed: list(false) }
+    }
+}
+
+impl TryFrom<LineLists> for Lines {
+    type Error = std::num::ParseIntError;
+
+    fn try_from(lists: LineLists) -> Result<Lines, Self::Error> {
+        let mut lines = Lines::default();
+        for (list, ran) in [(lists.ran, true), (lists.missed, false)] {
+            for line in list.split_whitespace() {
+                lines.add(line.parse()?, ran);
+            }
+        }
+        Ok(lines)
+    }
+}
+
+impl Lines {
+    fn add(&mut self, line: u32, ran: bool) {
+        *self.0.entry(line).or_default() |= ran;
+    }
+}
+
+impl SourceFile {
+    fn add_function(&mut self, name: String, other: FunctionCoverage) {
+        let own = self.functions.entry(name).or_insert(other);
+        own.line = own.line.min(other.line);
+        own.lines = own.lines.max(other.lines);
+        own.ran |= other.ran;
+    }
+
+    fn lines_run(&self) -> usize {
+        self.lines.0.values().filter(|ran| **ran).count()
+    }
+
+    fn functions_run(&self) -> usize {
+        self.functions.values().filter(|it| it.ran).count()
+    }
+}
+
+impl Coverage {
+    /// Adds a program, given the ascending offsets that it has reached.
+    fn add(&mut self, table: LineTable, reached: &[u32]) {
+        let is_reached = |offset: &u32| reached.binary_search(offset).is_ok();
+        let mut files = vec![SourceFile::default(); table.files.len()];
+        for Statement { offset, file, line } in table.statements {
+            files.get_mut(file as usize).into_iter().for_each(|it| it.lines.add(line, is_reached(&offset)));
+        }
+        for Function { name, file, line, lines, entries } in table.functions {
+            if let Some(file) = files.get_mut(file as usize) {
+                file.add_function(
+                    name,
+                    FunctionCoverage { line, lines, ran: entries.iter().any(is_reached) },
+                );
+            }
+        }
+        for (path, file) in table.files.into_iter().zip(files).filter(|(_, it)| !it.lines.0.is_empty()) {
+            self.add_file(path, file);
+        }
+    }
+
+    fn add_file(&mut self, path: String, other: SourceFile) {
+        let Some(own) = self.files.get_mut(&path) else {
+            self.files.insert(path, other);
+            return;
+        };
+        other.lines.0.into_iter().for_each(|(line, ran)| own.lines.add(line, ran));
+        other.functions.into_iter().for_each(|(name, function)| own.add_function(name, function));
+    }
+
+    /// Adds the coverage of another shard.
+    pub(crate) fn merged(mut self, other: Coverage) -> Coverage {
+        other.files.into_iter().for_each(|(path, file)| self.add_file(path, file));
+        self.not_covered.extend(other.not_covered);
+        self
+    }
+
+    /// Counts the lines and functions that ran, and names the programs without coverage.
+    pub(crate) fn summary(&self) -> String {
+        let sum = |count: fn(&SourceFile) -> usize| self.files.values().map(count).sum::<usize>();
+        let mut text = match sum(|it| it.lines.0.len()) {
+            0 if self.not_covered.is_empty() => {
+                "none, since no executable ran; for Rust tests, use `cargo llvm-cov`".to_owned()
+            }
+            0 => "none".to_owned(),
+            lines => format!(
+                "{} of {lines} lines and {} of {} functions ran",
+                sum(SourceFile::lines_run),
+                sum(SourceFile::functions_run),
+                sum(|it| it.functions.len())
+            ),
+        };
+        let mut by_reason = BTreeMap::<String, Vec<&str>>::new();
+        for (program, why) in &self.not_covered {
+            by_reason.entry(why.to_string()).or_default().push(program);
+        }
+        let groups =
+            Vec::from_iter(by_reason.iter().map(|(why, names)| format!("{} ({why})", names.join(", "))));
+        text.extend((!groups.is_empty()).then(|| format!("\nwarning: not covered: {}", groups.join("; "))));
+        text
+    }
+
+    /// Returns an LCOV tracefile, in which every count is 0 or 1.
+    pub(crate) fn lcov(&self) -> String {
+        let one_line = |text: &str| printable(text).replace('\n', " ");
+        let mut text = LCOV_HEADER.to_owned();
+        for (path, file) in &self.files {
+            _ = writeln!(text, "SF:{}", one_line(path));
+            // Readers end a name at its first comma.
+            let functions = || file.functions.iter().map(|(name, it)| (one_line(name).replace(',', ";"), it));
+            functions().for_each(|(name, it)| _ = writeln!(text, "FN:{},{name}", it.line));
+            functions().for_each(|(name, it)| _ = writeln!(text, "FNDA:{},{name}", u8::from(it.ran)));
+            _ = writeln!(text, "FNF:{}\nFNH:{}", file.functions.len(), file.functions_run());
+            file.lines.0.iter().for_each(|(line, ran)| _ = writeln!(text, "DA:{line},{}", u8::from(*ran)));
+            _ = writeln!(text, "LF:{}\nLH:{}\nend_of_record", file.lines.0.len(), file.lines_run());
+        }
+        text
+    }
+}

@@ -1,0 +1,133 @@
+//! Calls the checkers that Rust tests and Maelstrom tests need.
+
+use std::collections::BTreeSet;
+
+use stormglass_checker::consistency::{self, Guarantee, Sessions};
+use stormglass_checker::models::append_list::AppendList;
+use stormglass_checker::models::kv::Kv;
+use stormglass_checker::workloads::{self, Kind, Operation, Workload};
+use stormglass_checker::{Budget, ClientNames, Explainer};
+
+use crate::history::decision::linearizability;
+use crate::history::{
+    Anomaly, AnomalyClass, BuiltIn, CheckRules, Conclusion, Contradiction, Decision, Level, ModelName,
+};
+use crate::workloads::kv::{self, KvOperation};
+use crate::workloads::list;
+
+/// The most operations that the witness of an anomaly lists.
+const MAX_LISTED: usize = 8;
+
+/// Runs the checker of any workload, or that of the model `kv`, `append-list` or `list-append`.
+pub fn decide(rules: &CheckRules, history: &[Operation], clients: &ClientNames) -> Decision {
+    let mut settings = rules.settings();
+    let workload = match rules.checker {
+        Some(BuiltIn::Workload(workload)) => workload,
+        Some(BuiltIn::Model(ModelName::ListAppend)) => Workload::TxnListAppend,
+        Some(BuiltIn::Model(ModelName::Kv)) => {
+            let history = Vec::from_iter(history.iter().map(kv::for_model));
+            return match rules.level {
+                Level::Linearizable => linearizability(&Kv::default(), &history, clients, settings.budget),
+                level => weak_level(level, &history, clients, settings.budget),
+            };
+        }
+        Some(BuiltIn::Model(ModelName::AppendList)) => {
+            let history = Vec::from_iter(history.iter().map(list::for_model));
+            return linearizability(&AppendList, &history, clients, settings.budget);
+        }
+        _ => unreachable!("the other checkers are in `stormglass-check`"),
+    };
+    settings.clients = clients.clone();
+    let report = match workloads::check(workload, history, &settings) {
+        Ok(report) => report,
+        Err(error) => {
+            let failure = rules.malformed(format!("{}: {error}", history[error.operation]));
+            return Conclusion::Failed(failure.into()).into();
+        }
+    };
+    let mut decision = Decision::of_workload(&report);
+    if let Conclusion::Violated(explanation) = &mut decision.conclusion {
+        let cycles = report.anomalies.iter().filter(|it| it.kind == Kind::NotIsolated);
+        for &index in cycles.flat_map(|it| &it.operations).take(MAX_LISTED) {
+            *explanation +=
+                &format!("\nT{index} is {}'s {}", clients.show(history[index].client), history[index]);
+        }
+    }
+    decision
+}
+
+impl Decision {
+    pub fn of_workload(report: &workloads::Report) -> Decision {
+        let violations = || report.anomalies.iter().filter(|it| it.is_violation);
+        let allowed = report.anomalies.iter().filter(|it| !it.is_violation).map(|it| Anomaly {
+            kind: it.kind,
+            cases: it.values.len(),
+            sentence: it.sentence.clone(),
+            operations: it.operations.clone(),
+        });
+        let phenomena = report.phenomena.iter().copied().map(AnomalyClass::Isolation);
+        Decision {
+            conclusion: match &report.verdict {
+                workloads::Verdict::Holds => Conclusion::Holds,
+                workloads::Verdict::Undecided(why) => Conclusion::Undecided(why.clone()),
+                workloads::Verdict::Violated => {
+                    Conclusion::Violated(Vec::from_iter(violations().map(describe_anomaly)).join("\n"))
+                }
+            },
+            classes: phenomena.chain(violations().map(|it| AnomalyClass::Workload(it.kind))).collect(),
+            allowed: allowed.collect(),
+            remarks: report.remarks.clone(),
+            contradiction: Contradiction::among(
+                violations().next().map(|it| it.operations.clone()).unwrap_or_default(),
+            ),
+            entries: Vec::new(),
+        }
+    }
+}
+
+/// Returns one case of an anomaly, and below it the first of all values, if there are several.
+pub fn describe_anomaly(anomaly: &workloads::Anomaly) -> String {
+    const MOST: usize = 10;
+    let workloads::Anomaly { kind, sentence, values, .. } = anomaly;
+    if values.len() < 2 {
+        return format!("{kind}: {sentence}");
+    }
+    let mut seen = BTreeSet::new();
+    let mut different = values.iter().filter(|value| seen.insert(*value));
+    let first: Vec<String> = different.by_ref().take(MOST).map(|value| format!("{value:.60}")).collect();
+    let more = if different.next().is_some() { ", …" } else { "" };
+    format!("{kind}: {sentence}\n  ({} cases: {}{more})", values.len(), first.join(", "))
+}
+
+fn weak_level(level: Level, history: &[KvOperation], clients: &ClientNames, budget: Budget) -> Decision {
+    let model = Kv::default();
+    let explainer = Explainer::new(&model, history).clients(clients.clone());
+    let violated = |why, named| Decision {
+        contradiction: Contradiction::among(named),
+        ..Conclusion::Violated(why).into()
+    };
+    // Sequential consistency implies the guarantees, whose violations have the shorter explanations.
+    let guarantees = if level == Level::Sequential { &Guarantee::ALL } else { level.guarantees() };
+    match consistency::sessions(&model, history, guarantees) {
+        Sessions::Violated(found) => {
+            return violated(found.describe(|index| explainer.name(index)), found.operations);
+        }
+        _ if level == Level::Sequential => {}
+        Sessions::Hold => return Decision::default(),
+        Sessions::Undecided(why) => return Conclusion::Undecided(why.to_string()).into(),
+    }
+    match consistency::sequential(&model, history, budget) {
+        consistency::Verdict::Holds { .. } => Decision::default(),
+        consistency::Verdict::Undecided { explored, why } => {
+            Conclusion::Undecided(why.after(explored)).into()
+        }
+        consistency::Verdict::Violated { explained, waiting } => {
+            let names = Vec::from_iter(waiting.iter().take(MAX_LISTED).map(|index| explainer.name(*index)))
+                .join(", ");
+            violated(
+                format!("after {} operations, no session can continue: {names}", explained.len()),
+                waiting,
+            )
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! The file of `--history`: the lines that a simulated run has checked, below comments with the rest of what its
+//! check knew.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use stormglass_checker::ClientNames;
+use stormglass_checker::workloads::Outcome;
+
+use super::scans::WrongScans;
+use super::{Circumstances, Completeness};
+use crate::history::line::{self, Parsed};
+use crate::history::{CheckRules, Recorder};
+use crate::support::file_kind::HISTORY_HEADER;
+use crate::support::shell::shell_word;
+use crate::support::terminal::printable;
+
+/// The beginning of the line of a failed operation. It is a comment to the readers that know no failures.
+const FAILED: &str = "# failed: ";
+
+/// The comment in the second line of an exported history.
+#[derive(Default, Serialize, Deserialize)]
+pub struct HistoryNote {
+    /// Whether the clients have finished.
+    pub complete: bool,
+    /// The number of lines with operations.
+    pub operations: usize,
+    /// Whether replicas still had time to catch up.
+    #[serde(default)]
+    pub may_lag: bool,
+    /// The times at which each client called its final reads.
+    #[serde(default)]
+    pub final_reads: BTreeMap<String, BTreeSet<u64>>,
+    /// The time at which the final reads began. It replaces `final_reads` if the lines number the clients, because earlier
+    /// versions refuse that combination.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub final_from: Option<u64>,
+    /// The anomalies that the story tolerates.
+    #[serde(default)]
+    pub allow: Vec<String>,
+    /// Describes a scan with an entry too many, which its gets in the lines cannot show.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extra_entry: Option<String>,
+    /// Describes a scan whose keys were not in order.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unsorted_scan: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub storm_ended_at: Option<u64>,
+    /// The other rules, as arguments of `stormglass check`. Older files have them only after [`Self::COMMAND`], if at all.
+    #[serde(default)]
+    pub arguments: Vec<String>,
+    /// The names of the clients that the lines number. They are here because `check` refuses unknown fields in a line.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub clients: BTreeMap<String, String>,
+}
+
+/// Returns the file of a history.
+pub(crate) fn write(history: &Recorder, rules: &CheckRules, circumstances: &Circumstances) -> String {
+    let WrongScans { extra_entry, unsorted } = WrongScans::of(history);
+    let mut note = HistoryNote {
+        complete: circumstances.completeness != Completeness::Unfinished,
+        operations: 0,
+        may_lag: circumstances.completeness != Completeness::Settled,
+        final_reads: BTreeMap::new(),
+        final_from: circumstances.final_from,
+        allow: rules.allowed(),
+        extra_entry,
+        unsorted_scan: unsorted,
+        storm_ended_at: circumstances.storm_ended_at,
+        arguments: rules.arguments(),
+        clients: BTreeMap::new(),
+    };
+    if rules.has_typed_format {
+        note.name_clients(&history.clients);
+    }
+    let mut lines = String::new();
+    for operation in rules.convert(&history.operations).iter() {
+        let is_listed = operation.is_final && !rules.has_typed_format;
+        if let Some(client) = history.clients.get(operation.client).filter(|_| is_listed) {
+            note.final_reads.entry(client.to_owned()).or_default().insert(operation.call);
+        }
+        let prefix = if operation.has_failed() && operation.f != "txn" { FAILED } else { "" };
+        lines.extend([prefix, &line::object(operation, &history.clients, rules).to_json(), "\n"]);
+    }
+    note.file(&lines)
+}
+
+impl HistoryNote {
+    /// The format number of the file.
+    pub const FORMAT: u32 = 1;
+
+    /// The beginning of the third line, which shows the arguments to people.
+    pub const COMMAND: &'static str = "# stormglass check FILE ";
+
+    /// Returns the whole file.
+    pub(crate) fn file(mut self, lines: &str) -> String {
+        self.operations = lines.lines().filter(|line| line.starts_with('{')).count();
+        let arguments = Vec::from_iter(self.arguments.iter().map(|it| shell_word(it))).join(" ");
+        let arguments = printable(&arguments).replace('\n', " ");
+        let note = serde_json::json!(self);
+        format!(
+            "{HISTORY_HEADER}{}, virtual nanoseconds\n#: {note}\n{}{arguments}\n{lines}",
+            Self::FORMAT,
+            Self::COMMAND
+        )
+    }
+
+    pub(crate) fn name_clients(&mut self, names: &ClientNames) {
+        for (number, name) in names.iter() {
+            self.clients.insert(number.to_string(), name.to_owned());
+        }
+    }
+
+    pub fn client_names(&self) -> ClientNames {
+        let mut names = ClientNames::default();
+        for (number, name) in &self.clients {
+            if let Ok(number) = number.parse() {
+                names.insert(number, name);
+            }
+        }
+        names
+    }
+
+    pub fn circumstances(&self) -> Circumstances {
+        Circumstances {
+            completeness: match (self.complete, self.may_lag) {
+                (false, _) => Completeness::Unfinished,
+                (true, true) => Completeness::MayLag,
+                (true, false) => Completeness::Settled,
+            },
+            storm_ended_at: self.storm_ended_at,
+            final_from: self.final_from,
+            wrong_scans: WrongScans {
+                extra_entry: self.extra_entry.clone(),
+                unsorted: self.unsorted_scan.clone(),
+            },
+        }
+    }
+
+    /// Adds the line with this number to `history`, unless it is a comment.
+    pub fn read_line(&self, number: u64, line: &str, history: &mut Recorder) -> Result<(), String> {
+        let failed = line.strip_prefix(FAILED);
+        if failed.is_none() && (line.trim().is_empty() || line.trim_start().starts_with(['#', '/', ';'])) {
+            return Ok(());
+        }
+        let Parsed { client, mut operation } = line::parse(failed.unwrap_or(line))?;
+        if let Some(at) = failed.and(operation.returned_at()) {
+            operation.outcome = Outcome::Failed { at };
+        }
+        operation.client = history.number_from_file(self.clients.get(&client).unwrap_or(&client));
+        operation.line = number;
+        let final_reads = history.clients.get(operation.client).and_then(|name| self.final_reads.get(name));
+        operation.is_final |= final_reads.is_some_and(|calls| calls.contains(&operation.call));
+        history.operations.push(operation);
+        Ok(())
+    }
+}

@@ -1,0 +1,239 @@
+//! The path of every history, from the calls of clients to failures.
+//!
+//! ```text
+//! front end ► Recorder ► check(operations, Rules, Circumstances) ► failures, notes, dispute
+//!                 └► export ► `stormglass check` ┘
+//! ```
+//!
+//! [`check`] converts the operations as their [workload](crate::workloads) requires, and hands them to a checker, which
+//! is a callback: `checkers` has those of Rust tests, and the crate `stormglass-check` has all others.
+
+mod checkers;
+pub(crate) mod export;
+pub(crate) mod scans;
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use stormglass_checker::workloads::{Kind, Operation, Workload};
+use stormglass_checker::{ClientNames, CollectByInsert};
+
+pub use self::checkers::{decide, describe_anomaly};
+pub use self::export::HistoryNote;
+use self::scans::WrongScans;
+use super::logs;
+use crate::history::dispute::{Contradiction, Dispute};
+use crate::history::{
+    Anomaly, CheckRules, Conclusion, Decision, Level, ModelName, Producer, Recorder, changes, read_back,
+};
+use crate::outcome::{Failure, Identity, Verdict};
+
+/// How far the clients had come when their history ended.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum Completeness {
+    /// The final reads are not complete.
+    #[default]
+    Unfinished,
+    /// They are complete, but replicas may still catch up.
+    MayLag,
+    /// They are complete, and the replicas must agree.
+    Settled,
+}
+
+/// What a check must know besides the operations.
+#[derive(Default)]
+pub struct Circumstances {
+    pub(crate) completeness: Completeness,
+    pub(crate) storm_ended_at: Option<u64>,
+    /// The time from which reads show the final state, even if some have no answer. Without it, the operations decide.
+    pub(crate) final_from: Option<u64>,
+    /// What was wrong with scans that the history has only as gets.
+    pub(crate) wrong_scans: WrongScans,
+}
+
+impl From<Completeness> for Circumstances {
+    fn from(completeness: Completeness) -> Circumstances {
+        Circumstances { completeness, ..Circumstances::default() }
+    }
+}
+
+/// The result of [`check`].
+#[derive(Default)]
+pub struct Assessment {
+    /// The checker's failures.
+    pub failures: Vec<Failure>,
+    /// The failures of final reads and scans, which the checker does not see.
+    pub further: Vec<Failure>,
+    pub allowed: Vec<Anomaly>,
+    pub remarks: Vec<String>,
+    pub(crate) is_decided: bool,
+    pub(crate) dispute: Option<Dispute>,
+}
+
+/// Checks a history. `checker` gets its operations in the form that it reads.
+pub fn check(
+    history: &Recorder,
+    rules: &CheckRules,
+    circumstances: &Circumstances,
+    checker: &mut dyn FnMut(&[Operation]) -> Decision,
+) -> Assessment {
+    let is_complete = circumstances.completeness != Completeness::Unfinished;
+    if rules.needs_complete_history() && !is_complete {
+        return Assessment::default();
+    }
+    let converted = rules.convert(&history.operations);
+    let mut checked = Cow::Borrowed(&*converted);
+    if !checked.iter().all(|it| rules.checks(it)) {
+        checked.to_mut().retain(|it| rules.checks(it));
+    }
+    let mut decision = checker(&checked);
+    let has_scans = rules.model() == Some(ModelName::Kv) && rules.claims_linearizability();
+    let mut dispute = None;
+    if let Conclusion::Violated(witness) = &decision.conclusion
+        && rules.producer != Producer::File
+    {
+        let named = std::mem::take(&mut decision.contradiction).described_by(witness);
+        decision.remarks.extend(scans::remark_on_parts(&named.operations, &checked).filter(|_| has_scans));
+        // Only the model tells a list from a set.
+        let is_list = rules.model() == Some(ModelName::AppendList) && decision.entries.len() == checked.len();
+        dispute = Some(match is_list {
+            true => Dispute::new(&decision.entries, named),
+            false => Dispute::of_workload(&rules.as_reads_and_writes(&checked), named),
+        });
+    }
+    let is_unusable = matches!(decision.conclusion, Conclusion::Failed(_));
+    let final_from =
+        circumstances.final_from.or_else(|| final_reads_from(&history.operations, circumstances));
+    let mut assessment = Assessment { dispute, ..Assessment::of(decision, rules, final_from) };
+    if is_unusable {
+        return assessment;
+    }
+    assessment.read_back(&converted, &history.clients, rules, circumstances.completeness);
+    if rules.model() == Some(ModelName::Kv) {
+        assessment.further.extend(WrongScans::of(history).or(&circumstances.wrong_scans).failures(rules));
+    }
+    if has_scans && assessment.failures.is_empty() {
+        scans::check_atomicity(&checked, &history.clients, rules, &mut assessment);
+    }
+    if !is_complete || assessment.further.iter().any(|it| it.verdict == Verdict::Safety) {
+        assessment.failures.retain(|it| it.verdict != Verdict::Undecided);
+    }
+    assessment
+}
+
+impl CheckRules {
+    /// Converts operations to the form that their checker reads. Those that have this form stay as they are.
+    pub fn convert<'a>(&self, history: &'a [Operation]) -> Cow<'a, [Operation]> {
+        match (self.own_workload(), self.model()) {
+            (Some(Workload::Kafka), _) => logs::for_checker(history),
+            (_, Some(ModelName::Kv)) => scans::split_by_key(history),
+            _ => history.into(),
+        }
+    }
+
+    /// Fails if the answer to an operation that [`convert`](Self::convert) changes has the wrong form. Returns whether it
+    /// is such an operation. The checker validates all others.
+    pub fn validate(&self, operation: &Operation) -> Result<bool, String> {
+        match (self.own_workload(), self.model()) {
+            (Some(Workload::Kafka), _) if logs::names_its_log(operation) => _ = logs::messages(operation)?,
+            (_, Some(ModelName::Kv)) if scans::spans_keys(operation) => scans::validate(operation)?,
+            _ => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    fn as_reads_and_writes<'a>(&self, converted: &'a [Operation]) -> Cow<'a, [Operation]> {
+        if self.own_workload() == Some(Workload::Kafka) {
+            logs::as_sets(converted).into()
+        } else {
+            converted.into()
+        }
+    }
+}
+
+impl Assessment {
+    fn of(decision: Decision, rules: &CheckRules, final_from: Option<u64>) -> Assessment {
+        let mut failures = decision.failures(rules, final_from);
+        if rules.producer == Producer::StoryFile {
+            // Older findings and known failures have a read of a refused write as `unexpected`.
+            for failure in failures.iter_mut().filter(|it| it.identity == identity_of(Kind::AbortedRead)) {
+                failure.former = Some(identity_of(Kind::Unexpected));
+            }
+        }
+        let Decision { allowed, remarks, .. } = decision;
+        let is_decided = failures.iter().all(|it| it.verdict == Verdict::Safety);
+        Assessment { failures, further: Vec::new(), allowed, remarks, is_decided, dispute: None }
+    }
+
+    /// Compares the final reads of a converted history with its acknowledged writes.
+    pub fn read_back(
+        &mut self,
+        history: &[Operation],
+        clients: &ClientNames,
+        rules: &CheckRules,
+        completeness: Completeness,
+    ) {
+        if completeness == Completeness::Unfinished {
+            return;
+        }
+        let history = &*rules.as_reads_and_writes(history);
+        let Some(anomaly) = rules.due_writes(history).and_then(|due| read_back::find(&due, history, clients))
+        else {
+            return;
+        };
+        let [lost, found] = [Kind::Lost, anomaly.kind].map(identity_of);
+        // The checks of sets call an element lost if the last read lacks it, even if another replica has it.
+        if let Some(coarse) = self.failures.iter_mut().find(|it| it.identity == lost && found != lost) {
+            *coarse = coarse.clone().refined(found.clone());
+        }
+        // Fork-linearizability allows a server to show its clients different views forever.
+        let may_differ = completeness == Completeness::MayLag && !rules.forbid.contains(&Kind::Diverged)
+            || rules.level == Level::ForkLinearizable;
+        let is_allowed = rules.allow.iter().any(|kind| [Kind::Lost, anomaly.kind].contains(kind))
+            || anomaly.kind == Kind::Diverged && may_differ;
+        if is_allowed {
+            let is_new = self.allowed.iter().all(|other| other.kind != anomaly.kind);
+            self.allowed.extend(is_new.then_some(anomaly));
+            return;
+        }
+        self.allowed.retain(|other| other.kind != anomaly.kind);
+        if self.failures.iter().chain(&self.further).all(|it| it.identity != found) {
+            let mut failure = rules.not_read_back(anomaly.kind, &anomaly.sentence).identified_as(found);
+            if anomaly.kind == Kind::Diverged && rules.producer != Producer::RustTest {
+                // Earlier versions reported only the checker's violation, so files of known failures list only that.
+                let violation = self.failures.iter().find(|it| it.verdict == Verdict::Safety);
+                failure.former = violation.map(|it| it.former.as_ref().unwrap_or(&it.identity).clone());
+            }
+            self.further.push(failure);
+            self.dispute.get_or_insert_with(|| {
+                Dispute::of_workload(
+                    history,
+                    Contradiction::among(anomaly.operations).described_by(&anomaly.sentence),
+                )
+            });
+            self.is_decided = true;
+        }
+    }
+}
+
+fn identity_of(kind: Kind) -> Identity {
+    Identity::Anomaly { class: kind.to_string() }
+}
+
+/// Returns the time from which reads show the final state. There is none while a client still waits
+/// for a final read, since its replica may have what the others lack.
+fn final_reads_from(history: &[Operation], circumstances: &Circumstances) -> Option<u64> {
+    let is_complete = circumstances.completeness != Completeness::Unfinished;
+    let mut reads = history.iter().filter(|operation| operation.is_final);
+    let is_answered: BTreeMap<u64, bool> =
+        reads.clone().map(|read| (read.client, read.answer().is_some())).collect_by_insert();
+    match reads.next() {
+        Some(first) => (is_complete || is_answered.into_values().all(|it| it)).then_some(first.call),
+        None if is_complete => {
+            let is_followed = |end: &u64| history.iter().any(|it| it.call >= *end);
+            let last_write = history.iter().filter(|it| changes(it)).filter_map(|it| it.returned_at()).max();
+            circumstances.storm_ended_at.filter(is_followed).or(last_write.map(|end| end.saturating_add(1)))
+        }
+        None => None,
+    }
+}

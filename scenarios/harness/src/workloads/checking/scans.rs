@@ -1,0 +1,317 @@
+//! Checks the operations of a store that have several keys.
+//!
+//! The model sees a scan as one get for each key of its range, and a clear as one delete for each key. These *parts* have
+//! the client and the times of the whole.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use stormglass_checker::format::edn::Value;
+use stormglass_checker::models::kv::{Input, Kv, Output};
+use stormglass_checker::workloads::{Operation, Outcome};
+use stormglass_checker::{self as checker, Budget, ClientNames, Model, Next, Phrase, Returned};
+
+use super::Assessment;
+use crate::history::access::canonical;
+use crate::history::dispute::{Contradiction, Dispute};
+use crate::history::index::{Index, NEVER};
+use crate::history::line::has_output;
+use crate::history::{CheckRules, Entry, Recorder, ScanRule};
+use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
+use crate::workloads::kv::{KvOperation, for_model};
+use crate::workloads::store::{MAX_SCANNED, keys_of};
+
+const RANGE_CLAIM: &str = "a scan returns only keys of its range, and each at most once";
+const SORTED_CLAIM: &str = "a scan returns its keys in ascending order";
+const ATOMIC_CLAIM: &str = "a scan reads all its keys at one instant";
+
+pub(crate) fn spans_keys(operation: &Operation) -> bool {
+    matches!(&*operation.f, "scan" | "clear")
+}
+
+/// Returns the pairs of a key and a value that a scan has found.
+fn entries(scan: &Operation) -> impl Iterator<Item = &[Value; 2]> {
+    scan.answer()
+        .and_then(Value::items)
+        .into_iter()
+        .flatten()
+        .filter_map(|entry| entry.items()?.first_chunk())
+}
+
+/// Checks the form of a scan or a clear whose answer a client has printed.
+pub(crate) fn validate(operation: &Operation) -> Result<(), String> {
+    let is_entry = |entry: &Value| matches!(entry.items(), Some([Value::Int(0..), Value::Text(_), ..]));
+    match operation.answer() {
+        _ if operation.f == "clear" => Ok(()),
+        _ if keys_of(operation).is_none() => {
+            Err(format!("expected the numbers \"from\" and \"to\", at most {MAX_SCANNED} apart"))
+        }
+        // Go prints an empty list like this.
+        Some(Value::Nil) if has_output(operation) => Ok(()),
+        Some(Value::List(entries)) if entries.iter().all(is_entry) => Ok(()),
+        _ => Err("expected \"output\", a list of keys with their values: [[0, \"text\"]]".to_owned()),
+    }
+}
+
+/// Replaces each scan and clear with its parts. A scan without an answer has none, and neither has a failed clear.
+pub(crate) fn split_by_key(history: &[Operation]) -> Cow<'_, [Operation]> {
+    if !history.iter().any(spans_keys) {
+        return history.into();
+    }
+    let mut all_keys = BTreeMap::new();
+    all_keys.extend(history.iter().filter_map(|it| it.key.as_ref()).map(|key| (canonical(key), key)));
+    let mut parts = Vec::new();
+    for whole in history {
+        let part = |name: &str, key: &Value| {
+            let mut part = Operation::new(whole.client, name, Value::Nil, whole.call);
+            part.key = Some(key.clone());
+            part.is_final = whole.is_final;
+            let answer =
+                entries(whole).find(|[other, _]| other == key).map_or(Value::Nil, |[_, value]| value.clone());
+            part.outcome = whole.returned_at().map_or(Outcome::Unknown, |at| Outcome::Ok { at, answer });
+            part
+        };
+        match &*whole.f {
+            "scan" if whole.answer().is_some() => {
+                parts.extend(keys_of(whole).iter().flatten().map(|key| part("get", key)))
+            }
+            "clear" if !whole.has_failed() => parts.extend(all_keys.values().map(|key| part("delete", key))),
+            "scan" | "clear" => {}
+            _ => parts.push(whole.clone()),
+        }
+    }
+    parts.into()
+}
+
+fn are_of_one_operation(one: &Operation, other: &Operation) -> bool {
+    one.client == other.client && one.call == other.call
+}
+
+/// Returns a remark for a witness that names a part.
+pub(crate) fn remark_on_parts(named: &[usize], parts: &[Operation]) -> Option<String> {
+    let is_part = |one: &Operation| parts.iter().filter(|other| are_of_one_operation(one, other)).count() > 1;
+    let remark = "a scan appears here as a read of one of its keys, and a clear as a delete";
+    named.iter().filter_map(|index| parts.get(*index)).any(is_part).then(|| remark.to_owned())
+}
+
+/// The witnesses of the mistakes of scans that their parts cannot show.
+#[derive(Default)]
+pub(crate) struct WrongScans {
+    pub(crate) extra_entry: Option<String>,
+    pub(crate) unsorted: Option<String>,
+}
+
+impl WrongScans {
+    pub(crate) fn of(history: &Recorder) -> WrongScans {
+        let mut wrong = WrongScans::default();
+        for scan in history.operations.iter().filter(|it| it.f == "scan") {
+            let (Some(keys), Some([from, to])) = (keys_of(scan), scan.value.items()) else { continue };
+            let name = || {
+                format!(
+                    "{}'s scan of {}..{}",
+                    history.clients.show(scan.client),
+                    canonical(from),
+                    canonical(to)
+                )
+            };
+            let mut found = Vec::new();
+            for [key, _] in entries(scan) {
+                let Some(index) = keys.iter().position(|it| it == key).filter(|index| !found.contains(index))
+                else {
+                    wrong
+                        .extra_entry
+                        .get_or_insert_with(|| format!("{} has an extra entry for the key {key}", name()));
+                    continue;
+                };
+                if let Some(&previous) = found.last().filter(|previous| **previous > index) {
+                    wrong.unsorted.get_or_insert_with(|| {
+                        format!("{} has the key {key} after {}", name(), keys[previous])
+                    });
+                }
+                found.push(index);
+            }
+        }
+        wrong
+    }
+
+    pub(crate) fn or(self, other: &WrongScans) -> WrongScans {
+        WrongScans {
+            extra_entry: self.extra_entry.or(other.extra_entry.clone()),
+            unsorted: self.unsorted.or(other.unsorted.clone()),
+        }
+    }
+
+    pub(crate) fn failures(self, rules: &CheckRules) -> impl Iterator<Item = Failure> {
+        let unsorted = self.unsorted.filter(|_| rules.scans.contains(&ScanRule::Sorted));
+        let extra = self.extra_entry.map(|witness| failure(RANGE_CLAIM, witness));
+        extra.into_iter().chain(unsorted.map(|witness| failure(SORTED_CLAIM, witness)))
+    }
+}
+
+fn failure(claim: &str, witness: String) -> Failure {
+    Failure::new(Verdict::Safety, Violation::new(ViolationKind::Claim.name(), claim, witness))
+}
+
+/// Checks that scans are atomic, if the rules require it. Each key must be linearizable by itself.
+///
+/// A key that no client writes during a scan has one value throughout. So only the other parts of a scan are kept together,
+/// and only the keys that these connect share a search.
+pub(crate) fn check_atomicity(
+    parts: &[Operation],
+    clients: &ClientNames,
+    rules: &CheckRules,
+    assessment: &mut Assessment,
+) {
+    if !rules.scans.contains(&ScanRule::Atomic) {
+        return;
+    }
+    let typed = Vec::from_iter(parts.iter().map(for_model));
+    let index = Index::new(&Entry::all_of(&Kv::default(), &typed));
+    let is_kept = relevant_operations(&typed);
+    let is_contested = |at: &usize| {
+        let get = &typed[*at];
+        let writes = index.keys.get(&Some(get.input.key().clone())).into_iter().flat_map(|key| &key.writes);
+        let mut writes = writes.filter(|write| is_kept[write.operation]);
+        writes.any(|write| {
+            write.span.call <= get.returned_at().unwrap_or(NEVER) && get.call <= write.visible_at
+        })
+    };
+    let mut batches = Vec::<Vec<usize>>::new();
+    let kept = Vec::from_iter((0..parts.len()).filter(|at| is_kept[*at]));
+    for whole in
+        kept.chunk_by(|one, next| parts[*one].f == "get" && are_of_one_operation(&parts[*one], &parts[*next]))
+    {
+        let (together, alone): (Vec<usize>, Vec<usize>) =
+            whole.iter().copied().partition(|at| whole.len() > 1 && is_contested(at));
+        batches.extend(alone.into_iter().map(|at| vec![at]).chain([together]).filter(|it| !it.is_empty()));
+    }
+    for keys in connected_keys(&batches, &typed) {
+        let batch = |parts: &'_ Vec<usize>| {
+            let KvOperation { client, call, ref returned, .. } = typed[parts[0]];
+            checker::Operation {
+                client,
+                input: parts.clone(),
+                call,
+                returned: returned.as_ref().map(|it| Returned { at: it.at, output: () }),
+            }
+        };
+        let history = Vec::from_iter(
+            batches.iter().filter(|it| keys.contains(&&**typed[it[0]].input.key())).map(batch),
+        );
+        let model = SeveralKeys { keys, parts: &typed };
+        match checker::check(&model, &history, Budget::default()) {
+            checker::Verdict::Linearizable { .. } => {}
+            checker::Verdict::Undecided { explored, why } => {
+                assessment.failures =
+                    vec![rules.undecided(&format!(
+                        "it is unknown whether scans are atomic: {}",
+                        why.after(explored)
+                    ))];
+            }
+            checker::Verdict::NotLinearizable(found) => {
+                let sentence =
+                    checker::Explainer::new(&model, &history).clients(clients.clone()).explain(&found);
+                assessment.further.push(failure(ATOMIC_CLAIM, sentence));
+                let named = found.operations.iter().flat_map(|at| &history[*at].input).copied().collect();
+                assessment.dispute = Some(Dispute::of_workload(parts, Contradiction::among(named)));
+                return;
+            }
+        }
+    }
+}
+
+/// Says which operations the search needs. Each write of unknown outcome doubles its states, so those that no client has
+/// seen are left out, together with the refusals of compare-and-set that they could explain.
+fn relevant_operations(history: &[KvOperation]) -> Vec<bool> {
+    let mut is_kept = vec![true; history.len()];
+    for (at, unknown) in history.iter().enumerate().filter(|(_, it)| it.returned.is_none()) {
+        let (Input::Put { key, value } | Input::Append { key, value } | Input::Cas { key, value, .. }) =
+            &unknown.input
+        else {
+            continue;
+        };
+        let of_key = || history.iter().enumerate().filter(|(_, it)| it.input.key() == key);
+        is_kept[at] = of_key().any(|(_, other)| match (&other.input, other.output()) {
+            (_, Some(Output::Swapped(false))) => false,
+            (Input::Cas { from: Some(seen), .. }, _) | (_, Some(Output::Value(Some(seen)))) => {
+                seen.contains(&**value)
+            }
+            _ => false,
+        });
+        for (refusal, _) in of_key().filter(|(_, it)| it.output() == Some(&Output::Swapped(false))) {
+            is_kept[refusal] &= is_kept[at];
+        }
+    }
+    is_kept
+}
+
+/// Returns the groups of keys that the batches with several parts connect.
+fn connected_keys<'a>(batches: &[Vec<usize>], parts: &'a [KvOperation]) -> Vec<Vec<&'a str>> {
+    let mut groups = Vec::<Vec<&str>>::new();
+    for batch in batches.iter().filter(|batch| batch.len() > 1) {
+        let keys = Vec::from_iter(batch.iter().map(|at| parts[*at].input.key().as_str()));
+        let joined = groups.extract_if(.., |group| group.iter().any(|key| keys.contains(key)));
+        let group = joined.flatten().filter(|key| !keys.contains(key)).chain(keys.iter().copied()).collect();
+        groups.push(group);
+    }
+    groups
+}
+
+/// The model `kv` for operations that consist of several `parts`, which they name by their indices.
+struct SeveralKeys<'a> {
+    keys: Vec<&'a str>,
+    parts: &'a [KvOperation],
+}
+
+impl Model for SeveralKeys<'_> {
+    type State = Vec<<Kv as Model>::State>;
+    type Input = Vec<usize>;
+    type Output = ();
+
+    fn init(&self) -> Self::State {
+        vec![Kv::default().init(); self.keys.len()]
+    }
+
+    fn step(&self, state: &Self::State, batch: &Vec<usize>, reply: Option<&()>) -> Next<Self::State> {
+        let mut state = state.clone();
+        for part in batch.iter().map(|at| &self.parts[*at]) {
+            let key = self
+                .keys
+                .iter()
+                .position(|key| part.input.key() == key)
+                .expect("a batch is within its group");
+            let Next::One(next) = Kv::default().step(&state[key], &part.input, reply.and(part.output()))
+            else {
+                return Next::Nowhere;
+            };
+            state[key] = next;
+        }
+        Next::One(state)
+    }
+
+    fn weight(&self, state: &Self::State) -> usize {
+        state.iter().map(|value| size_of_val(value) + Kv::default().weight(value)).sum()
+    }
+
+    fn read_only(&self, batch: &Vec<usize>, reply: Option<&()>) -> bool {
+        let first = &self.parts[batch[0]];
+        Kv::default().read_only(&first.input, reply.and(first.output()))
+    }
+
+    fn describe(&self, batch: &Vec<usize>, _: Option<&()>) -> Phrase {
+        let phrase = |at: &usize| Kv::default().describe(&self.parts[*at].input, self.parts[*at].output());
+        match &batch[..] {
+            [only] => phrase(only),
+            _ => Phrase {
+                verb: "scan",
+                past: "scanned",
+                rest: Vec::from_iter(batch.iter().map(|at| phrase(at).rest)).join(", "),
+            },
+        }
+    }
+
+    fn show(&self, _: Option<&str>, state: &Self::State) -> String {
+        Vec::from_iter(self.keys.iter().zip(state).map(|(key, value)| Kv::default().show(Some(key), value)))
+            .join(", ")
+    }
+}

@@ -1,0 +1,22 @@
+//! Records the typed operations of a Rust test as the untyped ones that all front ends share.
+
+use stormglass_checker::workloads::Operation;
+
+/// The untyped form of a workload's operations and replies. The recorder adds clients and times.
+pub(crate) trait Codec<Op, Reply> {
+    fn request(&self, op: &Op) -> Operation;
+
+    /// Returns the operation with its answer, or else what the reply should have been.
+    fn answered(&self, op: &Op, reply: &Reply) -> Result<Operation, &'static str>;
+
+    /// Returns the text for the trace. It is part of a run's digest, on which stored findings depend.
+    fn describe(&self, op: &Op, reply: Option<&Reply>) -> String;
+
+    /// Returns the names of the operations that need an answer only in some run of a campaign.
+    fn rare(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+
+    /// Gets each operation of the history when it is called, and again with its reply.
+    fn keep(&self, _index: usize, _: &Op, _: Option<Reply>) {}
+}

@@ -1,0 +1,142 @@
+//! The workloads that Stormglass generates. Each file has the generator of one, the validation of its replies, and its
+//! conversion for the checker. `generator` draws the operations that need none of the latter two.
+
+#![expect(missing_docs, reason = "users see only what `cluster` re-exports")]
+
+pub(crate) mod checking;
+pub(crate) mod codec;
+pub mod generator;
+pub(crate) mod kv;
+pub mod large_values;
+pub(crate) mod list;
+pub mod logs;
+mod shape;
+pub mod store;
+pub(crate) mod transactions;
+pub mod values;
+
+use self::generator::Bias;
+use self::values::Values;
+use crate::recovery::{OperationKind, Task};
+
+/// A generator of operations, which all clients of a run share.
+pub trait Generate<Op, Reply> {
+    fn next(&mut self, client: &str, random: u64, bias: Bias) -> Op;
+
+    /// Does nothing if the values are always distinctive.
+    fn set_values(&mut self, _: Values) {}
+
+    /// Returns the operation that a probe of the recovery asks for, if the workload has one.
+    fn probe(&mut self, task: &Task, random: u64) -> Option<Op>;
+
+    /// Returns the kinds of operations besides those that `Task::Read` and `Task::Write` give.
+    fn kinds(&self) -> Vec<OperationKind> {
+        Vec::new()
+    }
+
+    /// Notes that an operation has an unknown outcome, which makes the check of its key more expensive.
+    fn note_unknown(&mut self) {}
+
+    fn note_reply(&mut self, _client: &str, _: &Op, _: &Reply) {}
+
+    fn final_reads(&self) -> Vec<Op>;
+
+    /// Returns the read that continues a final one, if that has returned only a part of the data.
+    fn continuation(&self, _client: &str, _read: &Op) -> Option<Op> {
+        None
+    }
+
+    /// Returns whether a final read and its continuations lack an acknowledged write.
+    fn is_behind(&self, _client: &str, _read: &Op) -> bool {
+        false
+    }
+}
+
+/// A generator that needs no replies, with its operations in the form of a front end.
+pub struct Encoded<Drawn, Op> {
+    generator: Box<dyn Generate<Drawn, ()> + Send>,
+    encode: Box<dyn Fn(Drawn) -> Op + Send>,
+}
+
+impl<Drawn, Op> Encoded<Drawn, Op> {
+    pub fn new(
+        generator: impl Generate<Drawn, ()> + Send + 'static,
+        encode: impl Fn(Drawn) -> Op + Send + 'static,
+    ) -> Self {
+        Encoded { generator: Box::new(generator), encode: Box::new(encode) }
+    }
+}
+
+impl<Drawn, Op, Reply> Generate<Op, Reply> for Encoded<Drawn, Op> {
+    fn next(&mut self, client: &str, random: u64, bias: Bias) -> Op {
+        (self.encode)(self.generator.next(client, random, bias))
+    }
+
+    fn set_values(&mut self, values: Values) {
+        self.generator.set_values(values);
+    }
+
+    fn probe(&mut self, task: &Task, random: u64) -> Option<Op> {
+        self.generator.probe(task, random).map(&self.encode)
+    }
+
+    fn kinds(&self) -> Vec<OperationKind> {
+        self.generator.kinds()
+    }
+
+    fn note_unknown(&mut self) {
+        self.generator.note_unknown();
+    }
+
+    fn final_reads(&self) -> Vec<Op> {
+        self.generator.final_reads().into_iter().map(&self.encode).collect()
+    }
+}
+
+/// Returns a generated number as the value of an operation.
+fn number(value: u64) -> stormglass_checker::format::edn::Value {
+    stormglass_checker::format::edn::Value::Int(value as i64)
+}
+
+/// The operations of a workload, for clients that all draw from one group of keys.
+pub struct Plain {
+    generator: generator::Generator,
+    /// The most keys that one transaction of the final reads has.
+    pub final_txn_length: usize,
+}
+
+impl Plain {
+    pub fn new(mix: generator::Mix) -> Plain {
+        Plain {
+            generator: generator::Generator::new(generator::Shape::for_adapters(mix)),
+            final_txn_length: 4,
+        }
+    }
+}
+
+impl Generate<generator::Op, ()> for Plain {
+    fn next(&mut self, _: &str, random: u64, bias: Bias) -> generator::Op {
+        self.generator.bias = bias;
+        self.generator.next(0, random)
+    }
+
+    fn set_values(&mut self, values: Values) {
+        self.generator.values = values;
+    }
+
+    fn probe(&mut self, task: &Task, random: u64) -> Option<generator::Op> {
+        self.generator.probe(task, random)
+    }
+
+    fn kinds(&self) -> Vec<OperationKind> {
+        self.generator.kinds()
+    }
+
+    fn note_unknown(&mut self) {
+        self.generator.unknown(0);
+    }
+
+    fn final_reads(&self) -> Vec<generator::Op> {
+        self.generator.final_reads(self.final_txn_length)
+    }
+}

@@ -1,0 +1,418 @@
+//! The workload of a key/value store that offers more than get and put.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use stormglass_checker::Model;
+use stormglass_checker::format::edn::Value;
+use stormglass_checker::models::kv::Kv;
+use stormglass_checker::workloads::Operation;
+use stormglass_sim::World;
+
+use super::Generate;
+use super::codec::Codec;
+use super::generator::{Bias, Generator, Mix, Op, Shape};
+use super::kv::{for_model, request};
+use super::large_values::{self, abbreviate};
+use super::values::Values;
+use crate::recovery::{Nature, OperationKind, Task};
+use crate::support::rng::Dice;
+
+/// The most keys that a scan covers on each side of a key in use.
+const SCAN_RADIUS: u64 = 6;
+
+/// An unknown outcome counts this many times as much as on a register, since the order of appends multiplies the states.
+const UNKNOWN_FACTOR: usize = 3;
+
+/// Returns the names of the operations that these features add to get and put.
+pub fn rare_operations(supports: &[Feature]) -> Vec<&'static str> {
+    let name = |feature: &Feature| match feature {
+        Feature::Delete => Some("delete"),
+        Feature::Cas => Some("cas"),
+        Feature::Append => Some("append"),
+        Feature::Scan => Some("scan"),
+        Feature::Clear => Some("clear"),
+        Feature::LargeValues => None,
+    };
+    supports.iter().filter_map(name).collect()
+}
+
+/// What a key/value store supports besides get and put.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Feature {
+    /// Removes a key.
+    Delete,
+    /// Compares and sets.
+    Cas,
+    /// Adds text to a value.
+    Append,
+    /// Reads a range of keys.
+    Scan,
+    /// Removes all keys.
+    Clear,
+    /// Stores values of up to about 64 KiB.
+    LargeValues,
+}
+
+/// An operation of [`Workload::store`](crate::cluster::Workload::store). Keys and values consist of letters, digits,
+/// `.` and `-`, and are never empty.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum StoreOp<Key = String> {
+    /// Reads a key. The reply is its value, or `None` if the key is missing.
+    Get {
+        /// The key.
+        key: Key,
+    },
+    /// Sets the value of a key.
+    Put {
+        /// The key.
+        key: Key,
+        /// A value that no other operation writes.
+        value: String,
+    },
+    /// Removes a key, which may be missing.
+    Delete {
+        /// The key.
+        key: Key,
+    },
+    /// Sets the value of a key if it is `from`. The reply says whether it was.
+    Cas {
+        /// The key.
+        key: Key,
+        /// The expected value, or `None` if the key must be missing.
+        from: Option<String>,
+        /// The new value.
+        value: String,
+    },
+    /// Adds text to the value of a key, or sets it if the key is missing.
+    Append {
+        /// The key.
+        key: Key,
+        /// The text.
+        value: String,
+    },
+    /// Reads the keys in `from..to`. The reply has those that exist with their values, in any order.
+    Scan {
+        /// The first key of the range.
+        from: Key,
+        /// The first key after the range.
+        to: Key,
+    },
+    /// Removes all keys.
+    Clear,
+}
+
+/// The reply to a [`StoreOp`]. `into` converts the content of each variant to it.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
+pub enum StoreReply {
+    /// Acknowledges a put, a delete, an append or a clear, as any other reply does.
+    Done,
+    /// The reply to a get.
+    Value(Option<String>),
+    /// The reply to a compare-and-set.
+    Swapped(bool),
+    /// The keys and values that a scan has found.
+    Entries(Vec<(String, String)>),
+}
+
+impl From<()> for StoreReply {
+    fn from((): ()) -> Self {
+        StoreReply::Done
+    }
+}
+
+impl From<Option<String>> for StoreReply {
+    fn from(value: Option<String>) -> Self {
+        StoreReply::Value(value)
+    }
+}
+
+impl From<bool> for StoreReply {
+    fn from(is_swapped: bool) -> Self {
+        StoreReply::Swapped(is_swapped)
+    }
+}
+
+impl From<Vec<(String, String)>> for StoreReply {
+    fn from(entries: Vec<(String, String)>) -> Self {
+        StoreReply::Entries(entries)
+    }
+}
+
+/// Turns some of the reads and writes of registers into the other operations.
+pub struct Store {
+    registers: Generator,
+    supported: Vec<Feature>,
+    /// Those that this run draws.
+    features: Vec<Feature>,
+    has_chosen_features: bool,
+    /// The value that each key would have if all operations so far had succeeded in order.
+    expected: BTreeMap<u64, Expected>,
+}
+
+#[derive(Default)]
+struct Expected {
+    current: Option<String>,
+    previous: Option<String>,
+}
+
+impl Store {
+    /// Creates the generator of a simulated run.
+    pub fn new(features: Vec<Feature>, values: Values) -> Store {
+        let mut registers = Generator::new(Shape::for_adapters(Mix::Registers));
+        registers.values = values;
+        Store {
+            registers,
+            supported: features.clone(),
+            features,
+            has_chosen_features: false,
+            expected: BTreeMap::new(),
+        }
+    }
+
+    /// Makes it use all its features, as it must outside of a simulated world.
+    pub fn with_all_features(self) -> Store {
+        Store { has_chosen_features: true, ..self }
+    }
+
+    /// Leaves out some features in each seed, because one can hide the bugs of another, as a clear hides a lost write.
+    /// This happens at the first operation, which follows the start that several seeds share.
+    fn choose_features(&mut self) {
+        if !std::mem::replace(&mut self.has_chosen_features, true) {
+            let stream = World::of_this_thread().stream("workload/features");
+            self.features.retain(|feature| stream.below(if *feature == Feature::Clear { 2 } else { 4 }) > 0);
+        }
+    }
+
+    fn draws(&self, feature: Feature, percent: u64, dice: &mut Dice) -> bool {
+        dice.percent(percent) && self.features.contains(&feature)
+    }
+
+    fn write(&self, key: u64, number: u64, dice: &mut Dice) -> StoreOp<u64> {
+        let is_large = self.draws(Feature::LargeValues, 25, dice);
+        let value = if is_large { large_values::draw(number, dice) } else { number.to_string() };
+        // The first write of a key may be its only one, which has to store something.
+        let Some(expected) = self.expected.get(&key) else { return StoreOp::Put { key, value } };
+        if self.draws(Feature::Clear, 5, dice) {
+            StoreOp::Clear
+        } else if let Some(key) = self.old_key_to_delete(dice) {
+            StoreOp::Delete { key }
+        } else if self.draws(Feature::Delete, 20, dice) {
+            StoreOp::Delete { key }
+        } else if self.draws(Feature::Append, 40, dice) {
+            StoreOp::Append { key, value: format!("-{number}") }
+        } else if self.draws(Feature::Cas, 50, dice) {
+            let from = if dice.percent(70) { &expected.current } else { &expected.previous };
+            StoreOp::Cas { key, from: from.clone(), value }
+        } else {
+            StoreOp::Put { key, value }
+        }
+    }
+
+    /// Sometimes picks a key that may have been written long ago, to test deletes of compacted data. It picks only even
+    /// keys, so that the final reads of the odd ones can still reveal lost writes.
+    fn old_key_to_delete(&self, dice: &mut Dice) -> Option<u64> {
+        if !self.features.contains(&Feature::Delete) || !dice.percent(8) {
+            return None;
+        }
+        let key = dice.below(self.expected.last_key_value()?.0 + 1) & !1;
+        self.expected.get(&key)?.current.as_ref().map(|_| key)
+    }
+
+    fn expect(&mut self, op: &StoreOp<u64>) {
+        let current = |key: &u64| self.expected.get(key).and_then(|it| it.current.clone());
+        let (key, next) = match op {
+            StoreOp::Get { .. } | StoreOp::Scan { .. } => return,
+            StoreOp::Clear => {
+                return self.expected.values_mut().for_each(|it| it.previous = it.current.take());
+            }
+            StoreOp::Cas { key, from, .. } if *from != current(key) => return,
+            StoreOp::Put { key, value } | StoreOp::Cas { key, value, .. } => (key, Some(value.clone())),
+            StoreOp::Append { key, value } => (key, Some(current(key).unwrap_or_default() + value)),
+            StoreOp::Delete { key } => (key, None),
+        };
+        let expected = self.expected.entry(*key).or_default();
+        expected.previous = std::mem::replace(&mut expected.current, next);
+    }
+
+    /// Returns an operation of one of its kinds, on the key of the latest probe.
+    fn of_kind(&mut self, name: &str, random: u64) -> Option<StoreOp<u64>> {
+        self.kinds().iter().find(|kind| kind.name == name)?;
+        let StoreOp::Put { key, value } = plain(self.registers.overwrite_probe(random)) else { return None };
+        Some(match name {
+            "cas" => {
+                StoreOp::Cas { key, from: self.expected.get(&key).and_then(|it| it.current.clone()), value }
+            }
+            "append" => StoreOp::Append { key, value: format!("-{value}") },
+            "scan" => StoreOp::Scan { from: key, to: key + 1 },
+            "delete" => StoreOp::Delete { key },
+            _ => StoreOp::Clear,
+        })
+    }
+}
+
+impl Generate<StoreOp<u64>, ()> for Store {
+    fn next(&mut self, _: &str, random: u64, bias: Bias) -> StoreOp<u64> {
+        self.choose_features();
+        self.registers.bias = bias;
+        let dice = &mut Dice(random.rotate_left(32));
+        let op = match self.registers.next(0, random) {
+            Op::Get { key } if self.draws(Feature::Scan, 25, dice) => StoreOp::Scan {
+                from: key.saturating_sub(dice.below(SCAN_RADIUS)),
+                to: key + 1 + dice.below(SCAN_RADIUS),
+            },
+            Op::Write { key, value } => self.write(key, value, dice),
+            other => plain(other),
+        };
+        self.expect(&op);
+        op
+    }
+
+    fn probe(&mut self, task: &Task, random: u64) -> Option<StoreOp<u64>> {
+        let op = match task {
+            Task::Operation(name) => self.of_kind(name, random),
+            _ => self.registers.probe(task, random).map(plain),
+        };
+        op.inspect(|op| self.expect(op))
+    }
+
+    fn kinds(&self) -> Vec<OperationKind> {
+        use Feature::*;
+        let kind = |feature| OperationKind {
+            name: format!("{feature:?}").to_lowercase(),
+            nature: if feature == Clear { Nature::ErasesAll } else { Nature::BuiltIn },
+        };
+        [Cas, Append, Scan, Delete, Clear]
+            .into_iter()
+            .filter(|it| self.supported.contains(it))
+            .map(kind)
+            .collect()
+    }
+
+    fn note_unknown(&mut self) {
+        (0..UNKNOWN_FACTOR).for_each(|_| self.registers.unknown(0));
+    }
+
+    /// Returns a get of each key that was written.
+    fn final_reads(&self) -> Vec<StoreOp<u64>> {
+        self.registers.final_reads(1).into_iter().map(plain).collect()
+    }
+}
+
+fn plain(op: Op) -> StoreOp<u64> {
+    match op {
+        Op::Get { key } => StoreOp::Get { key },
+        Op::Write { key, value } => StoreOp::Put { key, value: value.to_string() },
+        other => unreachable!("registers have no {other:?}"),
+    }
+}
+
+/// Returns the name of a key. Names have the order of their numbers.
+pub(super) fn name(key: u64) -> String {
+    format!("k{key:06}")
+}
+
+pub(crate) fn named(op: StoreOp<u64>) -> StoreOp {
+    use StoreOp::*;
+    match op {
+        Get { key } => Get { key: name(key) },
+        Put { key, value } => Put { key: name(key), value },
+        Delete { key } => Delete { key: name(key) },
+        Cas { key, from, value } => Cas { key: name(key), from, value },
+        Append { key, value } => Append { key: name(key), value },
+        Scan { from, to } => Scan { from: name(from), to: name(to) },
+        Clear => Clear,
+    }
+}
+
+pub(crate) struct StoreCodec {
+    pub(crate) rare: Vec<&'static str>,
+}
+
+fn short(value: Option<&String>) -> Value {
+    value.map_or(Value::Nil, |value| Value::Text(abbreviate(value)))
+}
+
+impl Codec<StoreOp, StoreReply> for StoreCodec {
+    fn request(&self, op: &StoreOp) -> Operation {
+        match op {
+            StoreOp::Get { key } => request("get", key, Value::Nil),
+            StoreOp::Put { key, value } => request("put", key, short(Some(value))),
+            StoreOp::Delete { key } => request("delete", key, Value::Nil),
+            StoreOp::Cas { key, from, value } => {
+                request("cas", key, Value::List(vec![short(from.as_ref()), short(Some(value))]))
+            }
+            StoreOp::Append { key, value } => request("append", key, Value::Text(value.clone())),
+            StoreOp::Scan { from, to } => Operation::new(
+                0,
+                "scan",
+                Value::List(vec![Value::Text(from.clone()), Value::Text(to.clone())]),
+                0,
+            ),
+            StoreOp::Clear => Operation::new(0, "clear", Value::Nil, 0),
+        }
+    }
+
+    fn answered(&self, op: &StoreOp, reply: &StoreReply) -> Result<Operation, &'static str> {
+        let request = self.request(op);
+        let entry =
+            |(key, value): &(String, String)| Value::List(vec![Value::Text(key.clone()), short(Some(value))]);
+        let answer = match (op, reply) {
+            (StoreOp::Get { .. }, StoreReply::Value(value)) => short(value.as_ref()),
+            (StoreOp::Get { .. }, _) => return Err("`StoreReply::Value`"),
+            (StoreOp::Cas { .. }, StoreReply::Swapped(is_swapped)) => Value::Bool(*is_swapped),
+            (StoreOp::Cas { .. }, _) => return Err("`StoreReply::Swapped`"),
+            (StoreOp::Scan { .. }, _) if keys_of(&request).is_none() => {
+                return Err("for a range of generated keys");
+            }
+            (StoreOp::Scan { .. }, StoreReply::Entries(entries)) => {
+                Value::List(entries.iter().map(entry).collect())
+            }
+            (StoreOp::Scan { .. }, _) => return Err("`StoreReply::Entries`"),
+            _ => Value::Nil,
+        };
+        Ok(request.ok(0, answer))
+    }
+
+    fn describe(&self, op: &StoreOp, reply: Option<&StoreReply>) -> String {
+        match (op, reply) {
+            (StoreOp::Scan { from, to }, Some(StoreReply::Entries(entries))) => {
+                let entries = entries.iter().map(|(key, value)| format!("{key}: {}", abbreviate(value)));
+                format!("scan {from}..{to} = [{}]", Vec::from_iter(entries).join(", "))
+            }
+            (StoreOp::Scan { from, to }, _) => format!("scan {from}..{to}"),
+            (StoreOp::Clear, _) => "clear all keys".to_owned(),
+            _ => {
+                let answered = reply.and_then(|reply| self.answered(op, reply).ok());
+                let operation = for_model(&answered.unwrap_or_else(|| self.request(op)));
+                Kv::default().describe(&operation.input, operation.output()).to_string()
+            }
+        }
+    }
+
+    fn rare(&self) -> Vec<&'static str> {
+        self.rare.clone()
+    }
+}
+
+/// Returns the keys in the range of a scan, whose bounds are numbers or the names that Rust tests use.
+pub(super) fn keys_of(scan: &Operation) -> Option<Vec<Value>> {
+    let number =
+        |text: &str| text.strip_prefix('k')?.parse().ok().filter(|it| *it < 1_000_000 && name(*it) == text);
+    match scan.value.items()? {
+        [Value::Int(from @ 0..), Value::Int(to @ 0..)] if to - from <= MAX_SCANNED => {
+            Some((*from..*to).map(Value::Int).collect())
+        }
+        [Value::Text(from), Value::Text(to)] => {
+            Some((number(from)?..number(to)?).map(|key| Value::Text(name(key))).collect())
+        }
+        _ => None,
+    }
+}
+
+/// The most keys in the range of a scan that a client has chosen itself.
+pub(super) const MAX_SCANNED: i64 = 1000;

@@ -1,0 +1,67 @@
+//! The workload of transactions on lists.
+
+use stormglass_checker::format::edn::Value;
+use stormglass_checker::workloads::Operation;
+
+use super::codec::Codec;
+use super::generator::Op;
+use super::number;
+
+/// A step of a transaction of [`Workload::transactions`](crate::cluster::Workload::transactions).
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum TxnOp {
+    /// Reads a list, the oldest element first. A missing list is empty.
+    Read {
+        /// The key of the list.
+        key: String,
+    },
+    /// Adds an element at the end of a list.
+    Append {
+        /// The key of the list.
+        key: String,
+        /// A number that no other step appends.
+        element: u64,
+    },
+}
+
+type Lists = Vec<Vec<u64>>;
+
+pub(crate) fn typed(op: Op) -> Vec<TxnOp> {
+    let Op::Txn(steps) = op else { unreachable!("{op:?} is no transaction") };
+    let step = |step: &serde_json::Value| match (format!("k{}", step[1]), step[2].as_u64()) {
+        (key, Some(element)) => TxnOp::Append { key, element },
+        (key, None) => TxnOp::Read { key },
+    };
+    steps.as_array().into_iter().flatten().map(step).collect()
+}
+
+pub(crate) struct TxnCodec;
+
+impl Codec<Vec<TxnOp>, Lists> for TxnCodec {
+    fn request(&self, steps: &Vec<TxnOp>) -> Operation {
+        Operation::new(0, "txn", encode(steps, &[]), 0)
+    }
+
+    fn answered(&self, steps: &Vec<TxnOp>, lists: &Lists) -> Result<Operation, &'static str> {
+        let reads = steps.iter().filter(|step| matches!(step, TxnOp::Read { .. })).count();
+        (lists.len() == reads)
+            .then(|| self.request(steps).ok(0, encode(steps, lists)))
+            .ok_or("one list for each read")
+    }
+
+    fn describe(&self, steps: &Vec<TxnOp>, reply: Option<&Lists>) -> String {
+        format!("txn {}", encode(steps, reply.map_or(&[], Vec::as_slice)).to_json().replace('"', ""))
+    }
+}
+
+fn encode(steps: &[TxnOp], lists: &[Vec<u64>]) -> Value {
+    let mut lists = lists.iter().map(|list| Value::List(list.iter().copied().map(number).collect()));
+    let step = |verb: &str, key: &String, value| {
+        Value::List(vec![Value::Text(verb.into()), Value::Text(key.clone()), value])
+    };
+    let steps = steps.iter().map(|op| match op {
+        TxnOp::Read { key } => step("r", key, lists.next().unwrap_or(Value::Nil)),
+        TxnOp::Append { key, element } => step("append", key, number(*element)),
+    });
+    Value::List(steps.collect())
+}
