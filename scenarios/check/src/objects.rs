@@ -10,7 +10,7 @@ use stormglass_checker::models::versioned_kv;
 use stormglass_checker::{
     self as checker, Budget, CheckResult, Clock, CollectByInsert, Explainer, Refined, Why,
 };
-use stormglass_harness::internal::history::Entry;
+use stormglass_harness::internal::history::IndexedOp;
 
 use super::Level;
 use super::announcement::{Announced, announcing};
@@ -226,7 +226,11 @@ impl CheckSpec {
                     remarks: self.hints(model, imported, &counterexample),
                     lost_writes: checker::describe_lost_writes(model, history, counterexample.culprit),
                     counterexample: Some(counterexample.clone()),
-                    entries: if self.has_final_reads { Entry::all_of(model, history) } else { Vec::new() },
+                    entries: if self.has_final_reads {
+                        IndexedOp::all_of(model, history)
+                    } else {
+                        Vec::new()
+                    },
                     key: counterexample.key,
                     minimal: Some(counterexample.minimal),
                     lines: counterexample.operations.iter().map(|index| recorded.lines[*index]).collect(),

@@ -86,13 +86,13 @@ pub(super) struct FileResult {
     pub(super) classes: Vec<AnomalyClass>,
     /// The anomalies that the workload allows.
     #[serde(skip)]
-    pub(super) allowed: Vec<history::Anomaly>,
+    pub(super) allowed: Vec<history::FoundAnomaly>,
     /// Of a history that Stormglass has recorded: the signatures of its failures, as a run would have them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) signatures: Vec<String>,
     /// The reads and writes of such a history, if it is not linearizable.
     #[serde(skip)]
-    pub(super) entries: Vec<history::Entry>,
+    pub(super) entries: Vec<history::IndexedOp>,
     /// The model or workload, if the file names one.
     #[serde(skip)]
     pub(super) stored_subject: Option<String>,

@@ -5,7 +5,7 @@ use stormglass_checker::format::fields::Expected;
 use stormglass_checker::workloads::{self, Operation};
 use stormglass_checker::{ClientNames, Model};
 use stormglass_harness::internal::Contradiction;
-use stormglass_harness::internal::history::{CheckRules, Conclusion, Decision, line};
+use stormglass_harness::internal::history::{CheckRules, CheckVerdict, Decision, line};
 
 use super::workloads::line_of;
 use super::{CheckError, CheckSpec, FileResult, Level, Outcome, Source, Test, Verdict, page};
@@ -79,9 +79,9 @@ impl FileResult {
         let advice = self.limit.map(|key| format!(". Raise `{key}` in [check].")).unwrap_or_default();
         Decision {
             conclusion: match self.outcome {
-                Outcome::Checked(Verdict::Holds) => Conclusion::Holds,
-                Outcome::Checked(Verdict::Safety) => Conclusion::Violated(sentence),
-                _ => Conclusion::Undecided(sentence + &advice),
+                Outcome::Checked(Verdict::Holds) => CheckVerdict::Holds,
+                Outcome::Checked(Verdict::Safety) => CheckVerdict::Violated(sentence),
+                _ => CheckVerdict::Undecided(sentence + &advice),
             },
             classes: self.classes.clone(),
             allowed: self.allowed.clone(),

@@ -9,7 +9,7 @@ use stormglass_checker::workloads::{
     self, Anomaly, Kind, Malformed, Outcome, Report, Settings, Verdict, Workload,
 };
 use stormglass_checker::{ClientNames, Sort};
-use stormglass_harness::internal::history::{Conclusion, Decision, Producer, ScanRule, describe_anomaly};
+use stormglass_harness::internal::history::{CheckVerdict, Decision, Producer, ScanRule, describe_anomaly};
 
 use super::Level;
 use super::help::RULES;
@@ -212,12 +212,12 @@ fn result(workload: Workload, report: &Report, history: &[workloads::Operation])
         |operations: &[usize]| operations.iter().map(|index| history[*index].line).collect::<Vec<_>>();
     let (file, level) = ("", Level::Linearizable);
     let result = match conclusion {
-        Conclusion::Holds => FileResult { verdict: "holds", ..FileResult::holds(file, level, Vec::new()) },
-        Conclusion::Undecided(why) => FileResult::undecided(file, level, why),
-        Conclusion::Violated(why) => {
+        CheckVerdict::Holds => FileResult { verdict: "holds", ..FileResult::holds(file, level, Vec::new()) },
+        CheckVerdict::Undecided(why) => FileResult::undecided(file, level, why),
+        CheckVerdict::Violated(why) => {
             FileResult { verdict: "violated", ..FileResult::violated(file, level, why) }
         }
-        Conclusion::Failed(_) => unreachable!("a workload's report has no failure of its own"),
+        CheckVerdict::Failed(_) => unreachable!("a workload's report has no failure of its own"),
     };
     let finding = |anomaly: &Anomaly| Finding {
         name: anomaly.kind.name(),

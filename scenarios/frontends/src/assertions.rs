@@ -9,7 +9,7 @@ use std::time::Duration;
 use memchr::memmem;
 use serde::Deserialize;
 use serde_json::Value;
-use stormglass_harness::internal::{Failure, Identity, LogLine, printable};
+use stormglass_harness::internal::{Failure, FailureSignature, LogLine, printable};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::process::{Program, REPORTS};
 
@@ -177,7 +177,8 @@ impl Listener {
             }
             let violation = Violation::new("claim", &name, assertion.witness(&name, self.name, line));
             self.stage.context().evidence.report(vec![
-                Failure::new(Verdict::Safety, violation).identified_as(Identity::Assertion { message: name }),
+                Failure::new(Verdict::Safety, violation)
+                    .identified_as(FailureSignature::Assertion { message: name }),
             ]);
         }
         Ok(())

@@ -35,7 +35,7 @@ pub(crate) struct Base {
     pub(crate) started_as: Account,
     pub(crate) restart: Option<Policy>,
     /// The services that this service waits for before its first start.
-    pub(crate) needs: BTreeMap<String, Milestone>,
+    pub(crate) needs: BTreeMap<String, DependsOn>,
     pub(crate) address: Option<Ipv4Addr>,
     pub(crate) subnet: Option<Ipv4Addr>,
 }
@@ -99,7 +99,7 @@ enum Backing<'a> {
 
 /// A condition of `depends_on`.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
-pub(crate) enum Milestone {
+pub(crate) enum DependsOn {
     #[serde(rename = "service_started")]
     Started,
     #[serde(rename = "service_healthy")]

@@ -12,8 +12,9 @@ use flate2::write::GzEncoder;
 use stormglass_harness::Finding;
 use stormglass_harness::internal::recording::{FOLDER, Manifest, is_hash};
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, FileKind, Inputs, Limits, Named, command_line, describe_finding,
-    is_bundle, is_stdout, manifest_of, os, output_file, output_or, print_line, printable, shell_word,
+    Catalog, CommandError, CommandResult, FileKind, InputArgs, Limits, RunArgs, command_line,
+    describe_finding, is_bundle, is_stdout, manifest_of, os, output_file, output_or, print_line, printable,
+    shell_word,
 };
 use stormglass_sim::inputs::{Answer, Kind};
 
@@ -34,7 +35,7 @@ const MAX_PADDING: u64 = 1 << 20;
 #[derive(Args)]
 pub(crate) struct Bundle {
     #[command(flatten)]
-    run: Named,
+    run: RunArgs,
     /// File for the bundle [default: next to the given file, or in findings/]
     #[arg(long, short, value_name = "FILE", value_parser = output_file(FileKind::Bundle))]
     output: Option<PathBuf>,
@@ -49,10 +50,10 @@ impl Bundle {
             return list(&given, &unpack(&given, folder.path()).map_err(CommandError::Usage)?);
         }
         if given.is_file() && matches!(manifest_of(&given), Ok(Some(_))) {
-            self.run.inputs.get_or_insert(Inputs::Recorded);
+            self.run.inputs.get_or_insert(InputArgs::Recorded);
         }
         let subject = self.run.subject(stories)?;
-        let story = &subject.unit.story;
+        let story = &subject.request.story;
         if !subject.profile(stories).is_loaded_from_file() {
             return Err(CommandError::usage(format!(
                 "`{story}` is part of this program, which replays its findings as they are;\n    a bundle is for a story file or `exec`"

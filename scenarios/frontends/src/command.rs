@@ -8,8 +8,8 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Subcommand};
 use serde::Deserialize;
 use stormglass_harness::Story;
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, EXEC, FrontEnd, Harness, Hashes, Unit, exit_code, names_story_file,
-    parse, parse_words, print_json, printable, recording,
+    Catalog, CommandError, CommandResult, EXEC, Harness, Hashes, RunRequest, StoryLoader, exit_code,
+    names_story_file, parse, parse_words, print_json, printable, recording,
 };
 
 use crate::{bundle, cargo, confirm, exec, generate, init, inspect, maelstrom, story_file};
@@ -52,10 +52,10 @@ enum Command {
 /// Makes the stories of files and of `exec`.
 struct Executables;
 
-impl FrontEnd for Executables {
+impl StoryLoader for Executables {
     fn file(&self, path: &str) -> Result<&'static Story, String> {
         if exec::saved::is_command(path) {
-            return Ok(Box::leak(Box::new(exec::saved::story_of(&Unit::new(path, 0, None))?)));
+            return Ok(Box::leak(Box::new(exec::saved::story_of(&RunRequest::new(path, 0, None))?)));
         }
         story_file::story(path)
     }
@@ -80,15 +80,15 @@ impl FrontEnd for Executables {
         crate::stack::line_table::read
     }
 
-    fn story_of(&self, unit: &Unit) -> Option<Result<Story, String>> {
-        if let Some(command) = &unit.command {
+    fn story_of(&self, request: &RunRequest) -> Option<Result<Story, String>> {
+        if let Some(command) = &request.command {
             let command = exec::story::Command::deserialize(command).map_err(|error| error.to_string());
-            return Some(command.map(|command| command.story(EXEC, unit)));
+            return Some(command.map(|command| command.story(EXEC, request)));
         }
-        if exec::saved::is_command(&unit.story) {
-            return Some(exec::saved::story_of(unit));
+        if exec::saved::is_command(&request.story) {
+            return Some(exec::saved::story_of(request));
         }
-        names_story_file(&unit.story).then(|| story_file::story_of(unit))
+        names_story_file(&request.story).then(|| story_file::story_of(request))
     }
 }
 

@@ -1,8 +1,9 @@
 //! Lists the workloads that Stormglass can generate and the front ends that support each, so that
 //! tests can cover every combination.
 
+use stormglass_harness::internal::workloads::generator::OpMix;
+
 use crate::workloads::{Generated, WORKLOADS};
-use stormglass_harness::internal::workloads::generator::Mix;
 
 /// A description of a generated workload, for tests that must cover all of them.
 #[derive(Clone, Debug)]
@@ -28,9 +29,9 @@ pub struct GeneratedWorkload {
 pub fn generated_workloads() -> Vec<GeneratedWorkload> {
     let describe = |&Generated { checker, mix, .. }: &Generated| {
         let mut levels = checker.levels();
-        // Offer the levels with session guarantees only for `Mix::Registers`, because checking them
+        // Offer the levels with session guarantees only for `OpMix::Registers`, because checking them
         // needs registers in which each written value is unique.
-        levels.retain(|level| level.guarantees().is_empty() || mix == Mix::Registers);
+        levels.retain(|level| level.guarantees().is_empty() || mix == OpMix::Registers);
         GeneratedWorkload {
             key: checker.option(),
             name: checker.name(),

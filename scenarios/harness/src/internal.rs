@@ -5,30 +5,30 @@ pub use crate::campaign::{
     Limits, TimeBudget, Workers, cores, seed_of, write_atomically, write_below, write_private,
 };
 pub use crate::cli::args::{first_seed as parse_first_seed, seed as parse_seed};
-pub use crate::cli::fuzz::Fuzz;
+pub use crate::cli::fuzz::FuzzCommand;
 pub use crate::cli::html::{run_with_trace, save, write_page};
 pub use crate::cli::output::{input_file, input_name, is_stdout, output_file, output_or, write_output};
-pub use crate::cli::programs::{EarlyEnd, Programs};
+pub use crate::cli::programs::{EarlyEnd, ExecCampaign};
 pub use crate::cli::progress::Progress;
-pub use crate::cli::publish::Reports;
+pub use crate::cli::publish::ReportOptions;
 pub use crate::cli::run_text::describe;
-pub use crate::cli::save_failure::{Saved, save_failure};
-pub use crate::cli::search::{Search, has_shard_variable, search};
+pub use crate::cli::save_failure::{SavedFailure, save_failure};
+pub use crate::cli::search::{SeedSearch, has_shard_variable, search};
 pub use crate::cli::second_run::repeats;
-pub use crate::cli::subject::{Inputs, Named, describe_finding, is_bundle, manifest_of};
+pub use crate::cli::subject::{InputArgs, RunArgs, describe_finding, is_bundle, manifest_of};
 pub use crate::cli::{Harness, parse, parse_words, test_command};
 pub use crate::faults::state::Failover;
 pub use crate::history::dispute::{Contradiction, Dispute};
-pub use crate::outcome::{COMMAND_SUFFIX, EXEC, Profile, Tested, UNTESTED, names_story_file};
+pub use crate::outcome::{COMMAND_SUFFIX, EXEC, StoryKind, Tested, UNTESTED, names_story_file};
 pub use crate::outcome::{Clue, Failure, RunResult, without_values};
-pub use crate::outcome::{FailedTest, Identified, Identity, Origin, Symptoms, TestReport};
-pub use crate::report::html::{HistoryPage, Operation, Page, circle};
+pub use crate::outcome::{ErrorOrigin, FailedTest, FailureSignature, SignaturePair, Symptoms, TestReport};
+pub use crate::report::html::{HistoryPage, HtmlReport, Operation, circle};
 pub use crate::report::{command as command_line, failure as failure_text, headline as failure_headline};
 pub use crate::report::{
     details as failure_details, remark_lines, title as failure_title, titles as failure_titles,
 };
-pub use crate::run::Unit;
-pub use crate::run::catalog::{Catalog, FrontEnd};
+pub use crate::run::RunRequest;
+pub use crate::run::catalog::{Catalog, StoryLoader};
 pub use crate::run::visit::{DebugRequest, ObservedRun};
 pub use crate::story::context::evidence::for_reports::show_stack;
 pub use crate::story::history::violation;
@@ -39,7 +39,7 @@ pub use crate::support::exit::{USAGE, exit_code};
 pub use crate::support::file_kind::{FileKind, HISTORY_HEADER};
 
 pub use crate::support::inputs::{Hashes, UNREADABLE, hash_text};
-pub use crate::support::log_line::{Level as LogLevel, Line as LogLine};
+pub use crate::support::log_line::{LogLevel, LogLine};
 pub use crate::support::os;
 pub use crate::support::prefix::set_prefix;
 pub use crate::support::shell::shell_word;
@@ -53,10 +53,10 @@ pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest};
 /// The evidence that front ends record about a run, and the rule for judging a whole campaign.
 pub mod verdict {
     pub use crate::outcome::verdict::{
-        Answers, COMMAND_CLAIM, COMPANION_STAYS, Child, End, Evidence, Expectation, Hang, HangCause, Process,
-        SanitizerReport, SanitizerReports, Subject, Touch, is_mostly_untested,
+        AnswerSummary, COMMAND_CLAIM, COMPANION_STAYS, ChildExit, Evidence, Expectation, Hang, HangCause,
+        PriorFault, Process, ProcessEnd, ProcessKind, SanitizerReport, SanitizerReports, is_mostly_untested,
     };
-    pub use crate::outcome::{Ability, Gap};
+    pub use crate::outcome::{Ability, MissingEvidence};
     pub use crate::story::processes::ProcessLog;
 }
 
@@ -90,7 +90,7 @@ pub mod confirm {
 /// The source coverage of executables, for the front end that reads their debug information.
 pub mod coverage {
     pub use crate::run::source_coverage::{
-        Function, LineReader, LineTable, Statement, Uncovered, content_of,
+        LineReader, LineTable, NoCoverage, SourceFunction, Statement, content_of,
     };
 }
 

@@ -24,10 +24,10 @@ const CACHE: usize = 128 << 20;
 #[derive(Clone)]
 pub(crate) struct Program {
     declared: Arc<Declaration>,
-    dialogue: Arc<Lock<Dialogue>>,
+    dialogue: Arc<Lock<ModelSession>>,
 }
 
-struct Dialogue {
+struct ModelSession {
     process: Process,
     answers: FxHashMap<Question, Answer>,
     /// The bytes of `answers`, roughly.
@@ -72,7 +72,7 @@ impl Call {
 impl Program {
     pub(super) fn new(process: Process, declared: Declaration) -> Self {
         let dialogue =
-            Dialogue { process, answers: FxHashMap::default(), cached: 0, steps: 0, failure: None };
+            ModelSession { process, answers: FxHashMap::default(), cached: 0, steps: 0, failure: None };
         Self { declared: Arc::new(declared), dialogue: Arc::new(Lock::new(dialogue)) }
     }
 
@@ -88,12 +88,12 @@ impl Program {
         step.reason.filter(|_| step.states.is_empty()).map(|reason| shorten(&reason, LONG))
     }
 
-    fn dialogue(&self) -> MutexGuard<'_, Dialogue> {
+    fn dialogue(&self) -> MutexGuard<'_, ModelSession> {
         self.dialogue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Runs `exchange` unless the program has failed, and records its failure.
-    fn converse<T>(&self, exchange: impl FnOnce(&mut Dialogue) -> Result<T, String>) -> Option<T> {
+    fn converse<T>(&self, exchange: impl FnOnce(&mut ModelSession) -> Result<T, String>) -> Option<T> {
         let mut dialogue = self.dialogue();
         if dialogue.failure.is_some() {
             return None;
@@ -102,7 +102,7 @@ impl Program {
     }
 }
 
-impl Dialogue {
+impl ModelSession {
     fn step(&mut self, question: Question) -> Result<Answer, String> {
         if let Some(answer) = self.answers.get(&question) {
             return Ok(answer.clone());

@@ -5,9 +5,7 @@ use std::cell::Cell;
 use std::io::{BufRead, Cursor, Read};
 
 use stormglass_checker::workloads::Operation;
-use stormglass_harness::internal::history::{
-    Circumstances, Decision, HistoryNote, Producer, Recorder, check,
-};
+use stormglass_harness::internal::history::{CheckContext, Decision, HistoryNote, Producer, Recorder, check};
 use stormglass_harness::internal::{CommandError, CommandResult, HISTORY_HEADER, print_json, print_line};
 
 use super::note::{FORMAT, HEADER, PREFIX};
@@ -91,7 +89,7 @@ fn stored_arguments(head: &str) -> Vec<String> {
 /// What a recording or an export says.
 struct Contents {
     history: Recorder,
-    circumstances: Circumstances,
+    circumstances: CheckContext,
     first_round: Option<Round>,
     /// The evidence that is missing for a pass.
     gap: Option<String>,

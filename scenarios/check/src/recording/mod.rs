@@ -14,7 +14,7 @@ use stormglass_checker::ClientNames;
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
 use stormglass_harness::internal::history::Completeness;
-use stormglass_harness::internal::history::line::{self, Parsed};
+use stormglass_harness::internal::history::line::{self, ParsedOp};
 use stormglass_harness::internal::recovery::Availability;
 
 pub(crate) use self::addresses::Outcomes;
@@ -119,7 +119,7 @@ impl Recording {
         Ok(())
     }
 
-    fn add_operation(&mut self, Parsed { client, mut operation }: Parsed) -> Result<(), String> {
+    fn add_operation(&mut self, ParsedOp { client, mut operation }: ParsedOp) -> Result<(), String> {
         let adapter = self.index_of(&client)?;
         operation.client = adapter as u64;
         operation.is_final = self.phase == Phase::FinalReads;

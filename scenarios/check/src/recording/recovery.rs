@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use stormglass_harness::cluster::PartialOutages;
 use stormglass_harness::internal::history::{attempt_of, changes};
-use stormglass_harness::internal::recovery::{Nature, OperationKind, Participant, Scope};
-use stormglass_harness::internal::verdict::Gap;
+use stormglass_harness::internal::recovery::{OpCategory, OperationKind, Participant, ProbeScope};
+use stormglass_harness::internal::verdict::MissingEvidence;
 
 use super::{Phase, Recording, Round, Setup, Target};
 
@@ -15,10 +15,12 @@ pub(super) const STRICT: &str = "to fail on this, set `strict = true` in [check]
 const EXCEPTION: &str = "if it is meant to behave so, set `partial-outages = \"warn\"` in [check]";
 
 impl Setup {
-    pub(super) fn scope(&self) -> Scope {
-        let kinds =
-            self.operations.iter().map(|name| OperationKind { name: name.clone(), nature: Nature::BuiltIn });
-        let mut scope = Scope { kinds: kinds.collect(), ..Scope::default() };
+    pub(super) fn scope(&self) -> ProbeScope {
+        let kinds = self
+            .operations
+            .iter()
+            .map(|name| OperationKind { name: name.clone(), category: OpCategory::BuiltIn });
+        let mut scope = ProbeScope { kinds: kinds.collect(), ..ProbeScope::default() };
         for target @ Target { client, idle, .. } in &self.adapters {
             let server = Participant { is_optional: *idle, ..Participant::new(&target.address(), client) };
             scope.clients.push(Participant { name: client.clone(), ..server.clone() });
@@ -104,10 +106,10 @@ impl Recording {
     }
 }
 
-fn describe(gap: &Gap) -> String {
+fn describe(gap: &MissingEvidence) -> String {
     match gap {
-        Gap::KeyNotWritable { key } => format!("{}: {key}", gap.warning()),
-        Gap::FewerWork { names, .. } | Gap::OperationStaysBroken { names, .. } => {
+        MissingEvidence::KeyNotWritable { key } => format!("{}: {key}", gap.warning()),
+        MissingEvidence::FewerWork { names, .. } | MissingEvidence::OperationStaysBroken { names, .. } => {
             format!("{}: {} did not recover", gap.warning(), names.join(", "))
         }
         _ => gap.warning(),

@@ -1,7 +1,7 @@
 //! Finds the evidence that a recording lacks for a pass.
 
 use stormglass_harness::cluster::PartialOutages;
-use stormglass_harness::internal::history::{Completeness, Coverage};
+use stormglass_harness::internal::history::{Completeness, ReadCoverage};
 
 use super::recovery::STRICT;
 use super::{End, Recording};
@@ -54,7 +54,7 @@ impl Recording {
                 "no operation was answered: is the cluster reachable?".to_owned()
             }
             _ if !may_be_standbys && !self.silent().is_empty() => self.describe_silent(),
-            _ if self.setup.has_state && Coverage::of(&self.operations).acknowledged == 0 => {
+            _ if self.setup.has_state && ReadCoverage::of(&self.operations).acknowledged == 0 => {
                 "no write was acknowledged".to_owned()
             }
             _ if self.replicas().is_none() => {

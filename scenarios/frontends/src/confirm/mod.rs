@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::confirm::{Confirmation, RealRun};
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, Inputs, Limits, Named, Profile, failure_details, is_bundle,
+    Catalog, CommandError, CommandResult, InputArgs, Limits, RunArgs, StoryKind, failure_details, is_bundle,
     print_json, print_line, print_note, printable,
 };
 
@@ -35,7 +35,7 @@ use crate::story_file;
 )]
 pub(crate) struct Confirm {
     #[command(flatten)]
-    finding: Named,
+    finding: RunArgs,
     /// Number of runs. Each lasts as long as the story does in virtual time
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
@@ -68,12 +68,12 @@ fn refusal(text: &str) -> CommandError {
 impl Confirm {
     pub(crate) fn execute(mut self, stories: &Catalog) -> CommandResult {
         let name = self.finding.name.what.clone();
-        if is_bundle(Path::new(&name)) || self.finding.inputs == Some(Inputs::Recorded) {
+        if is_bundle(Path::new(&name)) || self.finding.inputs == Some(InputArgs::Recorded) {
             return Err(refusal(
                 "`confirm` runs the story and the programs of this host;\n    it cannot use a bundle or recorded inputs",
             ));
         }
-        self.finding.inputs = Some(Inputs::Current);
+        self.finding.inputs = Some(InputArgs::Current);
         let subject = self.finding.subject(stories)?;
         let folder = tempfile::tempdir()?;
         let (path, finding) = match &subject.file {
@@ -90,18 +90,18 @@ impl Confirm {
         else {
             return Err(refusal(&format!("{name} does not fail, so there is nothing to confirm")));
         };
-        if subject.profile(stories) != Profile::Cluster {
+        if subject.profile(stories) != StoryKind::StoryFile {
             return Err(refusal(&format!("{name}: `confirm` needs the finding of a story file")));
         }
-        if let Some(node) = story_file::first_with_image(&subject.unit.story) {
+        if let Some(node) = story_file::first_with_image(&subject.request.story) {
             return Err(refusal(&format!(
                 "{node} runs in a container image, which `confirm` does not support"
             )));
         }
-        if story_file::has_failover(&subject.unit.story) {
+        if story_file::has_failover(&subject.request.story) {
             return Err(refusal("the story has a `failover`, which `confirm` does not support"));
         }
-        let mut confirmation = Confirmation::prepare(&path, subject.unit, self.limits)?;
+        let mut confirmation = Confirmation::prepare(&path, subject.request, self.limits)?;
         if !confirmation.has_replayed {
             print_note("the finding does not replay in the simulator, so these runs may have other faults");
         }
@@ -109,7 +109,7 @@ impl Confirm {
             confirmation.restore_workload();
         }
         let mut request = Request { run: confirmation.run.clone(), memory: self.limits.memory };
-        request.run.unit.shows_logs = self.logs;
+        request.run.request.shows_logs = self.logs;
 
         let mut report = Report::new(&expected, &confirmation);
         self.show(&report.heading())?;

@@ -18,7 +18,7 @@ use stormglass_sim::process::Exit;
 use stormglass_sim::process::debugger::Ending;
 
 use super::navigator::{Cause, Stop};
-use super::target::{Motion, Session, tid_of};
+use super::target::{ResumeMode, Session, tid_of};
 
 type StopReason = MultiThreadStopReason<u64>;
 
@@ -107,16 +107,16 @@ fn travel(session: &mut Session, link: &mut Link) -> io::Result<StopReason> {
     let Session { timeline, traps, resume, motion, .. } = session;
     let process = timeline.stop.process;
     match *motion {
-        Motion::Forward if timeline.resume(resume.clone(), traps.clone(), &is_interrupted) => {}
-        Motion::Forward => {
+        ResumeMode::Forward if timeline.resume(resume.clone(), traps.clone(), &is_interrupted) => {}
+        ResumeMode::Forward => {
             return Ok(match timeline.stop.cause {
                 Cause::End(Ending::Exit(Exit::Code(code))) => StopReason::Exited(code as u8),
                 Cause::End(Ending::Exit(Exit::Signal(number))) => StopReason::Terminated(signal(number)),
                 _ => StopReason::Terminated(Signal::SIGKILL),
             });
         }
-        Motion::ReverseContinue => timeline.reverse_continue(traps.clone())?,
-        Motion::ReverseStep(tid) => timeline.reverse_step(tid, traps)?,
+        ResumeMode::ReverseContinue => timeline.reverse_continue(traps.clone())?,
+        ResumeMode::ReverseStep(tid) => timeline.reverse_step(tid, traps)?,
     }
     // gdb continues by itself after some stops, such as those at a false condition, and would then forget Ctrl-C.
     if is_interrupted() && !matches!(timeline.stop.cause, Cause::End(_)) {

@@ -31,7 +31,7 @@ use super::timeline::Timeline;
 const READ_ONLY: TargetError<Infallible> = TargetError::Errno(libc::EPERM as u8);
 
 /// The way in which the debugger has last asked the program to run.
-pub(super) enum Motion {
+pub(super) enum ResumeMode {
     Forward,
     ReverseContinue,
     ReverseStep(i32),
@@ -40,7 +40,7 @@ pub(super) enum Motion {
 pub(super) struct Session {
     pub(super) timeline: Timeline,
     pub(super) traps: Traps,
-    pub(super) motion: Motion,
+    pub(super) motion: ResumeMode,
     pub(super) resume: Resume,
     /// The threads that the last request to continue has named.
     named_threads: Vec<i32>,
@@ -67,7 +67,7 @@ fn remove<T: PartialEq>(items: &mut Vec<T>, item: &T) -> bool {
 impl Session {
     pub(super) fn new(timeline: Timeline, program: PathBuf) -> Session {
         let (traps, resume, named_threads) = Default::default();
-        Session { timeline, traps, motion: Motion::Forward, resume, named_threads, program }
+        Session { timeline, traps, motion: ResumeMode::Forward, resume, named_threads, program }
     }
 
     /// Says where the run has stopped, and why if the process ends there.
@@ -164,7 +164,7 @@ impl MultiThreadBase for Session {
 /// The signals in these requests are ignored, since the run decides which ones a program gets.
 impl MultiThreadResume for Session {
     fn resume(&mut self) -> Result<(), Infallible> {
-        self.motion = Motion::Forward;
+        self.motion = ResumeMode::Forward;
         Ok(())
     }
 
@@ -214,14 +214,14 @@ impl MultiThreadSchedulerLocking for Session {
 
 impl ReverseCont<Tid> for Session {
     fn reverse_cont(&mut self) -> Result<(), Infallible> {
-        self.motion = Motion::ReverseContinue;
+        self.motion = ResumeMode::ReverseContinue;
         Ok(())
     }
 }
 
 impl ReverseStep<Tid> for Session {
     fn reverse_step(&mut self, tid: Tid) -> Result<(), Infallible> {
-        self.motion = Motion::ReverseStep(tid.get() as i32);
+        self.motion = ResumeMode::ReverseStep(tid.get() as i32);
         Ok(())
     }
 }

@@ -8,7 +8,7 @@ use stormglass_sim::{NodeId, World, guard};
 
 /// What is kept of the first seed and of each that fails.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Keep {
+pub(super) struct KeptOutputs {
     pub(super) paths: Vec<PathBuf>,
     /// It gets a folder for each seed.
     pub(super) folder: PathBuf,
@@ -17,7 +17,7 @@ pub(super) struct Keep {
     pub(super) profile: Option<PathBuf>,
 }
 
-impl Keep {
+impl KeptOutputs {
     pub(super) fn copy(
         &self,
         world: World,

@@ -16,17 +16,17 @@ use std::time::Duration;
 use clap::Args;
 use owo_colors::OwoColorize;
 use stormglass_harness::Verdict;
-use stormglass_harness::internal::RunResult;
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, EXEC, FileKind, Limits, Reports, Unit, Workers, command_line, date,
-    duration, failure_details, failure_headline, input_file, output_file, parse_first_seed, parse_seed,
-    print_line, print_note, printable, remark_lines, shell_word, span, write_output, write_private,
+    Catalog, CommandError, CommandResult, EXEC, FileKind, Limits, ReportOptions, RunRequest, RunResult,
+    Workers, command_line, date, duration, failure_details, failure_headline, input_file, output_file,
+    parse_first_seed, parse_seed, print_line, print_note, printable, remark_lines, shell_word, span,
+    write_output, write_private,
 };
 use stormglass_sim::Seed;
 use stormglass_sim::process::{Program, check_tracing};
 
 use self::build_tools::Builder;
-use self::keep::Keep;
+use self::keep::KeptOutputs;
 use self::story::{Command, Variable};
 
 const MAX_STALL: Duration = Duration::from_millis(500);
@@ -56,7 +56,7 @@ pub(crate) struct Exec {
     from: Option<u64>,
     /// Run this seed alone, and show the program's output
     #[arg(long, value_name = "N", value_parser = parse_seed, conflicts_with_all = ["seeds", "cpu", "from", "json"])]
-    #[arg(conflicts_with_all = Reports::FILES)]
+    #[arg(conflicts_with_all = ReportOptions::FILES)]
     seed: Option<u64>,
     /// Set an environment variable; the program inherits none
     #[arg(long, value_name = "NAME=VALUE", value_parser = variable, help_heading = MACHINE)]
@@ -103,7 +103,7 @@ pub(crate) struct Exec {
     #[arg(long, help_heading = OUTPUT)]
     json: bool,
     #[command(flatten)]
-    reports: Reports,
+    reports: ReportOptions,
     #[command(flatten)]
     workers: Workers,
     /// The program and its arguments. `go test` and `cargo test` first build on the host
@@ -132,9 +132,9 @@ impl Command {
         printable(&format!("running {} in {}", self.title(), self.folder.display()))
     }
 
-    fn unit(&self, seed: u64) -> Result<Unit, CommandError> {
+    fn request(&self, seed: u64) -> Result<RunRequest, CommandError> {
         let command = serde_json::to_value(self).map_err(|error| CommandError::usage(error.to_string()))?;
-        Ok(Unit { command: Some(command), ..Unit::new(EXEC, seed, None) })
+        Ok(RunRequest { command: Some(command), ..RunRequest::new(EXEC, seed, None) })
     }
 }
 
@@ -179,7 +179,7 @@ impl Exec {
         }
         let mut verbose = Command { keep: None, ..command.clone() };
         verbose.arguments.insert(0, "-test.v".to_owned());
-        let outcome = self.workers.one().run_all(vec![verbose.unit(seed)?])?.remove(0);
+        let outcome = self.workers.one().run_all(vec![verbose.request(seed)?])?.remove(0);
         let skips_all = outcome.tested.untested_runs() > 0;
         if skips_all {
             print_note("no test ran, because all were skipped: pass variables that enable tests with --env");
@@ -230,7 +230,7 @@ impl Exec {
         }
         for command in &mut commands {
             let (paths, profile) = (self.keep.clone(), build_tools::profile_of(command));
-            command.keep = Some(Keep { paths, folder: out.join(command.name()), first_seed, profile });
+            command.keep = Some(KeptOutputs { paths, folder: out.join(command.name()), first_seed, profile });
         }
         Ok(commands)
     }
@@ -246,13 +246,13 @@ impl Exec {
 
     /// Stdout is the program's alone.
     fn one_seed(&self, command: &Command, seed: u64) -> Result<RunResult, CommandError> {
-        let unit = command.unit(seed)?;
+        let request = command.request(seed)?;
         // Have the worker process write the trace to a temporary file. `--trace` may name a stream
         // of this process, such as stdout, which the worker does not share.
         let scratch = self.trace.as_ref().map(|_| tempfile::NamedTempFile::new()).transpose()?;
         let trace = scratch.as_ref().map(|file| file.path().to_owned());
         let mut pool = self.workers.one().with_streams();
-        let outcomes = pool.run_all(vec![Unit { trace, shows_logs: true, ..unit }]);
+        let outcomes = pool.run_all(vec![RunRequest { trace, shows_logs: true, ..request }]);
         pool.finish_output();
         let outcome = outcomes?.remove(0);
         if let Some((path, scratch)) = self.trace.as_ref().zip(scratch) {

@@ -5,7 +5,9 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use stormglass_harness::Story;
-use stormglass_harness::internal::{COMMAND_SUFFIX, Unit, hash_text, printable, recording, write_private};
+use stormglass_harness::internal::{
+    COMMAND_SUFFIX, RunRequest, hash_text, printable, recording, write_private,
+};
 
 use super::story::Command;
 
@@ -22,9 +24,9 @@ pub(crate) fn is_command(story: &str) -> bool {
 }
 
 /// Returns the story that a worker runs for a unit.
-pub(crate) fn story_of(unit: &Unit) -> Result<Story, String> {
-    let command = read(&unit.story).map_err(|why| printable(&format!("{}: {why}", unit.story)))?;
-    Ok(command.story(unit.story.clone().leak(), unit))
+pub(crate) fn story_of(request: &RunRequest) -> Result<Story, String> {
+    let command = read(&request.story).map_err(|why| printable(&format!("{}: {why}", request.story)))?;
+    Ok(command.story(request.story.clone().leak(), request))
 }
 
 /// If the command saved at `path` runs a test program built by cargo or go, returns a note that a

@@ -9,11 +9,10 @@ use serde::Serialize;
 use stormglass_checker::Sort;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, EarlyEnd, Identity, Programs, Saved, Tested, TimeBudget, Unit,
-    failure_headline, failure_title, print_json, print_line, print_note, printable, repeats, save_failure,
-    span,
+    Catalog, CommandError, CommandResult, EarlyEnd, ExecCampaign, Failure, FailureSignature, RunRequest,
+    RunResult, SavedFailure, Tested, TimeBudget, failure_headline, failure_title, print_json, print_line,
+    print_note, printable, repeats, save_failure, span,
 };
-use stormglass_harness::internal::{Failure, RunResult};
 
 use super::build_tools::Builder;
 use super::story::{Command, long_stall};
@@ -73,13 +72,13 @@ struct Kind {
 fn count(kinds: &mut Vec<Kind>, command: &Command, outcome: &RunResult) {
     for failure @ Failure { identity, .. } in &outcome.failures {
         let key = identity.key();
-        let is_test = matches!(identity, Identity::Test { .. });
+        let is_test = matches!(identity, FailureSignature::Test { .. });
         let name = match identity {
-            Identity::Test { name, .. } => name.clone(),
-            Identity::Exit { .. }
-            | Identity::Signal { .. }
-            | Identity::Sanitizer { .. }
-            | Identity::Unexplained { .. } => {
+            FailureSignature::Test { name, .. } => name.clone(),
+            FailureSignature::Exit { .. }
+            | FailureSignature::Signal { .. }
+            | FailureSignature::Sanitizer { .. }
+            | FailureSignature::Unexplained { .. } => {
                 format!("FAILED: {}", failure_title(failure, outcome))
             }
             // The name stands for many runs, so it must not include this run's failure time.
@@ -113,7 +112,7 @@ impl Exec {
     /// Runs each command once per seed, and reports the result even if the campaign ends early.
     pub(super) fn campaign(&self, stories: &Catalog, commands: &[Command], from: u64) -> CommandResult {
         let names = commands.iter().map(Command::title).collect();
-        let mut programs = Programs::begin(names, from, self.max_seeds(), self.cpu, &self.reports)?;
+        let mut programs = ExecCampaign::begin(names, from, self.max_seeds(), self.cpu, &self.reports)?;
         // Under `go test -exec`, a test filter may match in a package that this process does not see.
         programs.allows_no_tests = commands[0].builder == Some(Builder::GoHook);
         self.say(&programs.opening())?;
@@ -133,7 +132,7 @@ impl Exec {
         Ok(printed.map(|()| code)?)
     }
 
-    fn report(&self, from: u64, programs: &Programs, end: Option<&EarlyEnd>, all: Vec<Runs>) -> Report {
+    fn report(&self, from: u64, programs: &ExecCampaign, end: Option<&EarlyEnd>, all: Vec<Runs>) -> Report {
         let most_done = all.iter().map(|runs| runs.done.len() as u64).max().unwrap_or(0);
         let mut report = Report {
             from,
@@ -168,14 +167,14 @@ impl Exec {
     /// Runs the seeds of one program, and prints each new failure.
     fn run_seeds(
         &self,
-        programs: &mut Programs,
+        programs: &mut ExecCampaign,
         index: usize,
         command: &Command,
         from: u64,
         runs: &mut Runs,
     ) -> Result<(), CommandError> {
-        let unit = command.unit(from)?;
-        programs.run(index, &unit, self.workers, &mut |outcome, new_failure| {
+        let request = command.request(from)?;
+        programs.run(index, &request, self.workers, &mut |outcome, new_failure| {
             runs.done.insert(outcome.seed);
             runs.tested.add(&outcome.tested);
             if outcome.seed == from {
@@ -194,8 +193,8 @@ impl Exec {
         })?;
         // A run whose process was ended has nothing to compare.
         if let Some(sample) = runs.failures.values().chain(&runs.first).find(|it| it.digest.is_some()) {
-            let unit = Unit { seed: sample.seed, rules: sample.rules.clone(), ..unit };
-            programs.is_nondeterministic |= !repeats(self.workers, &unit, sample)?;
+            let request = RunRequest { seed: sample.seed, rules: sample.rules.clone(), ..request };
+            programs.is_nondeterministic |= !repeats(self.workers, &request, sample)?;
         }
         if !programs.allows_no_tests && programs.has_tested(index) {
             if runs.failures.is_empty() && self.skips_all_go_tests(command, from)? {
@@ -212,7 +211,7 @@ impl Exec {
     fn save_kinds(
         &self,
         stories: &Catalog,
-        programs: &mut Programs,
+        programs: &mut ExecCampaign,
         program: usize,
         command: &Command,
         Runs { kinds, failures, done, .. }: &mut Runs,
@@ -255,7 +254,7 @@ impl Exec {
             let outcome = RunResult { story, ..outcome.clone() };
             save_failure(stories, outcome, &self.out, &command.name(), self.workers, time)
         });
-        let Saved { path, reduced } = match saved {
+        let SavedFailure { path, reduced } = match saved {
             Err(CommandError::Usage(why) | CommandError::Internal(why)) => {
                 print_note(format!("no finding is saved in {}: {why}", self.out.display()));
                 return Ok(None);

@@ -9,16 +9,16 @@ use std::time::Duration;
 use futures::future::{Either, select};
 use serde::{Deserialize, Serialize};
 use stormglass_harness::internal::verdict::{
-    COMMAND_CLAIM, End, Expectation, Gap, Hang, Process, ProcessLog, Subject,
+    COMMAND_CLAIM, Expectation, Hang, MissingEvidence, Process, ProcessEnd, ProcessKind, ProcessLog,
 };
-use stormglass_harness::internal::{EXEC, Profile, RunResult, Unit, seed_of, span};
+use stormglass_harness::internal::{EXEC, RunRequest, RunResult, StoryKind, seed_of, span};
 use stormglass_harness::{Stage, Story, Verdict, Violation};
 use stormglass_sim::Config;
 use stormglass_sim::process::Program;
 
 use super::build_tools::Builder;
 use super::hang::Watch;
-use super::keep::Keep;
+use super::keep::KeptOutputs;
 use super::test_count::TestCount;
 use crate::assertions::Listener;
 use crate::{output, stack};
@@ -61,7 +61,7 @@ pub(crate) struct Command {
     pub(super) max_stall: Duration,
     /// The test whose failure is the run's, if several fail.
     pub(super) test: Option<String>,
-    pub(super) keep: Option<Keep>,
+    pub(super) keep: Option<KeptOutputs>,
 }
 
 /// An environment variable.
@@ -85,11 +85,11 @@ fn time_of_day(seed: u64) -> Duration {
 }
 
 impl Command {
-    pub(crate) fn story(&self, name: &'static str, unit: &Unit) -> Story {
-        let (command, shows_output, seed) = (self.clone(), unit.shows_logs, unit.seed);
+    pub(crate) fn story(&self, name: &'static str, request: &RunRequest) -> Story {
+        let (command, shows_output, seed) = (self.clone(), request.shows_logs, request.seed);
         Story::new(EXEC, COMMAND_CLAIM, move |stage| command.clone().run(stage, shows_output, seed))
             .named(name)
-            .with_profile(Profile::Command)
+            .with_profile(StoryKind::Command)
             .epoch(self.date.unwrap_or(Config::default().epoch + time_of_day(seed)))
             .timeout(self.timeout)
             .limit(self.deadline.saturating_add(Duration::from_secs(60)))
@@ -117,8 +117,8 @@ impl Command {
 
     async fn run(self, stage: Stage, shows_output: bool, seed: u64) {
         let (world, watch) = (stage.world(), Rc::<Watch>::default());
-        let ended = Rc::<RefCell<Option<End>>>::default();
-        let log = ProcessLog::new(&stage, Process::new(NAME, NAME, Subject::Command, Expectation::Job));
+        let ended = Rc::<RefCell<Option<ProcessEnd>>>::default();
+        let log = ProcessLog::new(&stage, Process::new(NAME, NAME, ProcessKind::Command, Expectation::Job));
         let slot = ended.clone();
         let program =
             output::on_end(watch.listen(self.program(), world), &log, move |end| _ = slot.replace(Some(end)));
@@ -136,7 +136,9 @@ impl Command {
         }
         let result = match select(world.wait(node), pin!(watch.until_hang(world, node, self.deadline))).await
         {
-            Either::Left((exit, _)) => Ok(ended.take().unwrap_or_else(|| End::new(exit, String::new()))),
+            Either::Left((exit, _)) => {
+                Ok(ended.take().unwrap_or_else(|| ProcessEnd::new(exit, String::new())))
+            }
             Either::Right((cause, _)) => Err(watch.report(world, node, cause).await),
         };
         let is_unsuccessful = !result.as_ref().is_ok_and(|end| end.exit.is_success());
@@ -152,10 +154,10 @@ impl Command {
         stage.context().evidence.record(|facts| {
             facts.longest_stall = stall;
             if tests.borrow().is_zero() {
-                facts.add_gap(Gap::NoTests);
+                facts.add_gap(MissingEvidence::NoTests);
             }
             if self.lacks_input && world.has_read_empty_stdin() {
-                facts.add_gap(Gap::InputMissing);
+                facts.add_gap(MissingEvidence::InputMissing);
             }
         });
         let mut hints = String::new();
@@ -173,7 +175,7 @@ impl Command {
 
     /// Appends the names of the failed tests and `hints` to `end.output`. If `self.test` is among
     /// the failed tests, only that test is used to identify the failure.
-    fn describe(&self, mut end: End, shows_output: bool, hints: &str) -> End {
+    fn describe(&self, mut end: ProcessEnd, shows_output: bool, hints: &str) -> ProcessEnd {
         if shows_output {
             end.output.clear();
         }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use clap::Args;
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, Limits, Named, duration, failure_details, print_note, printable,
+    Catalog, CommandError, CommandResult, Limits, RunArgs, duration, failure_details, print_note, printable,
     span,
 };
 use stormglass_sim::{NodeId, World, guard};
@@ -18,15 +18,15 @@ use stormglass_sim::{NodeId, World, guard};
 #[derive(Args)]
 pub(crate) struct Inspect {
     #[command(flatten)]
-    run: Named,
+    run: RunArgs,
     #[command(flatten)]
-    look: Look,
+    look: Inspection,
     #[command(flatten)]
     limits: Limits,
 }
 
 #[derive(Args, Clone)]
-struct Look {
+struct Inspection {
     /// Virtual time at which the run stops, such as 12.5s [default: its end]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     at: Option<Duration>,
@@ -67,7 +67,7 @@ fn note(text: &str) {
     guard::suspend(|| print_note(printable(text)));
 }
 
-impl Look {
+impl Inspection {
     /// Returns the exit code.
     async fn perform(self, world: World) -> Result<u8, String> {
         let (now, names) = (span(world.now()), world.executable_names());

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 
 use clap::{Arg, Args, CommandFactory, Parser, Subcommand};
 use stormglass_harness::internal::{
-    Catalog, CommandError, CommandResult, FileKind, Fuzz, Harness, Identity, Limits, Page, Reports, Unit,
-    Workers, describe, output_file, parse_seed, print_line, print_note, printable, run_one, run_with_trace,
-    set_prefix, write_page,
+    Catalog, CommandError, CommandResult, FailureSignature, FileKind, FuzzCommand, Harness, HtmlReport,
+    Limits, ReportOptions, RunRequest, Workers, describe, output_file, parse_seed, print_line, print_note,
+    printable, run_one, run_with_trace, set_prefix, write_page,
 };
 use stormglass_harness::{Story, Verdict};
 use stormglass_sim::Seed;
@@ -72,7 +72,7 @@ struct Test {
     jobs: Option<u64>,
     /// Write an HTML report of the run to FILE
     #[arg(long, value_name = "FILE", conflicts_with = "seeds", value_parser = output_file(FileKind::Html), help_heading = "Output")]
-    #[arg(conflicts_with_all = Reports::FILES)]
+    #[arg(conflicts_with_all = ReportOptions::FILES)]
     html: Option<PathBuf>,
     /// Folder in which each test gets a subfolder for its files
     #[arg(long, value_name = "DIR", default_value = "store", help_heading = "Output")]
@@ -87,7 +87,7 @@ struct Test {
     #[arg(long, help_heading = "Output", hide_short_help = true)]
     log_net_recv: bool,
     #[command(flatten)]
-    reports: Reports,
+    reports: ReportOptions,
     #[command(flatten)]
     limits: Limits,
 }
@@ -178,21 +178,23 @@ impl Test {
     }
 
     fn once(&self, store: &Store, story: &Story, seed: u64) -> CommandResult {
-        let unit = Unit::new(story.name(), seed, None);
+        let request = RunRequest::new(story.name(), seed, None);
         let (outcome, trace) = match &self.html {
-            Some(_) => run_with_trace(unit, self.limits, None)?,
-            None => (run_one(unit, self.limits)?, None),
+            Some(_) => run_with_trace(request, self.limits, None)?,
+            None => (run_one(request, self.limits)?, None),
         };
         self.show(store, seed)?;
         print_line(describe(&outcome, &outcome.reference()).trim_end())?;
         if let Some(path) = &self.html {
-            let page = Page { outcome: Some(&outcome), ..Default::default() };
+            let page = HtmlReport { outcome: Some(&outcome), ..Default::default() };
             write_page(path, std::slice::from_ref(story), &outcome.reference(), trace.as_deref(), page)?;
         }
         let has_crashed = outcome.failures.iter().any(|failure| {
             matches!(
                 failure.identity,
-                Identity::Exit { .. } | Identity::Signal { .. } | Identity::NotInitialized
+                FailureSignature::Exit { .. }
+                    | FailureSignature::Signal { .. }
+                    | FailureSignature::NotInitialized
             )
         });
         Ok(match outcome.verdict {
@@ -205,7 +207,8 @@ impl Test {
 
     fn campaign(&self, store: &Store, story: &Story, seed: u64, seeds: u64) -> CommandResult {
         let workers = Workers::new(self.jobs.map(|jobs| jobs as usize), self.limits);
-        let fuzz = Fuzz::of_seeds(seed, seeds, store.folder.join("findings"), self.reports.clone(), workers);
+        let fuzz =
+            FuzzCommand::of_seeds(seed, seeds, store.folder.join("findings"), self.reports.clone(), workers);
         let code = fuzz.execute(&Catalog::new(vec![story.clone()]))?;
         self.show(store, seed)?;
         Ok(match code {

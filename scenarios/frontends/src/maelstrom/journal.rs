@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use stormglass_harness::internal::Failure;
-use stormglass_harness::internal::cluster::{Errors, Operations};
+use stormglass_harness::internal::cluster::{ErrorCounts, Operations};
 use stormglass_harness::internal::recovery::Availability;
 
 use super::history::History;
@@ -31,7 +31,7 @@ pub(super) struct Journal {
     pub(super) availability: Rc<RefCell<Availability>>,
     /// The outcomes of the requests to each node.
     pub(super) requests: BTreeMap<String, Operations>,
-    pub(super) errors: Errors,
+    pub(super) errors: ErrorCounts,
     /// Messages from or to a client.
     pub(super) clients: Counts,
     /// Messages among nodes and services.

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use stormglass_harness::internal::Failure;
-use stormglass_harness::internal::verdict::{End, Expectation, Process, ProcessLog, Subject};
+use stormglass_harness::internal::verdict::{Expectation, Process, ProcessEnd, ProcessKind, ProcessLog};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{self, Program, Stream};
@@ -84,11 +84,15 @@ impl Node {
                 }
             }
         };
-        let log = ProcessLog::new(stage, Process::new(name, "node", Subject::Node, Expectation::Resident));
+        let log =
+            ProcessLog::new(stage, Process::new(name, "node", ProcessKind::Node, Expectation::Resident));
         let on_exit = {
             let (network, name, log) = (network.clone(), name.to_owned(), log.clone());
-            move |end: End| {
-                log.ended(End { output: format!("\n{}", network.journal.borrow().last_words(&name)), ..end })
+            move |end: ProcessEnd| {
+                log.ended(ProcessEnd {
+                    output: format!("\n{}", network.journal.borrow().last_words(&name)),
+                    ..end
+                })
             }
         };
         let program = crate::output::sanitizers::watch(program(settings), stage, name, "node");

@@ -4,12 +4,12 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_harness::internal::cluster::{Examiner, Strictness, Syntax};
+use stormglass_harness::internal::cluster::{AdviceSyntax, Examiner, Strictness};
 use stormglass_harness::internal::recovery::{
-    Availability, PROBE_TIMEOUT, PartialOutages, Participant, Probe, Scope,
+    Availability, PROBE_TIMEOUT, PartialOutages, Participant, Probe, ProbeScope,
 };
 use stormglass_harness::internal::workloads::generator::Generator;
-use stormglass_harness::weather::Dice;
+use stormglass_harness::weather::SmallRng;
 
 use super::history::is_answered;
 use super::settings::Settings;
@@ -18,7 +18,7 @@ use super::story::Test;
 pub(super) fn strictness(settings: &Settings) -> Strictness {
     // Maelstrom itself tolerates nodes that stay unavailable.
     let partial_outages = if settings.strict { PartialOutages::Fail } else { PartialOutages::Warn };
-    Strictness { is_strict: settings.strict, partial_outages, syntax: Syntax::Flags }
+    Strictness { is_strict: settings.strict, partial_outages, syntax: AdviceSyntax::Flags }
 }
 
 impl Test {
@@ -58,17 +58,17 @@ impl Test {
             self.settings.nodes.iter().take(self.workers.len()).map(|it| Participant::new(it, it)),
         );
         let availability = self.network.journal.borrow().availability.clone();
-        availability.borrow_mut().scope = Scope {
+        availability.borrow_mut().scope = ProbeScope {
             clients: nodes.clone(),
             servers: nodes,
             kinds: generator.borrow().kinds(),
             is_read_only: false,
         };
         availability.borrow_mut().begin_recovered(world.now());
-        let dice = &RefCell::new(Dice(0));
+        let rng = &RefCell::new(SmallRng(0));
         let perform = move |probe: Probe| async move {
             let worker = self.workers[self.settings.nodes.iter().position(|it| *it == probe.client)?].clone();
-            let op = generator.borrow_mut().probe(&probe.task, dice.borrow_mut().below(u64::MAX))?;
+            let op = generator.borrow_mut().probe(&probe.task, rng.borrow_mut().below(u64::MAX))?;
             world.spawn_on(worker.client.node, async move { worker.probe(&op).await }).await.ok()
         };
         let perform = Box::new(move |probe| Box::pin(perform(probe)) as _);

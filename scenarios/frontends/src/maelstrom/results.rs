@@ -9,10 +9,10 @@ use serde_json::json;
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::{Kind, Operation, Outcome};
 use stormglass_harness::internal::history::{
-    AnomalyClass, BuiltIn, CheckRules, Completeness, Coverage, Level, Producer, Recorder, changes, check,
+    AnomalyClass, BuiltIn, CheckRules, Completeness, Level, Producer, ReadCoverage, Recorder, changes, check,
     decide, observes,
 };
-use stormglass_harness::internal::verdict::{Answers, Evidence, Gap};
+use stormglass_harness::internal::verdict::{AnswerSummary, Evidence, MissingEvidence};
 use stormglass_harness::internal::{Failure, print_note, printable};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::activity::Phase;
@@ -127,8 +127,8 @@ fn record_operations(journal: &Journal, settings: &Settings, evidence: &mut Evid
     let called = journal.history.recorder.operations.iter().filter(|operation| operation.f != "crash");
     let answered = called.clone().filter(|operation| is_answered(operation));
     let phase = |operation: &Operation| if operation.is_final { Phase::Calm } else { Phase::Storm };
-    let coverage = Coverage::of(&journal.history.recorder.operations);
-    evidence.answers = Some(Answers {
+    let coverage = ReadCoverage::of(&journal.history.recorder.operations);
+    evidence.answers = Some(AnswerSummary {
         answered: answered.clone().count() as u64,
         last_read: answered.clone().rfind(|it| observes(it)).map(phase),
         has_called_write: called.clone().any(changes),
@@ -137,7 +137,7 @@ fn record_operations(journal: &Journal, settings: &Settings, evidence: &mut Evid
         unread_writes: coverage.unread,
     });
     if journal.history.abandoned_reads == settings.final_readers() {
-        evidence.add_gap(Gap::CheckSkipped { check: "the phase of final reads".to_owned() });
+        evidence.add_gap(MissingEvidence::CheckSkipped { check: "the phase of final reads".to_owned() });
     } else if journal.history.abandoned_reads > 0 {
         evidence.note("some final reads did not succeed");
     }

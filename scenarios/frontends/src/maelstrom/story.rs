@@ -10,7 +10,7 @@ use futures::future::{join, join_all, select};
 use serde_json::{Value, json};
 use stormglass_harness::internal::recovery::Availability;
 use stormglass_harness::internal::workloads::generator::Generator;
-use stormglass_harness::internal::{Failure as RunFailure, Identity, Profile};
+use stormglass_harness::internal::{Failure as RunFailure, FailureSignature, StoryKind};
 use stormglass_harness::{Stage, Story, Verdict, Violation};
 use stormglass_sim::sync::Notify;
 use stormglass_sim::time::{sleep, timeout};
@@ -40,7 +40,7 @@ pub(crate) fn story(store: Store) -> Story {
         settings.time_limit + Duration::from_secs(3600) + Duration::from_millis(10 * settings.latency);
     let run = move |stage| run(stage, store.clone());
     Story::new(name, "The nodes' answers satisfy the workload", run)
-        .with_profile(Profile::Maelstrom)
+        .with_profile(StoryKind::Maelstrom)
         .requires_fair_schedule()
         .limit(limit)
 }
@@ -124,7 +124,7 @@ impl Test {
 
     pub(super) async fn initialize(&self, node: &Node) {
         let body = json!({"type": "init", "node_id": node.name, "node_ids": self.settings.nodes});
-        self.set_up(node, body, Some(Identity::NotInitialized)).await;
+        self.set_up(node, body, Some(FailureSignature::NotInitialized)).await;
     }
 
     pub(super) async fn offer_topology(&self, node: &Node) {
@@ -137,7 +137,7 @@ impl Test {
 
     /// Sends an `init` or `topology` request to `node`. An error or timeout ends the run with a
     /// violation, whose failure identity is `identity`, if given.
-    async fn set_up(&self, node: &Node, body: Value, identity: Option<Identity>) {
+    async fn set_up(&self, node: &Node, body: Value, identity: Option<FailureSignature>) {
         let (operator, name) = (self.operator.clone(), node.name.clone());
         let kind = body["type"].as_str().unwrap_or_default().to_owned();
         let call = async move { operator.call(&name, body, None, SETUP).await };

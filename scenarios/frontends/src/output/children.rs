@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
 
-use stormglass_harness::internal::Origin;
-use stormglass_harness::internal::verdict::{Child, ProcessLog};
+use stormglass_harness::internal::ErrorOrigin;
+use stormglass_harness::internal::verdict::{ChildExit, ProcessLog};
 use stormglass_sim::process::{Program, Stream};
 
 use super::LINE_LENGTH;
@@ -36,8 +36,9 @@ pub(super) fn report(program: Program, reader: Rc<RefCell<SymptomReader>>, log: 
         if child.has_printed_last {
             unused.take().iter().for_each(|line| own.read(line.stream, &line.text));
         }
-        let origin = Origin { message: own.origin(child.exit).message, ..reader.borrow().stack(child.exit) };
+        let origin =
+            ErrorOrigin { message: own.origin(child.exit).message, ..reader.borrow().stack(child.exit) };
         let name = child.name.rsplit('/').next().unwrap_or_default().to_owned();
-        log.child_ended(Child { name, exit: child.exit, origin });
+        log.child_ended(ChildExit { name, exit: child.exit, origin });
     })
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use stormglass_harness::internal::{Identified, Identity, Symptoms};
+use stormglass_harness::internal::{FailureSignature, SignaturePair, Symptoms};
 use stormglass_sim::process::{Exit, Stream};
 
 use super::symptoms::SymptomReader;
@@ -54,7 +54,7 @@ impl Capture {
         }
     }
 
-    fn identities(&self) -> Vec<Identified> {
+    fn identities(&self) -> Vec<SignaturePair> {
         self.symptoms.clone().identities("app", self.exit)
     }
 
@@ -100,7 +100,7 @@ fn each_bug_has_the_listed_keys_whatever_its_values_and_lines() {
         let mut table = String::new();
         for capture in captures.iter().filter(|it| it.is_variant == is_variant) {
             table += &format!("{} {}\n", capture.suite, capture.bug);
-            for Identified { identity, former } in capture.identities() {
+            for SignaturePair { identity, former } in capture.identities() {
                 let change = match former {
                     Some(_) => "finer",
                     None if capture.released_ids.contains(&identity.id()) => "same",
@@ -132,8 +132,9 @@ fn different_bugs_have_different_ids() {
 
 #[test]
 fn former_ids_are_those_of_the_released_command() {
-    let of_suite =
-        serde_json::from_str::<Identity>(r#"{"kind":"test","role":"app","name":"shop"}"#).unwrap().id();
+    let of_suite = serde_json::from_str::<FailureSignature>(r#"{"kind":"test","role":"app","name":"shop"}"#)
+        .unwrap()
+        .id();
     for capture in captures() {
         let name = format!("{} {}", capture.suite, capture.bug);
         let mut ids =
@@ -161,7 +162,7 @@ fn a_saved_command_selects_its_test_by_either_name() {
 
 #[test]
 fn a_line_after_an_exception_replaces_it_only_if_it_is_clearly_the_reason() {
-    for (sequel, key) in [
+    for (later_line, key) in [
         ("shutting down\nmake: *** [all] Error 1", "exit 1: app < pay: TypeError: no"),
         ("Error: busy\n  ^\nLost: all\n    at ship (a.js:3:4)", "exit 1: app < ship: Lost: all"),
         ("1|served", "exit 1: app < pay: TypeError: no"),
@@ -170,7 +171,7 @@ fn a_line_after_an_exception_replaces_it_only_if_it_is_clearly_the_reason() {
         ("the log is torn", "exit 1: app < pay: TypeError: no (followed by the log is torn)"),
         ("Node.js v20\nerror: the child is gone", "exit 1: app < pay: TypeError: no"),
     ] {
-        assert_eq!(keys(&format!("TypeError: no\n    at pay (a.js:1:2)\n{sequel}")), [key]);
+        assert_eq!(keys(&format!("TypeError: no\n    at pay (a.js:1:2)\n{later_line}")), [key]);
     }
 }
 

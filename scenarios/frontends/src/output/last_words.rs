@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use stormglass_harness::internal::{LogLevel, LogLine};
 
-use super::errors::{is_farewell, names_obstacle};
+use super::errors::{is_exit_notice, names_obstacle};
 use super::text::{is_listed, words};
 use super::{LINE_LENGTH, without_colors};
 
@@ -42,7 +42,7 @@ impl LastWords {
         let recent = self.lines.iter().filter(|line| line.at + MAX_AGE >= now);
         let LogLine { level, message } = recent
             .map(|line| LogLine::parse(&without_colors(&String::from_utf8_lossy(&line.text))))
-            .rfind(|line| !is_farewell(&line.message))?;
+            .rfind(|line| !is_exit_notice(&line.message))?;
         let is_reason = match level {
             Some(level) => level >= LogLevel::Warning,
             None if message.starts_with('{') => false,

@@ -14,21 +14,20 @@ pub(crate) mod sanitizers;
 mod symptoms;
 mod text;
 
-pub(crate) use errors::uncaught::{Uncaught, is_programming_error};
-pub(crate) use symptoms::without_colors;
-
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::rc::Rc;
 
-use stormglass_harness::internal::verdict::{End, ProcessLog};
+use stormglass_harness::internal::verdict::{ProcessEnd, ProcessLog};
 use stormglass_harness::internal::{LogLine, printable};
 use stormglass_sim::process::{Exit, Program, Stream};
 use stormglass_sim::{World, guard};
 
 use self::last_words::LastWords;
 use self::symptoms::SymptomReader;
+pub(crate) use errors::uncaught::{Uncaught, is_programming_error};
+pub(crate) use symptoms::without_colors;
 
 /// The number of lines in a witness, and the most bytes of each.
 const LINES: usize = 20;
@@ -71,7 +70,7 @@ impl Tail {
 
 /// Calls `observer` whenever the program ends, passing the last output lines and failure symptoms.
 /// Also gives `log` the ends of the program's children and threads, and its last error.
-pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(End) + 'static) -> Program {
+pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(ProcessEnd) + 'static) -> Program {
     let tail = Rc::new(RefCell::new(Tail::default()));
     let filled = tail.clone();
     let reader = Rc::<RefCell<SymptomReader>>::default();
@@ -98,7 +97,7 @@ pub(crate) fn on_end(program: Program, log: &ProcessLog, observer: impl Fn(End) 
         if is_unexplained {
             symptoms.origin.last_line = last_words.reason(world.now());
         }
-        observer(End { symptoms, ..End::new(exit, tail.take().into_text()) })
+        observer(ProcessEnd { symptoms, ..ProcessEnd::new(exit, tail.take().into_text()) })
     })
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use memchr::memmem::Finder;
 use stormglass_harness::internal::verdict::ProcessLog;
-use stormglass_harness::internal::{Origin, Symptoms};
+use stormglass_harness::internal::{ErrorOrigin, Symptoms};
 use stormglass_sim::process::{Exit, Program, Stream, UNSUPPORTED_NOTE};
 
 use super::errors::Errors;
@@ -99,7 +99,7 @@ impl SymptomReader {
         if let Some(later) = self.later_errors.take().filter(is_unrelated) {
             self.errors = later;
             let own = self.origin(exit);
-            origin = Origin { superseded: (origin != own).then(|| Box::new(origin)), ..own };
+            origin = ErrorOrigin { superseded: (origin != own).then(|| Box::new(origin)), ..own };
         }
         let tests = self.released.tests().to_vec();
         let assertions = self.released.assertions();
@@ -119,14 +119,14 @@ impl SymptomReader {
     }
 
     /// Returns the main reason that the program would have if it ended now in this way.
-    pub(super) fn origin(&self, exit: Exit) -> Origin {
-        self.reasons(exit).next().unwrap_or_else(|| Origin {
+    pub(super) fn origin(&self, exit: Exit) -> ErrorOrigin {
+        self.reasons(exit).next().unwrap_or_else(|| ErrorOrigin {
             message: self.errors.last_line().filter(|_| self.is_deliberate(exit)),
             ..self.stack(exit)
         })
     }
 
-    fn reasons(&self, exit: Exit) -> impl Iterator<Item = Origin> {
+    fn reasons(&self, exit: Exit) -> impl Iterator<Item = ErrorOrigin> {
         let reasons = if self.is_deliberate(exit) { self.errors.reasons() } else { Vec::new() };
         reasons.into_iter().map(|mut origin| {
             // Outside of tests, an assertion needs its source line only if its message has no words.
@@ -145,10 +145,10 @@ impl SymptomReader {
             .filter(|it| exit == Exit::Signal(it.signal) || exit == Exit::Code(128 + it.signal))
     }
 
-    pub(super) fn stack(&self, exit: Exit) -> Origin {
-        Origin {
+    pub(super) fn stack(&self, exit: Exit) -> ErrorOrigin {
+        ErrorOrigin {
             frames: self.fatal_crash(exit).map(|it| it.frames.clone()).unwrap_or_default(),
-            ..Origin::default()
+            ..ErrorOrigin::default()
         }
     }
 

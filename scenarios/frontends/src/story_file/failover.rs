@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Deserialize;
 use toml::Spanned;
 
-use super::schema::{Group, Mistake, Words};
+use super::schema::{Group, StoryFileError, Words};
 use super::setup::{hosts, is_host_name};
 
 /// A host name that points to one copy of a node at a time.
@@ -21,14 +21,17 @@ pub(super) struct FailoverTable {
 }
 
 /// Checks the host name of a failover, and adds it to the `names` that are taken.
-pub(super) fn validate_failover(node: &Group, names: &mut BTreeSet<String>) -> Result<(), Mistake> {
+pub(super) fn validate_failover(node: &Group, names: &mut BTreeSet<String>) -> Result<(), StoryFileError> {
     let Some(name) = node.failover.as_ref().map(|it| &it.name) else { return Ok(()) };
     let text = name.get_ref().to_lowercase();
     if hosts(node).count() < 2 {
-        return Err(Mistake::at(name, "`failover` needs a `count` of at least 2"));
+        return Err(StoryFileError::at(name, "`failover` needs a `count` of at least 2"));
     }
     if !text.split('.').all(is_host_name) || ["world", "localhost"].contains(&&*text) || !names.insert(text) {
-        return Err(Mistake::at(name, "the `name` of a failover must be a host name that nothing else has"));
+        return Err(StoryFileError::at(
+            name,
+            "the `name` of a failover must be a host name that nothing else has",
+        ));
     }
     Ok(())
 }

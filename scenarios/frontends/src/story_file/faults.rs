@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use stormglass_checker::Sort;
 use stormglass_harness::Weather;
-use stormglass_harness::internal::cluster::Move;
+use stormglass_harness::internal::cluster::MemberChange;
 use stormglass_harness::weather::{DEFAULT_KINDS, DEFAULT_STORM, Kind, Strike, Target};
 use stormglass_sim::World;
 use toml::Spanned;
 
 use super::member::{Member, value};
-use super::schema::{Faults, File, Mistake, Phase, Step, forbid};
+use super::schema::{Faults, File, Phase, Step, StoryFileError, forbid};
 
 pub(super) const RECOVERY: Duration = Duration::from_secs(5);
 
@@ -49,7 +49,11 @@ enum Named {
 }
 
 impl Storm {
-    pub(super) fn new(file: &File, nodes: &[Member], clients: &[Member]) -> Result<Option<Storm>, Mistake> {
+    pub(super) fn new(
+        file: &File,
+        nodes: &[Member],
+        clients: &[Member],
+    ) -> Result<Option<Storm>, StoryFileError> {
         let Some(faults) = &file.faults else { return Ok(None) };
         let mut positions = Vec::from_iter(0..nodes.len());
         for (given, are_targets) in [(&faults.nodes, true), (&faults.exempt, false)] {
@@ -57,7 +61,7 @@ impl Storm {
             let named = positions_of(given, nodes)?;
             positions.retain(|at| named.contains(at) == are_targets);
         }
-        let cast = Cast {
+        let participants = FaultCandidates {
             servers: positions.iter().map(|at| &nodes[*at]).collect(),
             exempt: (0..nodes.len()).filter(|at| !positions.contains(at)).map(|at| &nodes[at]).collect(),
             clients: clients
@@ -80,37 +84,38 @@ impl Storm {
             kinds: DEFAULT_KINDS.into(),
             max_down: value(&faults.max_down).unwrap_or(1),
             max_actions: value(&faults.max_actions).unwrap_or(1),
-            minority_stays_down: cast.final_outage(file, faults)?,
+            minority_stays_down: participants.final_outage(file, faults)?,
             spared_files: spared_files(faults)?,
             nodes: positions,
             sequence: Vec::new(),
         };
-        storm.kinds.extend(cast.supports(Kind::Membership).map(|()| Kind::Membership));
+        storm.kinds.extend(participants.supports(Kind::Membership).map(|()| Kind::Membership));
         if let Some(kinds) = &faults.kinds {
             storm.kinds.clone_from(kinds.get_ref());
             storm
                 .kinds
                 .iter()
-                .try_for_each(|kind| cast.supports(*kind))
-                .map_err(|why| Mistake::at(kinds, why))?;
+                .try_for_each(|kind| participants.supports(*kind))
+                .map_err(|why| StoryFileError::at(kinds, why))?;
         }
         if let Some(steps) = &faults.sequence {
             let why = "a `sequence` has all the faults and ends with the last, so leave out `kinds`, `storm` and `max-down`";
             forbid(faults.kinds.as_ref(), why)
                 .and(forbid(faults.storm.as_ref(), why))
                 .and(forbid(faults.max_down.as_ref(), why))?;
-            storm.sequence = steps.get_ref().iter().map(|step| cast.fault(step)).collect::<Result<_, _>>()?;
+            storm.sequence =
+                steps.get_ref().iter().map(|step| participants.fault(step)).collect::<Result<_, _>>()?;
             storm.check_printers(steps.get_ref())?;
             storm.kinds = storm.sequence.iter().map(|fault| fault.kind).collect();
             let end = storm.sequence.iter().map(|fault| fault.at + fault.lasts).max();
-            storm.lasts = end.ok_or_else(|| Mistake::at(steps, "the `sequence` is empty"))?;
+            storm.lasts = end.ok_or_else(|| StoryFileError::at(steps, "the `sequence` is empty"))?;
         }
         Ok(Some(storm))
     }
 
     /// Rejects a sequence that targets `printer` before any fault has waited for a log line.
     /// `printer` means the node that printed the awaited line, so there is no such node yet.
-    fn check_printers(&self, steps: &[Step]) -> Result<(), Mistake> {
+    fn check_printers(&self, steps: &[Step]) -> Result<(), StoryFileError> {
         let mut ordered = Vec::from_iter(self.sequence.iter().zip(steps));
         ordered.order_by_key(|(fault, _)| fault.at);
         let names_printer = |fault: &Fault| {
@@ -157,10 +162,13 @@ impl Fault {
 }
 
 /// Returns the positions of the nodes that a list names, by their own names or those of their tables.
-pub(super) fn positions_of(given: &Spanned<Vec<String>>, nodes: &[Member]) -> Result<Vec<usize>, Mistake> {
+pub(super) fn positions_of(
+    given: &Spanned<Vec<String>>,
+    nodes: &[Member],
+) -> Result<Vec<usize>, StoryFileError> {
     let names = given.get_ref();
     match names.iter().find(|name| !nodes.iter().any(|node| is_called(node, name))) {
-        Some(name) => Err(Mistake::at(given, format!("no node is called `{name}`"))),
+        Some(name) => Err(StoryFileError::at(given, format!("no node is called `{name}`"))),
         None => {
             Ok((0..nodes.len()).filter(|at| names.iter().any(|name| is_called(&nodes[*at], name))).collect())
         }
@@ -168,10 +176,10 @@ pub(super) fn positions_of(given: &Spanned<Vec<String>>, nodes: &[Member]) -> Re
 }
 
 /// Returns the patterns of `spared-files`. Like the whole story, they stay in memory until the process ends.
-fn spared_files(faults: &Faults) -> Result<Option<&'static [&'static str]>, Mistake> {
+fn spared_files(faults: &Faults) -> Result<Option<&'static [&'static str]>, StoryFileError> {
     let Some(patterns) = &faults.spared_files else { return Ok(None) };
     if faults.sequence.is_some() || patterns.get_ref().iter().any(|pattern| pattern.contains('/')) {
-        return Err(Mistake::at(
+        return Err(StoryFileError::at(
             patterns,
             "`spared-files` takes file names without a folder, and no `sequence`",
         ));
@@ -184,15 +192,15 @@ fn is_called(member: &Member, name: &str) -> bool {
 }
 
 /// Those that faults can strike.
-struct Cast<'a> {
+struct FaultCandidates<'a> {
     servers: Vec<&'a Member>,
     /// The nodes that get no faults of their own, but may be at the other end of a link.
     exempt: Vec<&'a Member>,
     clients: Vec<&'a Member>,
 }
 
-impl Cast<'_> {
-    fn final_outage(&self, file: &File, faults: &Faults) -> Result<Option<Duration>, Mistake> {
+impl FaultCandidates<'_> {
+    fn final_outage(&self, file: &File, faults: &Faults) -> Result<Option<Duration>, StoryFileError> {
         let has_progress = file.check.as_ref().is_some_and(|table| table.get_ref().contains_key("progress"));
         let is_possible = has_progress && self.servers.len() >= 3 && faults.sequence.is_none();
         forbid(
@@ -226,8 +234,8 @@ impl Cast<'_> {
         }
     }
 
-    fn fault(&self, step: &Step) -> Result<Fault, Mistake> {
-        let (kind, wrong) = (*step.kind.get_ref(), |why| Mistake::at(&step.kind, why));
+    fn fault(&self, step: &Step) -> Result<Fault, StoryFileError> {
+        let (kind, wrong) = (*step.kind.get_ref(), |why| StoryFileError::at(&step.kind, why));
         if !kind.can_strike() {
             return Err(wrong("`links`, `disks` and `crash-points` are rates, which a sequence cannot have"));
         }
@@ -245,7 +253,7 @@ impl Cast<'_> {
         forbid(step.on.as_ref().filter(|text| text.get_ref().is_empty()), "the text of `on` is empty")?;
         let is_known = |name: &String| match kind {
             Kind::Commands => self.servers.iter().any(|node| node.commands.contains_key(name)),
-            Kind::Membership => Move::named(name).is_some(),
+            Kind::Membership => MemberChange::named(name).is_some(),
             _ => false,
         };
         forbid(
@@ -259,7 +267,7 @@ impl Cast<'_> {
         )?;
         let variant = |given: &Spanned<String>| {
             u64::from_str_radix(given.get_ref(), 16)
-                .map_err(|_| Mistake::at(given, "`variant` has up to 16 hexadecimal digits"))
+                .map_err(|_| StoryFileError::at(given, "`variant` has up to 16 hexadecimal digits"))
         };
         let mut followers = 0..self.servers.len().saturating_sub(1);
         Ok(Fault {
@@ -281,7 +289,7 @@ impl Cast<'_> {
         given: &Spanned<Vec<String>>,
         kind: Kind,
         followers: &mut dyn Iterator<Item = usize>,
-    ) -> Result<Vec<Named>, Mistake> {
+    ) -> Result<Vec<Named>, StoryFileError> {
         let hits_clients = matches!(
             kind,
             Kind::Partitions
@@ -313,7 +321,7 @@ impl Cast<'_> {
                 _ => None,
             };
             if hosts.is_empty() && role.is_none() {
-                return Err(Mistake::at(
+                return Err(StoryFileError::at(
                     given,
                     format!(
                         "this fault finds no `{name}`: name a node or its table, \"leader\", \"follower\", \"former-leader\" or \"printer\""
@@ -322,6 +330,6 @@ impl Cast<'_> {
             }
             all.extend(hosts.into_iter().chain(role.map(Named::Role)));
         }
-        if all.is_empty() { Err(Mistake::at(given, "the list of nodes is empty")) } else { Ok(all) }
+        if all.is_empty() { Err(StoryFileError::at(given, "the list of nodes is empty")) } else { Ok(all) }
     }
 }

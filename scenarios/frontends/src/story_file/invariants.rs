@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use stormglass_harness::cluster::Invariant;
-use stormglass_harness::internal::cluster::{CompiledInvariant, Flaw};
+use stormglass_harness::internal::cluster::{CompiledInvariant, InvariantError};
 
 use super::member::value;
-use super::schema::{InvariantTable, Mistake, forbid, unknown_name};
+use super::schema::{InvariantTable, StoryFileError, forbid, unknown_name};
 
-pub(super) fn parse(table: &InvariantTable) -> Result<CompiledInvariant, Mistake> {
+pub(super) fn parse(table: &InvariantTable) -> Result<CompiledInvariant, StoryFileError> {
     let line = table.line.get_ref();
     let within = value(&table.within).map_or(Duration::MAX, |time| time.0);
     let mut invariant = match (&table.one, &table.never_decreases, table.at_most, table.never) {
@@ -19,7 +19,7 @@ pub(super) fn parse(table: &InvariantTable) -> Result<CompiledInvariant, Mistake
         _ => {
             let why =
                 "an invariant has exactly one of `one`, `never-decreases`, `at-most` and `never = true`";
-            return Err(Mistake::at(&table.line, why));
+            return Err(StoryFileError::at(&table.line, why));
         }
     };
     let compared = table.one.as_ref().or(table.never_decreases.as_ref());
@@ -36,13 +36,17 @@ pub(super) fn parse(table: &InvariantTable) -> Result<CompiledInvariant, Mistake
     if table.rare {
         invariant = invariant.rare();
     }
-    invariant.compile().map_err(|flaw| match &flaw {
-        Flaw::UnknownValue { name, known } => {
+    invariant.compile().map_err(|error| match &error {
+        InvariantError::UnknownValue { name, known } => {
             let place = table.per.iter().chain(compared).find(|it| it.get_ref() == name);
             let known = Vec::from_iter(known.iter().map(String::as_str));
-            Mistake::at(place.unwrap_or(&table.line), unknown_name("group", name, &known))
+            StoryFileError::at(place.unwrap_or(&table.line), unknown_name("group", name, &known))
         }
-        Flaw::ComparedValueInPer => Mistake::at(compared.unwrap_or(&table.line), flaw.to_string()),
-        Flaw::Pattern(_) | Flaw::OnceSentWithoutValue => Mistake::at(&table.line, flaw.to_string()),
+        InvariantError::ComparedValueInPer => {
+            StoryFileError::at(compared.unwrap_or(&table.line), error.to_string())
+        }
+        InvariantError::Pattern(_) | InvariantError::OnceSentWithoutValue => {
+            StoryFileError::at(&table.line, error.to_string())
+        }
     })
 }

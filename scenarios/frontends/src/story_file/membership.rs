@@ -2,9 +2,9 @@
 
 use serde::Deserialize;
 use stormglass_harness::cluster::Membership;
-use stormglass_harness::internal::cluster::Move;
+use stormglass_harness::internal::cluster::MemberChange;
 
-use super::schema::{Group, Mistake, Words, forbid};
+use super::schema::{Group, StoryFileError, Words, forbid};
 use super::setup::hosts;
 
 /// How the copies of a node leave and join their cluster.
@@ -36,12 +36,12 @@ impl MembershipTable {
     }
 }
 
-pub(super) fn validate_membership(nodes: &[Group]) -> Result<(), Mistake> {
+pub(super) fn validate_membership(nodes: &[Group]) -> Result<(), StoryFileError> {
     let mut tables = nodes.iter().filter_map(|node| Some((node, node.membership.as_ref()?)));
     let Some((node, table)) = tables.next() else { return Ok(()) };
     forbid(tables.next().map(|(_, other)| &other.leave), "only one [[node]] can have `membership`")?;
     if hosts(node).count() < 2 || hosts(node).all(|host| host.is_spare) {
-        return Err(Mistake::at(
+        return Err(StoryFileError::at(
             &table.leave,
             "`membership` needs a `count` of at least 2, and fewer `spares` than that",
         ));
@@ -49,13 +49,14 @@ pub(super) fn validate_membership(nodes: &[Group]) -> Result<(), Mistake> {
     let first = &node.first;
     if !table.keep_data && (first.setup.is_some() || first.started.is_some() || !first.env.is_empty()) {
         let why = "the first copy would found a second cluster when it joins with an empty disk: `first` can only have `run` here";
-        return Err(Mistake::at(&table.join, why));
+        return Err(StoryFileError::at(&table.join, why));
     }
     forbid(
         table.run.as_ref().and(node.upgrade.as_ref()),
         "`upgrade` would replace the `run` of `membership`, so give only one",
     )?;
-    let namesake = nodes.iter().flat_map(|node| &node.commands).find(|(name, _)| Move::named(name).is_some());
+    let namesake =
+        nodes.iter().flat_map(|node| &node.commands).find(|(name, _)| MemberChange::named(name).is_some());
     forbid(
         namesake.map(|(_, words)| words),
         "in a story with `membership`, no command can be called `leave` or `join`",

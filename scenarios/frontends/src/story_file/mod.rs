@@ -29,7 +29,7 @@ use std::collections::BTreeMap;
 use std::sync::{OnceLock, PoisonError};
 
 use stormglass_harness::Story;
-use stormglass_harness::internal::{Hashes, Unit, printable, recording};
+use stormglass_harness::internal::{Hashes, RunRequest, printable, recording};
 use stormglass_sim::{inputs, process};
 
 pub(crate) use record::Record;
@@ -55,8 +55,12 @@ fn load(name: &str) -> Result<&'static Loaded, String> {
         return Ok(loaded);
     }
     let setup = Box::leak(Box::new(Setup::read(name).map_err(|error| printable(&error))?));
-    let loaded =
-        Loaded { setup, story: run::story(setup, &Unit::default()), hashes: OnceLock::new(), is_recorded };
+    let loaded = Loaded {
+        setup,
+        story: run::story(setup, &RunRequest::default()),
+        hashes: OnceLock::new(),
+        is_recorded,
+    };
     let loaded = &*Box::leak(Box::new(loaded));
     all.insert(name.to_owned(), loaded);
     Ok(loaded)
@@ -109,6 +113,6 @@ pub(crate) fn check_self_contained(name: &str) -> Result<(), String> {
 }
 
 /// Returns the story that a worker runs for a unit.
-pub(crate) fn story_of(unit: &Unit) -> Result<Story, String> {
-    Ok(run::story(load(&unit.story)?.setup, unit))
+pub(crate) fn story_of(request: &RunRequest) -> Result<Story, String> {
+    Ok(run::story(load(&request.story)?.setup, request))
 }

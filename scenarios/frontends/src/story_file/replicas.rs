@@ -2,7 +2,7 @@
 
 use super::faults::{Storm, positions_of};
 use super::member::Member;
-use super::schema::{File, Mistake, forbid};
+use super::schema::{File, StoryFileError, forbid};
 
 /// The smallest group that works without one of its members.
 const QUORUM_GROUP: usize = 3;
@@ -22,7 +22,11 @@ pub(super) struct Replicas {
 }
 
 impl Replicas {
-    pub(super) fn new(file: &File, nodes: &[Member], storm: Option<&Storm>) -> Result<Replicas, Mistake> {
+    pub(super) fn new(
+        file: &File,
+        nodes: &[Member],
+        storm: Option<&Storm>,
+    ) -> Result<Replicas, StoryFileError> {
         let groups = nodes.iter().map(|node| node.host.group.clone()).collect();
         let are_ruled_out = file.replicas.as_ref().is_some_and(Vec::is_empty);
         let (mut replicas, mut listed) =
@@ -30,7 +34,7 @@ impl Replicas {
         for list in file.replicas.iter().flatten() {
             let members = positions_of(list, nodes)?;
             if let Some(twice) = members.iter().find(|at| listed.contains(*at)) {
-                return Err(Mistake::at(
+                return Err(StoryFileError::at(
                     list,
                     format!("`{}` is in two lists of `replicas`", nodes[*twice].host.name),
                 ));

@@ -327,14 +327,14 @@ pub(super) struct WorkloadTable {
 }
 
 /// What is wrong with a file, and at which of its bytes.
-pub(super) struct Mistake {
+pub(super) struct StoryFileError {
     offset: usize,
     pub(super) text: String,
 }
 
-impl Mistake {
-    pub(super) fn at<T>(place: &Spanned<T>, text: impl Into<String>) -> Mistake {
-        Mistake { offset: place.span().start, text: text.into() }
+impl StoryFileError {
+    pub(super) fn at<T>(place: &Spanned<T>, text: impl Into<String>) -> StoryFileError {
+        StoryFileError { offset: place.span().start, text: text.into() }
     }
 
     /// Returns the message, which begins with the name of the file and the line.
@@ -344,8 +344,8 @@ impl Mistake {
 }
 
 /// Fails if a key is given.
-pub(super) fn forbid<T>(key: Option<&Spanned<T>>, why: &str) -> Result<(), Mistake> {
-    key.map_or(Ok(()), |place| Err(Mistake::at(place, why)))
+pub(super) fn forbid<T>(key: Option<&Spanned<T>>, why: &str) -> Result<(), StoryFileError> {
+    key.map_or(Ok(()), |place| Err(StoryFileError::at(place, why)))
 }
 
 /// Returns the line number for a byte offset. The offset refers to the text after each CRLF was

@@ -7,11 +7,11 @@ use std::path::Path;
 use toml::Spanned;
 
 use super::member::value;
-use super::schema::{self, File, Group, Mistake, Phase, forbid};
+use super::schema::{self, File, Group, Phase, StoryFileError, forbid};
 use super::settings::{Reading, Sizes};
 use super::setup::{MAX_COUNT, text_of};
 use super::templates;
-use crate::base::{Milestone, Selection, Services};
+use crate::base::{DependsOn, Selection, Services};
 use crate::containers::{self, Images};
 
 /// The story of a Compose file alone. Services without a healthcheck get some time to start.
@@ -64,7 +64,7 @@ pub(crate) fn describe_compose(path: &Path) -> Result<serde_json::Value, String>
     containers::describe(&path.with_file_name(compose.get_ref()), &selection)
 }
 
-fn selection(file: &File) -> Result<Selection, Mistake> {
+fn selection(file: &File) -> Result<Selection, StoryFileError> {
     if file.compose.is_none() {
         forbid(file.exclude.as_ref().or(file.ignore.as_ref()), "`exclude` and `ignore` need `compose`")?;
     }
@@ -75,7 +75,7 @@ fn selection(file: &File) -> Result<Selection, Mistake> {
     })
 }
 
-fn complete(file: &mut File, services: Option<Services>, images: &mut Images) -> Result<(), Mistake> {
+fn complete(file: &mut File, services: Option<Services>, images: &mut Images) -> Result<(), StoryFileError> {
     if let Some(services) = services {
         add_services(file, services)?;
         check_needs(file)?;
@@ -85,17 +85,19 @@ fn complete(file: &mut File, services: Option<Services>, images: &mut Images) ->
         let Some(image) = &group.image else { continue };
         forbid(group.on.as_ref(), "a client with `on` has the image of that node")?;
         let user = group.user.take().map(|given| text_of(given.get_ref()));
-        group.bases.push(images.base(image.get_ref(), user).map_err(|why| Mistake::at(image, why))?);
+        group.bases.push(images.base(image.get_ref(), user).map_err(|why| StoryFileError::at(image, why))?);
     }
     let bases = || file.node.iter().chain(&file.client).flat_map(|group| &group.bases);
     match file.images.iter().find(|(name, _)| bases().all(|base| base.image != **name)) {
-        Some((name, place)) => Err(Mistake::at(place, format!("`images`: nothing has the image `{name}`"))),
+        Some((name, place)) => {
+            Err(StoryFileError::at(place, format!("`images`: nothing has the image `{name}`")))
+        }
         None => Ok(()),
     }
 }
 
 /// Gives each service to the table of its name. One without a table is a node.
-fn add_services(file: &mut File, services: Services) -> Result<(), Mistake> {
+fn add_services(file: &mut File, services: Services) -> Result<(), StoryFileError> {
     let span = file.compose.as_ref().map_or(0..0, Spanned::span);
     for (name, bases) in services {
         let is_meant = |group: &Group| *group.name.get_ref() == name;
@@ -117,7 +119,7 @@ fn add_services(file: &mut File, services: Services) -> Result<(), Mistake> {
 }
 
 /// Fails for a `depends_on` that the phases of the story cannot meet.
-fn check_needs(file: &File) -> Result<(), Mistake> {
+fn check_needs(file: &File) -> Result<(), StoryFileError> {
     let clients = file.client.iter().map(|group| (group, Some(value(&group.phase).unwrap_or(Phase::Storm))));
     let all = Vec::from_iter(file.node.iter().map(|group| (group, None)).chain(clients));
     for (group, phase) in &all {
@@ -128,13 +130,13 @@ fn check_needs(file: &File) -> Result<(), Mistake> {
             let has_test = other.ready.is_some() || other.bases.iter().any(|it| it.health.is_some());
             let is_in_time = other_phase.is_none()
                 || other_phase < phase
-                || (other_phase == phase && *need == Milestone::Started);
+                || (other_phase == phase && *need == DependsOn::Started);
             let why = match need {
                 _ if !is_in_time => "which must be a node, or a client of an earlier phase",
-                Milestone::Healthy if !has_test => "which has no `healthcheck`",
+                DependsOn::Healthy if !has_test => "which has no `healthcheck`",
                 _ => continue,
             };
-            return Err(Mistake::at(
+            return Err(StoryFileError::at(
                 &group.name,
                 format!("`{}` depends on `{}`, {why}", group.name.get_ref(), other.name.get_ref()),
             ));
@@ -144,7 +146,7 @@ fn check_needs(file: &File) -> Result<(), Mistake> {
 }
 
 /// Gives each node and client its fixed address, or a free one of its subnet.
-fn assign_addresses(file: &mut File) -> Result<(), Mistake> {
+fn assign_addresses(file: &mut File) -> Result<(), StoryFileError> {
     let (mut taken, mut common) = (BTreeSet::from([WORLD]), None);
     for group in file.node.iter().chain(&file.client) {
         let Some(base) = group.bases.first() else { continue };
@@ -152,7 +154,7 @@ fn assign_addresses(file: &mut File) -> Result<(), Mistake> {
         if let Some(address) =
             base.address.filter(|it| is_special(it) || !taken.insert(*it)).or(base.subnet.filter(is_special))
         {
-            return Err(Mistake::at(
+            return Err(StoryFileError::at(
                 &group.name,
                 format!("`{}`: the address {address} is taken or reserved", group.name.get_ref()),
             ));

@@ -10,7 +10,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::placeholders::{Host, fill};
-use super::schema::{Mistake, unknown_name};
+use super::schema::{StoryFileError, unknown_name};
 
 const OPENING: &str = "{setting ";
 
@@ -54,7 +54,7 @@ impl Settings {
         document: &mut DeTable<'a>,
         text: &'a str,
         reading: Reading<'_>,
-    ) -> Result<Settings, Mistake> {
+    ) -> Result<Settings, StoryFileError> {
         // Without the table, such a placeholder is ordinary text.
         let Some(table) = document.get("settings").and_then(|it| it.get_ref().as_table()).cloned() else {
             return Ok(Settings::default());
@@ -63,7 +63,7 @@ impl Settings {
             Walk { table: &table, text, reading, settings: Settings::default(), used: BTreeSet::new() };
         for (name, list) in &table {
             if !is_name(name.get_ref()) {
-                return Err(Mistake::at(
+                return Err(StoryFileError::at(
                     name,
                     "the name of a setting consists of letters, digits, `-` and `_`",
                 ));
@@ -73,11 +73,13 @@ impl Settings {
             let why = "a setting is a list of numbers, booleans or texts, such as [1000, 10]";
             walk.settings
                 .values
-                .insert(name.get_ref().to_string(), values.ok_or_else(|| Mistake::at(list, why))?);
+                .insert(name.get_ref().to_string(), values.ok_or_else(|| StoryFileError::at(list, why))?);
         }
         document.iter_mut().try_for_each(|(_, value)| walk.visit(value, Place::Other))?;
         match table.keys().find(|name| !walk.used.contains(name.get_ref().as_ref())) {
-            Some(name) => Err(Mistake::at(name, format!("nothing uses {OPENING}{}}}", name.get_ref()))),
+            Some(name) => {
+                Err(StoryFileError::at(name, format!("nothing uses {OPENING}{}}}", name.get_ref())))
+            }
             None => Ok(walk.settings),
         }
     }
@@ -184,7 +186,7 @@ struct Walk<'w, 'a> {
 }
 
 impl<'a> Walk<'_, 'a> {
-    fn visit(&mut self, value: &mut Spanned<DeValue<'a>>, place: Place) -> Result<(), Mistake> {
+    fn visit(&mut self, value: &mut Spanned<DeValue<'a>>, place: Place) -> Result<(), StoryFileError> {
         match value.get_mut() {
             DeValue::Table(table) => table.iter_mut().try_for_each(|(key, inner)| {
                 let place = match key.get_ref().as_ref() {
@@ -207,7 +209,12 @@ impl<'a> Walk<'_, 'a> {
         }
     }
 
-    fn replace(&mut self, value: &mut Spanned<DeValue<'a>>, text: &str, place: Place) -> Result<(), Mistake> {
+    fn replace(
+        &mut self,
+        value: &mut Spanned<DeValue<'a>>,
+        text: &str,
+        place: Place,
+    ) -> Result<(), StoryFileError> {
         let names = text.split(OPENING).skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
         for name in names.filter(|name| is_name(name)) {
             let Some(list) = self.table.get(name).and_then(|list| list.get_ref().as_array()) else {
@@ -216,7 +223,7 @@ impl<'a> Walk<'_, 'a> {
                     true => format!("the setting `{name}` needs a list of values in [settings]"),
                     false => unknown_name("setting", name, &known),
                 };
-                return Err(Mistake::at(value, why));
+                return Err(StoryFileError::at(value, why));
             };
             self.used.insert(name.to_owned());
             match (place, self.reading) {
@@ -231,7 +238,7 @@ impl<'a> Walk<'_, 'a> {
                     };
                     self.settings.sizes.insert(name.to_owned(), index);
                     if self.settings.all_sizes().len() > MAX_VARIANTS {
-                        return Err(Mistake::at(
+                        return Err(StoryFileError::at(
                             value,
                             format!("the counts have more than {MAX_VARIANTS} combinations"),
                         ));
@@ -240,7 +247,7 @@ impl<'a> Walk<'_, 'a> {
                     super::spelling::unquote(value, self.text);
                 }
                 _ => {
-                    return Err(Mistake::at(
+                    return Err(StoryFileError::at(
                         value,
                         "a setting can only be in an argument, in `env`, or be a whole `count`",
                     ));

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
-use stormglass_harness::internal::cluster::{CompiledInvariant, DEADLINE, Strictness, Syntax};
+use stormglass_check::{CheckSpec, CheckTable, Spelling};
+use stormglass_harness::cluster::PartialOutages;
+use stormglass_harness::internal::cluster::{AdviceSyntax, CompiledInvariant, DEADLINE, Strictness};
 use stormglass_harness::internal::{date, duration, recording};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::fs::FileSystem;
@@ -20,11 +22,9 @@ use super::operations::weights::Weights;
 use super::operations::workload_of;
 use super::placeholders::Host;
 use super::replicas::Replicas;
-use super::schema::{self, File, Group, Mistake, forbid};
+use super::schema::{self, File, Group, StoryFileError, forbid};
 use super::settings::{Settings, Sizes};
 use super::templates::Templates;
-use stormglass_check::{CheckSpec, CheckTable, Spelling};
-use stormglass_harness::cluster::PartialOutages;
 
 /// The most nodes of one table.
 pub(super) const MAX_COUNT: u32 = 100;
@@ -94,7 +94,7 @@ impl Setup {
         Setup::new(name, text, &file, folder).map_err(|mistake| mistake.message(name, text))
     }
 
-    fn new(name: &str, text: &[u8], file: &File, folder: &Path) -> Result<Setup, Mistake> {
+    fn new(name: &str, text: &[u8], file: &File, folder: &Path) -> Result<Setup, StoryFileError> {
         refuse_host_command(file, text, folder)?;
         forbid(
             file.invariant.first().filter(|_| file.node.is_empty()).map(|it| &it.line),
@@ -104,7 +104,7 @@ impl Setup {
         for group in file.node.iter().chain(&file.client) {
             validate(group)?;
             if let Some(host) = hosts(group).find(|host| !names.insert(host.name.to_lowercase())) {
-                return Err(Mistake::at(
+                return Err(StoryFileError::at(
                     &group.name,
                     format!("two nodes or clients are called `{}`", host.name),
                 ));
@@ -116,7 +116,7 @@ impl Setup {
         file.client.iter().try_for_each(validate_client)?;
         file.client.iter().try_for_each(|client| validate_input(client, &file.client))?;
         let known: Vec<Host> = file.node.iter().flat_map(hosts).collect();
-        let members = |table: &str, groups: &[Group]| -> Result<Vec<Member>, Mistake> {
+        let members = |table: &str, groups: &[Group]| -> Result<Vec<Member>, StoryFileError> {
             let member = |group: &Group, host| {
                 Member::new(file, group, host, &known, folder).map_err(|mut mistake| {
                     mistake.text.insert_str(0, &format!("[[{table}]] `{}`: ", group.name.get_ref()));
@@ -170,8 +170,8 @@ impl Setup {
 fn parsed(
     given: &Spanned<toml::Value>,
     parse: fn(&str) -> Result<Duration, String>,
-) -> Result<Duration, Mistake> {
-    parse(&text_of(given.get_ref())).map_err(|why| Mistake::at(given, why))
+) -> Result<Duration, StoryFileError> {
+    parse(&text_of(given.get_ref())).map_err(|why| StoryFileError::at(given, why))
 }
 
 pub(super) const PROGRESS: &str = "progress";
@@ -181,20 +181,20 @@ const PARTIAL_OUTAGES: &str = "partial-outages";
 /// The keys of `[check]` that are no options of `stormglass check`.
 pub(super) const STORY_KEYS: [&str; 3] = [PROGRESS, PARTIAL_OUTAGES, STRICT];
 
-pub(super) fn strictness(file: &File) -> Result<Strictness, Mistake> {
+pub(super) fn strictness(file: &File) -> Result<Strictness, StoryFileError> {
     let given = file.check.as_ref().and_then(|table| table.get_ref().get(STRICT));
     let is_strict = given.map_or(Ok(false), |given| {
-        text_of(given.get_ref()).parse().map_err(|_| Mistake::at(given, "`strict` is true or false"))
+        text_of(given.get_ref()).parse().map_err(|_| StoryFileError::at(given, "`strict` is true or false"))
     })?;
-    Ok(Strictness { is_strict, partial_outages: partial_outages(file)?, syntax: Syntax::Toml })
+    Ok(Strictness { is_strict, partial_outages: partial_outages(file)?, syntax: AdviceSyntax::Toml })
 }
 
-fn partial_outages(file: &File) -> Result<PartialOutages, Mistake> {
+fn partial_outages(file: &File) -> Result<PartialOutages, StoryFileError> {
     let Some(given) = file.check.as_ref().and_then(|table| table.get_ref().get(PARTIAL_OUTAGES)) else {
         return Ok(PartialOutages::Auto);
     };
     let why = "`partial-outages` is \"auto\", \"fail\" or \"warn\"";
-    serde_json::from_value(text_of(given.get_ref()).into()).map_err(|_| Mistake::at(given, why))
+    serde_json::from_value(text_of(given.get_ref()).into()).map_err(|_| StoryFileError::at(given, why))
 }
 
 /// Returns a value as it is written on a command line.
@@ -214,7 +214,7 @@ pub(super) fn text_of(value: &toml::Value) -> String {
 }
 
 /// Reads `[check]`, whose keys are the options of `stormglass check`.
-pub(super) fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, Mistake> {
+pub(super) fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, StoryFileError> {
     let adapter = file.client.iter().find_map(|client| client.adapter.as_ref());
     // These two keys also apply to a story without a history.
     let needs_history = |keys: &BTreeMap<String, _>| {
@@ -230,18 +230,18 @@ pub(super) fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, Mis
     let mut options = CheckTable::new(folder);
     for (key, given) in table.get_ref().iter().filter(|(key, _)| !STORY_KEYS.contains(&key.as_str())) {
         if !CheckTable::KEYS.contains(&key.as_str()) {
-            return Err(Mistake::at(
+            return Err(StoryFileError::at(
                 given,
                 schema::unknown_name("key", key, &[&CheckTable::KEYS[..], &STORY_KEYS].concat()),
             ));
         }
-        options.set(key, &text_of(given.get_ref())).map_err(|why| Mistake::at(given, why))?;
+        options.set(key, &text_of(given.get_ref())).map_err(|why| StoryFileError::at(given, why))?;
     }
     let check = options
         .finish()
-        .map_err(|error| Mistake::at(table, format!("[check]: {}", error.message(Spelling::Keys))))?;
+        .map_err(|error| StoryFileError::at(table, format!("[check]: {}", error.message(Spelling::Keys))))?;
     if file.client.is_empty() {
-        return Err(Mistake::at(table, "[check] needs a [[client]] that prints its operations"));
+        return Err(StoryFileError::at(table, "[check] needs a [[client]] that prints its operations"));
     }
     if let Err(why) = workload_of(&check) {
         forbid(adapter, &why)?;
@@ -251,11 +251,11 @@ pub(super) fn check(file: &File, folder: &Path) -> Result<Option<CheckSpec>, Mis
 
 /// Fails if the story was loaded from a finding and has a `model-program`, which runs on the host,
 /// unless the user has allowed that.
-fn refuse_host_command(file: &File, text: &[u8], folder: &Path) -> Result<(), Mistake> {
+fn refuse_host_command(file: &File, text: &[u8], folder: &Path) -> Result<(), StoryFileError> {
     let program = file.check.as_ref().and_then(|table| table.get_ref().get("model-program"));
     forbid(program.filter(|_| recording::is_of_bundle()), NOT_IN_BUNDLE)?;
     let Some(program) = program.filter(|_| !recording::may_run_on_host(text, folder)) else { return Ok(()) };
-    Err(Mistake::at(
+    Err(StoryFileError::at(
         program,
         format!(
             "this story came with the finding, and its `model-program` would run on this host: {}. If you trust it, add \
@@ -282,16 +282,16 @@ pub(super) fn is_host_name(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_alphabetic()) && name.chars().all(is_allowed) && name.len() <= 60
 }
 
-pub(super) fn validate(group: &Group) -> Result<(), Mistake> {
+pub(super) fn validate(group: &Group) -> Result<(), StoryFileError> {
     let name = group.name.get_ref();
     if !is_host_name(name) && !group.is_service {
-        return Err(Mistake::at(
+        return Err(StoryFileError::at(
             &group.name,
             "a name is a host name: a letter, then up to 59 letters, digits, `-` and `_`",
         ));
     }
     if group.count.is_none() && ["world", "localhost"].contains(&name.to_lowercase().as_str()) {
-        return Err(Mistake::at(&group.name, format!("the name `{name}` is taken; choose another")));
+        return Err(StoryFileError::at(&group.name, format!("the name `{name}` is taken; choose another")));
     }
     forbid(group.static_state.as_ref().filter(|_| group.state.is_none()), "`static-state` needs `state`")?;
     forbid(
@@ -304,7 +304,7 @@ pub(super) fn validate(group: &Group) -> Result<(), Mistake> {
     )
 }
 
-fn validate_node(node: &Group) -> Result<(), Mistake> {
+fn validate_node(node: &Group) -> Result<(), StoryFileError> {
     forbid(node.phase.as_ref(), "`phase` is a key of [[client]]")?;
     forbid(node.on.as_ref(), "`on` is a key of [[client]]")?;
     forbid(node.adapter.as_ref(), "`adapter` is a key of [[client]]")?;
@@ -313,7 +313,7 @@ fn validate_node(node: &Group) -> Result<(), Mistake> {
     validate_pace(node)
 }
 
-pub(super) fn validate_client(client: &Group) -> Result<(), Mistake> {
+pub(super) fn validate_client(client: &Group) -> Result<(), StoryFileError> {
     forbid(client.failover.as_ref().map(|it| &it.name), "`failover` is a key of [[node]]")?;
     forbid(client.membership.as_ref().map(|it| &it.leave), "`membership` is a key of [[node]]")?;
     forbid(client.state.as_ref(), "`state` is a key of [[node]]")?;
@@ -353,7 +353,7 @@ pub(super) fn validate_client(client: &Group) -> Result<(), Mistake> {
     validate_pace(client)
 }
 
-fn validate_input(client: &Group, all: &[Group]) -> Result<(), Mistake> {
+fn validate_input(client: &Group, all: &[Group]) -> Result<(), StoryFileError> {
     let Some(source) = &client.stdin_from else { return Ok(()) };
     let why = "a client with `stdin-from` has no `on` or `adapter`";
     forbid(client.on.as_ref(), why).and(forbid(client.adapter.as_ref(), why))?;
@@ -361,10 +361,13 @@ fn validate_input(client: &Group, all: &[Group]) -> Result<(), Mistake> {
     if all.iter().any(|it| it.name == *source && it.adapter.is_none() && phase(it) < phase(client)) {
         return Ok(());
     }
-    Err(Mistake::at(source, "`stdin-from` must name a [[client]] of an earlier phase that is not an adapter"))
+    Err(StoryFileError::at(
+        source,
+        "`stdin-from` must name a [[client]] of an earlier phase that is not an adapter",
+    ))
 }
 
-fn validate_pace(group: &Group) -> Result<(), Mistake> {
+fn validate_pace(group: &Group) -> Result<(), StoryFileError> {
     if group.adapter.is_none() {
         forbid(group.rate.as_ref(), "`rate` needs `adapter`")?;
         forbid(

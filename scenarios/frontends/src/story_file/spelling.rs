@@ -6,7 +6,7 @@ use stormglass_harness::weather::Kind;
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
-use super::schema::Mistake;
+use super::schema::StoryFileError;
 
 /// The shell's metacharacters. A command line without any of them can simply be split at spaces.
 const SHELL_CHARACTERS: &str = "\"'\\$`|&;<>()*?~#\n";
@@ -30,7 +30,7 @@ const PROBES: [&str; 12] = [
 type Value<'a> = Spanned<DeValue<'a>>;
 
 /// Rewrites the alternative spellings in `table`, which is all or part of the TOML document `text`.
-pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<(), Mistake> {
+pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<(), StoryFileError> {
     hyphenate_keys(table)?;
     for (key, value) in table.iter_mut() {
         match (key.get_ref().as_ref(), value.get_mut()) {
@@ -64,7 +64,7 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
             ("ready", DeValue::String(port)) if port.parse::<u16>().is_ok() => unquote(value, text),
             ("ready" | "leader", DeValue::String(line)) if looks_like_probe(line) => {
                 let why = "a string here is a URL or a text of the log; write a command as a list: [\"program\", \"argument\"]";
-                return Err(Mistake::at(value, why));
+                return Err(StoryFileError::at(value, why));
             }
             ("count" | "processors" | "rate" | "max-down" | "seeds-per-start", _) => unquote(value, text),
             ("strict" | "job" | "idle" | "static-state" | "workload", _) => unquote(value, text),
@@ -86,11 +86,11 @@ pub(super) fn normalize<'a>(table: &mut DeTable<'a>, text: &'a str) -> Result<()
     Ok(())
 }
 
-fn hyphenate_keys(table: &mut DeTable<'_>) -> Result<(), Mistake> {
+fn hyphenate_keys(table: &mut DeTable<'_>) -> Result<(), StoryFileError> {
     for (key, value) in std::mem::take(table) {
         let name = key.get_ref().replace('_', "-");
         if table.insert(Spanned::new(key.span(), name.clone().into()), value).is_some() {
-            return Err(Mistake::at(&key, format!("`{name}` is given twice, in two spellings")));
+            return Err(StoryFileError::at(&key, format!("`{name}` is given twice, in two spellings")));
         }
     }
     Ok(())
@@ -108,10 +108,10 @@ fn hyphenate_kind(value: &mut Value<'_>) {
 }
 
 /// Accepts sizes as Compose writes them, such as `512m` and `2GB`.
-fn normalize_size(value: &mut Value<'_>) -> Result<(), Mistake> {
+fn normalize_size(value: &mut Value<'_>) -> Result<(), StoryFileError> {
     let DeValue::String(size) = value.get_mut() else { return Ok(()) };
     if size.parse::<u64>().is_ok_and(|bytes| bytes < 1 << 20) {
-        return Err(Mistake::at(value, "`memory` needs a unit, as in \"512M\""));
+        return Err(StoryFileError::at(value, "`memory` needs a unit, as in \"512M\""));
     }
     let short = size.to_uppercase().trim_end_matches(['I', 'B']).to_owned();
     if stormglass_harness::internal::bytes(&short).is_ok() {
@@ -147,16 +147,19 @@ fn string_to_list(value: &mut Value<'_>) {
 }
 
 /// Converts a list of strings to a table. `split` returns the key and the value of an item.
-fn list_to_table(value: &mut Value<'_>, split: fn(&str) -> Option<(&str, &str)>) -> Result<(), Mistake> {
+fn list_to_table(
+    value: &mut Value<'_>,
+    split: fn(&str) -> Option<(&str, &str)>,
+) -> Result<(), StoryFileError> {
     let DeValue::Array(items) = value.get_ref() else { return Ok(()) };
     let mut table = DeTable::new();
     for item in items.iter() {
         let Some((name, content)) = item.get_ref().as_str().and_then(split) else {
-            return Err(Mistake::at(item, "expected a table, such as { NAME = \"value\" }"));
+            return Err(StoryFileError::at(item, "expected a table, such as { NAME = \"value\" }"));
         };
         let content = Spanned::new(item.span(), DeValue::String(content.to_owned().into()));
         if table.insert(Spanned::new(item.span(), name.to_owned().into()), content).is_some() {
-            return Err(Mistake::at(item, format!("`{name}` is given twice")));
+            return Err(StoryFileError::at(item, format!("`{name}` is given twice")));
         }
     }
     *value.get_mut() = DeValue::Table(table);
@@ -174,14 +177,14 @@ pub(super) fn unquote<'a>(value: &mut Value<'a>, text: &'a str) {
 }
 
 /// Converts a command to a list of strings.
-fn normalize_command<'a>(command: &mut Value<'a>, text: &'a str) -> Result<(), Mistake> {
+fn normalize_command<'a>(command: &mut Value<'a>, text: &'a str) -> Result<(), StoryFileError> {
     let span = command.span();
     match command.get_mut() {
         DeValue::Array(words) => words.iter_mut().for_each(|word| quote(word, text)),
         DeValue::String(line) => {
             if let Some(special) = line.trim().chars().find(|character| SHELL_CHARACTERS.contains(*character))
             {
-                return Err(Mistake::at(
+                return Err(StoryFileError::at(
                     command,
                     format!(
                         "no shell reads this command, so {special:?} is ambiguous; write a list: [\"program\", \"argument\"] or [\"sh\", \"-c\", \"...\"]"

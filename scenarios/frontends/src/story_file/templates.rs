@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use toml::Spanned;
 
 use super::member::{Announces, Command, Member};
-use super::schema::{File, Mistake, Phase, unknown_name};
+use super::schema::{File, Phase, StoryFileError, unknown_name};
 use crate::base::Base;
 
 pub(super) const FOLDER: &str = "/opt/antithesis/test/v1";
@@ -75,7 +75,11 @@ pub(super) fn names_in(base: &Base) -> impl Iterator<Item = String> {
 }
 
 impl Templates {
-    pub(super) fn new(file: &File, nodes: &mut [Member], clients: &[Member]) -> Result<Templates, Mistake> {
+    pub(super) fn new(
+        file: &File,
+        nodes: &mut [Member],
+        clients: &[Member],
+    ) -> Result<Templates, StoryFileError> {
         let mut holders = BTreeMap::new();
         for group in file.node.iter().chain(&file.client) {
             for name in group.bases.iter().flat_map(names_in) {
@@ -85,7 +89,7 @@ impl Templates {
         if let Some(given) = &file.templates {
             let known = Vec::from_iter(holders.keys().map(String::as_str));
             if let Some(name) = given.get_ref().iter().find(|name| !holders.contains_key(*name)) {
-                return Err(Mistake::at(given, unknown_name("test template", name, &known)));
+                return Err(StoryFileError::at(given, unknown_name("test template", name, &known)));
             }
             holders.retain(|name, _| given.get_ref().contains(name));
         } else if clients.iter().any(|client| client.phase == Phase::Storm && !client.is_workload) {
@@ -94,7 +98,7 @@ impl Templates {
         let read = |(name, holder): (String, &Spanned<String>)| {
             Template::read(&name, nodes).map_err(|why| {
                 let advice = "In a story file, `templates` lists the templates to run";
-                Mistake::at(holder, format!("the test template {FOLDER}/{name} {why}. {advice}"))
+                StoryFileError::at(holder, format!("the test template {FOLDER}/{name} {why}. {advice}"))
             })
         };
         Ok(Templates {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use stormglass_check::CheckTable;
 use stormglass_harness::Verdict;
 use stormglass_harness::internal::history::{Completeness, Producer, Recorder, check, line};
-use stormglass_harness::weather::Dice;
+use stormglass_harness::weather::SmallRng;
 
 use crate::Test;
 
@@ -93,7 +93,7 @@ enum Event {
 
 /// Returns a history of distinct powers of two that ends with three reads.
 fn events(seed: u64, mutation: Mutation) -> Vec<Event> {
-    let mut dice = Dice(seed);
+    let mut dice = SmallRng(seed);
     let mutated = 1 + dice.below(5);
     let mut effects = Vec::new();
     let mut events = vec![Event::Read(Vec::new())];
@@ -330,7 +330,7 @@ fn of_the_total_of_a_bank() {
 /// The consumer whose poll is mutated may be new, behind, caught up or rewound, or in its final polls.
 fn of_polls() {
     let run = |mutation: Mutation, seed| {
-        let mut dice = Dice(seed);
+        let mut dice = SmallRng(seed);
         let mutated = dice.below(16);
         let mut log = Vec::<[u64; 2]>::new();
         let mut lines = Vec::new();
@@ -394,7 +394,7 @@ fn of_replies_without_state() {
 fn of_the_instant_of_a_scan() {
     let mut verdicts = BTreeSet::new();
     for seed in 0..5 * SEEDS {
-        let mut dice = Dice(seed);
+        let mut dice = SmallRng(seed);
         let mut states = vec![[None; 3]];
         let mut lines = vec![json!({"op": "put", "key": 0, "value": "unseen", "type": "info"})];
         for nth in 0..5 {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Plan, Times};
+use super::{CampaignPlan, TimeSpent};
 
 /// A run is queued behind another only while this many would fit, since the other may take far longer than the mean.
 const QUEUE_MARGIN: u32 = 10;
@@ -12,21 +12,21 @@ const QUEUE_MARGIN: u32 = 10;
 #[derive(Clone, Copy, Default)]
 pub(crate) struct StoryCost {
     pub(crate) runs: u64,
-    pub(crate) total: Times,
+    pub(crate) total: TimeSpent,
     /// Whether one of its seeds runs again in the end, to check its determinism.
     pub(crate) has_second_run: bool,
 }
 
 impl StoryCost {
-    fn mean(&self) -> Times {
+    fn mean(&self) -> TimeSpent {
         let runs = self.runs.max(1) as f64;
-        Times { real: self.total.real.div_f64(runs), cpu: self.total.cpu.div_f64(runs) }
+        TimeSpent { real: self.total.real.div_f64(runs), cpu: self.total.cpu.div_f64(runs) }
     }
 }
 
 /// A run that a worker is to make.
 #[derive(Clone, Copy)]
-pub(crate) struct Assignment {
+pub(crate) struct AssignedRun {
     /// The tag of its unit.
     pub(crate) tag: usize,
     pub(crate) story: usize,
@@ -34,29 +34,29 @@ pub(crate) struct Assignment {
 }
 
 /// The budgets of a campaign, and the claims on them. Each `now` is the time that the campaign has used so far.
-pub(crate) struct Admission {
+pub(crate) struct BudgetGate {
     real_budget: Option<Duration>,
     cpu_budget: Option<Duration>,
     stories: Vec<StoryCost>,
     /// The time used before the first seed.
-    preparation: Times,
+    preparation: TimeSpent,
     /// The time set aside for second runs.
-    reserved: Times,
-    in_flight: Vec<Assignment>,
+    reserved: TimeSpent,
+    in_flight: Vec<AssignedRun>,
     /// The real time at which each worker began its current run.
     began: BTreeMap<u64, Duration>,
     /// The CPU time used until the latest run ended.
     charged: Duration,
 }
 
-impl Admission {
+impl BudgetGate {
     /// `stories` have runs if the campaign was resumed.
-    pub(crate) fn new(plan: &Plan, stories: Vec<StoryCost>, now: Times) -> Admission {
+    pub(crate) fn new(plan: &CampaignPlan, stories: Vec<StoryCost>, now: TimeSpent) -> BudgetGate {
         let repeated = stories.iter().filter(|story| story.has_second_run);
-        Admission {
+        BudgetGate {
             real_budget: plan.time_ms.map(Duration::from_millis),
             cpu_budget: plan.cpu_budget_ms.map(Duration::from_millis),
-            reserved: repeated.fold(Times::default(), |sum, story| sum + story.mean()),
+            reserved: repeated.fold(TimeSpent::default(), |sum, story| sum + story.mean()),
             stories,
             preparation: now,
             in_flight: Vec::new(),
@@ -66,7 +66,7 @@ impl Admission {
     }
 
     /// Returns whether the run may start, and if so counts it as in flight. A refused run may fit after another has ended.
-    pub(crate) fn admit(&mut self, run: Assignment, now: Times) -> bool {
+    pub(crate) fn admit(&mut self, run: AssignedRun, now: TimeSpent) -> bool {
         let is_queued = self.in_flight.iter().any(|other| other.worker == run.worker);
         if self.real_budget.or(self.cpu_budget).is_some() && !self.has_room(run.story, is_queued, now) {
             return false;
@@ -79,11 +79,12 @@ impl Admission {
     }
 
     /// Learns the cost of a run that has just ended.
-    pub(crate) fn finish(&mut self, tag: usize, now: Times) {
+    pub(crate) fn finish(&mut self, tag: usize, now: TimeSpent) {
         let Some(index) = self.in_flight.iter().position(|run| run.tag == tag) else { return };
         let run = self.in_flight.swap_remove(index);
         let began = self.began.insert(run.worker, now.real).unwrap_or_default();
-        let cost = Times { real: now.real.saturating_sub(began), cpu: now.cpu.saturating_sub(self.charged) };
+        let cost =
+            TimeSpent { real: now.real.saturating_sub(began), cpu: now.cpu.saturating_sub(self.charged) };
         self.charged = now.cpu;
         let story = &mut self.stories[run.story];
         // Like the first run, the second has no boot snapshot.
@@ -99,30 +100,32 @@ impl Admission {
         self.charged + self.reserved.cpu
     }
 
-    fn has_room(&self, story: usize, is_queued: bool, now: Times) -> bool {
+    fn has_room(&self, story: usize, is_queued: bool, now: TimeSpent) -> bool {
         if self.stories[story].runs == 0 {
             return !is_queued && self.has_room_for_unmeasured(story, now);
         }
         let mean = self.stories[story].mean();
         let count = if is_queued { QUEUE_MARGIN } else { 1 };
         let in_flight: Duration = self.in_flight.iter().map(|run| self.stories[run.story].mean().cpu).sum();
-        self.fits(now + self.reserved + Times { real: mean.real * count, cpu: mean.cpu * count + in_flight })
+        self.fits(
+            now + self.reserved + TimeSpent { real: mean.real * count, cpu: mean.cpu * count + in_flight },
+        )
     }
 
-    fn has_room_for_unmeasured(&self, story: usize, now: Times) -> bool {
+    fn has_room_for_unmeasured(&self, story: usize, now: TimeSpent) -> bool {
         if self.in_flight.iter().any(|run| run.story == story) {
             // In parallel with the first seed, another takes no more real time, but an unknown amount of CPU time.
             return self.cpu_budget.is_none() && self.fits(now);
         }
         // A story without runs is undecided, so a slow rehearsal or corpus must not displace its first seed.
-        let of_seeds = Times {
+        let of_seeds = TimeSpent {
             real: now.real.saturating_sub(self.preparation.real),
             cpu: now.cpu.saturating_sub(self.preparation.cpu),
         };
         self.began.is_empty() || self.fits(of_seeds)
     }
 
-    fn fits(&self, times: Times) -> bool {
+    fn fits(&self, times: TimeSpent) -> bool {
         self.real_budget.is_none_or(|budget| times.real <= budget)
             && self.cpu_budget.is_none_or(|budget| times.cpu <= budget)
     }
@@ -133,16 +136,16 @@ mod tests {
     use super::*;
 
     /// Returns how many runs of `seconds` each start, after a rehearsal of the same length.
-    fn admitted(plan: &Plan, workers: u64, seconds: u64) -> usize {
+    fn admitted(plan: &CampaignPlan, workers: u64, seconds: u64) -> usize {
         let cost = Duration::from_secs(seconds);
-        let mut now = Times { real: cost, cpu: cost };
+        let mut now = TimeSpent { real: cost, cpu: cost };
         let story = StoryCost { has_second_run: true, ..StoryCost::default() };
-        let mut admission = Admission::new(plan, vec![story], now);
+        let mut admission = BudgetGate::new(plan, vec![story], now);
         let mut tag = 0;
         loop {
             let first = tag;
             for worker in (0..workers).chain(0..workers) {
-                tag += usize::from(admission.admit(Assignment { tag, story: 0, worker }, now));
+                tag += usize::from(admission.admit(AssignedRun { tag, story: 0, worker }, now));
             }
             if tag == first {
                 return tag;
@@ -157,7 +160,7 @@ mod tests {
 
     #[test]
     fn the_cpu_budget_holds_with_any_number_of_workers() {
-        let plan = Plan { cpu_budget_ms: Some(60_000), ..Plan::default() };
+        let plan = CampaignPlan { cpu_budget_ms: Some(60_000), ..CampaignPlan::default() };
         for workers in [1, 2, 64] {
             assert_eq!([1, 11, 25, 100].map(|seconds| admitted(&plan, workers, seconds)), [58, 3, 1, 1]);
         }
@@ -165,7 +168,7 @@ mod tests {
 
     #[test]
     fn all_workers_use_the_real_time() {
-        let plan = Plan { time_ms: Some(60_000), ..Plan::default() };
+        let plan = CampaignPlan { time_ms: Some(60_000), ..CampaignPlan::default() };
         assert_eq!([11, 25, 100].map(|seconds| admitted(&plan, 4, seconds)), [12, 4, 1]);
     }
 }

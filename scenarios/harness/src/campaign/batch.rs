@@ -4,17 +4,18 @@ use std::path::{Path, PathBuf};
 
 use stormglass_sim::chance::Decision;
 
-use super::{Limits, Pool, Unit};
+use super::{Limits, Pool, RunRequest};
 use crate::outcome::RunResult;
 use crate::support::error::CommandError;
 use crate::support::json::from_bytes;
 
 impl Pool {
     /// Runs all units. Returns the outcomes in the same order.
-    pub fn run_all(&mut self, units: Vec<Unit>) -> Result<Vec<RunResult>, CommandError> {
-        let mut outcomes: Vec<Option<RunResult>> = vec![None; units.len()];
-        let mut units = units.into_iter().enumerate().map(|(tag, unit)| Unit { tag, ..unit });
-        self.drive(&mut || units.next(), &mut |unit, outcome| outcomes[unit.tag] = Some(outcome))?;
+    pub fn run_all(&mut self, requests: Vec<RunRequest>) -> Result<Vec<RunResult>, CommandError> {
+        let mut outcomes: Vec<Option<RunResult>> = vec![None; requests.len()];
+        let mut requests =
+            requests.into_iter().enumerate().map(|(tag, request)| RunRequest { tag, ..request });
+        self.drive(&mut || requests.next(), &mut |request, outcome| outcomes[request.tag] = Some(outcome))?;
         outcomes
             .into_iter()
             .collect::<Option<Vec<RunResult>>>()
@@ -22,9 +23,9 @@ impl Pool {
     }
 
     /// Runs a unit and returns every decision that it made, even if it ended its process.
-    pub(crate) fn record(&mut self, unit: Unit) -> Result<(RunResult, Vec<Decision>), CommandError> {
-        let file = decisions_file(&unit);
-        let outcome = self.run_all(vec![Unit { decisions: Some(file.clone()), ..unit }])?.remove(0);
+    pub(crate) fn record(&mut self, request: RunRequest) -> Result<(RunResult, Vec<Decision>), CommandError> {
+        let file = decisions_file(&request);
+        let outcome = self.run_all(vec![RunRequest { decisions: Some(file.clone()), ..request }])?.remove(0);
         let decisions = read_decisions(&file);
         _ = std::fs::remove_file(&file);
         Ok((outcome, decisions?))
@@ -40,16 +41,16 @@ pub(crate) fn read_decisions(file: &Path) -> Result<Vec<Decision>, CommandError>
 }
 
 /// Returns the file to which a worker writes its decisions.
-fn decisions_file(unit: &Unit) -> PathBuf {
-    let story = unit.story.replace('/', ".");
-    std::env::temp_dir().join(format!("stormglass-{}-{story}-{}.json", std::process::id(), unit.seed))
+fn decisions_file(request: &RunRequest) -> PathBuf {
+    let story = request.story.replace('/', ".");
+    std::env::temp_dir().join(format!("stormglass-{}-{story}-{}.json", std::process::id(), request.seed))
 }
 
 /// Runs one unit in a process of its own, so that the end of that process is an outcome, too.
-pub fn run_one(unit: Unit, limits: Limits) -> Result<RunResult, CommandError> {
-    let (mut unit, mut outcome) = (Some(unit), None);
+pub fn run_one(request: RunRequest, limits: Limits) -> Result<RunResult, CommandError> {
+    let (mut request, mut outcome) = (Some(request), None);
     let mut pool = limits.pool(1).with_output();
-    let driven = pool.drive(&mut || unit.take(), &mut |_, result| outcome = Some(result));
+    let driven = pool.drive(&mut || request.take(), &mut |_, result| outcome = Some(result));
     pool.finish_output();
     driven?;
     outcome.ok_or_else(|| CommandError::Internal("the worker process returned no outcome".into()))

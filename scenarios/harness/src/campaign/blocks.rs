@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::iter::Peekable;
 
-use crate::run::Unit;
+use crate::run::RunRequest;
 use crate::story::starts::SharedStarts;
 
-pub(super) struct Blocks<I: Iterator> {
+pub(super) struct SeedBlocks<I: Iterator> {
     open: Peekable<I>,
     starts: Option<SharedStarts>,
     /// Whether the next blocks get only two seeds each. A campaign with a deadline begins this way,
@@ -14,14 +14,14 @@ pub(super) struct Blocks<I: Iterator> {
     is_sampling: bool,
     /// The blocks that no worker has taken yet. A block holds the seeds that share one startup
     /// phase, and the key identifies that phase.
-    waiting: BTreeMap<u64, VecDeque<Unit>>,
+    waiting: BTreeMap<u64, VecDeque<RunRequest>>,
     /// The rest of each worker's block.
-    reserved: BTreeMap<u64, VecDeque<Unit>>,
+    reserved: BTreeMap<u64, VecDeque<RunRequest>>,
 }
 
-impl<I: Iterator<Item = Unit>> Blocks<I> {
+impl<I: Iterator<Item = RunRequest>> SeedBlocks<I> {
     pub(super) fn new(open: I, starts: Option<SharedStarts>, has_deadline: bool) -> Self {
-        Blocks {
+        SeedBlocks {
             open: open.peekable(),
             starts: starts.filter(|starts| starts.seeds > 1),
             is_sampling: has_deadline && starts.is_some_and(|starts| starts.interleaved > 1),
@@ -31,33 +31,37 @@ impl<I: Iterator<Item = Unit>> Blocks<I> {
     }
 
     /// Returns the next unit of a worker, if it is admitted. When no block is left, it takes half of the longest rest.
-    pub(super) fn next_if(&mut self, worker: u64, admit: impl FnOnce(&Unit) -> bool) -> Option<Unit> {
+    pub(super) fn next_if(
+        &mut self,
+        worker: u64,
+        admit: impl FnOnce(&RunRequest) -> bool,
+    ) -> Option<RunRequest> {
         if self.starts.is_none() {
             return self.open.next_if(admit);
         }
         if self.reserved.get(&worker).is_none_or(VecDeque::is_empty) {
-            let units = self.next_block().or_else(|| {
+            let requests = self.next_block().or_else(|| {
                 let longest = self.reserved.values_mut().max_by_key(|rest| rest.len())?;
                 Some(longest.split_off(longest.len() / 2))
             })?;
-            self.reserved.insert(worker, units);
+            self.reserved.insert(worker, requests);
         }
         let rest = self.reserved.get_mut(&worker)?;
         if admit(rest.front()?) { rest.pop_front() } else { None }
     }
 
-    fn next_block(&mut self) -> Option<VecDeque<Unit>> {
+    fn next_block(&mut self) -> Option<VecDeque<RunRequest>> {
         if self.waiting.is_empty() {
             let (starts, first) = (self.starts?, self.open.peek()?.seed);
             let most = if std::mem::take(&mut self.is_sampling) { 2 * starts.interleaved } else { u64::MAX };
-            let is_near = |unit: &Unit| {
-                unit.seed / starts.block() == first / starts.block() && unit.seed - first < most
+            let is_near = |request: &RunRequest| {
+                request.seed / starts.block() == first / starts.block() && request.seed - first < most
             };
-            while let Some(unit) = self.open.next_if(is_near) {
-                self.waiting.entry(starts.start_of(unit.seed)).or_default().push_back(unit);
+            while let Some(request) = self.open.next_if(is_near) {
+                self.waiting.entry(starts.start_of(request.seed)).or_default().push_back(request);
             }
         }
-        let start = *self.waiting.iter().min_by_key(|(_, units)| units[0].seed)?.0;
+        let start = *self.waiting.iter().min_by_key(|(_, requests)| requests[0].seed)?.0;
         self.waiting.remove(&start)
     }
 }
@@ -72,7 +76,8 @@ mod tests {
             [(false, [0, 2, 4, 6, 1, 3, 5, 7, 8]), (true, [0, 2, 1, 3, 4, 6, 5, 7, 8])]
         {
             let starts = Some(SharedStarts { seeds: 4, interleaved: 2 });
-            let mut blocks = Blocks::new((0..9).map(|seed| Unit::new("a", seed, None)), starts, has_deadline);
+            let mut blocks =
+                SeedBlocks::new((0..9).map(|seed| RunRequest::new("a", seed, None)), starts, has_deadline);
             assert_eq!(
                 Vec::from_iter(std::iter::from_fn(|| Some(blocks.next_if(1, |_| true)?.seed))),
                 expected
@@ -82,8 +87,8 @@ mod tests {
 
     #[test]
     fn workers_keep_to_their_blocks_and_then_share_the_rest() {
-        let mut blocks = Blocks::new(
-            (2..8).map(|seed| Unit::new("a", seed, None)),
+        let mut blocks = SeedBlocks::new(
+            (2..8).map(|seed| RunRequest::new("a", seed, None)),
             Some(SharedStarts { seeds: 4, interleaved: 1 }),
             false,
         );

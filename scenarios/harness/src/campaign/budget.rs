@@ -34,16 +34,16 @@ impl TimeBudget {
 }
 
 /// Both clocks of a [`TimeBudget`], for the runs of one pool.
-pub(crate) struct Meter {
+pub(crate) struct BudgetClock {
     began: Stopwatch,
     cpu: Rc<Cell<Duration>>,
     cpu_before: Duration,
 }
 
-impl Meter {
-    pub(crate) fn start(pool: &Pool) -> Meter {
+impl BudgetClock {
+    pub(crate) fn start(pool: &Pool) -> BudgetClock {
         let cpu = pool.cpu_per_worker();
-        Meter { began: Stopwatch::start(), cpu_before: cpu.get(), cpu }
+        BudgetClock { began: Stopwatch::start(), cpu_before: cpu.get(), cpu }
     }
 
     /// Returns what remains of a budget that began with this meter.
@@ -70,7 +70,7 @@ mod tests {
         let pool = Limits::default().pool(1);
         let tick = Duration::from_nanos(1);
         pool.cpu_per_worker().set(tick);
-        let meter = Meter::start(&pool);
+        let meter = BudgetClock::start(&pool);
         while meter.is_within(TimeBudget::Real(tick)) {}
         assert!(meter.is_within(TimeBudget::Cpu(tick)));
         pool.cpu_per_worker().set(2 * tick);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::tally::known::is_same_story;
-use super::{Answer, Attachments, Campaign, Finding, Known, Pool, Shard, TimeBudget, verify};
+use super::{Attachments, Campaign, FixStatus, KnownFailures, Pool, SavedRun, Shard, TimeBudget, verify};
 use crate::outcome::{Failure, names_story_file};
 use crate::run::catalog::Catalog;
 use crate::story::Story;
@@ -20,7 +20,7 @@ pub(crate) const SEARCH_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(6
 /// The findings of a folder that a campaign runs again.
 pub(super) struct Corpus {
     folder: PathBuf,
-    findings: Vec<(PathBuf, Finding)>,
+    findings: Vec<(PathBuf, SavedRun)>,
     /// The number of findings whose story this program does not have.
     without_story: usize,
     /// The number of findings of planted bugs, which are expected to fail.
@@ -76,7 +76,7 @@ impl Corpus {
         let mut has_runnable = false;
         let mut has_orphan = false;
         for (n, path) in (0..).zip(paths) {
-            let finding = Finding::load(&path).map_err(CommandError::Usage)?;
+            let finding = SavedRun::load(&path).map_err(CommandError::Usage)?;
             let name = story_near(&path, &finding.story);
             let story = chosen.iter().find(|story| is_same_story(story.name(), &name));
             let is_gone = !is_existing_file(&name) && all.iter().all(|story| story.name() != finding.story);
@@ -89,7 +89,7 @@ impl Corpus {
                 corpus.planted += 1;
                 "it is of a planted bug".to_owned()
             } else if let Some(story) = story {
-                corpus.findings.push((path, Finding { story: story.name().into(), ..finding }));
+                corpus.findings.push((path, SavedRun { story: story.name().into(), ..finding }));
                 continue;
             } else if is_gone {
                 corpus.without_story += 1;
@@ -119,12 +119,12 @@ impl Corpus {
         &mut self,
         stories: &Catalog,
         pool: &mut Pool,
-        known: &Known,
-        done: &mut dyn FnMut(&Finding, Finding) -> Result<(), CommandError>,
+        known: &KnownFailures,
+        done: &mut dyn FnMut(&SavedRun, SavedRun) -> Result<(), CommandError>,
     ) -> Result<String, CommandError> {
         self.findings.iter_mut().for_each(|(_, finding)| tolerate(finding, known));
         let findings = &self.findings;
-        let outcomes = pool.run_all(findings.iter().map(|(_, finding)| finding.unit()).collect())?;
+        let outcomes = pool.run_all(findings.iter().map(|(_, finding)| finding.request()).collect())?;
         let mut failures = BTreeSet::new();
         let mut undecided = 0;
         for ((path, finding), outcome) in findings.iter().zip(outcomes) {
@@ -141,10 +141,10 @@ impl Corpus {
             }
             if recurs || outcome.failures.iter().any(counts) {
                 failures.insert(path);
-                let again = Finding::new(outcome, finding.overrides.clone());
+                let again = SavedRun::new(outcome, finding.overrides.clone());
                 done(
                     finding,
-                    Finding { summary: finding.summary.clone(), until_ns: finding.until_ns, ..again },
+                    SavedRun { summary: finding.summary.clone(), until_ns: finding.until_ns, ..again },
                 )?;
                 if recurs || !may_be_stale(finding) {
                     continue;
@@ -152,10 +152,10 @@ impl Corpus {
             }
             if may_be_stale(finding) {
                 let answer = search_around(finding, path, stories, pool)?;
-                if self.is_verbose || !matches!(answer, Answer::NotSeen { .. }) {
+                if self.is_verbose || !matches!(answer, FixStatus::NotSeen { .. }) {
                     print_wrapped_note(format!("{}: {answer}", path.display()));
                 }
-                if let Answer::Undecided { .. } | Answer::Unchanged { .. } = answer {
+                if let FixStatus::Undecided { .. } | FixStatus::Unchanged { .. } = answer {
                     undecided += 1;
                     self.skipped.insert(path.display().to_string(), answer.to_string());
                 }
@@ -192,11 +192,11 @@ impl Corpus {
 
 /// Makes the tries for a finding whose replay has passed.
 fn search_around(
-    finding: &Finding,
+    finding: &SavedRun,
     path: &Path,
     stories: &Catalog,
     pool: &mut Pool,
-) -> Result<Answer, CommandError> {
+) -> Result<FixStatus, CommandError> {
     let Attachments { reproduction, programs, .. } = Attachments::read(path);
     let answer = verify(finding, &reproduction, None, pool, SEARCH_TIME, &drop)?;
     let is_unchanged = programs.is_some() && programs.as_ref() == stories.hashes(&finding.story);
@@ -205,7 +205,7 @@ fn search_around(
 
 /// Makes the runs of a finding continue after the failures that are known now, except its own. If
 /// only some of its own are known, it stands for the others.
-pub(crate) fn tolerate(finding: &mut Finding, known: &Known) {
+pub(crate) fn tolerate(finding: &mut SavedRun, known: &KnownFailures) {
     let mut own = Vec::from_iter(finding.failures().into_iter().cloned());
     let is_unlisted = |failure: &Failure| known.entry(failure, &finding.story).is_none();
     if own.iter().any(is_unlisted) {
@@ -219,7 +219,7 @@ pub(crate) fn tolerate(finding: &mut Finding, known: &Known) {
 
 /// Returns whether replaying a finding could pass although its bug is still there, because this
 /// build, or an executable that the story runs, may have changed since the finding was saved.
-fn may_be_stale(finding: &Finding) -> bool {
+fn may_be_stale(finding: &SavedRun) -> bool {
     finding.is_of_bug() && !finding.is_of_this_program()
 }
 
@@ -241,13 +241,13 @@ fn is_existing_file(name: &str) -> bool {
 
 /// Returns the streams that the finding overrides but its run does not use, a sign that the program has
 /// changed.
-pub(crate) fn unused_streams(finding: &Finding, pool: &mut Pool) -> Result<Vec<String>, CommandError> {
+pub(crate) fn unused_streams(finding: &SavedRun, pool: &mut Pool) -> Result<Vec<String>, CommandError> {
     if finding.overrides.points.is_empty() {
         return Ok(Vec::new());
     }
-    let (_, decisions) = pool.record(finding.unit())?;
+    let (_, decisions) = pool.record(finding.request())?;
     let used: BTreeSet<&str> = decisions.iter().map(|decision| decision.stream.as_str()).collect();
-    let replaced = finding.unit().overrides.points.into_keys();
+    let replaced = finding.request().overrides.points.into_keys();
     Ok(replaced
         .filter(|stream| !used.contains(stream.as_str()))
         .map(|stream| format!("`{stream}`"))

@@ -21,26 +21,26 @@ const MAX_NAMED: usize = 20;
 
 /// A short hash of each variable's value, by name.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Environment(BTreeMap<String, String>);
+pub(crate) struct EnvironmentHashes(BTreeMap<String, String>);
 
-impl Environment {
-    pub(crate) fn current() -> Environment {
+impl EnvironmentHashes {
+    pub(crate) fn current() -> EnvironmentHashes {
         let variables = std::env::vars_os();
-        Environment::of(
+        EnvironmentHashes::of(
             variables.map(|(name, value)| (name.to_string_lossy().into(), value.to_string_lossy().into())),
         )
     }
 
-    fn of(variables: impl Iterator<Item = (String, String)>) -> Environment {
+    fn of(variables: impl Iterator<Item = (String, String)>) -> EnvironmentHashes {
         let is_volatile =
             |name: &str| VOLATILE.contains(&name) || VOLATILE_PREFIXES.iter().any(|it| name.starts_with(it));
         let hashed =
             |(name, value): (String, String)| (name, format!("{:.DIGITS$}", hash_text(value.as_bytes())));
-        Environment(variables.filter(|(name, _)| !is_volatile(name)).map(hashed).collect_by_insert())
+        EnvironmentHashes(variables.filter(|(name, _)| !is_volatile(name)).map(hashed).collect_by_insert())
     }
 
     /// Lists the variables that differ `now`. Returns `None` if none does.
-    pub(crate) fn differences(&self, now: &Environment) -> Option<String> {
+    pub(crate) fn differences(&self, now: &EnvironmentHashes) -> Option<String> {
         let names = BTreeSet::from_iter(self.0.keys().chain(now.0.keys()));
         let describe = |name: &String| match (self.0.get(name), now.0.get(name)) {
             (Some(_), None) => Some(format!("{name} is no longer set")),
@@ -60,9 +60,9 @@ impl Environment {
 mod tests {
     use super::*;
 
-    fn environment(variables: &[&str]) -> Environment {
+    fn environment(variables: &[&str]) -> EnvironmentHashes {
         let split = |it: &&str| it.split_once('=').map(|(name, value)| (name.into(), value.into()));
-        Environment::of(variables.iter().filter_map(split))
+        EnvironmentHashes::of(variables.iter().filter_map(split))
     }
 
     #[test]

@@ -3,15 +3,15 @@
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use super::Unit;
-use crate::outcome::{Profile, RunResult, Verdict, Violation, ViolationKind};
+use super::RunRequest;
+use crate::outcome::{RunResult, StoryKind, Verdict, Violation, ViolationKind};
 use crate::support::os;
 
 /// What Rust's runtime prints before it aborts for lack of memory.
 const ALLOCATION_FAILED: &str = "memory allocation of ";
 
 /// The cause of the end of a worker process.
-pub(super) enum Cause {
+pub(super) enum ExitCause {
     /// The run in progress, which has this outcome.
     Run(Box<RunResult>),
     /// A signal from outside, for example from the kernel when memory ran out. It says nothing about the run.
@@ -28,28 +28,33 @@ pub(super) fn is_from_outside(status: ExitStatus) -> bool {
 ///
 /// Executables run in separate processes. If the story tests only executables, the worker's death
 /// is attributed to a limit or a bug of the simulator.
-pub(super) fn outcome(unit: &Unit, verdict: Verdict, violation: Violation, output: &str) -> RunResult {
-    if Profile::of_stored_name(&unit.story).has_code_in_worker() {
-        return unit.lost(verdict, violation);
+pub(super) fn outcome(
+    request: &RunRequest,
+    verdict: Verdict,
+    violation: Violation,
+    output: &str,
+) -> RunResult {
+    if StoryKind::of_stored_name(&request.story).has_code_in_worker() {
+        return request.lost(verdict, violation);
     }
     let limit = |kind: ViolationKind, claim: &str, witness: &str| {
-        unit.lost(Verdict::Undecided, Violation::new(kind.name(), claim, witness))
+        request.lost(Verdict::Undecided, Violation::new(kind.name(), claim, witness))
     };
     match violation.kind() {
         ViolationKind::Hang => limit(ViolationKind::OutOfTime, "the timeout suffices", &violation.witness),
-        ViolationKind::Killed => unit.lost(Verdict::Undecided, violation),
+        ViolationKind::Killed => request.lost(Verdict::Undecided, violation),
         _ if output.contains(ALLOCATION_FAILED) => limit(
             ViolationKind::OutOfMemory,
             "the simulator's memory suffices",
             "the simulator ran out of memory, in which it keeps the disks of all nodes\nraise the limit with --memory",
         ),
-        _ => unit.lost(Verdict::Broken, violation),
+        _ => request.lost(Verdict::Broken, violation),
     }
 }
 
 /// The limit that a hanging run exceeded.
 #[derive(Clone, Copy)]
-pub(super) enum Hang {
+pub(super) enum HangLimit {
     /// The run exceeded this limit on CPU time.
     Cpu(Duration),
     /// This much real time, mostly blocked.
@@ -57,13 +62,13 @@ pub(super) enum Hang {
 }
 
 /// Returns the violation of a run that was killed because it hung. `output` is the end of its stderr.
-pub(super) fn hung(hang: Hang, output: &str) -> Violation {
+pub(super) fn hung(hang: HangLimit, output: &str) -> Violation {
     let mut witness = match hang {
-        Hang::Cpu(used) => format!(
+        HangLimit::Cpu(used) => format!(
             "the run had not ended after {} s of CPU time: it is slow (raise the limit with --cpu-limit), or a task never yields",
             used.as_secs_f64()
         ),
-        Hang::RealTime(passed) => format!(
+        HangLimit::RealTime(passed) => format!(
             "the run had not ended after {} s of real time: it is slow (raise the limit with --cpu-limit), or a task waits for something outside the run",
             passed.as_secs_f64()
         ),

@@ -8,11 +8,11 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 use stormglass_sim::chance::Overrides;
 
-use super::environment::Environment;
-use super::{Baseline, Unit, build};
-use crate::outcome::{Failure, Identity, Profile, RunResult, Tolerance, is_default};
+use super::environment::EnvironmentHashes;
+use super::{Reproduction, RunRequest, build};
+use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Tolerance, is_default};
 use crate::run::catalog::Catalog;
-use crate::run::inputs::{self, Store};
+use crate::run::inputs::{self, InputStore};
 use crate::support::inputs::Hashes;
 use crate::support::terminal::print_note;
 use crate::support::unguarded::LIKELY_CAUSE;
@@ -20,7 +20,7 @@ use crate::support::versions::{self, FINDING_FORMAT, FormatSwitches};
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Finding {
+pub struct SavedRun {
     /// The version of the file format.
     pub format: u32,
     /// The version of Stormglass and a hash of the program that wrote the file, as `0.2.0+5f3a9c0d12ab34cd`: a
@@ -55,14 +55,14 @@ pub struct Finding {
 
 /// The content of a finding's file.
 #[derive(Serialize)]
-struct Stored<'a> {
+struct FindingFile<'a> {
     #[serde(flatten)]
-    finding: &'a Finding,
+    finding: &'a SavedRun,
     #[serde(flatten)]
     attachments: Attachments,
 }
 
-/// Extra data that a finding's JSON file stores next to the fields of [`Finding`]. `programs` and
+/// Extra data that a finding's JSON file stores next to the fields of [`SavedRun`]. `programs` and
 /// `inputs` are set only if the story comes from a story file.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Attachments {
@@ -71,11 +71,11 @@ pub(crate) struct Attachments {
     /// The hash of the manifest of its recorded inputs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) inputs: Option<String>,
-    #[serde(default, skip_serializing_if = "Baseline::is_unmeasured")]
-    pub(crate) reproduction: Baseline,
+    #[serde(default, skip_serializing_if = "Reproduction::is_unmeasured")]
+    pub(crate) reproduction: Reproduction,
     /// The environment variables of the run, if all its code is in the test program.
     #[serde(skip_serializing_if = "Option::is_none")]
-    environment: Option<Environment>,
+    environment: Option<EnvironmentHashes>,
 }
 
 impl Attachments {
@@ -84,19 +84,19 @@ impl Attachments {
     }
 
     /// Creates attachments that contain only a reproduction rate.
-    pub(crate) fn of(reproduction: Baseline) -> Attachments {
+    pub(crate) fn of(reproduction: Reproduction) -> Attachments {
         Attachments { reproduction, ..Attachments::default() }
     }
 }
 
-impl Finding {
+impl SavedRun {
     /// Creates the finding of a run.
-    pub fn new(mut outcome: RunResult, overrides: Overrides) -> Finding {
+    pub fn new(mut outcome: RunResult, overrides: Overrides) -> SavedRun {
         if !outcome.scripts.is_empty() && !overrides.is_empty() && overrides.redraws.is_empty() {
             // The recorded scripts replace these.
             outcome.rules.scripts.clear();
         }
-        Finding {
+        SavedRun {
             format: outcome.rules.format,
             stormglass: build().into(),
             story: outcome.story.clone(),
@@ -113,31 +113,31 @@ impl Finding {
 
     /// Returns the usual name of the finding's file.
     pub fn file_name(&self) -> String {
-        file_name(&self.unit(), &self.overrides, self.until_ns)
+        file_name(&self.request(), &self.overrides, self.until_ns)
     }
 
-    pub(crate) fn profile(&self) -> Profile {
-        self.expected.as_ref().map_or_else(|| Profile::of_stored_name(&self.story), |it| it.profile)
+    pub(crate) fn profile(&self) -> StoryKind {
+        self.expected.as_ref().map_or_else(|| StoryKind::of_stored_name(&self.story), |it| it.profile)
     }
 
     /// Returns the run for a worker.
-    pub(crate) fn unit(&self) -> Unit {
-        let Some(run) = &self.expected else { return self.original_unit() };
-        self.original_unit().with_scripts(&run.scripts).with_settings(run.settings.clone())
+    pub(crate) fn request(&self) -> RunRequest {
+        let Some(run) = &self.expected else { return self.original_request() };
+        self.original_request().with_scripts(&run.scripts).with_settings(run.settings.clone())
     }
 
     /// Returns the run as it was first made, which another version may plan differently.
-    pub(crate) fn original_unit(&self) -> Unit {
-        let mut unit = Unit {
+    pub(crate) fn original_request(&self) -> RunRequest {
+        let mut request = RunRequest {
             overrides: self.overrides.clone(),
             until_ns: self.until_ns,
             inherited: self.expected.as_ref().map(|it| it.lineage).unwrap_or_default(),
             rules: self.expected.as_ref().map(|it| it.rules.clone()).unwrap_or_default(),
             role_counts: self.expected.as_ref().and_then(RunResult::known_role_counts),
-            ..Unit::new(&self.story, self.seed, self.bug.as_deref()).under(self.schedule)
+            ..RunRequest::new(&self.story, self.seed, self.bug.as_deref()).under(self.schedule)
         };
-        self.apply_format(&mut unit);
-        unit
+        self.apply_format(&mut request);
+        request
     }
 
     /// Returns the failures that this finding stands for.
@@ -159,7 +159,7 @@ impl Finding {
 
     /// Returns whether this program saved the finding, and contains all code that it ran.
     pub(super) fn is_of_this_program(&self) -> bool {
-        self.stormglass == build() && self.profile() == Profile::Linked
+        self.stormglass == build() && self.profile() == StoryKind::Linked
     }
 
     /// Explains why a replay that lacks the failure shows no fix, if this very program has saved the
@@ -170,7 +170,7 @@ impl Finding {
             return None;
         }
         let then = Attachments::read(path).environment;
-        let cause = match then.and_then(|then| then.differences(&Environment::current())) {
+        let cause = match then.and_then(|then| then.differences(&EnvironmentHashes::current())) {
             Some(differences) => format!("these environment variables differ: {differences}"),
             None => format!(
                 "the file, a limit or an input was changed, or the run is not deterministic: `determinism` finds \
@@ -192,7 +192,7 @@ impl Finding {
         match (expected.violation(), outcome.violation()) {
             (Some(stored), Some(now)) => {
                 let is_same_event = (expected.at_ns, expected.events) == (outcome.at_ns, outcome.events);
-                let is_worded = matches!(expected.identities()[..], [Identity::Check { .. }]);
+                let is_worded = matches!(expected.identities()[..], [FailureSignature::Check { .. }]);
                 self.recurs_in(outcome, Tolerance::OtherBuild)
                     || is_worded && stored.oracle == now.oracle && is_same_event && expected.digest.is_some()
             }
@@ -211,16 +211,17 @@ impl Finding {
 
     /// Returns the content of the file.
     pub(crate) fn text(&self, attachments: Option<Attachments>) -> io::Result<Vec<u8>> {
-        let environment = (attachments.is_some() && self.is_of_this_program()).then(Environment::current);
+        let environment =
+            (attachments.is_some() && self.is_of_this_program()).then(EnvironmentHashes::current);
         let attachments = Attachments { environment, ..attachments.unwrap_or_default() };
-        let stored = Stored { finding: self, attachments };
+        let stored = FindingFile { finding: self, attachments };
         Ok(crate::support::json::pretty(&stored)?.into_bytes())
     }
 
     /// Returns the content of the file at `path`, and stores the inputs of a story file next to it. A stream gets none.
     #[doc(hidden)]
     pub fn text_with_inputs(&self, stories: &Catalog, path: &Path) -> io::Result<Vec<u8>> {
-        self.text_with_baseline(stories, path, Baseline::default())
+        self.text_with_baseline(stories, path, Reproduction::default())
     }
 
     /// Serializes the finding together with its measured reproduction rate.
@@ -228,11 +229,11 @@ impl Finding {
         &self,
         stories: &Catalog,
         path: &Path,
-        reproduction: Baseline,
+        reproduction: Reproduction,
     ) -> io::Result<Vec<u8>> {
         let programs = stories.hashes(&self.story).cloned();
         let is_stream = path == Path::new("-") || fs::symlink_metadata(path).is_ok_and(|it| !it.is_file());
-        let save = || inputs::save(&self.story, &Store::next_to(path)?);
+        let save = || inputs::save(&self.story, &InputStore::next_to(path)?);
         // The finding matters more than its inputs.
         let warn =
             |error: &_| print_note(format!("{}: its inputs are not recorded: {error}", path.display()));
@@ -243,14 +244,14 @@ impl Finding {
     }
 
     /// Reads a finding. The error says which file it is, what is wrong with it and what to do.
-    pub fn load(path: &Path) -> Result<Finding, String> {
+    pub fn load(path: &Path) -> Result<SavedRun, String> {
         read_finding(path)
     }
 }
 
-/// Returns the name of a finding's file, as the public `Finding::file_name` describes it.
-pub(crate) fn file_name(unit: &Unit, overrides: &Overrides, until_ns: Option<u64>) -> String {
-    let mut name = unit.name();
+/// Returns the name of a finding's file, as the public `SavedRun::file_name` describes it.
+pub(crate) fn file_name(request: &RunRequest, overrides: &Overrides, until_ns: Option<u64>) -> String {
+    let mut name = request.name();
     if !overrides.is_empty() || until_ns.is_some() {
         let mut text = serde_json::to_string(overrides).unwrap_or_default();
         text.extend(until_ns.map(|until| until.to_string()));
@@ -281,7 +282,7 @@ pub(crate) fn read_finding<T: DeserializeOwned>(path: &Path) -> Result<T, String
         }
     }
     let invalid = |error| format!("{shown}: not a replay file: {error}");
-    let Baseline { failed, tries, .. } =
+    let Reproduction { failed, tries, .. } =
         serde_json::from_str::<Attachments>(&text).map_err(invalid)?.reproduction;
     if failed > tries {
         return Err(format!(
@@ -306,9 +307,9 @@ mod tests {
     use super::*;
     use crate::outcome::{Verdict, Violation};
 
-    fn finding() -> Finding {
+    fn finding() -> SavedRun {
         let violation = Violation::new("always", "x stays", "x went");
-        Finding::new(
+        SavedRun::new(
             RunResult::lost("kv/lost_reply", 417, Some("late-ack"), Verdict::Safety, violation),
             Overrides::default(),
         )
@@ -332,13 +333,13 @@ mod tests {
         let path = folder.path().join("x.json");
         let error = |text: &str| {
             fs::write(&path, text).unwrap();
-            Finding::load(&path).unwrap_err()
+            SavedRun::load(&path).unwrap_err()
         };
         assert!(error("{").contains("not JSON"));
         assert!(error("{}").contains("`format` is missing"));
         assert!(error("{\"format\":9}").contains("format 9, this version reads format 1"));
         assert!(error("{\"format\":1}").contains("missing field"));
         fs::remove_file(&path).unwrap();
-        assert!(Finding::load(&path).unwrap_err().contains("x.json"));
+        assert!(SavedRun::load(&path).unwrap_err().contains("x.json"));
     }
 }

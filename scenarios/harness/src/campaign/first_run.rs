@@ -1,21 +1,21 @@
 //! Keeps the first run of each story file, so that checking its determinism takes only one more.
 
-use super::{Campaign, Unit};
+use super::{Campaign, RunRequest};
 use crate::outcome::{RunResult, names_story_file};
 
 /// A run with which a second run of its seed is compared.
 pub(crate) struct FirstRun {
-    pub(crate) unit: Unit,
+    pub(crate) request: RunRequest,
     pub(crate) outcome: RunResult,
 }
 
 impl Campaign {
-    pub(super) fn keep_if_first(&mut self, unit: &Unit, outcome: &RunResult) {
-        if names_story_file(&unit.story)
-            && self.first_run(&unit.story).is_none_or(|first| unit.tag < first.unit.tag)
+    pub(super) fn keep_if_first(&mut self, request: &RunRequest, outcome: &RunResult) {
+        if names_story_file(&request.story)
+            && self.first_run(&request.story).is_none_or(|first| request.tag < first.request.tag)
         {
-            let unit = Unit { coverage: None, ..unit.clone() };
-            self.first_runs.insert(unit.story.clone(), FirstRun { unit, outcome: outcome.clone() });
+            let request = RunRequest { coverage: None, ..request.clone() };
+            self.first_runs.insert(request.story.clone(), FirstRun { request, outcome: outcome.clone() });
         }
     }
 

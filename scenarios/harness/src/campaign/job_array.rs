@@ -29,7 +29,7 @@ const JOBS: [(&str, u64, &str); 6] = [
 ];
 
 /// The environment variables of a process.
-type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
+type JobEnvironment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Returns this job's shard and the name of the environment variable that specifies it, or `None`
 /// if the job is not sharded.
@@ -37,7 +37,7 @@ type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 /// # Errors
 /// If two environment variables name different shards, or the number of shards is unknown.
 pub(crate) fn shard_of_environment(
-    environment: Environment<'_>,
+    environment: JobEnvironment<'_>,
 ) -> Result<Option<(Shard, &'static str)>, String> {
     let mut found: Vec<(Shard, &'static str)> = Vec::new();
     if let Some(text) = text(environment, OWN) {
@@ -70,7 +70,7 @@ pub(crate) fn shard_of_environment(
 ///
 /// If [`PARTS`] is set, it gives the number of shards, and the task id is the shard index. This is
 /// needed to resubmit a single task, which Slurm describes as an array of size one.
-fn slurm(environment: Environment<'_>) -> Result<Option<(Shard, &'static str)>, String> {
+fn slurm(environment: JobEnvironment<'_>) -> Result<Option<(Shard, &'static str)>, String> {
     const TASK: &str = "SLURM_ARRAY_TASK_ID";
     let Some(task) = number(environment, TASK)? else { return Ok(None) };
     if let Some(of) = number(environment, PARTS)? {
@@ -109,11 +109,11 @@ fn part(variable: &str, number: u64, first: u64, of: u64) -> Result<Shard, Strin
 }
 
 /// Returns the value of an environment variable, or `None` if it is unset or empty.
-fn text(environment: Environment<'_>, name: &str) -> Option<String> {
+fn text(environment: JobEnvironment<'_>, name: &str) -> Option<String> {
     environment(name).filter(|text| !text.is_empty())
 }
 
-fn number(environment: Environment<'_>, name: &str) -> Result<Option<u64>, String> {
+fn number(environment: JobEnvironment<'_>, name: &str) -> Result<Option<u64>, String> {
     let Some(text) = text(environment, name) else { return Ok(None) };
     text.parse().map(Some).map_err(|_| format!("{name} is '{text}', which is not a number"))
 }

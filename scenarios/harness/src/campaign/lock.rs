@@ -15,19 +15,19 @@ const TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A lock on a state's file, held until it is dropped or its process ends. It uses a separate file, since
 /// every write replaces the state's file.
-pub(super) struct Lock {
+pub(super) struct StateLock {
     state: PathBuf,
     /// `None` where files cannot be locked, for example on some network file systems.
     _file: Option<File>,
 }
 
-impl Lock {
+impl StateLock {
     /// Locks the state with this path, which need not exist yet. Returns `None` if another process holds the
     /// lock.
-    pub(super) fn acquire(state: &Path) -> io::Result<Option<Lock>> {
+    pub(super) fn acquire(state: &Path) -> io::Result<Option<StateLock>> {
         let path = state.with_extension("lock");
         refuse_link(&path)?;
-        let lock = |file| Ok(Some(Lock { state: state.to_owned(), _file: file }));
+        let lock = |file| Ok(Some(StateLock { state: state.to_owned(), _file: file }));
         let since = Stopwatch::start();
         while since.elapsed() <= TIMEOUT {
             let file = File::options().write(true).create(true).truncate(false).open(&path)?;
@@ -42,7 +42,7 @@ impl Lock {
     }
 }
 
-impl Drop for Lock {
+impl Drop for StateLock {
     /// Removes the file of the lock, unless there is a state that can be continued.
     fn drop(&mut self) {
         if !self.state.exists() {
@@ -60,15 +60,15 @@ mod tests {
     fn a_lock_that_is_released_soon_is_waited_for() {
         let folder = tempfile::tempdir().unwrap();
         let state = folder.path().join("campaign-1.state");
-        let held = Lock::acquire(&state).unwrap().expect("it is free");
-        assert!(Lock::acquire(&state).unwrap().is_none(), "another campaign holds it");
-        assert!(Lock::acquire(&folder.path().join("campaign-2.state")).unwrap().is_some());
+        let held = StateLock::acquire(&state).unwrap().expect("it is free");
+        assert!(StateLock::acquire(&state).unwrap().is_none(), "another campaign holds it");
+        assert!(StateLock::acquire(&folder.path().join("campaign-2.state")).unwrap().is_some());
         let release = move || {
             std::thread::park_timeout(TIMEOUT / 5);
             drop(held);
         };
         let releasing = std::thread::Builder::new().spawn(release).unwrap();
-        assert!(Lock::acquire(&state).unwrap().is_some());
+        assert!(StateLock::acquire(&state).unwrap().is_some());
         releasing.join().unwrap();
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0, "no file of a lock is left");
     }

@@ -7,14 +7,14 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::program::both_builds;
-use super::state::State;
-use super::{CampaignResult, Plan, Shard};
-use crate::run::source_coverage::Coverage;
+use super::state::CampaignState;
+use super::{CampaignPlan, CampaignResult, Shard};
+use crate::run::source_coverage::SourceCoverage;
 use crate::support::error::CommandError;
 use crate::support::json::from_bytes;
 
 /// The result of one shard, loaded from its result file or, if it is unfinished, its state file.
-pub(crate) struct Part {
+pub(crate) struct ShardResult {
     file: String,
     pub(crate) result: CampaignResult,
     /// The number of completed runs if the shard is running or was interrupted; `None` if it has
@@ -22,15 +22,15 @@ pub(crate) struct Part {
     unfinished: Option<u64>,
 }
 
-impl Part {
+impl ShardResult {
     /// Reads a result of `fuzz --json`, or the state of a campaign that has not finished.
-    pub(crate) fn load(path: &Path) -> Result<Part, CommandError> {
+    pub(crate) fn load(path: &Path) -> Result<ShardResult, CommandError> {
         let file = path.display().to_string();
         let text = fs::read(path).map_err(|error| CommandError::usage(format!("{file}: {error}")))?;
         let (result, unfinished) = read(&text).map_err(|error| {
             CommandError::usage(format!("{file}: not a result of `fuzz --json` ({error})"))
         })?;
-        Ok(Part { file, result: result.with_coverage(path), unfinished })
+        Ok(ShardResult { file, result: result.with_coverage(path), unfinished })
     }
 
     /// Fails if the file is the result of a shard, of which there may be no other copy.
@@ -51,9 +51,9 @@ impl Part {
 
     /// Returns an error unless both shards belong to the same campaign. They must also come from
     /// the same build, unless `mixed_builds` is set.
-    fn ensure_same_campaign(&self, first: &Part, mixed_builds: bool) -> Result<(), CommandError> {
+    fn ensure_same_campaign(&self, first: &ShardResult, mixed_builds: bool) -> Result<(), CommandError> {
         let (own, other) = (&self.result.plan, &first.result.plan);
-        let whole = |plan: &Plan| Plan {
+        let whole = |plan: &CampaignPlan| CampaignPlan {
             shard: None,
             stormglass: String::new(),
             programs: None,
@@ -103,7 +103,7 @@ fn read(text: &[u8]) -> Result<(CampaignResult, Option<u64>), String> {
         let done = result.incomplete.is_some().then(|| result.unfinished.values().sum());
         return Ok((result, done));
     }
-    let state = State::read(text)?;
+    let state = CampaignState::read(text)?;
     Ok((state.result(), Some(state.done())))
 }
 
@@ -111,9 +111,9 @@ fn read(text: &[u8]) -> Result<(CampaignResult, Option<u64>), String> {
 ///
 /// # Errors
 /// If they are shards of different campaigns, or one occurs twice.
-pub(crate) fn merge(parts: &[Part], mixed_builds: bool) -> Result<CampaignResult, CommandError> {
+pub(crate) fn merge(parts: &[ShardResult], mixed_builds: bool) -> Result<CampaignResult, CommandError> {
     let first = parts.first().ok_or_else(|| CommandError::usage("no results to merge"))?;
-    let mut present: BTreeMap<Shard, &Part> = BTreeMap::new();
+    let mut present: BTreeMap<Shard, &ShardResult> = BTreeMap::new();
     for part in parts {
         part.ensure_same_campaign(first, mixed_builds)?;
         if !part.result.is_complete() && part.unfinished.is_none() {
@@ -152,9 +152,10 @@ pub(crate) fn merge(parts: &[Part], mixed_builds: bool) -> Result<CampaignResult
     let of = first.shard().of;
     let missing = (1..=of).map(|index| Shard { index, of }).filter(|shard| !present.contains_key(shard));
     let unfinished = present.iter().filter_map(|(shard, part)| Some((*shard, part.unfinished?)));
-    let sum = CampaignResult::new(Plan { shard: None, ..plan }, stories, cpu_ms);
+    let sum = CampaignResult::new(CampaignPlan { shard: None, ..plan }, stories, cpu_ms);
     let is_nondeterministic = present.values().any(|part| part.result.is_nondeterministic);
-    let coverage = present.values().filter_map(|part| part.result.coverage.clone()).reduce(Coverage::merged);
+    let coverage =
+        present.values().filter_map(|part| part.result.coverage.clone()).reduce(SourceCoverage::merged);
     Ok(CampaignResult { corpus_skipped, coverage, is_nondeterministic, ..sum }
         .without(missing.collect(), unfinished.collect()))
 }

@@ -65,38 +65,38 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-pub(crate) use self::tally::known::{Known, is_same_story};
-use crate::outcome::{RoleCounts, Rules, RunResult, Tolerance, names_story_file};
-pub(crate) use crate::run::Unit;
+pub(crate) use self::tally::known::{KnownFailures, is_same_story};
+use crate::outcome::{RoleCounts, RunOptions, RunResult, Tolerance, names_story_file};
+pub(crate) use crate::run::RunRequest;
 use crate::run::catalog::Catalog;
 use crate::run::inputs::changes::hash_of_variables;
 use crate::run::source_coverage;
 use crate::story::Story;
 use crate::support::error::CommandError;
-pub(crate) use admission::{Admission, Assignment, StoryCost};
-pub(crate) use budget::Meter;
+pub(crate) use admission::{AssignedRun, BudgetGate, StoryCost};
+pub(crate) use budget::BudgetClock;
 pub use budget::TimeBudget;
 use corpus::Corpus;
 pub(crate) use corpus::{SEARCH_TIME, story_near, tolerate, unused_streams};
-pub(crate) use finding::{Attachments, Finding, file_name, read_finding};
+pub(crate) use finding::{Attachments, SavedRun, file_name, read_finding};
 pub(crate) use first_run::FirstRun;
 pub(crate) use job_array::shard_of_environment;
 pub use limits::{Limits, Workers, cores};
-use lock::Lock;
-pub(crate) use merge::{Part, merge};
-pub(crate) use plan::Plan;
+use lock::StateLock;
+pub(crate) use merge::{ShardResult, merge};
+pub(crate) use plan::CampaignPlan;
 use pool::CpuClock;
 pub(crate) use pool::Pool;
 pub(crate) use program::build;
 pub use program::seed_of;
-pub(crate) use rate::Rate;
+pub(crate) use rate::FailureRate;
 pub(crate) use result::CampaignResult;
 pub(crate) use schedules::Schedules;
 pub(crate) use shard::{Shard, shard};
-use state::State;
+use state::CampaignState;
 pub(crate) use tally::{FailureReport, Rejection, StoryTally};
-pub(crate) use timer::{Timer, Times};
-pub(crate) use verify::{Answer, Baseline, OnExt4, Recipe, measure, verify};
+pub(crate) use timer::{TimeSpent, Timer};
+pub(crate) use verify::{FixStatus, OnExt4, Reproduction, SimilarRuns, measure, verify};
 pub(crate) use worker::serve;
 
 #[doc(hidden)]
@@ -105,7 +105,7 @@ pub use write::{write_atomically, write_below, write_private};
 /// A campaign in progress. Its folder holds the findings, and the state with which it can continue after an
 /// interruption.
 pub(crate) struct Campaign {
-    state: State,
+    state: CampaignState,
     stories: Catalog,
     /// The findings that run before the campaign's own seeds.
     corpus: Option<Corpus>,
@@ -118,19 +118,19 @@ pub(crate) struct Campaign {
     /// What the rehearsals have shown, by story. It spares each worker a rehearsal of its own.
     role_counts: BTreeMap<String, RoleCounts>,
     /// Keeps other processes from running the same campaign.
-    _lock: Lock,
+    _lock: StateLock,
 }
 
 /// What a campaign reports while it runs.
-pub(crate) enum Event<'a> {
+pub(crate) enum CampaignEvent<'a> {
     /// A failure that is new and not known, or one of the corpus; with the arguments of `replay`.
     Failure(&'a RunResult, &'a str),
     /// Another run was counted.
     Counted(&'a [StoryTally]),
 }
 
-/// Prints an [`Event`].
-type Report<'a> = &'a mut dyn FnMut(Event<'_>) -> io::Result<()>;
+/// Prints an [`CampaignEvent`].
+type ReportEvent<'a> = &'a mut dyn FnMut(CampaignEvent<'_>) -> io::Result<()>;
 
 impl Campaign {
     /// Starts a campaign, or continues it if it was interrupted in this folder. `stories` are all stories of the
@@ -140,20 +140,20 @@ impl Campaign {
     /// If another process is running this campaign, or the corpus is not valid.
     pub(crate) fn start(
         folder: &Path,
-        plan: Plan,
+        plan: CampaignPlan,
         corpus: Option<PathBuf>,
         stories: &Catalog,
     ) -> Result<Campaign, CommandError> {
         let tallies = find_stories(&plan, stories)?.into_iter().map(StoryTally::new).collect();
         fs::create_dir_all(folder).map_err(|error| cannot_write(folder, &error))?;
         let file = state::file(folder, &plan)?;
-        let Some(lock) = Lock::acquire(&file).map_err(|error| cannot_write(folder, &error))? else {
+        let Some(lock) = StateLock::acquire(&file).map_err(|error| cannot_write(folder, &error))? else {
             return Err(is_running(&file));
         };
         if file.exists() {
-            return Campaign::open(State::load(&file)?, file, lock, true, stories);
+            return Campaign::open(CampaignState::load(&file)?, file, lock, true, stories);
         }
-        Campaign::open(State::new(plan, tallies, corpus), file, lock, false, stories)
+        Campaign::open(CampaignState::new(plan, tallies, corpus), file, lock, false, stories)
     }
 
     /// Continues an interrupted campaign: the one with this state, or else the only one in the folder.
@@ -170,7 +170,7 @@ impl Campaign {
         };
         let mut interrupted = Vec::new();
         for file in files {
-            if let Some(lock) = Lock::acquire(&file).map_err(|error| cannot_write(folder, &error))? {
+            if let Some(lock) = StateLock::acquire(&file).map_err(|error| cannot_write(folder, &error))? {
                 interrupted.push((file, lock));
             }
         }
@@ -185,13 +185,13 @@ impl Campaign {
             )));
         }
         let Some((file, lock)) = interrupted.pop() else { return Err(is_running(&first)) };
-        Campaign::open(State::load(&file)?, file, lock, true, stories)
+        Campaign::open(CampaignState::load(&file)?, file, lock, true, stories)
     }
 
     fn open(
-        state: State,
+        state: CampaignState,
         file: PathBuf,
-        lock: Lock,
+        lock: StateLock,
         is_resumed: bool,
         stories: &Catalog,
     ) -> Result<Campaign, CommandError> {
@@ -231,7 +231,7 @@ impl Campaign {
         Ok(campaign)
     }
 
-    pub(crate) fn plan(&self) -> &Plan {
+    pub(crate) fn plan(&self) -> &CampaignPlan {
         &self.state.plan
     }
 
@@ -265,8 +265,8 @@ impl Campaign {
     pub(crate) fn run_corpus(
         &mut self,
         pool: &mut Pool,
-        known: &Known,
-        report: Report<'_>,
+        known: &KnownFailures,
+        report: ReportEvent<'_>,
     ) -> Result<Option<String>, CommandError> {
         let Some(mut corpus) = self.corpus.take() else { return Ok(None) };
         let clock = CpuClock::start(pool, self.state.cpu_ms);
@@ -285,27 +285,28 @@ impl Campaign {
     pub(crate) fn rehearse(
         &mut self,
         pool: &mut Pool,
-        known: &Known,
+        known: &KnownFailures,
         titles: fn(&RunResult) -> String,
     ) -> Result<(), CommandError> {
         if self.done() > 0 {
             return Ok(());
         }
         let stories = self.stories()?;
-        let units = stories.iter().filter(|story| tally::rehearsal::is_possible(story));
-        let units = units
-            .map(|story| Unit {
-                rules: Rules { settings: self.plan().setting_rules(), ..known.rules(story.name()) },
-                ..tally::rehearsal::unit(story)
+        let requests = stories.iter().filter(|story| tally::rehearsal::is_possible(story));
+        let requests = requests
+            .map(|story| RunRequest {
+                rules: RunOptions { settings: self.plan().setting_rules(), ..known.rules(story.name()) },
+                ..tally::rehearsal::request(story)
             })
             .collect();
-        for outcome in pool.run_all(units)? {
+        for outcome in pool.run_all(requests)? {
             if stories.iter().any(|story| story.needs_role_counts && story.name() == outcome.story) {
                 let counts = RoleCounts::of(&outcome.examination, &outcome.failures);
                 self.role_counts.insert(outcome.story.clone(), counts);
             }
             let tally = self.state.tallies.iter_mut().filter(|tally| tally.story == outcome.story);
-            tally.for_each(|tally| tally.rehearsal = tally::rehearsal::Rehearsed::of(&outcome, titles));
+            tally
+                .for_each(|tally| tally.rehearsal = tally::rehearsal::RehearsalSummary::of(&outcome, titles));
         }
         Ok(())
     }
@@ -314,15 +315,15 @@ impl Campaign {
     pub(crate) fn run(
         &mut self,
         pool: &mut Pool,
-        known: &Known,
+        known: &KnownFailures,
         stop: &Cell<bool>,
-        report: Report<'_>,
+        report: ReportEvent<'_>,
     ) -> Result<(), CommandError> {
         let plan = self.state.plan.clone();
         let stories = self.stories()?;
         let starts = Vec::from_iter(stories.iter().map(|it| it.starts));
         let coverage = plan.records_coverage.then(|| source_coverage::folder::of_state(&self.file));
-        let rules = Vec::from_iter(plan.stories.iter().map(|story| Rules {
+        let rules = Vec::from_iter(plan.stories.iter().map(|story| RunOptions {
             strategy: plan.strategy,
             settings: plan.setting_rules(),
             ..known.rules(story)
@@ -330,41 +331,41 @@ impl Campaign {
         let role_counts = self.role_counts.clone();
         let open = self.state.open_runs().map_while(|n| {
             let (story, seed) = plan.run(n)?;
-            let unit = plan.schedule.unit(&stories[story], seed, plan.bug.as_deref());
-            Some(Unit {
+            let request = plan.schedule.request(&stories[story], seed, plan.bug.as_deref());
+            Some(RunRequest {
                 tag: usize::try_from(n).ok()?,
                 may_branch: starts[story].is_some(),
                 rules: rules[story].clone(),
-                role_counts: role_counts.get(&unit.story).cloned(),
+                role_counts: role_counts.get(&request.story).cloned(),
                 coverage: coverage.clone(),
-                ..unit
+                ..request
             })
         });
         let widest = starts.iter().flatten().copied().max_by_key(|starts| starts.block());
-        let mut blocks = blocks::Blocks::new(open, widest, plan.time_ms.or(plan.cpu_budget_ms).is_some());
+        let mut blocks = blocks::SeedBlocks::new(open, widest, plan.time_ms.or(plan.cpu_budget_ms).is_some());
         let clock = CpuClock::start(pool, self.state.cpu_ms);
         let timer = self.timer();
-        let admission = RefCell::new(Admission::new(&plan, self.state.costs(&stories), timer.read()));
+        let admission = RefCell::new(BudgetGate::new(&plan, self.state.costs(&stories), timer.read()));
         let (campaign, failed) = (RefCell::new(self), RefCell::new(None));
         let mut next = |worker| {
             if stop.get() || campaign.borrow().state.tallies.iter().all(StoryTally::cannot_work) {
                 return None;
             }
-            blocks.next_if(worker, |unit| {
-                let run = Assignment { tag: unit.tag, story: unit.tag % stories.len(), worker };
+            blocks.next_if(worker, |request| {
+                let run = AssignedRun { tag: request.tag, story: request.tag % stories.len(), worker };
                 admission.borrow_mut().admit(run, timer.read())
             })
         };
-        let mut done = |unit: &Unit, outcome: RunResult| {
+        let mut done = |request: &RunRequest, outcome: RunResult| {
             // After an error nothing is counted: when the campaign is resumed, it repeats these runs.
             if failed.borrow().is_some() {
                 return;
             }
             let mut campaign = campaign.borrow_mut();
-            admission.borrow_mut().finish(unit.tag, timer.read());
-            campaign.keep_if_first(unit, &outcome);
-            campaign.state.charge(unit.tag as u64, clock.read());
-            if let Err(error) = campaign.count_run(unit, outcome, report) {
+            admission.borrow_mut().finish(request.tag, timer.read());
+            campaign.keep_if_first(request, &outcome);
+            campaign.state.charge(request.tag as u64, clock.read());
+            if let Err(error) = campaign.count_run(request, outcome, report) {
                 *failed.borrow_mut() = Some(error);
             }
         };
@@ -382,15 +383,15 @@ impl Campaign {
     /// enough findings with its identity exist.
     fn count_run(
         &mut self,
-        unit: &Unit,
+        request: &RunRequest,
         mut outcome: RunResult,
-        report: Report<'_>,
+        report: ReportEvent<'_>,
     ) -> Result<(), CommandError> {
         let known = outcome.failures.iter().filter(|it| outcome.rules.knows(it)).count();
         let is_unexpected = known < outcome.failures.len();
         // The seed alone may give a run that ends at the known failure.
         if known > 0 && outcome.failures.len() > 1 {
-            let name = Unit::of(&outcome).name() + ".json";
+            let name = RunRequest::of(&outcome).name() + ".json";
             outcome.file = Some(self.folder.join(name).display().to_string());
         }
         let tallies = &mut self.state.tallies;
@@ -402,34 +403,34 @@ impl Campaign {
         };
         let counted = tally.count(&outcome);
         let saved =
-            counted.needs_file.then(|| self.save(&Finding::new(outcome.clone(), unit.overrides.clone())));
+            counted.needs_file.then(|| self.save(&SavedRun::new(outcome.clone(), request.overrides.clone())));
         if counted.is_new && is_unexpected {
-            report(Event::Failure(&outcome, &outcome.reference()))?;
+            report(CampaignEvent::Failure(&outcome, &outcome.reference()))?;
         }
         saved.transpose()?;
-        self.state.finish(unit.tag as u64);
+        self.state.finish(request.tag as u64);
         self.state.save_regularly(&self.file).map_err(|error| cannot_write(&self.folder, &error))?;
-        Ok(report(Event::Counted(&self.state.tallies))?)
+        Ok(report(CampaignEvent::Counted(&self.state.tallies))?)
     }
 
     /// Saves and reports a run of the corpus that fails. The failures of `fixed` count even if they are known.
     fn count_corpus_run(
         &mut self,
-        fixed: Option<&Finding>,
-        new: &Finding,
-        known: &Known,
-        report: Report<'_>,
+        fixed: Option<&SavedRun>,
+        new: &SavedRun,
+        known: &KnownFailures,
+        report: ReportEvent<'_>,
     ) -> Result<(), CommandError> {
         let path = self.save(new)?;
         let tally = self.state.tallies.iter_mut().find(|tally| tally.story == new.story);
         let Some((tally, mut outcome)) = tally.zip(new.expected.clone()) else { return Ok(()) };
-        outcome.file = (!new.original_unit().is_plain()).then(|| path.display().to_string());
-        let fixed = fixed.map(Finding::failures).unwrap_or_default();
+        outcome.file = (!new.original_request().is_plain()).then(|| path.display().to_string());
+        let fixed = fixed.map(SavedRun::failures).unwrap_or_default();
         let back =
             Vec::from_iter(fixed.iter().flat_map(|old| outcome.recurrences(old, Tolerance::OtherBuild)));
         tally.regressions.extend(back.iter().map(|failure| failure.identity.key()));
         if !back.is_empty() || outcome.failures.iter().any(|it| known.entry(it, &new.story).is_none()) {
-            report(Event::Failure(&outcome, &outcome.reference()))?;
+            report(CampaignEvent::Failure(&outcome, &outcome.reference()))?;
         }
         tally.corpus_failures.insert(outcome.reference(), outcome);
         Ok(())
@@ -465,7 +466,7 @@ impl Campaign {
         Ok(())
     }
 
-    fn save(&self, finding: &Finding) -> Result<PathBuf, CommandError> {
+    fn save(&self, finding: &SavedRun) -> Result<PathBuf, CommandError> {
         let path = self.folder.join(finding.file_name());
         let saved =
             finding.text_with_inputs(&self.stories, &path).and_then(|text| write_atomically(&path, &text));
@@ -485,7 +486,7 @@ fn is_running(state: &Path) -> CommandError {
 }
 
 /// Returns the stories of the plan.
-fn find_stories<'a>(plan: &Plan, stories: &'a Catalog) -> Result<Vec<&'a Story>, CommandError> {
+fn find_stories<'a>(plan: &CampaignPlan, stories: &'a Catalog) -> Result<Vec<&'a Story>, CommandError> {
     let find = |name: &String| {
         if names_story_file(name) {
             return stories.file(name).map_err(CommandError::Usage);

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Schedules, Shard, StoryTally};
-use crate::faults::Mix;
+use crate::faults::StrategyMix;
 use crate::outcome::{SettingRules, is_default};
 
 /// The plan of a campaign. Two campaigns with the same plan have the same result, on any machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Plan {
+pub(crate) struct CampaignPlan {
     /// The version of Stormglass and a hash of the program: a seed means the same run only in the same build.
     pub(crate) stormglass: String,
     /// A hash of the story files among the stories, with their programs and files.
@@ -43,7 +43,7 @@ pub(crate) struct Plan {
     pub(crate) schedule: Schedules,
     /// The fault strategies of the seeds.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(crate) strategy: Mix,
+    pub(crate) strategy: StrategyMix,
     /// The pinned values of settings.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) settings: BTreeMap<String, String>,
@@ -52,7 +52,7 @@ pub(crate) struct Plan {
     pub(crate) records_coverage: bool,
 }
 
-impl Plan {
+impl CampaignPlan {
     /// Returns the `n`th run of this shard: the index of its story, and its seed. Each seed runs in all
     /// stories before the next one, so that a campaign that is cut short has run each story about as often.
     pub(crate) fn run(&self, n: u64) -> Option<(usize, u64)> {
@@ -87,8 +87,8 @@ impl Plan {
 pub(super) mod tests {
     use super::*;
 
-    pub(crate) fn plan() -> Plan {
-        Plan {
+    pub(crate) fn plan() -> CampaignPlan {
+        CampaignPlan {
             stormglass: super::super::build().into(),
             programs: None,
             variables: None,
@@ -100,15 +100,15 @@ pub(super) mod tests {
             shard: None,
             bug: None,
             schedule: Schedules::Portfolio,
-            ..Plan::default()
+            ..CampaignPlan::default()
         }
     }
 
     #[test]
     fn each_seed_runs_in_all_stories_before_the_next() {
-        let runs = |plan: &Plan| (0..).map_while(|n| plan.run(n)).collect::<Vec<_>>();
+        let runs = |plan: &CampaignPlan| (0..).map_while(|n| plan.run(n)).collect::<Vec<_>>();
         assert_eq!(runs(&plan()), [(0, 10), (1, 10), (0, 11), (1, 11), (0, 12), (1, 12)]);
-        let second = Plan { shard: Some(Shard { index: 2, of: 3 }), ..plan() };
+        let second = CampaignPlan { shard: Some(Shard { index: 2, of: 3 }), ..plan() };
         assert_eq!(runs(&second), [(0, 11), (1, 11)]);
     }
 
@@ -117,15 +117,16 @@ pub(super) mod tests {
         for seeds in 0..9 {
             for of in 1..5 {
                 for index in 1..=of {
-                    let plan = Plan { seeds: Some(seeds), shard: Some(Shard { index, of }), ..plan() };
+                    let plan =
+                        CampaignPlan { seeds: Some(seeds), shard: Some(Shard { index, of }), ..plan() };
                     let counted = (0..).map_while(|n| plan.run(n)).count() as u64;
                     assert_eq!(plan.total(), Some(counted), "shard {index}/{of} of {seeds} seeds");
                 }
             }
         }
-        let endless = Plan { seeds: Some(u64::MAX), ..plan() };
+        let endless = CampaignPlan { seeds: Some(u64::MAX), ..plan() };
         assert_eq!(endless.total(), Some(u64::MAX));
         assert_eq!(endless.run(u64::MAX - 1), Some((0, 10 + (u64::MAX - 1) / 2)));
-        assert_eq!(Plan { seeds: None, ..plan() }.total(), None);
+        assert_eq!(CampaignPlan { seeds: None, ..plan() }.total(), None);
     }
 }

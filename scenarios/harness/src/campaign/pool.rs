@@ -8,20 +8,20 @@ use std::rc::Rc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
-use super::exit_status::{self, Cause};
+use super::exit_status::{self, ExitCause};
 use super::limits::{Limits, Workers};
-use super::process::{EXIT_TIMEOUT, Event, Worker};
+use super::process::{EXIT_TIMEOUT, WorkerEvent, WorkerProcess};
 use super::program;
 use crate::outcome::{RunResult, Verdict};
-use crate::run::Unit;
-use crate::run::costs::Costs;
+use crate::run::RunRequest;
+use crate::run::costs::CpuCosts;
 use crate::support::interrupt;
 use crate::support::terminal::print_wrapped_note;
 use crate::support::wall::Stopwatch;
 
 /// The number of units that a worker holds: one in progress, and the next one, so that it never waits for the
 /// parent.
-const UNITS_PER_WORKER: usize = 2;
+const REQUESTS_PER_WORKER: usize = 2;
 
 /// The interval at which the parent checks for workers that hang, while no worker answers.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -32,7 +32,7 @@ const MAX_CHECK_GAP: Duration = Duration::from_secs(1);
 
 /// Runs units in a number of worker processes.
 pub struct Pool {
-    workers: BTreeMap<u64, Worker>,
+    workers: BTreeMap<u64, WorkerProcess>,
     max_workers: usize,
     limits: Limits,
     /// The executable that workers run; `None` for the current one.
@@ -48,14 +48,14 @@ pub struct Pool {
     /// The same, with each part divided by the number of workers that shared it.
     cpu_per_worker: Rc<Cell<Duration>>,
     /// Units to reassign, because their worker ended before starting them.
-    returned: VecDeque<Unit>,
+    returned: VecDeque<RunRequest>,
     /// Units whose worker was killed from outside. Each is run again while no other unit is running.
-    to_retry: VecDeque<Unit>,
+    to_retry: VecDeque<RunRequest>,
     /// The worker that runs a unit again.
     retrying: Option<u64>,
     last_check: Stopwatch,
-    events: Receiver<Event>,
-    sender: Sender<Event>,
+    events: Receiver<WorkerEvent>,
+    sender: Sender<WorkerEvent>,
 }
 
 impl Pool {
@@ -107,8 +107,8 @@ impl Pool {
     }
 
     /// Returns what executables have cost in the present workers.
-    pub(crate) fn costs(&self) -> Costs {
-        let mut costs = Costs::default();
+    pub(crate) fn costs(&self) -> CpuCosts {
+        let mut costs = CpuCosts::default();
         self.workers.values().for_each(|worker| costs.add(&worker.costs));
         costs
     }
@@ -119,8 +119,8 @@ impl Pool {
     /// If the command has caught a signal, this fails without waiting for the runs in flight.
     pub fn drive(
         &mut self,
-        next: &mut dyn FnMut() -> Option<Unit>,
-        done: &mut dyn FnMut(&Unit, RunResult),
+        next: &mut dyn FnMut() -> Option<RunRequest>,
+        done: &mut dyn FnMut(&RunRequest, RunResult),
     ) -> io::Result<()> {
         self.drive_by_worker(&mut |_| next(), done, &|| false)
     }
@@ -129,15 +129,15 @@ impl Pool {
     /// `is_cancelled`, it ends the workers without waiting for their runs.
     pub(crate) fn drive_by_worker(
         &mut self,
-        next: &mut dyn FnMut(u64) -> Option<Unit>,
-        done: &mut dyn FnMut(&Unit, RunResult),
+        next: &mut dyn FnMut(u64) -> Option<RunRequest>,
+        done: &mut dyn FnMut(&RunRequest, RunResult),
         is_cancelled: &dyn Fn() -> bool,
     ) -> io::Result<()> {
         let mut busy = 1;
         loop {
             self.stop_if_interrupted()?;
             if is_cancelled() {
-                self.workers.values_mut().for_each(Worker::dismiss);
+                self.workers.values_mut().for_each(WorkerProcess::dismiss);
                 return Ok(());
             }
             self.assign(next)?;
@@ -145,7 +145,8 @@ impl Pool {
             let before = self.cpu_seconds.get();
             let waiting = self.returned.len() + self.to_retry.len();
             // A worker that accepts no units is about to be removed; its replacement may get some.
-            if waiting == 0 && self.workers.values().all(|worker| worker.is_idle() && worker.accepts_units())
+            if waiting == 0
+                && self.workers.values().all(|worker| worker.is_idle() && worker.accepts_requests())
             {
                 return Ok(());
             }
@@ -165,44 +166,44 @@ impl Pool {
 
     fn stop_if_interrupted(&mut self) -> io::Result<()> {
         let Some(signal) = interrupt::signal() else { return Ok(()) };
-        self.workers.values_mut().for_each(Worker::dismiss);
+        self.workers.values_mut().for_each(WorkerProcess::dismiss);
         Err(io::Error::other(format!("interrupted by {signal}")))
     }
 
     /// Gives units to the workers that hold the fewest. Starts another worker before a unit has to wait.
-    fn assign(&mut self, next: &mut dyn FnMut(u64) -> Option<Unit>) -> io::Result<()> {
+    fn assign(&mut self, next: &mut dyn FnMut(u64) -> Option<RunRequest>) -> io::Result<()> {
         if self.retrying.is_some() || !self.to_retry.is_empty() {
             return self.assign_retry();
         }
         loop {
-            let able = self.workers.iter().filter(|(_, worker)| worker.accepts_units());
-            let least = able.map(|(id, worker)| (worker.units(), *id)).min();
+            let able = self.workers.iter().filter(|(_, worker)| worker.accepts_requests());
+            let least = able.map(|(id, worker)| (worker.requests(), *id)).min();
             let chosen = match least {
                 Some((0, id)) => Some(id),
                 _ if self.workers.len() < self.max_workers => None,
-                Some((units, id)) if units < UNITS_PER_WORKER => Some(id),
+                Some((requests, id)) if requests < REQUESTS_PER_WORKER => Some(id),
                 _ => return Ok(()),
             };
             let id = chosen.unwrap_or(self.started + 1);
-            let Some(unit) = self.returned.pop_front().or_else(|| next(id)) else { return Ok(()) };
+            let Some(request) = self.returned.pop_front().or_else(|| next(id)) else { return Ok(()) };
             let chosen = chosen.map_or_else(|| self.start_worker(), Ok)?;
             if let Some(worker) = self.workers.get_mut(&chosen) {
-                worker.give(unit)?;
+                worker.give(request)?;
             }
         }
     }
 
     /// Runs a unit again in a new process, as soon as all workers are idle.
     fn assign_retry(&mut self) -> io::Result<()> {
-        if self.retrying.is_some() || !self.workers.values().all(Worker::is_idle) {
+        if self.retrying.is_some() || !self.workers.values().all(WorkerProcess::is_idle) {
             return Ok(());
         }
-        let Some(unit) = self.to_retry.pop_front() else { return Ok(()) };
+        let Some(request) = self.to_retry.pop_front() else { return Ok(()) };
         self.workers.clear();
         let id = self.start_worker()?;
         self.retrying = Some(id);
         if let Some(worker) = self.workers.get_mut(&id) {
-            worker.give(unit)?;
+            worker.give(request)?;
         }
         Ok(())
     }
@@ -211,28 +212,28 @@ impl Pool {
         self.started += 1;
         let id = self.started;
         let program = self.program.clone().map_or_else(program::file, Ok)?;
-        let worker = Worker::start(id, &program, self.limits, &self.sender, self.cpu_seconds.clone())?;
+        let worker = WorkerProcess::start(id, &program, self.limits, &self.sender, self.cpu_seconds.clone())?;
         self.workers.insert(id, worker);
         Ok(id)
     }
 
-    fn handle(&mut self, event: Event, done: &mut dyn FnMut(&Unit, RunResult)) -> io::Result<()> {
+    fn handle(&mut self, event: WorkerEvent, done: &mut dyn FnMut(&RunRequest, RunResult)) -> io::Result<()> {
         self.stop_if_interrupted()?;
         self.show(&event);
         let id = event.worker();
         let Some(worker) = self.workers.get_mut(&id) else { return Ok(()) };
-        if let Some((unit, outcome)) = worker.handle(event)? {
+        if let Some((request, outcome)) = worker.handle(event)? {
             self.retrying = None;
-            done(&unit, outcome);
+            done(&request, outcome);
         }
         Ok(())
     }
 
-    fn show(&self, event: &Event) {
+    fn show(&self, event: &WorkerEvent) {
         if let Some(text) = event.output().filter(|_| self.shows_output) {
             // The stream may be closed.
             _ = match event {
-                Event::Stdout(..) if self.keeps_streams => writeln!(io::stdout(), "{text}"),
+                WorkerEvent::Stdout(..) if self.keeps_streams => writeln!(io::stdout(), "{text}"),
                 _ => writeln!(io::stderr(), "{text}"),
             };
         }
@@ -241,8 +242,8 @@ impl Pool {
     /// Ends the workers and shows their remaining output, which comes through another pipe than the results
     /// and may lag behind.
     pub fn finish_output(mut self) {
-        self.workers.values_mut().for_each(Worker::dismiss);
-        while !self.workers.values().all(Worker::is_closed) {
+        self.workers.values_mut().for_each(WorkerProcess::dismiss);
+        while !self.workers.values().all(WorkerProcess::is_closed) {
             // A process that the worker started may hold a pipe open.
             let Ok(event) = self.events.recv_timeout(EXIT_TIMEOUT) else { return };
             self.show(&event);
@@ -253,7 +254,7 @@ impl Pool {
 
     /// Kills the workers that hang. Turns the end of a process into the outcome of the unit that was in
     /// progress.
-    fn check_workers(&mut self, done: &mut dyn FnMut(&Unit, RunResult)) -> io::Result<()> {
+    fn check_workers(&mut self, done: &mut dyn FnMut(&RunRequest, RunResult)) -> io::Result<()> {
         let passed = std::mem::replace(&mut self.last_check, Stopwatch::start()).elapsed().min(MAX_CHECK_GAP);
         for worker in self.workers.values_mut() {
             worker.check_time(passed);
@@ -267,18 +268,22 @@ impl Pool {
             self.returned.extend(returned);
             match lost {
                 None => {}
-                Some((unit, Cause::Run(outcome))) => done(&unit, *outcome),
-                Some((unit, Cause::Outside(status))) if was_retrying => {
-                    let outcome =
-                        exit_status::outcome(&unit, Verdict::Safety, exit_status::killed_twice(status), "");
-                    done(&unit, outcome);
+                Some((request, ExitCause::Run(outcome))) => done(&request, *outcome),
+                Some((request, ExitCause::Outside(status))) if was_retrying => {
+                    let outcome = exit_status::outcome(
+                        &request,
+                        Verdict::Safety,
+                        exit_status::killed_twice(status),
+                        "",
+                    );
+                    done(&request, outcome);
                 }
-                Some((unit, Cause::Outside(status))) => {
+                Some((request, ExitCause::Outside(status))) => {
                     print_wrapped_note(format!(
                         "a worker process was killed from outside ({status}); {}:{} is run again",
-                        unit.story, unit.seed
+                        request.story, request.seed
                     ));
-                    self.to_retry.push_back(unit);
+                    self.to_retry.push_back(request);
                 }
             }
         }

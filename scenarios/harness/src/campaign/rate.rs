@@ -13,16 +13,17 @@ const MIN_ODDS_RATIO: f64 = 1.5;
 
 /// How many of some runs had a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Rate {
+pub(crate) struct FailureRate {
     pub(crate) failed: u64,
     pub(crate) runs: u64,
 }
 
-impl Rate {
+impl FailureRate {
     /// Parses `FAILED/RUNS`.
-    pub(super) fn parse(text: &str) -> Option<Rate> {
+    pub(super) fn parse(text: &str) -> Option<FailureRate> {
         let (failed, runs) = text.split_once('/')?;
-        Some(Rate { failed: failed.parse().ok()?, runs: runs.parse().ok()? }).filter(|it| it.is_possible())
+        Some(FailureRate { failed: failed.parse().ok()?, runs: runs.parse().ok()? })
+            .filter(|it| it.is_possible())
     }
 
     pub(super) fn is_possible(self) -> bool {
@@ -31,7 +32,7 @@ impl Rate {
 
     /// Returns the least number of failures in `runs` runs that is clearly above this rate.
     pub(crate) fn rejected_from(self, runs: u64) -> Option<u64> {
-        let is_rejected = |failed| Rate { failed, runs }.is_clearly_above(self);
+        let is_rejected = |failed| FailureRate { failed, runs }.is_clearly_above(self);
         let mut accepted = 0;
         let mut rejected = is_rejected(runs).then_some(runs)?;
         while rejected - accepted > 1 {
@@ -46,7 +47,7 @@ impl Rate {
     }
 
     /// Returns whether this rate is clearly above `earlier`, by Fisher's one-sided exact test.
-    pub(super) fn is_clearly_above(self, earlier: Rate) -> bool {
+    pub(super) fn is_clearly_above(self, earlier: FailureRate) -> bool {
         let [failed, passed, failed_before, passed_before] =
             [self.failed, self.runs - self.failed, earlier.failed, earlier.runs - earlier.failed]
                 .map(|it| it as f64);
@@ -74,7 +75,7 @@ fn relative_tail(mut shrinking: [f64; 2], mut growing: [f64; 2]) -> f64 {
     sum
 }
 
-impl fmt::Display for Rate {
+impl fmt::Display for FailureRate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.failed, self.runs)
     }
@@ -86,7 +87,8 @@ mod tests {
 
     #[test]
     fn a_smaller_sample_rejects_later() {
-        let counts = ["1/2", "1/5", "1/20", "12/200"].map(|it| Rate::parse(it).unwrap().rejected_from(30));
+        let counts =
+            ["1/2", "1/5", "1/20", "12/200"].map(|it| FailureRate::parse(it).unwrap().rejected_from(30));
         assert_eq!(counts, [None, Some(29), Some(15), Some(9)]);
     }
 
@@ -105,7 +107,7 @@ mod tests {
             ("100000/1000000", "200000/1000000", true),
         ] {
             assert_eq!(
-                Rate::parse(now).unwrap().is_clearly_above(Rate::parse(earlier).unwrap()),
+                FailureRate::parse(now).unwrap().is_clearly_above(FailureRate::parse(earlier).unwrap()),
                 is_above,
                 "{earlier} {now}"
             );

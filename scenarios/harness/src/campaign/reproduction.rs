@@ -15,7 +15,7 @@ const MARGIN: f64 = 3.0;
 /// How often a finding's failure reproduces, stored under the JSON key `reproduction`. The default
 /// value means that the rate was not measured.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Baseline {
+pub(crate) struct Reproduction {
     /// How many of the `tries` runs reproduced the finding's failure.
     pub(crate) failed: u64,
     pub(crate) tries: u64,
@@ -24,7 +24,7 @@ pub(crate) struct Baseline {
     pub(crate) others: BTreeSet<String>,
 }
 
-impl Baseline {
+impl Reproduction {
     pub(crate) fn is_unmeasured(&self) -> bool {
         self.tries == 0
     }
@@ -46,7 +46,7 @@ mod tests {
 
     #[test]
     fn a_rarer_failure_needs_more_tries() {
-        let needed = |failed, tries| Baseline { failed, tries, ..Baseline::default() }.needed_tries();
+        let needed = |failed, tries| Reproduction { failed, tries, ..Reproduction::default() }.needed_tries();
         assert_eq!(
             [needed(8, 8), needed(1, 1), needed(8, 40), needed(0, 200)],
             [Some(18), Some(42), Some(73), None]

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
-use super::{Known, Unit};
+use super::{KnownFailures, RunRequest};
 use crate::story::Story;
 
 /// The schedules of a campaign: one for all seeds, or several.
@@ -22,13 +22,13 @@ pub(crate) enum Schedules {
 
 impl Schedules {
     /// Returns the run that a seed stands for. All commands get it here, so that they agree on it.
-    pub(crate) fn unit(self, story: &Story, seed: u64, bug: Option<&str>) -> Unit {
+    pub(crate) fn request(self, story: &Story, seed: u64, bug: Option<&str>) -> RunRequest {
         let schedule = match self {
             Schedules::One(schedule) => schedule,
             Schedules::Portfolio => story.schedule_of(seed),
         };
-        let rules = Known::default().with_those_of(story).rules(story.name());
-        Unit { schedule, rules, ..Unit::new(story.name(), seed, bug) }
+        let rules = KnownFailures::default().with_those_of(story).rules(story.name());
+        RunRequest { schedule, rules, ..RunRequest::new(story.name(), seed, bug) }
     }
 }
 
@@ -77,8 +77,9 @@ mod tests {
     #[test]
     fn counts_of_former_schedules_are_added() {
         #[derive(Deserialize)]
-        struct Counts(#[serde(deserialize_with = "read_counts")] BTreeMap<Schedule, u64>);
-        let Counts(read) = serde_json::from_str(r#"{"pos": 3, "pct1": 1, "walk": 4, "pctcp2": 2}"#).unwrap();
+        struct ScheduleCounts(#[serde(deserialize_with = "read_counts")] BTreeMap<Schedule, u64>);
+        let ScheduleCounts(read) =
+            serde_json::from_str(r#"{"pos": 3, "pct1": 1, "walk": 4, "pctcp2": 2}"#).unwrap();
         assert_eq!(read, BTreeMap::from([(Schedule::Pos, 7), (Schedule::PctCp(3), 3)]));
     }
 

@@ -3,17 +3,16 @@
 //! Each shard of each campaign has its own file, so that any number of them can share a folder.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use stormglass_sim::inputs::hash;
 
 use super::format::{FORMAT, ensure_known, first_format};
-use super::{CampaignResult, Plan, StoryCost, StoryTally, Timer, Times, write_atomically};
+use super::{CampaignPlan, CampaignResult, StoryCost, StoryTally, TimeSpent, Timer, write_atomically};
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::json::from_bytes;
@@ -24,10 +23,10 @@ const SAVE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The runs of a plan that are done, and their tallies.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct State {
+pub(super) struct CampaignState {
     #[serde(default = "first_format")]
     format: u32,
-    pub(super) plan: Plan,
+    pub(super) plan: CampaignPlan,
     pub(super) tallies: Vec<StoryTally>,
     /// Every run with a lower index is done.
     below: u64,
@@ -55,9 +54,13 @@ pub(super) struct State {
     saved: Option<Stopwatch>,
 }
 
-impl State {
-    pub(super) fn new(plan: Plan, tallies: Vec<StoryTally>, corpus: Option<PathBuf>) -> State {
-        State {
+impl CampaignState {
+    pub(super) fn new(
+        plan: CampaignPlan,
+        tallies: Vec<StoryTally>,
+        corpus: Option<PathBuf>,
+    ) -> CampaignState {
+        CampaignState {
             format: FORMAT,
             plan,
             story_cpu_ms: vec![0; tallies.len()],
@@ -93,22 +96,22 @@ impl State {
     }
 
     /// Reads the state of an interrupted campaign, to continue it.
-    pub(super) fn load(path: &Path) -> Result<State, CommandError> {
+    pub(super) fn load(path: &Path) -> Result<CampaignState, CommandError> {
         let shown = path.display();
         let text = fs::read(path).map_err(|error| CommandError::usage(format!("{shown}: {error}")))?;
-        let mut state = State::read(&text).map_err(|error| {
+        let mut state = CampaignState::read(&text).map_err(|error| {
             CommandError::usage(format!("{shown}: not the state of a campaign ({error}); remove it"))
         })?;
         // Earlier versions saved only the time of the runs.
         let cpu = state.spent_cpu.max(Duration::from_millis(state.cpu_ms));
-        state.timer = Timer::start_at(Times { real: state.spent, cpu });
+        state.timer = Timer::start_at(TimeSpent { real: state.spent, cpu });
         Ok(state)
     }
 
     /// Reads a state from the content of its file.
-    pub(super) fn read(content: &[u8]) -> Result<State, String> {
+    pub(super) fn read(content: &[u8]) -> Result<CampaignState, String> {
         ensure_known(&from_bytes::<Value>(content).map_err(|error| error.to_string())?)?;
-        let state: State = from_bytes(content).map_err(|error| error.to_string())?;
+        let state: CampaignState = from_bytes(content).map_err(|error| error.to_string())?;
         if state.plan.matches(&state.tallies) && state.tallies.iter().all(StoryTally::is_consistent) {
             Ok(state)
         } else {
@@ -141,7 +144,7 @@ impl State {
             let cpu = Duration::from_millis(self.story_cpu_ms.get(index).copied().unwrap_or(0));
             StoryCost {
                 runs: self.tallies[index].runs,
-                total: Times { real: cpu, cpu },
+                total: TimeSpent { real: cpu, cpu },
                 has_second_run: stories[index].profile().is_loaded_from_file(),
             }
         };
@@ -168,8 +171,8 @@ impl State {
 
 /// Returns the file for the state of a campaign with this plan: `campaign-<hash>[-part-I-of-N].state`. All
 /// shards of a campaign have the same hash.
-pub(super) fn file(folder: &Path, plan: &Plan) -> io::Result<PathBuf> {
-    let whole = serde_json::to_vec(&Plan { shard: None, ..plan.clone() })?;
+pub(super) fn file(folder: &Path, plan: &CampaignPlan) -> io::Result<PathBuf> {
+    let whole = serde_json::to_vec(&CampaignPlan { shard: None, ..plan.clone() })?;
     let mut name = format!("campaign-{:016x}", hash(&whole[..])?);
     if let Some(shard) = plan.shard {
         name.push_str(&format!("-part-{}-of-{}", shard.index, shard.of));
@@ -198,13 +201,13 @@ mod tests {
     fn the_runs_that_are_done_are_known_after_a_restart() {
         let folder = tempfile::tempdir().unwrap();
         let path = file(folder.path(), &plan()).unwrap();
-        let mut state = State::new(plan(), tallies(&["kv/x", "kv/y"]), None);
+        let mut state = CampaignState::new(plan(), tallies(&["kv/x", "kv/y"]), None);
         for n in [0, 1, 3] {
             state.finish(n);
         }
         state.save_regularly(&path).unwrap();
         assert_eq!(all(folder.path()), std::slice::from_ref(&path));
-        let state = State::load(&path).unwrap();
+        let state = CampaignState::load(&path).unwrap();
         assert_eq!((state.open_runs().take(3).collect(), state.done()), (vec![2, 4, 5], 3));
     }
 
@@ -214,11 +217,11 @@ mod tests {
 
     #[test]
     fn each_part_of_each_campaign_has_its_own_file() {
-        let name = |plan: Plan| file(Path::new("f"), &plan).unwrap();
-        let part = |index, from| Plan { shard: Some(Shard { index, of: 2 }), from, ..plan() };
+        let name = |plan: CampaignPlan| file(Path::new("f"), &plan).unwrap();
+        let part = |index, from| CampaignPlan { shard: Some(Shard { index, of: 2 }), from, ..plan() };
         let names = [name(plan()), name(part(1, 10)), name(part(2, 10)), name(part(2, 11))];
         assert_eq!(BTreeSet::from(names.clone()).len(), 4, "{names:?}");
-        let other_build = Plan { stormglass: "0.1.0+77".into(), ..plan() };
+        let other_build = CampaignPlan { stormglass: "0.1.0+77".into(), ..plan() };
         assert_ne!(name(other_build), names[0]);
     }
 
@@ -226,23 +229,24 @@ mod tests {
     fn a_state_that_cannot_be_continued_is_rejected() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("campaign.state");
-        let error = |state: &mut State| {
+        let error = |state: &mut CampaignState| {
             state.save(&path).unwrap();
-            match State::load(&path) {
+            match CampaignState::load(&path) {
                 Err(CommandError::Usage(text)) => text,
                 _ => panic!("it was accepted"),
             }
         };
         for names in [&["kv/x"][..], &["kv/y", "kv/x"]] {
-            let text = error(&mut State::new(plan(), tallies(names), None));
+            let text = error(&mut CampaignState::new(plan(), tallies(names), None));
             assert!(text.contains("not those of its stories"), "{text}");
         }
-        let newer = &mut State { format: 2, ..State::new(plan(), tallies(&["kv/x", "kv/y"]), None) };
+        let newer =
+            &mut CampaignState { format: 2, ..CampaignState::new(plan(), tallies(&["kv/x", "kv/y"]), None) };
         assert!(error(newer).contains("format 2, this version reads format 1"));
-        let old = Plan { stormglass: "0.0.1".into(), ..plan() };
-        State::new(old, tallies(&["kv/x", "kv/y"]), None).save(&path).unwrap();
+        let old = CampaignPlan { stormglass: "0.0.1".into(), ..plan() };
+        CampaignState::new(old, tallies(&["kv/x", "kv/y"]), None).save(&path).unwrap();
         assert_eq!(
-            State::load(&path).unwrap().plan.stormglass,
+            CampaignState::load(&path).unwrap().plan.stormglass,
             "0.0.1",
             "an earlier version's state is continued"
         );

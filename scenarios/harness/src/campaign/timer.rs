@@ -1,7 +1,8 @@
 //! Measures all the real time and CPU time of a command, whichever pools make its runs.
 
 use std::ops::Add;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use stormglass_sim::guard::processor_time_of_children;
@@ -23,23 +24,23 @@ fn time_of_runs() -> Duration {
 
 /// The time that some work takes.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Times {
+pub(crate) struct TimeSpent {
     pub(crate) real: Duration,
     pub(crate) cpu: Duration,
 }
 
-impl Add for Times {
-    type Output = Times;
+impl Add for TimeSpent {
+    type Output = TimeSpent;
 
-    fn add(self, other: Times) -> Times {
-        Times { real: self.real + other.real, cpu: self.cpu + other.cpu }
+    fn add(self, other: TimeSpent) -> TimeSpent {
+        TimeSpent { real: self.real + other.real, cpu: self.cpu + other.cpu }
     }
 }
 
 /// A running clock for this process and its workers.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timer {
-    earlier: Times,
+    earlier: TimeSpent,
     began: Stopwatch,
     own_before: Duration,
     runs_before: Duration,
@@ -48,10 +49,10 @@ pub(crate) struct Timer {
 
 impl Timer {
     pub(crate) fn start() -> Timer {
-        Timer::start_at(Times::default())
+        Timer::start_at(TimeSpent::default())
     }
 
-    pub(crate) fn start_at(earlier: Times) -> Timer {
+    pub(crate) fn start_at(earlier: TimeSpent) -> Timer {
         Timer {
             earlier,
             began: Stopwatch::start(),
@@ -61,11 +62,11 @@ impl Timer {
         }
     }
 
-    pub(crate) fn read(&self) -> Times {
+    pub(crate) fn read(&self) -> TimeSpent {
         let own = cpu_time().saturating_sub(self.own_before);
         let runs = time_of_runs().saturating_sub(self.runs_before);
         // The kernel's figure includes the start of each worker, but only once that worker has ended.
         let children = processor_time_of_children().saturating_sub(self.children_before);
-        self.earlier + Times { real: self.began.elapsed(), cpu: own + runs.max(children) }
+        self.earlier + TimeSpent { real: self.began.elapsed(), cpu: own + runs.max(children) }
     }
 }

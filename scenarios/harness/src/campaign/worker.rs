@@ -1,5 +1,5 @@
 //! A worker process: reads units from stdin, runs them, and answers on stdout. Each message is one line of
-//! JSON: a [`Unit`] to the worker, and back the seconds of CPU time with the [`RunResult`].
+//! JSON: a [`RunRequest`] to the worker, and back the seconds of CPU time with the [`RunResult`].
 #![expect(clippy::disallowed_types, reason = "its threads run outside every world")]
 
 use std::fs::File;
@@ -17,13 +17,13 @@ use super::forks::WorkerForks;
 use super::limits::Limits;
 use super::protocol::{COSTS, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
 use crate::outcome::{RunResult, Verdict, Violation};
-use crate::run::branch::Trunks;
+use crate::run::branch::BootSnapshots;
 use crate::run::catalog::Catalog;
-use crate::run::fork::{self, Forks};
-use crate::run::mode::{self, Attempt, ExecutionMode};
-use crate::run::passes::Rehearsals;
-use crate::run::{Fork, Unit};
-use crate::story::{Story, Threads};
+use crate::run::fork::{self, ForkedRuns};
+use crate::run::mode::{self, ExecutionMode, RunAttempt};
+use crate::run::passes::RehearsalCache;
+use crate::run::{ForkMode, RunRequest};
+use crate::story::{Story, ThreadPolicy};
 use crate::support::error::CommandError;
 use crate::support::os::{self, cpu_time};
 
@@ -51,13 +51,13 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
     if send(READY).is_err() {
         return Ok(0);
     }
-    let (units, queue) = channel();
+    let (requests, queue) = channel();
     let stories = stories.clone();
     let begun = Arc::new(InProgress::default());
     let checked = begun.clone();
     let updated = begun.clone();
-    let trunks = Arc::new(Mutex::new(Trunks::default()));
-    let used = trunks.clone();
+    let snapshots = Arc::new(Mutex::new(BootSnapshots::default()));
+    let used = snapshots.clone();
     let thread = |name: &str| std::thread::Builder::new().name(name.into());
     // The threads get their arenas of malloc in a fixed order, because the heap addresses of a mutant's fork depend on it.
     let (has_allocated, first_allocation) = channel();
@@ -75,9 +75,9 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
     }
     for line in io::stdin().lock().lines() {
         let Ok(line) = line else { break };
-        match serde_json::from_str::<Unit>(&line) {
-            Ok(unit) => {
-                if units.send(unit).is_err() {
+        match serde_json::from_str::<RunRequest>(&line) {
+            Ok(request) => {
+                if requests.send(request).is_err() {
                     break;
                 }
             }
@@ -88,7 +88,7 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
         }
     }
     // Their processes would end anyway, but their time would count for no parent.
-    drop(trunks.try_lock().map(|mut trunks| std::mem::take(&mut *trunks)));
+    drop(snapshots.try_lock().map(|mut snapshots| std::mem::take(&mut *snapshots)));
     // The lock keeps the runner from reporting the end of its fork as a result.
     let _no_answer = begun.lock();
     server.inspect(|server| server.stop());
@@ -113,58 +113,58 @@ fn check_time(in_progress: &InProgress) -> ! {
 
 fn work(
     stories: &Catalog,
-    queue: &Receiver<Unit>,
+    queue: &Receiver<RunRequest>,
     in_progress: &InProgress,
-    trunks: &Mutex<Trunks>,
+    snapshots: &Mutex<BootSnapshots>,
     mut forks: Option<WorkerForks>,
     limits: Limits,
 ) {
     let set = |progress| *in_progress.lock().unwrap_or_else(PoisonError::into_inner) = progress;
     let server = forks.as_ref().and_then(WorkerForks::server);
-    let used = |trunks: &Trunks| {
+    let used = |snapshots: &BootSnapshots| {
         let of_forks = server.as_ref().map(|server| server.cpu_time()).unwrap_or_default();
-        cpu_time() + guard::processor_time_of_children() + trunks.held_time() + of_forks
+        cpu_time() + guard::processor_time_of_children() + snapshots.held_time() + of_forks
     };
-    let mut rehearsals = Rehearsals::default();
-    for (nth, unit) in (0..).zip(queue) {
-        let mut trunks = trunks.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = used(&trunks);
-        let story = stories.story_of(&unit).ok();
+    let mut rehearsals = RehearsalCache::default();
+    for (nth, request) in (0..).zip(queue) {
+        let mut snapshots = snapshots.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = used(&snapshots);
+        let story = stories.story_of(&request).ok();
         let timeout = limits.timeout.or_else(|| story.as_ref()?.timeout).unwrap_or(limits.timeout());
         if timeout != limits.timeout() {
             // If the parent is gone, the reading thread ends the process.
             _ = send(&format!("{TIMEOUT}{}", timeout.as_millis()));
         }
-        let mut unit = Unit {
+        let mut request = RunRequest {
             timeout: Some(timeout),
             memory: Some(limits.memory),
             line_reader: stories.line_reader(),
-            ..unit
+            ..request
         };
         // The code under test may have closed stderr.
         _ = io::stderr().write_all(format!("{RUN_BEGINS}\n").as_bytes());
-        let mut perform = |unit: &Unit| {
+        let mut perform = |request: &RunRequest| {
             // A run that is only slow ends by itself at the timeout, and needs time to write its trace.
             set(Some((nth, cpu_time().saturating_add(timeout).saturating_add(timeout / 2))));
-            let story = unit.may_branch.then(|| stories.story_of(unit).ok()).flatten();
-            if let Some(attempt) = story.and_then(|story| trunks.run(&story, unit)) {
-                return send_costs(unit, attempt).outcome;
+            let story = request.may_branch.then(|| stories.story_of(request).ok()).flatten();
+            if let Some(attempt) = story.and_then(|story| snapshots.run(&story, request)) {
+                return send_costs(request, attempt).outcome;
             }
-            run(stories, unit, forks.as_mut())
+            run(stories, request, forks.as_mut())
         };
         let passes = || {
             if let Some(story) = &story {
-                rehearsals.add_role_counts(story, &mut unit, &mut perform);
+                rehearsals.add_role_counts(story, &mut request, &mut perform);
             }
-            rehearsals.run(&unit, &mut perform)
+            rehearsals.run(&request, &mut perform)
         };
         let answer = catch_unwind(AssertUnwindSafe(passes)).unwrap_or_else(|panic| {
             let message = crate::run::panic_message(&*panic);
-            unit.lost(Verdict::Broken, Violation::new("harness", "Stormglass panicked", message))
+            request.lost(Verdict::Broken, Violation::new("harness", "Stormglass panicked", message))
         });
         set(None);
-        let seconds = used(&trunks).saturating_sub(before).as_secs_f64();
-        drop(trunks);
+        let seconds = used(&snapshots).saturating_sub(before).as_secs_f64();
+        drop(snapshots);
         let text = serde_json::to_string(&(seconds, answer))
             .unwrap_or_else(|error| format!("{{\"unwritable\":\"{error}\"}}"));
         if send(&text).is_err() {
@@ -174,94 +174,99 @@ fn work(
 }
 
 /// Runs one unit; a world with processes in one of `forks`, or in this process if it is a fork itself.
-fn run(stories: &Catalog, unit: &Unit, forks: Option<&mut WorkerForks>) -> RunResult {
-    let broken =
-        |claim: &str, witness: String| unit.lost(Verdict::Broken, Violation::new("harness", claim, witness));
+fn run(stories: &Catalog, request: &RunRequest, forks: Option<&mut WorkerForks>) -> RunResult {
+    let broken = |claim: &str, witness: String| {
+        request.lost(Verdict::Broken, Violation::new("harness", claim, witness))
+    };
     // Fork, so that one mutant's static variables do not leak into the next.
-    let is_alone = unit.mutant.is_some() || unit.reached.is_some();
+    let is_alone = request.mutant.is_some() || request.reached.is_some();
     if is_alone && forks.is_some() && guard::COVERED && !guard::is_fork() {
-        let lost = |verdict, violation| unit.lost(verdict, violation);
-        return fork::run_alone(unit.cpu_limit, || run(stories, unit, None), lost);
+        let lost = |verdict, violation| request.lost(verdict, violation);
+        return fork::run_alone(request.cpu_limit, || run(stories, request, None), lost);
     }
-    let story = &match stories.story_of(unit) {
+    let story = &match stories.story_of(request) {
         Ok(story) => story,
         Err(why) => return broken("the worker knows the story", why),
     };
-    let attempt = |mode| attempt(story, unit, mode);
-    let forks = match (forks, mode::first_fork(story, unit)) {
-        (Some(forks), Some(fork)) => return forks.run(unit, fork),
-        (None, Some(_)) if !guard::is_fork() => return unit.lost(Verdict::Broken, mode::request_for_fork()),
+    let attempt = |mode| attempt(story, request, mode);
+    let forks = match (forks, mode::first_fork(story, request)) {
+        (Some(forks), Some(fork)) => return forks.run(request, fork),
+        (None, Some(_)) if !guard::is_fork() => {
+            return request.lost(Verdict::Broken, mode::request_for_fork());
+        }
         (None, Some(_)) => return attempt(ExecutionMode::Threads).outcome,
         (_, None) if is_alone => return attempt(ExecutionMode::Tasks).outcome,
         (None, None) => {
-            let lost = &|verdict, violation| unit.lost(verdict, violation);
-            return Forks { launch: &|fork| fork.launch(&attempt), lost }
+            let lost = &|verdict, violation| request.lost(verdict, violation);
+            return ForkedRuns { launch: &|fork| fork.launch(&attempt), lost }
                 .examine(attempt(ExecutionMode::Tasks));
         }
         (Some(forks), None) => forks,
     };
-    let outcome = forks.examine(unit, attempt(ExecutionMode::Tasks));
-    if !mode::needs_fork(&outcome) || story.threads() == Threads::Never {
+    let outcome = forks.examine(request, attempt(ExecutionMode::Tasks));
+    if !mode::needs_fork(&outcome) || story.threads() == ThreadPolicy::Never {
         return outcome;
     }
     // The fork writes the files again.
     match mode::needs_threads(&outcome) {
-        true if unit.is_first_attempt => outcome,
-        true => forks.run(unit, Fork::Threads),
-        false => forks.run(unit, Fork::Tasks),
+        true if request.is_first_attempt => outcome,
+        true => forks.run(request, ForkMode::Threads),
+        false => forks.run(request, ForkMode::Tasks),
     }
 }
 
 /// Makes a run in this process, and writes the files that the unit asks for.
-fn attempt(story: &Story, unit: &Unit, mode: ExecutionMode) -> Attempt {
-    let unit = &match mode {
-        ExecutionMode::Probe { .. } => Unit { trace: None, decisions: None, cores: None, ..unit.clone() },
-        _ => unit.clone(),
+fn attempt(story: &Story, request: &RunRequest, mode: ExecutionMode) -> RunAttempt {
+    let request = &match mode {
+        ExecutionMode::Probe { .. } => {
+            RunRequest { trace: None, decisions: None, cores: None, ..request.clone() }
+        }
+        _ => request.clone(),
     };
     let cannot_write = |claim: &str, path: &Path, error: &io::Error| {
         let witness = format!("{}: {error}", path.display());
-        unit.lost(Verdict::Broken, Violation::new("harness", claim, witness)).into()
+        request.lost(Verdict::Broken, Violation::new("harness", claim, witness)).into()
     };
     let failed = Arc::new(Mutex::new(None));
-    let listener = match unit.decisions.as_deref().map(|path| (path, File::create(path))) {
+    let listener = match request.decisions.as_deref().map(|path| (path, File::create(path))) {
         None => None,
         Some((_, Ok(file))) => Some(record_decisions(file, failed.clone())),
         Some((path, Err(error))) => return cannot_write("the decisions are written", path, &error),
     };
-    match unit.reached {
+    match request.reached {
         Some(_) => mutant::record(),
-        None => mutant::select(unit.mutant),
+        None => mutant::select(request.mutant),
     }
-    let ran = crate::run::on_fresh_thread(story, unit, mode.clone(), listener);
+    let ran = crate::run::on_fresh_thread(story, request, mode.clone(), listener);
     // A fork may have linked processes, which cannot start a second time.
-    if let Some(loops) = ran.retry_with(&unit.loops).filter(|_| !guard::is_fork()) {
-        if unit.shows_logs {
+    if let Some(loops) = ran.retry_with(&request.loops).filter(|_| !guard::is_fork()) {
+        if request.shows_logs {
             eprintln!(
                 "stormglass: a thread is in a loop without system calls; the run starts again, and lets time pass there"
             );
         }
-        return attempt(story, &Unit { loops, ..unit.clone() }, mode);
+        return attempt(story, &RunRequest { loops, ..request.clone() }, mode);
     }
     let failed = failed.lock().unwrap_or_else(PoisonError::into_inner).take();
-    if let (Some(path), Some(error)) = (&unit.decisions, failed) {
+    if let (Some(path), Some(error)) = (&request.decisions, failed) {
         return cannot_write("the decisions are written", path, &error);
     }
-    if let Some(path) = &unit.reached
+    if let Some(path) = &request.reached
         && let Err(error) = write_reached(path)
     {
         return cannot_write("the reached mutants are written", path, &error);
     }
-    if let (Some(path), Some(bytes)) = (&unit.trace, ran.trace)
+    if let (Some(path), Some(bytes)) = (&request.trace, ran.trace)
         && let Err(error) = std::fs::write(path, bytes)
     {
         return cannot_write("the trace is written", path, &error);
     }
-    send_costs(unit, ran.attempt)
+    send_costs(request, ran.attempt)
 }
 
 /// Tells the parent which programs have taken the time of one run among many.
-fn send_costs(unit: &Unit, attempt: Attempt) -> Attempt {
-    if unit.may_branch && !attempt.costs.is_empty() {
+fn send_costs(request: &RunRequest, attempt: RunAttempt) -> RunAttempt {
+    if request.may_branch && !attempt.costs.is_empty() {
         // If the parent is gone, the reading thread ends the process.
         _ = serde_json::to_string(&attempt.costs).map(|costs| send(&format!("{COSTS}{costs}")));
     }

@@ -7,11 +7,9 @@ use owo_colors::OwoColorize;
 use serde::Serialize;
 use stormglass_sim::Schedule;
 
-use super::args;
 use super::progress::Progress;
-use super::{CommandResult, select};
-use crate::campaign::Workers;
-use crate::campaign::{Pool, Schedules, Unit};
+use super::{CommandResult, args, select};
+use crate::campaign::{Pool, RunRequest, Schedules, Workers};
 use crate::outcome::RunResult;
 use crate::run::catalog::Catalog;
 use crate::story::Story;
@@ -19,7 +17,7 @@ use crate::support::error::CommandError;
 use crate::support::terminal::{print_json, print_line};
 
 #[derive(Args)]
-pub(crate) struct Bugs {
+pub(crate) struct BugsCommand {
     /// Name of a system or story [default: all stories]
     system: Option<String>,
     /// Number of seeds after which a bug counts as missed
@@ -73,7 +71,7 @@ struct BugSearch {
     given: u64,
 }
 
-impl Bugs {
+impl BugsCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let pattern: Vec<String> = self.system.clone().into_iter().collect();
         let chosen = select::stories(stories, &pattern)?;
@@ -120,10 +118,10 @@ impl BugSearch {
         &mut self,
         story: &Story,
         pool: &mut Pool,
-        bugs: &Bugs,
+        bugs: &BugsCommand,
         progress: &Progress,
     ) -> Result<(), CommandError> {
-        let Bugs { from, seeds, schedule, .. } = *bugs;
+        let BugsCommand { from, seeds, schedule, .. } = *bugs;
         let most = bugs.harmless_seeds.filter(|_| self.harmless).unwrap_or(seeds);
         // The lowest failure: its place among the seeds, its outcome, and the CPU time until then.
         let first: std::cell::RefCell<Option<(usize, RunResult, f64)>> = std::cell::RefCell::default();
@@ -136,16 +134,16 @@ impl BugSearch {
             more.then(|| {
                 *given += 1;
                 let seed = from.wrapping_add(*given - 1);
-                let unit = schedule.unit(story, seed, Some(bug));
-                Unit { tag: (*given - 1) as usize, ..unit }
+                let request = schedule.request(story, seed, Some(bug));
+                RunRequest { tag: (*given - 1) as usize, ..request }
             })
         };
-        let mut done = |unit: &Unit, outcome: RunResult| {
+        let mut done = |request: &RunRequest, outcome: RunResult| {
             progress.step();
             let mut first = first.borrow_mut();
-            let is_first = first.as_ref().is_none_or(|(place, ..)| unit.tag < *place);
+            let is_first = first.as_ref().is_none_or(|(place, ..)| request.tag < *place);
             if outcome.verdict.is_failure() && is_first {
-                *first = Some((unit.tag, outcome, spent.get() - before));
+                *first = Some((request.tag, outcome, spent.get() - before));
             }
         };
         pool.drive(&mut next, &mut done)?;
@@ -174,16 +172,16 @@ fn table(searches: &[BugSearch]) -> String {
     let (bugs, stories) = (wide(|search| search.bug.len()), wide(|search| search.story.len()));
     let mut text = String::new();
     for search in searches {
-        let unit = if search.seeds == Some(1) { "seed" } else { "seeds" };
+        let request = if search.seeds == Some(1) { "seed" } else { "seeds" };
         let result = match (search.seeds, &search.oracle) {
             (Some(seeds), Some(oracle)) if search.harmless => {
-                format!("{} after {seeds} {unit}  {oracle}", "flagged, though harmless".red())
+                format!("{} after {seeds} {request}  {oracle}", "flagged, though harmless".red())
             }
             (Some(seeds), Some(oracle)) => {
-                format!("{} after {seeds} {unit}  {oracle}", "caught".green())
+                format!("{} after {seeds} {request}  {oracle}", "caught".green())
             }
             (Some(seeds), None) => {
-                format!("{} {seeds} {unit}, as a harmless variant must", "survived".green())
+                format!("{} {seeds} {request}, as a harmless variant must", "survived".green())
             }
             (None, _) => format!("{} in {} seeds", "missed".red(), search.given),
         };

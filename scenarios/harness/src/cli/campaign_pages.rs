@@ -5,12 +5,12 @@ use std::path::Path;
 
 use stormglass_checker::Sort;
 
-use super::html::{Comparison, WITHOUT_FAULTS, page_html, repeat_with_trace, save};
-use crate::campaign::{FailureReport, Finding, Limits, Unit, Workers, write_atomically};
-use crate::diagnosis::shrink::{Effort, Shrunk, shrink};
+use super::html::{FaultFreeRun, WITHOUT_FAULTS, page_html, repeat_with_trace, save};
+use crate::campaign::{FailureReport, Limits, RunRequest, SavedRun, Workers, write_atomically};
+use crate::diagnosis::shrink::{ShrinkBudget, ShrinkResult, shrink};
 use crate::outcome::{Tolerance, ViolationKind};
 use crate::report::Overview;
-use crate::report::html::{CampaignPage, Page};
+use crate::report::html::{CampaignPage, HtmlReport};
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::interrupt;
@@ -61,31 +61,32 @@ fn write_failure(
     stories: &[Story],
     workers: Workers,
 ) -> Result<String, CommandError> {
-    let unit = match outcome.file.as_ref().filter(|_| runs.is_none()) {
-        Some(file) => Finding::load(Path::new(file)).map_err(CommandError::Usage)?.unit(),
-        None => Unit::of(outcome),
+    let request = match outcome.file.as_ref().filter(|_| runs.is_none()) {
+        Some(file) => SavedRun::load(Path::new(file)).map_err(CommandError::Usage)?.request(),
+        None => RunRequest::of(outcome),
     };
     let id = failure.identity.id();
     let suffix = if outcome.failures.first() == Some(failure) { String::new() } else { format!("-{id}") };
-    let name = format!("{}{suffix}.html", unit.name());
-    let effort = Effort { budget: RUNS_PER_PAGE, ..super::shrink::effort(outcome.profile, workers) };
+    let name = format!("{}{suffix}.html", request.name());
+    let effort = ShrinkBudget { budget: RUNS_PER_PAGE, ..super::shrink::effort(outcome.profile, workers) };
     if failure.verdict.is_failure() || failure.is_of_system() {
         print_wrapped_note(format!("shrinking {replay} for its HTML report"));
     }
-    let shrunk = shrink(unit.clone(), &[id], &effort, &mut |_| {}).ok();
-    let summary = shrunk.as_ref().and_then(Shrunk::summary);
-    let unit = shrunk.map_or(unit, |shrunk| shrunk.finding.unit());
-    let comparison = Comparison::new(true)?;
-    let (mut outcome, trace) = repeat_with_trace(comparison.recording(&unit), Limits::default(), None)?;
+    let shrunk = shrink(request.clone(), &[id], &effort, &mut |_| {}).ok();
+    let summary = shrunk.as_ref().and_then(ShrinkResult::summary);
+    let request = shrunk.map_or(request, |shrunk| shrunk.finding.request());
+    let comparison = FaultFreeRun::new(true)?;
+    let (mut outcome, trace) = repeat_with_trace(comparison.recording(&request), Limits::default(), None)?;
     outcome.failures.order_by_key(|it| !failure.recurs_as(it, Tolerance::SameBuild));
-    let other = comparison.run_if_needed(&unit, Limits::default(), &outcome, trace.as_deref())?;
+    let other = comparison.run_if_needed(&request, Limits::default(), &outcome, trace.as_deref())?;
     let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
     let trace = trace.ok_or_else(|| match outcome.violation() {
         Some(why) if why.kind() == ViolationKind::Harness => CommandError::usage(why.witness.clone()),
         _ => CommandError::usage("the run ends its process, so it has no trace"),
     })?;
     let summary = summary.as_deref();
-    let page = Page { outcome: Some(&outcome), summary, other, hides_other: true, ..Page::default() };
+    let page =
+        HtmlReport { outcome: Some(&outcome), summary, other, hides_other: true, ..HtmlReport::default() };
     let html = page_html(stories, replay, &trace, page)?;
     write_atomically(&folder.join(&name), html.as_bytes())?;
     Ok(name)

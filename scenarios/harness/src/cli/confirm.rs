@@ -11,7 +11,7 @@ use stormglass_sim::{Schedule, World};
 
 use super::subject::replayable_manifest;
 use crate::Story;
-use crate::campaign::{Finding, Limits, Unit};
+use crate::campaign::{Limits, RunRequest, SavedRun};
 use crate::outcome::{RunResult, Tolerance};
 use crate::run::mode::ExecutionMode;
 use crate::run::{self, inputs};
@@ -22,34 +22,34 @@ use crate::support::{prefix, test_program};
 
 /// How completely a fault can be injected on the real kernel.
 #[derive(PartialEq)]
-enum Injection {
+enum RealFaultSupport {
     Full,
     /// The fault can be injected only in part. The text describes the difference.
     Partial(&'static str),
     None,
 }
 
-impl Injection {
+impl RealFaultSupport {
     /// Returns how completely a fault can be injected, given its name in an outcome's fault counts.
-    fn of(noun: &str) -> Injection {
+    fn of(noun: &str) -> RealFaultSupport {
         use Kind::*;
         match Kind::all().find(|kind| kind.name().noun == noun) {
             Some(
                 Partitions | Delays | Crashes | Pauses | ClientPauses | Restarts | Upgrades | Commands
                 | Wipes | Membership,
-            ) => Injection::Full,
+            ) => RealFaultSupport::Full,
             Some(PowerLosses) => {
-                Injection::Partial("the node is killed instead, and keeps its unsynced data")
+                RealFaultSupport::Partial("the node is killed instead, and keeps its unsynced data")
             }
-            Some(SlowNodes) => Injection::Partial("its messages are delayed, but its disk is not"),
-            None if noun == FaultName::FINAL_RESTART.noun => Injection::Full,
-            _ => Injection::None,
+            Some(SlowNodes) => RealFaultSupport::Partial("its messages are delayed, but its disk is not"),
+            None if noun == FaultName::FINAL_RESTART.noun => RealFaultSupport::Full,
+            _ => RealFaultSupport::None,
         }
     }
 }
 
 fn can_inject(fault: FaultName) -> bool {
-    Injection::of(fault.noun) != Injection::None
+    RealFaultSupport::of(fault.noun) != RealFaultSupport::None
 }
 
 /// The name under which an outcome's fault counts list the SIGTERM sent for a restart or an
@@ -69,7 +69,8 @@ pub struct MissingFault {
 #[derive(Clone, Serialize, Deserialize)]
 pub struct RealRun {
     /// The story and seed to run, with overrides that reproduce the finding's faults.
-    pub unit: Unit,
+    #[serde(rename = "unit")]
+    pub request: RunRequest,
     /// Whether any message in the simulated run took longer than its link's minimum latency.
     pub has_jitter: bool,
     /// The shared libraries that the programs loaded in the simulated run.
@@ -84,7 +85,7 @@ impl RealRun {
             prepare(stage.world());
             body(stage)
         });
-        run::on_fresh_thread(&story, &self.unit, ExecutionMode::Tasks, None).attempt.outcome
+        run::on_fresh_thread(&story, &self.request, ExecutionMode::Tasks, None).attempt.outcome
     }
 }
 
@@ -96,26 +97,26 @@ pub struct Confirmation {
     pub missing: BTreeSet<MissingFault>,
     /// Whether the simulated replay reproduced the finding's failure.
     pub has_replayed: bool,
-    finding: Finding,
+    finding: SavedRun,
 }
 
 impl Confirmation {
     /// Replays the finding at `path`, with its recorded inputs if it has any. `current` describes
     /// the same run, using the version of the story that is now on the host.
-    pub fn prepare(path: &Path, current: Unit, limits: Limits) -> Result<Confirmation, CommandError> {
-        let finding = Finding::load(path).map_err(CommandError::Usage)?;
+    pub fn prepare(path: &Path, current: RunRequest, limits: Limits) -> Result<Confirmation, CommandError> {
+        let finding = SavedRun::load(path).map_err(CommandError::Usage)?;
         let manifest = replayable_manifest(path);
         let files = manifest.iter().flat_map(|it| it.contents()).map(|it| PathBuf::from(&it.query.name));
         let libraries = files.filter(|path| is_library(path)).collect();
-        let replay = |unit| limits.pool(1).record(unit);
+        let replay = |request| limits.pool(1).record(request);
         let (outcome, decisions) = match manifest {
-            Some(manifest) => inputs::with_recorded(manifest, || replay(finding.unit()))??,
+            Some(manifest) => inputs::with_recorded(manifest, || replay(finding.request()))??,
             None => replay(current.clone())?,
         };
         let has_replayed = finding.is_repeated_by(&outcome);
         // Drop the schedule and the end time: Linux schedules a real run, which may fail later.
-        let mut unit = Unit { schedule: Schedule::default(), until_ns: None, ..current };
-        pin_faults(&mut unit.overrides, &decisions);
+        let mut request = RunRequest { schedule: Schedule::default(), until_ns: None, ..current };
+        pin_faults(&mut request.overrides, &decisions);
         // Findings up to format 5 store no steps, but their replay has them.
         let stored = finding.expected.as_ref().filter(|it| !it.steps.is_empty());
         let mut steps = stored.unwrap_or(&outcome).steps.clone();
@@ -131,16 +132,16 @@ impl Confirmation {
             instead: Some("it comes at the same time of the storm instead"),
         }));
         if has_steps {
-            unit = unit.with_scripts(&outcome.scripts).with_steps(steps);
+            request = request.with_scripts(&outcome.scripts).with_steps(steps);
         }
-        FaultName::all().filter(|it| !can_inject(*it)).for_each(|it| unit.overrides.calm(of_steps(it)));
-        Ok(Confirmation { run: RealRun { unit, has_jitter, libraries }, missing, has_replayed, finding })
+        FaultName::all().filter(|it| !can_inject(*it)).for_each(|it| request.overrides.calm(of_steps(it)));
+        Ok(Confirmation { run: RealRun { request, has_jitter, libraries }, missing, has_replayed, finding })
     }
 
     /// Brings back the clients and operations that `shrink` has removed.
     pub fn restore_workload(&mut self) {
         let is_step = |name: &str| matches!(name.into(), RandomStream::Clients | RandomStream::Step(_));
-        let overrides = &mut self.run.unit.overrides;
+        let overrides = &mut self.run.request.overrides;
         overrides.calm_streams.retain(|stream| !is_step(stream));
         overrides.points.retain(|stream, _| !is_step(stream));
     }
@@ -152,7 +153,8 @@ impl Confirmation {
         if let Some(count) = faults.remove(Kind::PowerLosses.name().noun) {
             *faults.entry(Kind::Crashes.name().noun.to_owned()).or_default() += count;
         }
-        faults.retain(|noun, _| noun == GRACEFUL_STOP || Injection::of(noun) != Injection::None);
+        faults
+            .retain(|noun, _| noun == GRACEFUL_STOP || RealFaultSupport::of(noun) != RealFaultSupport::None);
         faults
     }
 
@@ -195,10 +197,10 @@ fn missing_faults(outcome: &RunResult, taken: &[Decision]) -> BTreeSet<MissingFa
         _ => None,
     });
     let counted = outcome.tested.faults.keys().filter(|name| *name != GRACEFUL_STOP).cloned();
-    let describe = |fault: String| match Injection::of(&fault) {
-        Injection::Full => None,
-        Injection::Partial(instead) => Some(MissingFault { fault, instead: Some(instead) }),
-        Injection::None => Some(MissingFault { fault, instead: None }),
+    let describe = |fault: String| match RealFaultSupport::of(&fault) {
+        RealFaultSupport::Full => None,
+        RealFaultSupport::Partial(instead) => Some(MissingFault { fault, instead: Some(instead) }),
+        RealFaultSupport::None => Some(MissingFault { fault, instead: None }),
     };
     decided.chain(counted).filter_map(describe).collect()
 }

@@ -10,17 +10,16 @@ use clap::Args;
 use stormglass_sim::guard;
 use stormglass_sim::process::debugger;
 
-use super::CommandResult;
-use super::debug_files::Copies;
+use super::debug_files::DebugFiles;
 use super::run_text::describe;
-use super::select;
-use super::subject::{Named, Subject};
-use crate::campaign::{Limits, Unit};
-use crate::outcome::{Profile, RunResult, Verdict, ViolationKind};
+use super::subject::{RunArgs, SelectedRun};
+use super::{CommandResult, select};
+use crate::campaign::{Limits, RunRequest};
+use crate::outcome::{RunResult, StoryKind, Verdict, ViolationKind};
 use crate::run::catalog::Catalog;
 use crate::run::visit::{DebugRequest, ObservedRun};
 use crate::run::{self, mode};
-use crate::story::{Story, Threads};
+use crate::story::{Story, ThreadPolicy};
 use crate::support::error::CommandError;
 use crate::support::os;
 use crate::support::prefix::prefix;
@@ -44,9 +43,9 @@ const SETUP: [&str; 10] = [
 ];
 
 #[derive(Args)]
-pub(crate) struct Debug {
+pub(crate) struct DebugCommand {
     #[command(flatten)]
-    run: Named,
+    run: RunArgs,
     /// Stop on this node
     #[arg(long, value_name = "NAME")]
     node: Option<String>,
@@ -74,17 +73,17 @@ pub(crate) struct Debug {
     limits: Limits,
 }
 
-impl Debug {
+impl DebugCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let subject = self.run.subject(stories)?;
-        let unit = &subject.unit;
+        let request = &subject.request;
         let has_only_executables =
-            stories.iter().all(|story| story.name() != unit.story) || !prefix().is_empty();
+            stories.iter().all(|story| story.name() != request.story) || !prefix().is_empty();
         if let Some(how) = &self.here {
             return self.run_here(
                 stories,
-                select::story(stories, &unit.story)?,
-                subject.unit,
+                select::story(stories, &request.story)?,
+                subject.request,
                 how == THREADS,
             );
         }
@@ -97,9 +96,12 @@ impl Debug {
         if has_only_executables {
             return self.write_cores(stories, subject, Path::new("cores"));
         }
-        let first =
-            self.limits.pool(1).run_all(vec![Unit { is_first_attempt: true, ..unit.clone() }])?.remove(0);
-        if self.has_moment() && first.profile == Profile::Executables {
+        let first = self
+            .limits
+            .pool(1)
+            .run_all(vec![RunRequest { is_first_attempt: true, ..request.clone() }])?
+            .remove(0);
+        if self.has_moment() && first.profile == StoryKind::Executables {
             return self.follow_executable(stories, subject);
         }
         Err(self.start_gdb(mode::needs_threads(&first))?)
@@ -110,17 +112,17 @@ impl Debug {
     }
 
     /// Lets the front end serve a debugger, and then prints how the run has ended.
-    fn follow_executable(&self, stories: &Catalog, subject: Subject) -> CommandResult {
-        let Subject { unit, source, file } = subject;
-        let unit = Unit { memory: Some(self.limits.memory), ..unit };
+    fn follow_executable(&self, stories: &Catalog, subject: SelectedRun) -> CommandResult {
+        let SelectedRun { request, source, file } = subject;
+        let request = RunRequest { memory: Some(self.limits.memory), ..request };
         let refuse =
             |why| CommandError::usage(format!("{why}; `--cores DIR --at TIME` writes core files instead"));
         if !debugger::IS_SUPPORTED {
             stormglass_sim::process::check_tracing().map_err(CommandError::Usage)?;
             return Err(refuse("stepping through an executable needs Linux on x86-64"));
         }
-        let story = stories.story_of(&unit).map_err(CommandError::Usage)?;
-        if story.threads() == Threads::AfterTrial {
+        let story = stories.story_of(&request).map_err(CommandError::Usage)?;
+        if story.threads() == ThreadPolicy::AfterTrial {
             return Err(CommandError::usage(
                 "--listen and --process are for story files; without them, `debug` runs this test under gdb",
             ));
@@ -131,14 +133,14 @@ impl Debug {
         let timeout = self.limits.timeout.or(story.timeout).or(Some(self.limits.timeout()));
         let folder = tempfile::tempdir()?;
         let outcome = serve(DebugRequest {
-            run: ObservedRun { story, unit: Unit { timeout, ..unit } },
-            story_of: &|unit| stories.story_of(unit).ok(),
+            run: ObservedRun { story, request: RunRequest { timeout, ..request } },
+            story_of: &|request| stories.story_of(request).ok(),
             node: self.node.clone(),
             at: self.at.unwrap_or_default(),
             process: self.process.clone(),
             listen: self.listen,
             gdb_arguments: &self.gdb,
-            libraries: Copies::provide(&source, folder.path())?.map(|copies| copies.folder),
+            libraries: DebugFiles::provide(&source, folder.path())?.map(|copies| copies.folder),
         })?;
         print_line(self.describe(stories, &outcome).trim_end())?;
         if let Some(digest) = outcome.digest {
@@ -185,14 +187,21 @@ impl Debug {
     }
 
     /// Makes the run that gdb watches.
-    fn run_here(&self, stories: &Catalog, story: &Story, unit: Unit, on_threads: bool) -> CommandResult {
-        let has_threads = on_threads || matches!(mode::first_fork(story, &unit), Some(run::Fork::Threads));
+    fn run_here(
+        &self,
+        stories: &Catalog,
+        story: &Story,
+        request: RunRequest,
+        on_threads: bool,
+    ) -> CommandResult {
+        let has_threads =
+            on_threads || matches!(mode::first_fork(story, &request), Some(run::ForkMode::Threads));
         let mode = if has_threads { mode::ExecutionMode::Threads } else { mode::ExecutionMode::Tasks };
         let at = self.at.unwrap_or_default();
         if self.has_moment() {
             debugger::stop_at(self.node.clone(), at);
         }
-        let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, &unit, mode, None));
+        let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, &request, mode, None));
         let outcome = ran.map_err(|error| CommandError::Internal(error.to_string()))?.attempt.outcome;
         print_line(&self.describe(stories, &outcome))?;
         if self.has_moment() && !debugger::has_stopped() {
@@ -210,17 +219,19 @@ impl Debug {
         Ok(outcome.verdict.exit_code())
     }
 
-    fn write_cores(&self, stories: &Catalog, subject: Subject, folder: &Path) -> CommandResult {
-        let Subject { unit, source, .. } = subject;
+    fn write_cores(&self, stories: &Catalog, subject: SelectedRun, folder: &Path) -> CommandResult {
+        let SelectedRun { request, source, .. } = subject;
         let unusable = |error| CommandError::usage(format!("--cores {}: {error}", folder.display()));
         std::fs::create_dir_all(folder).map_err(unusable)?;
         // A new folder, so that it has only the files of this run.
         let own = tempfile::Builder::new()
-            .prefix(&format!("{}-", unit.name()))
+            .prefix(&format!("{}-", request.name()))
             .tempdir_in(folder)
             .map_err(unusable)?;
-        let code =
-            self.run_for_cores(stories, Unit { cores: Some(std::path::absolute(own.path())?), ..unit })?;
+        let code = self.run_for_cores(
+            stories,
+            RunRequest { cores: Some(std::path::absolute(own.path())?), ..request },
+        )?;
         let files = std::fs::read_dir(own.path())?.map(|entry| Ok(entry?.path()));
         let mut cores = files.collect::<std::io::Result<Vec<PathBuf>>>()?;
         for other in
@@ -237,7 +248,7 @@ impl Debug {
             return Ok(code);
         }
         cores.sort();
-        let copies = Copies::provide(&source, own.path())?;
+        let copies = DebugFiles::provide(&source, own.path())?;
         print_line(&format!("  cores:   {}", own.keep().display()))?;
         for core in cores {
             let link = core.with_extension("program");
@@ -265,10 +276,10 @@ impl Debug {
     }
 
     /// Makes the run until `--at`, or to its end. Returns the exit code.
-    fn run_for_cores(&self, stories: &Catalog, unit: Unit) -> CommandResult {
+    fn run_for_cores(&self, stories: &Catalog, request: RunRequest) -> CommandResult {
         let at_ns = self.at.map(|at| u64::try_from(at.as_nanos()).unwrap_or(u64::MAX));
-        let until_ns = unit.until_ns.into_iter().chain(at_ns).min();
-        let outcome = self.limits.pool(1).run_all(vec![Unit { until_ns, ..unit }])?.remove(0);
+        let until_ns = request.until_ns.into_iter().chain(at_ns).min();
+        let outcome = self.limits.pool(1).run_all(vec![RunRequest { until_ns, ..request }])?.remove(0);
         if at_ns.is_none() || outcome.verdict == Verdict::Broken {
             print_line(&self.describe(stories, &outcome))?;
             return Ok(outcome.verdict.exit_code());

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 
 use stormglass_sim::inputs::{Answer, Kind};
 
-use super::subject::Source;
+use super::subject::InputSource;
 use crate::run::inputs::Manifest;
 use crate::support::os;
 
 /// One folder with each file under its hash and its last name. So no recorded path decides where a file is written.
-pub(super) struct Copies<'a> {
+pub(super) struct DebugFiles<'a> {
     manifest: &'a Manifest,
     pub(super) folder: PathBuf,
 }
@@ -21,10 +21,10 @@ fn is_elf(path: &Path) -> bool {
     File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == *b"\x7fELF"
 }
 
-impl<'a> Copies<'a> {
+impl<'a> DebugFiles<'a> {
     /// Makes the copies in a new folder within `parent`, unless the machine's own files serve.
-    pub(super) fn provide(source: &'a Source, parent: &Path) -> io::Result<Option<Copies<'a>>> {
-        let Source { manifest: Some(manifest), changes, .. } = source else { return Ok(None) };
+    pub(super) fn provide(source: &'a InputSource, parent: &Path) -> io::Result<Option<DebugFiles<'a>>> {
+        let InputSource { manifest: Some(manifest), changes, .. } = source else { return Ok(None) };
         let files = Vec::from_iter(manifest.contents().filter(|it| is_elf(&manifest.store.path(it.hash))));
         let differs = |path: PathBuf| changes.edited.contains(&path) || changes.missing.contains(&path);
         if !files.iter().any(|file| differs(file.query.path())) {
@@ -46,7 +46,7 @@ impl<'a> Copies<'a> {
                 link(query.path(), target);
             }
         }
-        Ok(Some(Copies { manifest, folder }))
+        Ok(Some(DebugFiles { manifest, folder }))
     }
 
     /// Points the link to a program at its copy.

@@ -7,14 +7,13 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use owo_colors::OwoColorize;
 
-use super::args;
 use super::progress::Progress;
 use super::run_name::{RunName, names_run};
-use super::subject::Named;
-use super::trace_diff::{DifferenceReport, Recording, trace_diff};
-use super::{CommandResult, select};
-use crate::campaign::{Schedules, Unit, Workers};
-use crate::faults::Mix;
+use super::subject::RunArgs;
+use super::trace_diff::{DifferenceReport, TracedRun, trace_diff};
+use super::{CommandResult, args, select};
+use crate::campaign::{RunRequest, Schedules, Workers};
+use crate::faults::StrategyMix;
 use crate::outcome::{RunResult, Verdict};
 use crate::run::catalog::Catalog;
 use crate::run::mode;
@@ -25,7 +24,7 @@ use crate::support::unguarded::LIKELY_CAUSE;
 use crate::support::units::counted;
 
 #[derive(Args)]
-pub(crate) struct Determinism {
+pub(crate) struct DeterminismCommand {
     /// Stories by name or prefix, TOML files, or one run: STORY:SEED[:BUG], STORY with --seed, or a finding
     /// [default: all stories]
     #[arg(value_name = "STORY | RUN")]
@@ -47,7 +46,7 @@ pub(crate) struct Determinism {
     schedule: Option<Schedules>,
     /// Fault strategies from which the seed chooses, as for `fuzz` [default: mixed]
     #[arg(long, value_name = "NAMES", hide_short_help = true)]
-    strategy: Option<Mix>,
+    strategy: Option<StrategyMix>,
     /// Make the second run with another build of this program, such as one for another platform; may be repeated
     #[arg(long, alias = "beside", value_name = "PROGRAM")]
     against: Vec<PathBuf>,
@@ -64,28 +63,29 @@ pub(crate) struct Determinism {
 /// The number of times that a run which differed is repeated to find the first difference.
 const ATTEMPTS: usize = 5;
 
-type Key = (String, u64);
+type RunKey = (String, u64);
 
-impl Determinism {
+impl DeterminismCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let mut units = self.units(stories)?;
+        let mut requests = self.requests(stories)?;
         // `None` is this program.
         let others: Vec<Option<&Path>> = match &self.against[..] {
             [] => vec![None],
             given => given.iter().map(|program| Some(program.as_path())).collect(),
         };
         for program in &self.against {
-            self.try_out(program, &units)?;
+            self.try_out(program, &requests)?;
         }
-        let progress = Progress::new(Some(((1 + others.len()) * units.len()) as u64));
+        let progress = Progress::new(Some(((1 + others.len()) * requests.len()) as u64));
         // Only the first pass branches, as a campaign does.
-        let branches = Vec::from_iter(units.iter().map(|unit| Unit { may_branch: true, ..unit.clone() }));
+        let branches =
+            Vec::from_iter(requests.iter().map(|request| RunRequest { may_branch: true, ..request.clone() }));
         let first = self.pass(None, &branches, &progress)?;
         // In reverse order and in new processes: this also shows state that a process keeps from one seed to
         // the next.
-        units.reverse();
+        requests.reverse();
         for other in others {
-            let second = self.pass(other, &units, &progress)?;
+            let second = self.pass(other, &requests, &progress)?;
             let differing = first.iter().zip(second.values()).find(|((_, one), two)| !same(one, two));
             if let Some((((story, seed), one), two)) = differing {
                 drop(progress);
@@ -93,8 +93,9 @@ impl Determinism {
                 let differs = "DIFFERS".red().bold().to_string();
                 let headline =
                     format!("{}: {differs}{place}\n{}", crate::report::run_name(one), contrast(one, two));
-                let unit = units.iter().find(|unit| unit.story == *story && unit.seed == *seed);
-                self.explain_difference(other, unit.expect("the seed was run"), &headline)?;
+                let request =
+                    requests.iter().find(|request| request.story == *story && request.seed == *seed);
+                self.explain_difference(other, request.expect("the seed was run"), &headline)?;
                 return Ok(1);
             }
         }
@@ -109,8 +110,8 @@ impl Determinism {
     }
 
     /// Checks that another build can make the first run, before the long work begins.
-    fn try_out(&self, program: &Path, units: &[Unit]) -> Result<(), CommandError> {
-        let mut first = units.first().cloned();
+    fn try_out(&self, program: &Path, requests: &[RunRequest]) -> Result<(), CommandError> {
+        let mut first = requests.first().cloned();
         let mut pool = self.workers.at_any_addresses().one().of_program(Some(program));
         let tried = pool.drive(&mut || first.take(), &mut |_, _| {});
         tried.map_err(|error| CommandError::usage(format!("--against {}: {error}", program.display())))
@@ -142,7 +143,7 @@ impl Determinism {
     }
 
     /// Returns the runs to compare.
-    fn units(&self, stories: &Catalog) -> Result<Vec<Unit>, CommandError> {
+    fn requests(&self, stories: &Catalog) -> Result<Vec<RunRequest>, CommandError> {
         let bug = self.bug.as_deref();
         if let [what, rest @ ..] = &self.stories[..]
             && (self.seed.is_some()
@@ -151,42 +152,44 @@ impl Determinism {
         {
             let name =
                 RunName { what: what.clone(), rest: rest.to_vec(), seed: self.seed, bug: self.bug.clone() };
-            let run = Named { name, schedule: self.schedule, strategy: self.strategy, ..Named::default() };
-            return Ok(vec![run.subject(stories)?.unit]);
+            let run =
+                RunArgs { name, schedule: self.schedule, strategy: self.strategy, ..RunArgs::default() };
+            return Ok(vec![run.subject(stories)?.request]);
         }
         let chosen = select::with_bug(stories, select::stories(stories, &self.stories)?, bug)?;
         let runs = (0..self.seeds).flat_map(|n| chosen.iter().map(move |story| (story, n)));
-        let unit = |(story, n): (&&Story, u64)| {
-            let mut unit = self.schedule.unwrap_or_default().unit(story, self.from.wrapping_add(n), bug);
-            unit.rules.strategy = self.strategy.unwrap_or_default();
-            unit
+        let request = |(story, n): (&&Story, u64)| {
+            let mut request =
+                self.schedule.unwrap_or_default().request(story, self.from.wrapping_add(n), bug);
+            request.rules.strategy = self.strategy.unwrap_or_default();
+            request
         };
-        Ok(runs.map(unit).collect())
+        Ok(runs.map(request).collect())
     }
 
     /// Runs all units. Addresses differ between passes, which exposes code that depends on them.
     fn pass(
         &self,
         program: Option<&Path>,
-        units: &[Unit],
+        requests: &[RunRequest],
         progress: &Progress,
-    ) -> Result<BTreeMap<Key, RunResult>, CommandError> {
+    ) -> Result<BTreeMap<RunKey, RunResult>, CommandError> {
         let mut outcomes = BTreeMap::new();
         let mut with_processes = Vec::new();
-        let mut order = units.iter().cloned();
-        let mut done = |unit: &Unit, outcome: RunResult| {
+        let mut order = requests.iter().cloned();
+        let mut done = |request: &RunRequest, outcome: RunResult| {
             if mode::needs_fork(&outcome) {
-                with_processes.push(unit.clone());
+                with_processes.push(request.clone());
             } else {
                 progress.step();
-                outcomes.insert((unit.story.clone(), unit.seed), outcome);
+                outcomes.insert((request.story.clone(), request.seed), outcome);
             }
         };
         self.workers.at_any_addresses().pool().of_program(program).drive(&mut || order.next(), &mut done)?;
         let mut order = with_processes.into_iter();
-        let mut done = |unit: &Unit, outcome| {
+        let mut done = |request: &RunRequest, outcome| {
             progress.step();
-            outcomes.insert((unit.story.clone(), unit.seed), outcome);
+            outcomes.insert((request.story.clone(), request.seed), outcome);
         };
         self.workers.pool().of_program(program).drive(&mut || order.next(), &mut done)?;
         Ok(outcomes)
@@ -196,17 +199,17 @@ impl Determinism {
     fn record(
         &self,
         program: Option<&Path>,
-        unit: &Unit,
+        request: &RunRequest,
         part: &str,
-    ) -> Result<(PathBuf, Recording), CommandError> {
-        let path = std::path::absolute(self.findings.join(format!("{}.{part}.trace.jsonl", unit.name())))?;
-        let unit = Unit { trace: Some(path.clone()), ..unit.clone() };
+    ) -> Result<(PathBuf, TracedRun), CommandError> {
+        let path = std::path::absolute(self.findings.join(format!("{}.{part}.trace.jsonl", request.name())))?;
+        let request = RunRequest { trace: Some(path.clone()), ..request.clone() };
         // It may be the trace of an earlier run of this command.
         _ = std::fs::remove_file(&path);
         let (outcome, mut decisions) =
-            self.workers.at_any_addresses().one().of_program(program).record(unit.clone())?;
+            self.workers.at_any_addresses().one().of_program(program).record(request.clone())?;
         if mode::needs_fork(&outcome) {
-            (_, decisions) = self.workers.one().of_program(program).record(unit)?;
+            (_, decisions) = self.workers.one().of_program(program).record(request)?;
         }
         let trace = match std::fs::read_to_string(&path) {
             Ok(trace) => trace,
@@ -214,25 +217,25 @@ impl Determinism {
             Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
             Err(error) => return Err(CommandError::Internal(format!("{}: {error}", path.display()))),
         };
-        Ok((path, Recording { trace, decisions }))
+        Ok((path, TracedRun { trace, decisions }))
     }
 
     /// Prints the first event that differs, and saves the two traces.
     fn explain_difference(
         &self,
         other: Option<&Path>,
-        unit: &Unit,
+        request: &RunRequest,
         headline: &str,
     ) -> Result<(), CommandError> {
         if !self.json {
             print_line(headline)?;
         }
         std::fs::create_dir_all(&self.findings)?;
-        let (one, first) = self.record(None, unit, "a")?;
+        let (one, first) = self.record(None, request, "a")?;
         let (mut two, mut found) = (one.clone(), None);
         // Two runs of code that is not deterministic may be equal by chance.
         for _ in 0..ATTEMPTS {
-            let (path, second) = self.record(other, unit, "b")?;
+            let (path, second) = self.record(other, request, "b")?;
             (two, found) = (path, trace_diff(&first, &second));
             if found.is_some() {
                 break;
@@ -241,8 +244,8 @@ impl Determinism {
         let (diff, traces) = (found, [one, two]);
         if self.json {
             print_json(&DifferenceReport {
-                story: &unit.story,
-                seed: unit.seed,
+                story: &request.story,
+                seed: request.seed,
                 beside: other,
                 diff: diff.as_ref(),
                 traces: &traces,
@@ -264,7 +267,7 @@ impl Determinism {
 }
 
 /// Returns one digest for all runs: builds for other platforms can be compared by it.
-fn digest_of(runs: &BTreeMap<Key, RunResult>) -> String {
+fn digest_of(runs: &BTreeMap<RunKey, RunResult>) -> String {
     let digest = runs.values().fold(0_u64, |all, run| {
         (all.rotate_left(5) ^ run.digest.unwrap_or_default()).wrapping_mul(0x9e37_79b9_7f4a_7c15)
     });

@@ -7,15 +7,15 @@ use clap::Args;
 use serde::Serialize;
 
 use super::CommandResult;
-use super::html::{Comparison, WITHOUT_FAULTS, cause, repeat_with_trace, write_page, write_page_of_trace};
+use super::html::{FaultFreeRun, WITHOUT_FAULTS, cause, repeat_with_trace, write_page, write_page_of_trace};
 use super::output::{output_file, write_output};
 use super::progress::Progress;
 use super::run_text::Verbosity;
-use super::subject::Named;
-use crate::campaign::{Unit, Workers};
-use crate::diagnosis::explain::{DecisiveStep, Effort, Explanation, Moment, explain, plot};
+use super::subject::RunArgs;
+use crate::campaign::{RunRequest, Workers};
+use crate::diagnosis::explain::{DecisiveStep, ExplainBudget, Explanation, FailureEstimate, explain, plot};
 use crate::report;
-use crate::report::html::Page;
+use crate::report::html::HtmlReport;
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
@@ -24,9 +24,9 @@ use crate::support::units::span;
 use crate::support::wrap::wrapped;
 
 #[derive(Args)]
-pub(crate) struct Explain {
+pub(crate) struct ExplainCommand {
     #[command(flatten)]
-    run: Named,
+    run: RunArgs,
     /// Has no effect; accepted for older scripts
     #[arg(long, hide = true)]
     when: bool,
@@ -53,7 +53,7 @@ pub(crate) struct Explain {
 
 /// The output of `--json`.
 #[derive(Serialize)]
-struct Report<'a> {
+struct ExplainJson<'a> {
     story: &'a str,
     seed: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -64,20 +64,20 @@ struct Report<'a> {
     explanation: &'a Explanation,
 }
 
-impl Explain {
+impl ExplainCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         if let Some(path) = self.html.as_ref().filter(|_| self.run.name.what.ends_with(".jsonl")) {
             write_page_of_trace(path, Path::new(&self.run.name.what))?;
             return Ok(0);
         }
         let subject = self.run.subject(stories)?;
-        let unit = subject.unit.clone();
-        let effort = Effort { workers: self.workers, moments: self.moments, futures: self.futures };
+        let request = subject.request.clone();
+        let effort = ExplainBudget { workers: self.workers, moments: self.moments, futures: self.futures };
         let progress = Progress::searching();
-        let found = explain(subject.unit, &effort, &mut |runs| progress.message(format!("{runs} runs")))?;
+        let found = explain(subject.request, &effort, &mut |runs| progress.message(format!("{runs} runs")))?;
         drop(progress);
         let outcome = &found.outcome;
-        let report = Report {
+        let report = ExplainJson {
             story: &outcome.story,
             seed: outcome.seed,
             bug: outcome.bug.as_deref(),
@@ -92,8 +92,8 @@ impl Explain {
         }
         let replay = self.run.reference(stories, subject.file.is_some(), outcome, self.workers.limits());
         let limits = self.workers.limits();
-        let comparison = Comparison::new(self.html.is_some())?;
-        let (_, trace) = repeat_with_trace(comparison.recording(&unit), limits, None)?;
+        let comparison = FaultFreeRun::new(self.html.is_some())?;
+        let (_, trace) = repeat_with_trace(comparison.recording(&request), limits, None)?;
         let summary = subject.file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
         if self.json {
             print_json(&report)?;
@@ -106,22 +106,22 @@ impl Explain {
         if let Some(path) = &self.html {
             let other = match &found.holding {
                 Some(overrides) => {
-                    let holding = Unit { overrides: overrides.clone(), ..unit };
+                    let holding = RunRequest { overrides: overrides.clone(), ..request };
                     (
                         repeat_with_trace(holding, limits, None)?.1,
                         "a passing run that is the same until the decision",
                     )
                 }
-                None => (comparison.run(&unit, limits)?, WITHOUT_FAULTS),
+                None => (comparison.run(&request, limits)?, WITHOUT_FAULTS),
             };
             let other = other.0.as_deref().map(|trace| (other.1, trace));
-            let page = Page {
+            let page = HtmlReport {
                 outcome: Some(outcome),
                 summary,
                 explanation: Some(&found),
                 other,
                 hides_other: found.holding.is_none(),
-                ..Page::default()
+                ..HtmlReport::default()
             };
             write_page(path, stories, &replay, trace.as_deref(), page)?;
         }
@@ -147,8 +147,8 @@ fn decisive_moment(found: &Explanation) -> Option<usize> {
 
 /// Describes the decisive step, or why there is none.
 fn text(found: &Explanation) -> String {
-    let percent = |moment: Moment| format!("{:.0} %", 100.0 * moment.probability());
-    let at = |moment: Moment| span(Duration::from_nanos(moment.at_ns));
+    let percent = |moment: FailureEstimate| format!("{:.0} %", 100.0 * moment.probability());
+    let at = |moment: FailureEstimate| span(Duration::from_nanos(moment.at_ns));
     let [from, to] = found.steepest;
     let gradually = format!(
         "it became likely gradually, mostly between {} ({}) and {} ({})\n",
@@ -185,8 +185,8 @@ mod tests {
     use super::*;
     use crate::outcome::{RunResult, Verdict, Violation};
 
-    fn moments(failed: [u64; 3]) -> Vec<Moment> {
-        let moment = |(kept, failed)| Moment { at_ns: 1_000_000 * kept, kept, futures: 50, failed };
+    fn moments(failed: [u64; 3]) -> Vec<FailureEstimate> {
+        let moment = |(kept, failed)| FailureEstimate { at_ns: 1_000_000 * kept, kept, futures: 50, failed };
         (0..).zip(failed).map(moment).collect()
     }
 

@@ -11,26 +11,25 @@ use stormglass_sim::schedule::search::{Explored, Search};
 
 use super::progress::Progress;
 use super::run_name::RunName;
-use super::subject::Named;
+use super::subject::RunArgs;
 use super::{CommandResult, select};
-use crate::campaign::{Finding, Unit, write_atomically};
-use crate::outcome::{Lineage, RunResult, Verdict};
-use crate::report;
-use crate::run;
+use crate::campaign::{RunRequest, SavedRun, write_atomically};
+use crate::outcome::{RunOrigin, RunResult, Verdict};
 use crate::run::catalog::Catalog;
-use crate::story::Threads;
+use crate::story::ThreadPolicy;
 use crate::support::error::CommandError;
 use crate::support::shell::shell_word;
 use crate::support::terminal::{print_json, print_line};
 use crate::support::units::span;
 use crate::support::wall::Stopwatch;
+use crate::{report, run};
 
 #[derive(Args)]
 #[command(
     mut_arg("what", |it| it.help("A story with few nodes and messages, STORY:SEED[:BUG], or a finding of one")),
     mut_arg("seed", |it| it.help("Seed for all random decisions except the order of events [default: 0]"))
 )]
-pub(crate) struct Explore {
+pub(crate) struct ExploreCommand {
     #[command(flatten)]
     name: RunName,
     /// Maximum number of runs
@@ -46,7 +45,7 @@ pub(crate) struct Explore {
 
 /// The output of `--json`.
 #[derive(Serialize)]
-struct Report<'a> {
+struct ExploreJson<'a> {
     story: &'a str,
     seed: u64,
     schedules: u64,
@@ -59,51 +58,51 @@ struct Report<'a> {
     file: Option<PathBuf>,
 }
 
-impl Explore {
+impl ExploreCommand {
     pub(crate) fn execute(mut self, stories: &Catalog) -> CommandResult {
-        let named = Named { name: std::mem::take(&mut self.name), ..Named::default() };
-        let Unit { story, seed, bug, .. } = named.subject_or(stories, Some(0))?.unit;
+        let named = RunArgs { name: std::mem::take(&mut self.name), ..RunArgs::default() };
+        let RunRequest { story, seed, bug, .. } = named.subject_or(stories, Some(0))?.request;
         if stories.profile(&story).is_loaded_from_file() {
             return Err(CommandError::usage(
                 "executables have too many orders of events to explore: use `fuzz`",
             ));
         }
         let story = select::story(stories, &story)?;
-        if story.threads() == Threads::AfterTrial {
+        if story.threads() == ThreadPolicy::AfterTrial {
             return Err(CommandError::usage(format!(
                 "{}: only a test with the setting `native = true` can be explored",
                 story.name()
             )));
         }
-        let unit = Unit::new(story.name(), seed, bug.as_deref()).under(Schedule::Asynchronous);
+        let request = RunRequest::new(story.name(), seed, bug.as_deref()).under(Schedule::Asynchronous);
         let (clock, progress) = (Stopwatch::start(), Progress::searching());
         let mut search = Search::new(self.budget);
         let mut found = None;
         while let Some(run) = search.next_run() {
-            let (outcome, run) = run::explore_once(story, &unit, run);
+            let (outcome, run) = run::explore_once(story, &request, run);
             let overrides = run.overrides();
             search.learn(run);
             if search.explored().schedules.is_multiple_of(64) {
                 progress.message(format!("{} schedules", search.explored().schedules));
             }
             if outcome.violation().is_some() {
-                found = Some(Finding::new(RunResult { lineage: Lineage::Altered, ..outcome }, overrides));
+                found = Some(SavedRun::new(RunResult { lineage: RunOrigin::Altered, ..outcome }, overrides));
                 break;
             }
         }
         drop(progress);
-        self.print(&unit, &search.explored(), found, clock.elapsed())
+        self.print(&request, &search.explored(), found, clock.elapsed())
     }
 
     /// Saves the finding, and prints the result.
     fn print(
         &self,
-        unit: &Unit,
+        request: &RunRequest,
         explored: &Explored,
-        found: Option<Finding>,
+        found: Option<SavedRun>,
         took: Duration,
     ) -> CommandResult {
-        let save = |finding: &Finding| {
+        let save = |finding: &SavedRun| {
             let path = self.findings.join(finding.file_name());
             write_atomically(&path, &finding.text(None)?).map(|()| path)
         };
@@ -114,9 +113,9 @@ impl Explore {
         if self.json {
             let Explored { schedules, redundant, longest, complete } = *explored;
             let file = file.clone();
-            print_json(&Report {
-                story: &unit.story,
-                seed: unit.seed,
+            print_json(&ExploreJson {
+                story: &request.story,
+                seed: request.seed,
                 schedules,
                 redundant,
                 longest,
@@ -128,7 +127,7 @@ impl Explore {
             if let (Some(outcome), Some(file)) = (failure, &file) {
                 print_line(&report::failure(outcome, &shell_word(&file.to_string_lossy())))?;
             }
-            let name = unit.story.bold();
+            let name = request.story.bold();
             let (number, took) = (explored.schedules, span(took));
             print_line(&match (failure, explored.complete) {
                 (Some(_), _) => format!("{name}: found in schedule {number}, in {took}"),

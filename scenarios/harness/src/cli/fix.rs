@@ -8,9 +8,10 @@ use clap::Args;
 use serde::Serialize;
 
 use super::progress::Progress;
-use super::subject::{Source, replayable_manifest};
+use super::subject::{InputSource, replayable_manifest};
 use crate::campaign::{
-    Answer, Attachments, Baseline, Finding, Meter, TimeBudget, Workers, measure, verify, write_atomically,
+    Attachments, BudgetClock, FixStatus, Reproduction, SavedRun, TimeBudget, Workers, measure, verify,
+    write_atomically,
 };
 use crate::outcome::{RunResult, Verdict};
 use crate::report;
@@ -49,7 +50,7 @@ pub(super) struct Verification {
     #[serde(skip)]
     failure: String,
     #[serde(flatten)]
-    answer: Answer,
+    answer: FixStatus,
     /// The path of the new finding, if one of the similar runs failed and was saved.
     #[serde(skip_serializing_if = "Option::is_none")]
     file: Option<PathBuf>,
@@ -65,13 +66,13 @@ impl FixSearch {
         &self,
         stories: &Catalog,
         path: &Path,
-        finding: &Finding,
-        source: &Source,
+        finding: &SavedRun,
+        source: &InputSource,
         workers: Workers,
     ) -> Result<Verification, CommandError> {
         let time = self.time.map_or(DEFAULT_TIME, TimeBudget::Real);
         let pool = &mut workers.pool();
-        let meter = Meter::start(pool);
+        let meter = BudgetClock::start(pool);
         let left = || meter.left(time);
         let progress = Progress::searching();
         let mut baseline = Attachments::read(path).reproduction;
@@ -108,7 +109,7 @@ impl FixSearch {
 }
 
 /// Returns whether a replay has the finding's own programs, so that only other faults can explain a pass.
-pub(super) fn is_unchanged(finding: &Finding, source: &Source) -> bool {
+pub(super) fn is_unchanged(finding: &SavedRun, source: &InputSource) -> bool {
     finding.lacks_scripts() && finding.profile().is_loaded_from_file() && !source.differs
 }
 
@@ -118,11 +119,11 @@ fn measure_recorded(
     path: &Path,
     workers: Workers,
     time: TimeBudget,
-) -> Result<Option<Baseline>, CommandError> {
+) -> Result<Option<Reproduction>, CommandError> {
     let Some(manifest) = replayable_manifest(path) else {
         return Ok(None);
     };
-    let original = Finding::load(path).map_err(CommandError::Usage)?;
+    let original = SavedRun::load(path).map_err(CommandError::Usage)?;
     inputs::with_recorded(manifest, || measure(&original, &mut workers.pool(), u64::MAX, time))?.map(Some)
 }
 
@@ -131,13 +132,13 @@ impl Verification {
     /// was not known, the verdict is at least as severe as that failure's.
     pub(super) fn verdict(&self, replayed: &RunResult) -> Verdict {
         let verdict = match &self.answer {
-            Answer::StillFails { finding, .. } => {
+            FixStatus::StillFails { finding, .. } => {
                 finding.expected.as_ref().map_or(Verdict::Safety, |it| it.verdict)
             }
-            Answer::NotSeen { .. } => Verdict::Holds,
-            Answer::FailsDifferently { .. } | Answer::Undecided { .. } | Answer::Unchanged { .. } => {
-                Verdict::Undecided
-            }
+            FixStatus::NotSeen { .. } => Verdict::Holds,
+            FixStatus::FailsDifferently { .. }
+            | FixStatus::Undecided { .. }
+            | FixStatus::Unchanged { .. } => Verdict::Undecided,
         };
         let others =
             replayed.failures.iter().filter(|it| it.verdict.is_failure() && !replayed.rules.knows(it));
@@ -160,10 +161,10 @@ impl Verification {
             };
         }
         match answer {
-            Answer::Undecided { needed: None, .. } => {
+            FixStatus::Undecided { needed: None, .. } => {
                 format!("{answer};\n  --tries N accepts N passing runs")
             }
-            Answer::Undecided { .. } => {
+            FixStatus::Undecided { .. } => {
                 format!("{answer};\n  the others had no verdict or other failures, or --time was too short")
             }
             _ => answer.to_string(),

@@ -8,15 +8,16 @@ use clap::Args;
 use stormglass_sim::Seed;
 
 use super::progress::Progress;
-use super::publish::{CI, OUTPUT, Publish, Reports};
+use super::publish::{CI, OUTPUT, PublishOptions, ReportOptions};
 use super::second_run::story_files_repeat;
 use super::{CommandResult, args, missing_inputs, select};
 use crate::campaign::{
-    Campaign, CampaignResult, Event, Known, Plan, Schedules, Shard, Workers, build, shard_of_environment,
+    Campaign, CampaignEvent, CampaignPlan, CampaignResult, KnownFailures, Schedules, Shard, Workers, build,
+    shard_of_environment,
 };
-use crate::faults::Mix;
-use crate::outcome::{Pins, RunResult, names_story_file};
-use crate::report::{self, Counts, Overview};
+use crate::faults::StrategyMix;
+use crate::outcome::{PinnedSettings, RunResult, names_story_file};
+use crate::report::{self, Overview, VerdictCounts};
 use crate::run::catalog::Catalog;
 use crate::run::inputs::changes::hash_of_variables;
 use crate::support::error::CommandError;
@@ -37,7 +38,7 @@ const SEARCH: &str = "Search";
 
 /// The options of a campaign.
 #[derive(Args, Default)]
-pub struct Fuzz {
+pub struct FuzzCommand {
     /// Story files, or names of stories or systems [default: all stories]
     #[arg(value_name = "STORY")]
     stories: Vec<String>,
@@ -80,9 +81,9 @@ pub struct Fuzz {
     /// Fault strategies, separated by commas: walk, episodes, events, elections, rotation or catch-up. NAME=N changes
     /// one weight of the default mix instead
     #[arg(long, value_name = "NAMES", default_value = "mixed", help_heading = SEARCH, hide_short_help = true)]
-    strategy: Mix,
+    strategy: StrategyMix,
     #[command(flatten)]
-    pins: Pins,
+    pins: PinnedSettings,
     /// Folder in which failed runs are saved
     ///
     /// It also holds the campaign's progress. Campaigns and shards can share it.
@@ -90,7 +91,7 @@ pub struct Fuzz {
     #[arg(help_heading = OUTPUT)]
     findings: PathBuf,
     #[command(flatten)]
-    publish: Publish,
+    publish: PublishOptions,
     /// Replay the findings in DIR first, as regression tests
     ///
     /// A folder named corpus or stormglass-corpus need not exist yet.
@@ -117,24 +118,31 @@ fn seed_count(text: &str) -> Result<u64, String> {
     text.parse().map_err(|_| format!("expected the number of seeds{}", range.unwrap_or_default()))
 }
 
-impl Fuzz {
+impl FuzzCommand {
     /// Returns the campaign of a front end, which runs all its stories.
-    pub fn of_seeds(from: u64, seeds: u64, findings: PathBuf, reports: Reports, workers: Workers) -> Fuzz {
-        Fuzz {
+    pub fn of_seeds(
+        from: u64,
+        seeds: u64,
+        findings: PathBuf,
+        reports: ReportOptions,
+        workers: Workers,
+    ) -> FuzzCommand {
+        FuzzCommand {
             from: Some(from),
             seeds: Some(seeds),
             findings,
             publish: reports.into(),
             workers,
-            ..Fuzz::default()
+            ..FuzzCommand::default()
         }
     }
 
     /// Runs the campaign and reports its result, even if it ends early.
     pub fn execute(mut self, stories: &Catalog) -> CommandResult {
         self.refuse_story_as_output(stories)?;
-        let known =
-            stories.iter().fold(self.publish.reports.known()?.unwrap_or_default(), Known::with_those_of);
+        let known = stories
+            .iter()
+            .fold(self.publish.reports.known()?.unwrap_or_default(), KnownFailures::with_those_of);
         let earlier = self.publish.earlier()?;
         let no_corpus = self.corpus.as_deref().map_or(Ok(None), missing_inputs::missing_corpus)?;
         self.corpus.take_if(|_| no_corpus.is_some());
@@ -207,7 +215,7 @@ impl Fuzz {
     fn result(
         &self,
         campaign: &Campaign,
-        known: &Known,
+        known: &KnownFailures,
         repeats: &Result<bool, CommandError>,
     ) -> CampaignResult {
         let result = match repeats {
@@ -233,7 +241,7 @@ impl Fuzz {
 
     /// Starts or resumes the campaign. It is resumed by --resume, and by the same command line with --from: a
     /// job that is requeued repeats it.
-    fn open(&self, plan: Option<Plan>, stories: &Catalog) -> Result<Campaign, CommandError> {
+    fn open(&self, plan: Option<CampaignPlan>, stories: &Catalog) -> Result<Campaign, CommandError> {
         let mut campaign = match plan {
             Some(plan) => Campaign::start(&self.findings, plan, self.corpus.clone(), stories)?,
             None => Campaign::resume(&self.findings, self.resume.clone().flatten().as_deref(), stories)?,
@@ -252,7 +260,7 @@ impl Fuzz {
         Ok(campaign)
     }
 
-    fn plan(&self, stories: &Catalog) -> Result<Plan, CommandError> {
+    fn plan(&self, stories: &Catalog) -> Result<CampaignPlan, CommandError> {
         let chosen = select::stories(stories, &self.stories)?;
         let chosen = select::with_bug(stories, chosen, self.bug.as_deref())?;
         if self.publish.coverage.is_some() && !stormglass_sim::process::probes::ARE_SUPPORTED {
@@ -270,7 +278,7 @@ impl Fuzz {
         let from = self.from.unwrap_or_else(|| Seed::fresh().0);
         let names: Vec<String> = chosen.iter().map(|story| story.name().to_owned()).collect();
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        Ok(Plan {
+        Ok(CampaignPlan {
             stormglass: build().into(),
             programs: stories.common_hash(&names),
             variables: hash_of_variables(&names),
@@ -306,7 +314,7 @@ impl Fuzz {
     fn run(
         &self,
         campaign: &mut Campaign,
-        known: &Known,
+        known: &KnownFailures,
         clean_corpus: &mut Option<String>,
     ) -> Result<(), CommandError> {
         let pool = &mut self.workers.pool();
@@ -321,11 +329,11 @@ impl Fuzz {
         let folder = campaign.prepare_corpus(is_verbose);
         let mut has_failed = false;
         let counts = campaign.run_corpus(pool, known, &mut |event| match event {
-            Event::Failure(outcome, replay) => {
+            CampaignEvent::Failure(outcome, replay) => {
                 has_failed = true;
                 print(outcome, replay)
             }
-            Event::Counted(..) => Ok(()),
+            CampaignEvent::Counted(..) => Ok(()),
         })?;
         match folder.zip(counts) {
             Some((folder, counts)) if has_failed || is_verbose || counts.len() > WIDTH / 2 => {
@@ -339,9 +347,9 @@ impl Fuzz {
         let progress = Progress::of_campaign(plan.total().filter(|_| awaits_estimate), is_verbose);
         progress.skip(campaign.done());
         campaign.run(pool, known, &stop, &mut |event| match event {
-            Event::Failure(outcome, replay) => progress.aside(|| print(outcome, replay)),
-            Event::Counted(tallies) => {
-                progress.step_and(|| format!("{} failed", Counts::of(tallies).failed));
+            CampaignEvent::Failure(outcome, replay) => progress.aside(|| print(outcome, replay)),
+            CampaignEvent::Counted(tallies) => {
+                progress.step_and(|| format!("{} failed", VerdictCounts::of(tallies).failed));
 
                 if awaits_estimate && let Some(left) = progress.time_left() {
                     awaits_estimate = false;

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::html::repeat_with_trace;
 use super::output::{output_file, write_output};
-use crate::campaign::{Limits, Unit};
+use crate::campaign::{Limits, RunRequest};
 use crate::support::error::CommandError;
 use crate::support::file_kind::{FileKind, HISTORY_HEADER};
 
@@ -20,9 +20,10 @@ pub(super) struct HistoryExport {
 
 impl HistoryExport {
     /// Repeats the run to get its history, if that is wanted.
-    pub(super) fn write(&self, unit: &Unit, limits: Limits) -> Result<(), CommandError> {
+    pub(super) fn write(&self, request: &RunRequest, limits: Limits) -> Result<(), CommandError> {
         let Some(path) = &self.history else { return Ok(()) };
-        let (_, trace) = repeat_with_trace(Unit { traces_history: true, ..unit.clone() }, limits, None)?;
+        let (_, trace) =
+            repeat_with_trace(RunRequest { traces_history: true, ..request.clone() }, limits, None)?;
         let last: Option<Value> =
             trace.and_then(|trace| serde_json::from_str(trace.lines().next_back()?).ok());
         let history = last.as_ref().and_then(|line| line["history"].as_str()).ok_or_else(|| {

@@ -8,11 +8,11 @@ use tempfile::NamedTempFile;
 
 use super::output::{is_stdout, write_output};
 use crate::campaign::batch::{read_decisions, run_one};
-use crate::campaign::{Limits, Unit};
+use crate::campaign::{Limits, RunRequest};
 use crate::diagnosis::shrink::without_faults;
-use crate::outcome::{Identity, Profile, RunResult, Verdict};
+use crate::outcome::{FailureSignature, RunResult, StoryKind, Verdict};
 use crate::report;
-use crate::report::html::{Excerpt, Page};
+use crate::report::html::{HtmlReport, TraceExcerpt};
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::link::link;
@@ -22,43 +22,43 @@ use crate::support::wrap::wrapped;
 /// Runs a unit, and returns its trace with the outcome; `None` if the process of the run died. The trace is also
 /// written to `path`, if there is one.
 pub fn run_with_trace(
-    unit: Unit,
+    request: RunRequest,
     limits: Limits,
     path: Option<&Path>,
 ) -> Result<(RunResult, Option<String>), CommandError> {
-    with_trace(unit, limits, path, run_one)
+    with_trace(request, limits, path, run_one)
 }
 
 /// Does the same for a repetition of a run: what its nodes print is not shown.
 pub(super) fn repeat_with_trace(
-    unit: Unit,
+    request: RunRequest,
     limits: Limits,
     path: Option<&Path>,
 ) -> Result<(RunResult, Option<String>), CommandError> {
-    with_trace(unit, limits, path, repeat)
+    with_trace(request, limits, path, repeat)
 }
 
-fn repeat(unit: Unit, limits: Limits) -> Result<RunResult, CommandError> {
-    let outcome = limits.pool(1).run_all(vec![unit])?.pop();
+fn repeat(request: RunRequest, limits: Limits) -> Result<RunResult, CommandError> {
+    let outcome = limits.pool(1).run_all(vec![request])?.pop();
     outcome.ok_or_else(|| CommandError::Internal("the worker process returned no outcome".into()))
 }
 
 /// Does the same for the option `--logs`: shows on stderr what the nodes print and do.
 pub(super) fn run_with_logs(
-    unit: Unit,
-    profile: Profile,
+    request: RunRequest,
+    profile: StoryKind,
     has_messages: bool,
     limits: Limits,
     path: Option<&Path>,
 ) -> Result<(RunResult, Option<String>), CommandError> {
     if profile.is_loaded_from_file() {
-        return run_with_trace(Unit { shows_logs: true, ..unit }, limits, path);
+        return run_with_trace(RunRequest { shows_logs: true, ..request }, limits, path);
     }
-    let (outcome, Some(trace)) = repeat_with_trace(unit.clone(), limits, path)? else {
+    let (outcome, Some(trace)) = repeat_with_trace(request.clone(), limits, path)? else {
         // A run that ends its process leaves only what it has printed.
-        return Ok((run_one(unit, limits)?, None));
+        return Ok((run_one(request, limits)?, None));
     };
-    let page = Page { trace: &trace, outcome: Some(&outcome), ..Page::default() };
+    let page = HtmlReport { trace: &trace, outcome: Some(&outcome), ..HtmlReport::default() };
     for line in page.log(has_messages).map_err(CommandError::Internal)? {
         // Stderr may be closed.
         _ = writeln!(std::io::stderr(), "{line}");
@@ -71,9 +71,11 @@ pub(super) fn cause(
     outcome: &RunResult,
     summary: Option<&str>,
     trace: Option<&str>,
-) -> Result<Excerpt, CommandError> {
-    let Some(trace) = trace.filter(|_| outcome.verdict.is_failure()) else { return Ok(Excerpt::default()) };
-    let page = Page { trace, outcome: Some(outcome), summary, ..Page::default() };
+) -> Result<TraceExcerpt, CommandError> {
+    let Some(trace) = trace.filter(|_| outcome.verdict.is_failure()) else {
+        return Ok(TraceExcerpt::default());
+    };
+    let page = HtmlReport { trace, outcome: Some(outcome), summary, ..HtmlReport::default() };
     let mut excerpt = page.cause().map_err(CommandError::Internal)?;
     excerpt.text = excerpt.text.lines().map(|line| wrapped(line, 4) + "\n").collect();
     Ok(excerpt)
@@ -82,12 +84,12 @@ pub(super) fn cause(
 /// Returns the excerpt that `run` and `replay` print. It repeats the run to get a trace only for a violated history, an
 /// assertion or a crash, whose witnesses say little about the cause.
 pub(super) fn excerpt(
-    unit: &Unit,
+    request: &RunRequest,
     limits: Limits,
     outcome: &RunResult,
     summary: Option<&str>,
     trace: Option<&str>,
-) -> Result<Excerpt, CommandError> {
+) -> Result<TraceExcerpt, CommandError> {
     if let Some(needs) = summary.filter(|_| outcome.violation().is_some()) {
         let needs = wrapped(&printable(&format!("shrunk to: {needs}")), 2);
         let mut excerpt = cause(outcome, summary, trace)?;
@@ -96,39 +98,47 @@ pub(super) fn excerpt(
     }
     let is_disputed =
         outcome.failures.iter().any(|it| it.verdict == Verdict::Safety && it.violation.is_of_history());
-    if trace.is_some() && (is_disputed || outcome.profile == Profile::Cluster) {
+    if trace.is_some() && (is_disputed || outcome.profile == StoryKind::StoryFile) {
         return cause(outcome, None, trace);
     }
-    let is_abrupt = outcome.profile == Profile::Cluster
-        && matches!(outcome.identities()[..], [Identity::Assertion { .. } | Identity::Signal { .. }, ..]);
+    let is_abrupt = outcome.profile == StoryKind::StoryFile
+        && matches!(
+            outcome.identities()[..],
+            [FailureSignature::Assertion { .. } | FailureSignature::Signal { .. }, ..]
+        );
     if !(is_disputed || is_abrupt) || outcome.is_cut_short() {
-        return Ok(Excerpt::default());
+        return Ok(TraceExcerpt::default());
     }
-    let unit = Unit { follows: outcome.disputed_value.clone(), ..unit.clone() };
-    let (again, trace) = repeat_with_trace(unit, limits, None)?;
+    let request = RunRequest { follows: outcome.disputed_value.clone(), ..request.clone() };
+    let (again, trace) = repeat_with_trace(request, limits, None)?;
     cause(outcome, None, trace.as_deref().filter(|_| again.digest == outcome.digest))
 }
 
 fn with_trace(
-    unit: Unit,
+    request: RunRequest,
     limits: Limits,
     path: Option<&Path>,
-    run: fn(Unit, Limits) -> Result<RunResult, CommandError>,
+    run: fn(RunRequest, Limits) -> Result<RunResult, CommandError>,
 ) -> Result<(RunResult, Option<String>), CommandError> {
     let folder = tempfile::tempdir()?;
-    let unit = Unit { lists_faults: true, ..unit };
+    let request = RunRequest { lists_faults: true, ..request };
     let mut file = folder.path().join("trace.jsonl");
-    let outcome = run(Unit { trace: Some(file.clone()), ..unit.clone() }, limits)?;
+    let outcome = run(RunRequest { trace: Some(file.clone()), ..request.clone() }, limits)?;
     // Only the end of a run shows which value to search for.
     if outcome.disputed_value.is_some()
-        && outcome.disputed_value != unit.follows
-        && !unit.traces_history
+        && outcome.disputed_value != request.follows
+        && !request.traces_history
         && !outcome.is_cut_short()
     {
         let (searched, follows) = (folder.path().join("searched.jsonl"), outcome.disputed_value.clone());
-        let unit =
-            Unit { trace: Some(searched.clone()), follows, shows_logs: false, decisions: None, ..unit };
-        if repeat(unit, limits)?.digest == outcome.digest {
+        let request = RunRequest {
+            trace: Some(searched.clone()),
+            follows,
+            shows_logs: false,
+            decisions: None,
+            ..request
+        };
+        if repeat(request, limits)?.digest == outcome.digest {
             file = searched;
         }
     }
@@ -158,28 +168,31 @@ pub(super) const WITHOUT_FAULTS: &str = "the same run without its faults, which 
 
 /// Repeats a failed run without its faults, so that the HTML report can compare the two. The faults
 /// to remove are read from the decisions that the failed run records while it is traced.
-pub(super) struct Comparison {
+pub(super) struct FaultFreeRun {
     decisions: Option<NamedTempFile>,
 }
 
-impl Comparison {
-    pub(super) fn new(is_wanted: bool) -> Result<Comparison, CommandError> {
-        Ok(Comparison { decisions: is_wanted.then(NamedTempFile::new).transpose()? })
+impl FaultFreeRun {
+    pub(super) fn new(is_wanted: bool) -> Result<FaultFreeRun, CommandError> {
+        Ok(FaultFreeRun { decisions: is_wanted.then(NamedTempFile::new).transpose()? })
     }
 
-    /// Returns a copy of `unit` that records its decisions if the comparison needs them.
-    pub(super) fn recording(&self, unit: &Unit) -> Unit {
-        Unit { decisions: self.decisions.as_ref().map(|file| file.path().to_owned()), ..unit.clone() }
+    /// Returns a copy of `request` that records its decisions if the comparison needs them.
+    pub(super) fn recording(&self, request: &RunRequest) -> RunRequest {
+        RunRequest {
+            decisions: self.decisions.as_ref().map(|file| file.path().to_owned()),
+            ..request.clone()
+        }
     }
 
     /// Repeats the recorded run without its faults, and returns the trace if that run holds.
-    pub(super) fn run(&self, unit: &Unit, limits: Limits) -> Result<Option<String>, CommandError> {
+    pub(super) fn run(&self, request: &RunRequest, limits: Limits) -> Result<Option<String>, CommandError> {
         let Some(file) = &self.decisions else { return Ok(None) };
-        let overrides = without_faults(&unit.overrides, &read_decisions(file.path())?);
-        if overrides == unit.overrides {
+        let overrides = without_faults(&request.overrides, &read_decisions(file.path())?);
+        if overrides == request.overrides {
             return Ok(None);
         }
-        let calm = Unit { overrides, until_ns: None, ..unit.clone() };
+        let calm = RunRequest { overrides, until_ns: None, ..request.clone() };
         let (outcome, trace) = repeat_with_trace(calm, limits, None)?;
         Ok(trace.filter(|_| outcome.verdict == Verdict::Holds))
     }
@@ -187,13 +200,14 @@ impl Comparison {
     /// Like `run`, but returns `None` without running if the report needs no comparison run.
     pub(super) fn run_if_needed(
         &self,
-        unit: &Unit,
+        request: &RunRequest,
         limits: Limits,
         outcome: &RunResult,
         trace: Option<&str>,
     ) -> Result<Option<String>, CommandError> {
-        let is_needed = |trace| Page { trace, outcome: Some(outcome), ..Page::default() }.needs_comparison();
-        if trace.is_some_and(is_needed) { self.run(unit, limits) } else { Ok(None) }
+        let is_needed =
+            |trace| HtmlReport { trace, outcome: Some(outcome), ..HtmlReport::default() }.needs_comparison();
+        if trace.is_some_and(is_needed) { self.run(request, limits) } else { Ok(None) }
     }
 }
 
@@ -203,7 +217,7 @@ pub fn write_page(
     stories: &[Story],
     replay: &str,
     trace: Option<&str>,
-    page: Page<'_>,
+    page: HtmlReport<'_>,
 ) -> Result<(), CommandError> {
     let Some(trace) = trace else {
         return print_line("  the run ended its process, so there is no trace and no HTML report")
@@ -217,20 +231,22 @@ pub(super) fn page_html(
     stories: &[Story],
     replay: &str,
     trace: &str,
-    page: Page<'_>,
+    page: HtmlReport<'_>,
 ) -> Result<String, CommandError> {
     let name = page.outcome.map(|outcome| outcome.story.as_str());
     let claim = stories.iter().find(|story| Some(story.name()) == name).map(Story::claim);
     let reference = Some(replay);
     let replay = report::command(&format!("replay {replay}"));
-    Page { trace, claim, reference, replay: Some(&replay), ..page }.html().map_err(CommandError::Internal)
+    HtmlReport { trace, claim, reference, replay: Some(&replay), ..page }
+        .html()
+        .map_err(CommandError::Internal)
 }
 
 /// Writes an HTML report from a trace file alone, without a story or an outcome.
 pub(super) fn write_page_of_trace(path: &Path, trace: &Path) -> Result<(), CommandError> {
     let shown = trace.display().to_string();
     let text = fs::read_to_string(trace).map_err(|error| CommandError::usage(format!("{shown}: {error}")))?;
-    let page = Page { trace: &text, title: &shown, ..Page::default() };
+    let page = HtmlReport { trace: &text, title: &shown, ..HtmlReport::default() };
     let html = page.html().map_err(|error| CommandError::usage(format!("{shown}: not a trace: {error}")))?;
     save(path, &html)
 }

@@ -11,7 +11,7 @@ use crate::support::terminal::{print_json, print_line};
 use crate::support::wrap::wrapped;
 
 #[derive(Args)]
-pub(crate) struct List {
+pub(crate) struct ListCommand {
     /// Names of stories or prefixes; all stories by default
     #[arg(value_name = "STORY")]
     stories: Vec<String>,
@@ -21,7 +21,7 @@ pub(crate) struct List {
 }
 
 #[derive(Serialize)]
-struct Line<'a> {
+struct ListedStory<'a> {
     story: &'a str,
     system: &'a str,
     claim: &'a str,
@@ -30,11 +30,11 @@ struct Line<'a> {
     sometimes: &'a [&'static str],
 }
 
-impl List {
+impl ListCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let chosen = select::stories(stories, &self.stories)?;
         if self.json {
-            let lines: Vec<Line<'_>> = chosen.iter().map(|story| line(story)).collect();
+            let lines: Vec<ListedStory<'_>> = chosen.iter().map(|story| line(story)).collect();
             print_json(&lines)?;
             return Ok(0);
         }
@@ -58,8 +58,8 @@ impl List {
     }
 }
 
-fn line(story: &Story) -> Line<'_> {
-    Line {
+fn line(story: &Story) -> ListedStory<'_> {
+    ListedStory {
         story: story.name(),
         system: story.system(),
         claim: story.claim(),

@@ -6,13 +6,13 @@ use clap::Args;
 
 use super::CommandResult;
 use super::output::input_file;
-use super::publish::Publish;
-use crate::campaign::{Part, Workers, merge};
+use super::publish::PublishOptions;
+use crate::campaign::{ShardResult, Workers, merge};
 use crate::report::Overview;
 use crate::story::Story;
 
 #[derive(Args)]
-pub(crate) struct Merge {
+pub(crate) struct MergeCommand {
     /// Results of `fuzz --json`, one file per shard
     ///
     /// For a shard that is still running or was killed, pass its file findings/campaign-….state. Without
@@ -23,13 +23,14 @@ pub(crate) struct Merge {
     #[arg(long)]
     mixed_builds: bool,
     #[command(flatten)]
-    publish: Publish,
+    publish: PublishOptions,
 }
 
-impl Merge {
+impl MergeCommand {
     pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
-        self.publish.json.as_deref().map_or(Ok(()), Part::refuse_as_output)?;
-        let parts = self.files.iter().map(|path| Part::load(path)).collect::<Result<Vec<Part>, _>>()?;
+        self.publish.json.as_deref().map_or(Ok(()), ShardResult::refuse_as_output)?;
+        let parts =
+            self.files.iter().map(|path| ShardResult::load(path)).collect::<Result<Vec<ShardResult>, _>>()?;
         let mut result = merge(&parts, self.mixed_builds)?.with_unreached(stories);
         if let Some(known) = self.publish.reports.known()? {
             result = result.accepting(&known);

@@ -65,31 +65,31 @@ pub struct Harness {
 #[derive(Subcommand)]
 enum Command {
     /// List the stories and their planted bugs
-    List(list::List),
+    List(list::ListCommand),
     /// Try each part of a test without faults, and show what the system answers
-    Rehearse(rehearse::Rehearse),
+    Rehearse(rehearse::RehearseCommand),
     /// Run a story once
-    Run(run::Run),
+    Run(run::RunCommand),
     /// Run many seeds on all cores, and save each failure as a finding
-    Fuzz(Box<fuzz::Fuzz>),
+    Fuzz(Box<fuzz::FuzzCommand>),
     /// Merge the results of a campaign that ran in shards
-    Merge(merge::Merge),
+    Merge(merge::MergeCommand),
     /// Repeat a seed or a finding; after a code change, verify the fix
-    Replay(replay::Replay),
+    Replay(replay::ReplayCommand),
     /// Reduce a failed run to the smallest one that fails in the same way
-    Shrink(shrink::Shrink),
+    Shrink(shrink::ShrinkCommand),
     /// Find the random decision after which a failure became likely
-    Explain(explain::Explain),
+    Explain(explain::ExplainCommand),
     /// Repeat a run under gdb, or write core files of its executables
-    Debug(debug::Debug),
+    Debug(debug::DebugCommand),
     /// Run a small story in every order of its events
-    Explore(explore::Explore),
+    Explore(explore::ExploreCommand),
     /// Switch on each planted bug, and count the seeds until its story catches it
-    Bugs(bugs::Bugs),
+    Bugs(bugs::BugsCommand),
     /// Mutate the code under test, and list the mutants that no story notices
-    Mutants(mutants::Mutants),
+    Mutants(mutants::MutantsCommand),
     /// Run each seed twice, in two processes, and show the first event that differs
-    Determinism(determinism::Determinism),
+    Determinism(determinism::DeterminismCommand),
     /// Run seeds for a parent process
     #[command(hide = true)]
     Worker(Limits),

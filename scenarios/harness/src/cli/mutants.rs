@@ -13,9 +13,9 @@ use super::output::{output_file, write_output};
 use super::progress::Progress;
 use super::{CommandResult, args, select};
 use crate::campaign::mutants::{
-    CATALOGUE, Catalogue, Mutant, Report, Run, Saved, markdown, survey, text, trials,
+    CATALOGUE, Mutant, MutantList, MutantReport, SavedResults, SurveyRun, markdown, survey, text, trials,
 };
-use crate::campaign::{Schedules, Shard, Unit, Workers, build};
+use crate::campaign::{RunRequest, Schedules, Shard, Workers, build};
 use crate::run::catalog::Catalog;
 use crate::story::Story;
 use crate::support::error::CommandError;
@@ -29,7 +29,7 @@ use crate::support::test_program::TestProgram;
 const BUILDER: &str = "stormglass-mutants";
 
 #[derive(Args)]
-pub(crate) struct Mutants {
+pub(crate) struct MutantsCommand {
     /// Stories by name or prefix [default: all]
     #[arg(value_name = "STORY")]
     stories: Vec<String>,
@@ -95,34 +95,34 @@ pub(crate) struct Mutants {
     workers: Workers,
 }
 
-impl Mutants {
+impl MutantsCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let chosen = select::stories(stories, &self.stories)?;
         match std::env::var_os(CATALOGUE) {
-            Some(catalogue) => self.search(&chosen, Catalogue::load(Path::new(&catalogue))?),
+            Some(catalogue) => self.search(&chosen, MutantList::load(Path::new(&catalogue))?),
             None => Err(self.build_and_continue()),
         }
     }
 
     /// Tries the mutants of this program.
-    fn search(self, stories: &[&Story], catalogue: Catalogue) -> CommandResult {
+    fn search(self, stories: &[&Story], catalogue: MutantList) -> CommandResult {
         if catalogue.mutants.is_empty() {
             print_line("no mutants: these lines have nothing to change")?;
             return Ok(0);
         }
         let names: Vec<String> = stories.iter().map(|story| story.name().to_owned()).collect();
-        let Mutants { seeds, from, schedule, runs, .. } = self;
-        let seeds_of = |story| (0..seeds).map(move |n| schedule.unit(story, from.wrapping_add(n), None));
-        let units: Vec<Unit> = stories.iter().copied().flat_map(seeds_of).collect();
-        let progress = Progress::new(Some(units.len() as u64));
-        print_note(format!("finding the code that the stories reach, in {} runs", units.len()));
-        let surveyed = survey(&mut self.workers.pool(), units, &|| progress.step())?;
+        let MutantsCommand { seeds, from, schedule, runs, .. } = self;
+        let seeds_of = |story| (0..seeds).map(move |n| schedule.request(story, from.wrapping_add(n), None));
+        let requests: Vec<RunRequest> = stories.iter().copied().flat_map(seeds_of).collect();
+        let progress = Progress::new(Some(requests.len() as u64));
+        print_note(format!("finding the code that the stories reach, in {} runs", requests.len()));
+        let surveyed = survey(&mut self.workers.pool(), requests, &|| progress.step())?;
         drop(progress);
 
         let (mutants, untried) = self.chosen(catalogue.mutants, &surveyed)?;
         let part = (self.only, self.sample, self.shard);
         let what = format!("{names:?} {from} {seeds} {runs} {schedule} {part:?}");
-        let mut saved = Saved::open(&self.findings, &what)?;
+        let mut saved = SavedResults::open(&self.findings, &what)?;
         if saved.count() > 0 {
             print_note(format!("continues after {} mutants", saved.count()));
         }
@@ -134,7 +134,7 @@ impl Mutants {
         drop(progress);
 
         let (uncompilable, unchanged) = (catalogue.uncompilable, catalogue.unchanged);
-        let report = Report {
+        let report = MutantReport {
             format: 1,
             stormglass: build().into(),
             stories: names,
@@ -159,7 +159,11 @@ impl Mutants {
     }
 
     /// Returns the mutants to try, those that no run reaches, and the number left out of the sample.
-    fn chosen(&self, mut mutants: Vec<Mutant>, runs: &[Run]) -> Result<(Vec<Mutant>, usize), CommandError> {
+    fn chosen(
+        &self,
+        mut mutants: Vec<Mutant>,
+        runs: &[SurveyRun],
+    ) -> Result<(Vec<Mutant>, usize), CommandError> {
         if let Some(number) = self.only {
             mutants.retain(|mutant| mutant.number == number);
             if mutants.is_empty() {
@@ -196,7 +200,7 @@ impl Mutants {
     /// Returns the program with mutants, and their catalogue.
     fn build(&self) -> Result<(PathBuf, PathBuf), CommandError> {
         #[derive(Deserialize)]
-        struct Built {
+        struct MutantBuild {
             program: PathBuf,
             catalogue: PathBuf,
         }
@@ -241,7 +245,7 @@ impl Mutants {
         if !output.status.success() {
             return Err(CommandError::usage("no program with mutants was built"));
         }
-        let built: Built = from_bytes(&output.stdout)?;
+        let built: MutantBuild = from_bytes(&output.stdout)?;
         restore(&this)?;
         Ok((built.program, built.catalogue))
     }

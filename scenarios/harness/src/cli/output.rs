@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use clap::builder::{PathBufValueParser, TypedValueParser};
 
 use crate::campaign::write_atomically;
-use crate::support::claims::{Role, claim, is_claimed_output, refuse_link, resolve};
+use crate::support::claims::{FileRole, claim, is_claimed_output, refuse_link, resolve};
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
 use crate::support::terminal::{printable, reserve_stdout};
@@ -23,7 +23,7 @@ pub fn output_file(kind: FileKind) -> impl TypedValueParser<Value = PathBuf> {
             return Err(io::Error::other("only one file can be stdout"));
         }
         if descriptor(&path).is_none() {
-            claim(&path, Role::Output(kind))?;
+            claim(&path, FileRole::Output(kind))?;
         }
         Ok(path)
     })
@@ -41,13 +41,13 @@ pub(super) fn html_folder() -> impl TypedValueParser<Value = PathBuf> {
 
 /// Returns the parser of an argument that names an input file.
 pub fn input_file() -> impl TypedValueParser<Value = PathBuf> {
-    PathBufValueParser::new().try_map(|path| claim(&path, Role::Input).map(|()| path))
+    PathBufValueParser::new().try_map(|path| claim(&path, FileRole::Input).map(|()| path))
 }
 
 /// Parses an argument that is either a name or a path. If such a file exists, it is registered as
 /// an input, so that no output can overwrite it.
 pub fn input_name(name: &str) -> io::Result<String> {
-    claim(Path::new(name), Role::Input).map(|()| name.to_owned())
+    claim(Path::new(name), FileRole::Input).map(|()| name.to_owned())
 }
 
 /// Returns the user's output path if there is one. Otherwise checks that `default` may be written,
@@ -58,7 +58,7 @@ pub fn output_or(given: Option<PathBuf>, default: PathBuf, kind: FileKind) -> Re
 
 fn claim_derived(path: &Path, kind: FileKind) -> Result<(), String> {
     refuse_link(path).map_err(|error| printable(&error.to_string()))?;
-    claim(path, Role::Output(kind)).map_err(|error| printable(&format!("{}: {error}", path.display())))
+    claim(path, FileRole::Output(kind)).map_err(|error| printable(&format!("{}: {error}", path.display())))
 }
 
 /// Returns whether the path stands for stdout.

@@ -7,23 +7,24 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::progress::Progress;
-use super::publish::Reports;
+use super::publish::ReportOptions;
 use crate::campaign::{
-    Admission, Assignment, CampaignResult, Known, Plan, StoryCost, StoryTally, Timer, Times, Unit, Workers,
+    AssignedRun, BudgetGate, CampaignPlan, CampaignResult, KnownFailures, RunRequest, StoryCost, StoryTally,
+    TimeSpent, Timer, Workers,
 };
-use crate::outcome::{EXEC, Failure, Gap, RunResult, Verdict};
-use crate::report::{self, Counts, Overview};
+use crate::outcome::{EXEC, Failure, MissingEvidence, RunResult, Verdict};
+use crate::report::{self, Overview, VerdictCounts};
 use crate::story::Story;
 use crate::support::error::{CommandError, CommandResult};
 use crate::support::interrupt;
 use crate::support::shell::shell_word;
 
 /// The runs of some programs, which are identified by their indices.
-pub struct Programs {
-    plan: Plan,
+pub struct ExecCampaign {
+    plan: CampaignPlan,
     story: Story,
-    known: Known,
-    reports: Reports,
+    known: KnownFailures,
+    reports: ReportOptions,
     tallies: Vec<StoryTally>,
     cpu_ms: Vec<u64>,
     /// The findings of each program, by the key of their failure.
@@ -35,7 +36,7 @@ pub struct Programs {
     pub allows_no_tests: bool,
     /// Whether a seed has given two different runs.
     pub is_nondeterministic: bool,
-    _signals: interrupt::Guard,
+    _signals: interrupt::SignalGuard,
 }
 
 /// The end of a campaign before its last run.
@@ -50,23 +51,29 @@ fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-impl Programs {
-    /// Begins a campaign. From now on, a signal makes [`run`](Programs::run) fail.
+impl ExecCampaign {
+    /// Begins a campaign. From now on, a signal makes [`run`](ExecCampaign::run) fail.
     pub fn begin(
         names: Vec<String>,
         from: u64,
         seeds: Option<u64>,
         cpu: Option<Duration>,
-        reports: &Reports,
-    ) -> Result<Programs, CommandError> {
+        reports: &ReportOptions,
+    ) -> Result<ExecCampaign, CommandError> {
         let story = Story::new(EXEC, crate::outcome::verdict::COMMAND_CLAIM, |_| async {});
         let mut known = reports.known()?.unwrap_or_default();
         names.iter().for_each(|name| known.add_alias(name, EXEC));
-        Ok(Programs {
+        Ok(ExecCampaign {
             tallies: vec![StoryTally::new(&story); names.len()],
             cpu_ms: vec![0; names.len()],
             findings: vec![BTreeMap::new(); names.len()],
-            plan: Plan { stories: names, from, seeds, cpu_budget_ms: cpu.map(millis), ..Plan::default() },
+            plan: CampaignPlan {
+                stories: names,
+                from,
+                seeds,
+                cpu_budget_ms: cpu.map(millis),
+                ..CampaignPlan::default()
+            },
             story,
             known,
             reports: reports.clone(),
@@ -88,14 +95,14 @@ impl Programs {
     pub fn run(
         &mut self,
         program: usize,
-        unit: &Unit,
+        request: &RunRequest,
         workers: Workers,
         done: &mut dyn FnMut(RunResult, Option<String>) -> std::io::Result<()>,
     ) -> Result<(), CommandError> {
-        let Plan { from, seeds, .. } = self.plan;
-        let unit = Unit { rules: self.known.rules(EXEC), ..unit.clone() };
-        let mut units = (0..seeds.unwrap_or(u64::MAX))
-            .map(|n| Unit { tag: n as usize, seed: from.wrapping_add(n), ..unit.clone() })
+        let CampaignPlan { from, seeds, .. } = self.plan;
+        let request = RunRequest { rules: self.known.rules(EXEC), ..request.clone() };
+        let mut requests = (0..seeds.unwrap_or(u64::MAX))
+            .map(|n| RunRequest { tag: n as usize, seed: from.wrapping_add(n), ..request.clone() })
             .peekable();
         let progress = Progress::of_campaign(seeds.filter(|_| self.cpu_left.is_none()), self.reports.verbose);
         let failed = std::cell::OnceCell::new();
@@ -103,16 +110,18 @@ impl Programs {
         let timer = Timer::start();
         let admission = RefCell::new(self.admission(program));
         let mut next = |worker| {
-            units.next_if(|unit| {
-                let run = Assignment { tag: unit.tag, story: 0, worker };
+            requests.next_if(|request| {
+                let run = AssignedRun { tag: request.tag, story: 0, worker };
                 failed.get().is_none() && admission.borrow_mut().admit(run, timer.read())
             })
         };
-        let mut count = |unit: &Unit, outcome: RunResult| {
-            admission.borrow_mut().finish(unit.tag, timer.read());
+        let mut count = |request: &RunRequest, outcome: RunResult| {
+            admission.borrow_mut().finish(request.tag, timer.read());
             let is_new = self.tallies[program].count(&outcome).is_new
                 && !outcome.failures.iter().all(|it| self.knows(it));
-            progress.step_and(|| format!("{} failed", Counts::of(&self.tallies[program..=program]).failed));
+            progress.step_and(|| {
+                format!("{} failed", VerdictCounts::of(&self.tallies[program..=program]).failed)
+            });
             let named = || RunResult { story: self.plan.stories[program].clone(), ..outcome.clone() };
             let text = is_new.then(|| report::verdict(&named(), false));
             if let Err(error) = progress.aside(|| done(outcome, text)) {
@@ -125,10 +134,14 @@ impl Programs {
         Ok(failed.into_inner().map_or(driven, Err)?)
     }
 
-    fn admission(&self, program: usize) -> Admission {
+    fn admission(&self, program: usize) -> BudgetGate {
         let share = self.cpu_left.map(|left| millis(left) / (self.tallies.len() - program) as u64);
         let cost = StoryCost { has_second_run: true, ..StoryCost::default() };
-        Admission::new(&Plan { cpu_budget_ms: share, ..Plan::default() }, vec![cost], Times::default())
+        BudgetGate::new(
+            &CampaignPlan { cpu_budget_ms: share, ..CampaignPlan::default() },
+            vec![cost],
+            TimeSpent::default(),
+        )
     }
 
     /// Returns whether `--known` lists a failure.
@@ -145,7 +158,8 @@ impl Programs {
     /// Records that a program has passed only by skipping all its tests.
     pub fn mark_skipped(&mut self, program: usize) {
         let tally = &mut self.tallies[program];
-        *tally.tested.nothing.entry(Gap::NoTests.summary()).or_default() += std::mem::take(&mut tally.holds);
+        *tally.tested.nothing.entry(MissingEvidence::NoTests.summary()).or_default() +=
+            std::mem::take(&mut tally.holds);
     }
 
     /// Records the finding of the failure whose identity has this key.

@@ -9,8 +9,8 @@ use clap::Args;
 use super::campaign_pages::write_pages;
 use super::output::{html_folder, input_file, output_file, write_output};
 use super::{CommandResult, missing_inputs};
-use crate::campaign::{CampaignResult, Known, Part, Plan, Workers};
-use crate::report::{self, Detail, Overview};
+use crate::campaign::{CampaignPlan, CampaignResult, KnownFailures, ShardResult, Workers};
+use crate::report::{self, Overview, SummaryDetail};
 use crate::run::source_coverage::LCOV_HEADER;
 use crate::story::Story;
 use crate::support::claims::resolve;
@@ -28,7 +28,7 @@ pub(super) const CI: &str = "Continuous integration";
 
 /// The options for the result of every command that runs many seeds.
 #[derive(Args, Clone, Default)]
-pub struct Reports {
+pub struct ReportOptions {
     /// Also print statistics, such as the faults of each kind
     #[arg(long, short, help_heading = OUTPUT)]
     pub verbose: bool,
@@ -49,7 +49,7 @@ pub struct Reports {
 
 /// The options for the result of `fuzz` and `merge`.
 #[derive(Args, Default)]
-pub(crate) struct Publish {
+pub(crate) struct PublishOptions {
     /// Print the result as JSON, or write it to FILE
     #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "-",
         value_parser = output_file(FileKind::Campaign), help_heading = OUTPUT)]
@@ -66,7 +66,7 @@ pub(crate) struct Publish {
     #[arg(long, value_name = "FILE", value_parser = output_file(FileKind::Prefixed(LCOV_HEADER)), help_heading = OUTPUT)]
     pub(super) coverage: Option<PathBuf>,
     #[command(flatten)]
-    pub(super) reports: Reports,
+    pub(super) reports: ReportOptions,
     /// Mark failures as new, ongoing or no longer seen, compared with this earlier --json result
     #[arg(long, value_name = "FILE", value_parser = input_file(), help_heading = CI, hide_short_help = true)]
     compare: Option<PathBuf>,
@@ -77,23 +77,23 @@ pub(crate) struct Publish {
 }
 
 /// The result that `--compare` names.
-pub(super) enum Earlier {
+pub(super) enum EarlierResult {
     NotAsked,
     Missing { warning: String },
     Found(Box<CampaignResult>),
 }
 
-impl Earlier {
+impl EarlierResult {
     pub(super) fn add_to<'a>(&'a self, overview: &mut Overview<'a>) {
         match self {
-            Earlier::NotAsked => {}
-            Earlier::Missing { warning } => overview.warnings.push(warning.clone()),
-            Earlier::Found(result) => overview.compare(result),
+            EarlierResult::NotAsked => {}
+            EarlierResult::Missing { warning } => overview.warnings.push(warning.clone()),
+            EarlierResult::Found(result) => overview.compare(result),
         }
     }
 }
 
-impl Reports {
+impl ReportOptions {
     /// The ids of the options that name files, which apply to campaigns only.
     pub const FILES: [&str; 3] = ["junit", "markdown", "known"];
 
@@ -107,8 +107,8 @@ impl Reports {
         self.junit.iter().chain(&self.markdown).any(|path| super::output::is_stdout(path))
     }
 
-    pub(super) fn known(&self) -> Result<Option<Known>, CommandError> {
-        self.known.as_deref().map(Known::load).transpose()
+    pub(super) fn known(&self) -> Result<Option<KnownFailures>, CommandError> {
+        self.known.as_deref().map(KnownFailures::load).transpose()
     }
 
     /// Returns `--known` as a word of a printed command.
@@ -142,7 +142,7 @@ impl Reports {
             results.push(appended.map_err(|error| cannot_write("GITHUB_STEP_SUMMARY", &path, &error)));
         }
         let detail =
-            Detail { is_verbose: self.verbose, suggests_known: self.verbose || self.known.is_some() };
+            SummaryDetail { is_verbose: self.verbose, suggests_known: self.verbose || self.known.is_some() };
         let mut text = overview.summary(detail);
         if std::env::var_os("GITHUB_ACTIONS").is_some() {
             text += &report::annotations(overview).join("\n");
@@ -154,15 +154,15 @@ impl Reports {
     }
 }
 
-impl From<Reports> for Publish {
-    fn from(reports: Reports) -> Publish {
-        Publish { reports, ..Publish::default() }
+impl From<ReportOptions> for PublishOptions {
+    fn from(reports: ReportOptions) -> PublishOptions {
+        PublishOptions { reports, ..PublishOptions::default() }
     }
 }
 
-impl Publish {
+impl PublishOptions {
     /// Fails if `--coverage` asks for what a campaign has not recorded.
-    pub(super) fn check_coverage(&self, plan: &Plan) -> Result<(), CommandError> {
+    pub(super) fn check_coverage(&self, plan: &CampaignPlan) -> Result<(), CommandError> {
         if self.coverage.is_some() && !plan.records_coverage {
             return Err(CommandError::usage(
                 "--coverage: the campaign was started without it, so it has recorded none",
@@ -172,8 +172,8 @@ impl Publish {
     }
 
     /// Reads the result that `--compare` names.
-    pub(super) fn earlier(&self) -> Result<Earlier, CommandError> {
-        let Some(path) = &self.compare else { return Ok(Earlier::NotAsked) };
+    pub(super) fn earlier(&self) -> Result<EarlierResult, CommandError> {
+        let Some(path) = &self.compare else { return Ok(EarlierResult::NotAsked) };
         // Otherwise this would be refused only on the second night, when the file exists.
         if self.json.as_deref().map(resolve) == Some(resolve(path)) {
             return Err(CommandError::usage(
@@ -181,8 +181,8 @@ impl Publish {
             ));
         }
         Ok(match missing_inputs::missing_result(path)? {
-            Some(warning) => Earlier::Missing { warning },
-            None => Earlier::Found(Box::new(Part::load(path)?.result)),
+            Some(warning) => EarlierResult::Missing { warning },
+            None => EarlierResult::Found(Box::new(ShardResult::load(path)?.result)),
         })
     }
 

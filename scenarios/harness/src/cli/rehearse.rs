@@ -5,10 +5,10 @@ use std::time::Duration;
 use clap::Args;
 
 use super::CommandResult;
-use super::subject::Named;
+use super::subject::RunArgs;
 use crate::campaign::batch::run_one;
-use crate::campaign::{Limits, Unit};
-use crate::outcome::{Pass, Pins, RunResult, Verdict};
+use crate::campaign::{Limits, RunRequest};
+use crate::outcome::{PinnedSettings, RunPass, RunResult, Verdict};
 use crate::report;
 use crate::run::catalog::Catalog;
 use crate::run::passes::REHEARSAL_SEED;
@@ -22,9 +22,9 @@ use crate::support::wrap::wrapped;
 #[command(mut_arg("seed", |it| it.help("Seed of the rehearsal, which also chooses the settings [default: 1]")))]
 #[command(mut_arg("what", |it| it.index(1).value_name("STORY").help("A story file, or the name of a cluster test")))]
 #[command(mut_arg("rest", |it| it.index(2)))]
-pub(crate) struct Rehearse {
+pub(crate) struct RehearseCommand {
     #[command(flatten)]
-    run: Named,
+    run: RunArgs,
     /// Show on stderr what the nodes print and do, with virtual times
     #[arg(long, help_heading = "Output")]
     logs: bool,
@@ -32,13 +32,20 @@ pub(crate) struct Rehearse {
     limits: Limits,
 }
 
-impl Rehearse {
+impl RehearseCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let seed = self.run.subject_or(stories, Some(REHEARSAL_SEED))?.unit;
-        let plain =
-            Unit { schedule: seed.schedule, ..Unit::new(&seed.story, seed.seed, seed.bug.as_deref()) };
-        let unit = Unit { pass: Pass::REHEARSAL, shows_logs: self.logs, rules: seed.rules.clone(), ..plain };
-        let outcome = run_one(unit, self.limits)?;
+        let seed = self.run.subject_or(stories, Some(REHEARSAL_SEED))?.request;
+        let plain = RunRequest {
+            schedule: seed.schedule,
+            ..RunRequest::new(&seed.story, seed.seed, seed.bug.as_deref())
+        };
+        let request = RunRequest {
+            pass: RunPass::REHEARSAL,
+            shows_logs: self.logs,
+            rules: seed.rules.clone(),
+            ..plain
+        };
+        let outcome = run_one(request, self.limits)?;
         let (examination, story) = (&outcome.examination, shell_word(&seed.story));
         if !examination.has_begun && outcome.violation().is_none() {
             let run = report::command(&format!("run {story}"));
@@ -72,16 +79,16 @@ impl Rehearse {
             ))?;
             return Ok(Verdict::Undecided.exit_code());
         }
-        let pins = Pins::arguments(&seed.rules.settings.pinned);
+        let pins = PinnedSettings::arguments(&seed.rules.settings.pinned);
         print_line(&format!("  one seed with faults takes {} of CPU time", real_time(self.cost(seed)?)))?;
         print_line(&report::command_line("next", &format!("fuzz {story}{pins} --time 1m")))?;
         print_line(&conclusion(&outcome))?;
         Ok(Verdict::Holds.exit_code())
     }
 
-    fn cost(&self, seed: Unit) -> Result<Duration, CommandError> {
+    fn cost(&self, seed: RunRequest) -> Result<Duration, CommandError> {
         let mut pool = self.limits.pool(1);
-        pool.run_all(vec![Unit { pass: Pass::First, ..seed }])?;
+        pool.run_all(vec![RunRequest { pass: RunPass::First, ..seed }])?;
         Ok(Duration::from_secs_f64(pool.cpu_seconds().get()))
     }
 }

@@ -7,15 +7,15 @@ use serde::Serialize;
 
 use super::CommandResult;
 use super::fix::{FixSearch, Verification, is_unchanged};
-use super::html::{Comparison, WITHOUT_FAULTS, excerpt, run_with_logs, run_with_trace, write_page};
+use super::html::{FaultFreeRun, WITHOUT_FAULTS, excerpt, run_with_logs, run_with_trace, write_page};
 use super::output::{is_stdout, output_file, output_or};
 use super::run::run_traced;
 use super::run_text::{self, Verbosity, describe};
 use super::second_run::repeats;
-use super::subject::{Named, Source, Subject};
-use crate::campaign::{Finding, Limits, Unit, Workers, build, unused_streams};
-use crate::outcome::{Profile, RunResult, Verdict};
-use crate::report::html::Page;
+use super::subject::{InputSource, RunArgs, SelectedRun};
+use crate::campaign::{Limits, RunRequest, SavedRun, Workers, build, unused_streams};
+use crate::outcome::{RunResult, StoryKind, Verdict};
+use crate::report::html::HtmlReport;
 use crate::report::titles;
 use crate::run::catalog::Catalog;
 use crate::run::inputs::changes::read_here;
@@ -28,9 +28,9 @@ use crate::support::unguarded::LIKELY_CAUSE;
 use crate::support::wrap::WIDTH;
 
 #[derive(Args)]
-pub(crate) struct Replay {
+pub(crate) struct ReplayCommand {
     #[command(flatten)]
-    run: Named,
+    run: RunArgs,
     /// Write the trace to FILE; - is stdout [default: next to the finding, or in findings/]
     #[arg(long, help_heading = "Output", value_name = "FILE", value_parser = output_file(FileKind::Trace))]
     trace: Option<PathBuf>,
@@ -58,23 +58,23 @@ pub(crate) struct Replay {
 
 /// The output of `--json`.
 #[derive(Serialize)]
-struct Report<'a> {
+struct ReplayJson<'a> {
     #[serde(flatten)]
     outcome: &'a RunResult,
     #[serde(skip_serializing_if = "Option::is_none")]
     verification: Option<&'a Verification>,
 }
 
-impl Replay {
+impl ReplayCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let Subject { unit, file, source } = self.run.subject(stories)?;
+        let SelectedRun { request, file, source } = self.run.subject(stories)?;
         let limits = self.workers.limits();
-        let unit = Unit { traces_packets: self.pcap.is_some(), ..unit };
-        let trace = trace_file(self.trace.clone(), file.as_ref().map(|(path, _)| &**path), &unit)?;
+        let request = RunRequest { traces_packets: self.pcap.is_some(), ..request };
+        let trace = trace_file(self.trace.clone(), file.as_ref().map(|(path, _)| &**path), &request)?;
         let summary = file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
-        let comparison = Comparison::new(self.html.is_some())?;
+        let comparison = FaultFreeRun::new(self.html.is_some())?;
         let finding = file.as_ref().map(|(_, finding)| finding);
-        let (outcome, text) = self.repeat(comparison.recording(&unit), finding, stories, &trace)?;
+        let (outcome, text) = self.repeat(comparison.recording(&request), finding, stories, &trace)?;
         if let Some(path) = &self.pcap {
             super::pcap::write(path, text.as_deref())?;
         }
@@ -86,14 +86,14 @@ impl Replay {
             _ => None,
         };
         if self.json {
-            print_json(&Report { outcome: &outcome, verification: verification.as_ref() })?;
+            print_json(&ReplayJson { outcome: &outcome, verification: verification.as_ref() })?;
         } else if let Some(verification) = &verification {
             if outcome.verdict.is_failure() {
                 print_line(describe(&outcome, &replay).trim_end())?;
             }
             print_line(&verification.text())?;
         } else {
-            let excerpt = excerpt(&unit, limits, &outcome, summary, text.as_deref())?;
+            let excerpt = excerpt(&request, limits, &outcome, summary, text.as_deref())?;
             print_line(&run_text::body(&outcome, &excerpt.text, stories, self.verbosity))?;
             if finding.is_some_and(|it| it.is_of_bug() && it.is_repeated_by(&outcome)) {
                 print_line("  the failure of the finding was reproduced")?;
@@ -104,11 +104,17 @@ impl Replay {
             print_line(&trace_line(&outcome, &trace))?;
             excerpt.debug_line(&replay).map_or(Ok(()), |line| print_line(&line))?;
         }
-        self.history.write(&unit, limits)?;
+        self.history.write(&request, limits)?;
         if let Some(path) = &self.html {
-            let other = comparison.run_if_needed(&unit, limits, &outcome, text.as_deref())?;
+            let other = comparison.run_if_needed(&request, limits, &outcome, text.as_deref())?;
             let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
-            let page = Page { outcome: Some(&outcome), summary, other, hides_other: true, ..Page::default() };
+            let page = HtmlReport {
+                outcome: Some(&outcome),
+                summary,
+                other,
+                hides_other: true,
+                ..HtmlReport::default()
+            };
             write_page(path, stories, &replay, text.as_deref(), page)?;
         }
         if !self.json && verification.is_none() {
@@ -118,12 +124,12 @@ impl Replay {
         match (verification, file) {
             (Some(verification), Some((_, finding))) => {
                 if outcome.verdict.is_failure() {
-                    let has_same_inputs = source.manifest.is_some() || finding.profile() == Profile::Linked;
+                    let has_same_inputs = source.manifest.is_some() || finding.profile() == StoryKind::Linked;
                     difference(&finding, &outcome, has_same_inputs).into_iter().for_each(print_note);
                 }
                 Ok(verification.verdict(&outcome).exit_code())
             }
-            (None, Some((path, finding))) => compare(&path, &finding, &source, &unit, &outcome, limits),
+            (None, Some((path, finding))) => compare(&path, &finding, &source, &request, &outcome, limits),
             (_, None) => Ok(outcome.verdict.exit_code()),
         }
     }
@@ -131,32 +137,38 @@ impl Replay {
     /// Runs the unit and writes its trace. Returns the trace too if a report needs it.
     fn repeat(
         &self,
-        unit: Unit,
-        finding: Option<&Finding>,
+        request: RunRequest,
+        finding: Option<&SavedRun>,
         stories: &Catalog,
         trace: &Path,
     ) -> Result<(RunResult, Option<String>), CommandError> {
-        let (profile, limits) = (stories.profile(&unit.story), self.workers.limits());
+        let (profile, limits) = (stories.profile(&request.story), self.workers.limits());
         let has_excerpt =
-            finding.is_some_and(|it| it.summary.is_some()) || profile == Profile::Cluster && !self.json;
+            finding.is_some_and(|it| it.summary.is_some()) || profile == StoryKind::StoryFile && !self.json;
         if !(self.logs || self.html.is_some() || self.pcap.is_some() || has_excerpt) {
-            return Ok((run_traced(unit, limits, trace)?, None));
+            return Ok((run_traced(request, limits, trace)?, None));
         }
         // With the value to search for, one traced run is enough.
-        let unit =
-            Unit { follows: finding.and_then(|it| it.expected.as_ref()?.disputed_value.clone()), ..unit };
+        let request = RunRequest {
+            follows: finding.and_then(|it| it.expected.as_ref()?.disputed_value.clone()),
+            ..request
+        };
         match self.logs {
-            true => run_with_logs(unit, profile, self.verbosity.verbose, limits, Some(trace)),
-            false => run_with_trace(unit, limits, Some(trace)),
+            true => run_with_logs(request, profile, self.verbosity.verbose, limits, Some(trace)),
+            false => run_with_trace(request, limits, Some(trace)),
         }
     }
 }
 
 /// Chooses the file for the trace, and creates its folder.
-fn trace_file(given: Option<PathBuf>, finding: Option<&Path>, unit: &Unit) -> Result<PathBuf, CommandError> {
+fn trace_file(
+    given: Option<PathBuf>,
+    finding: Option<&Path>,
+    request: &RunRequest,
+) -> Result<PathBuf, CommandError> {
     let default = match finding {
         Some(path) => path.with_extension("trace.jsonl"),
-        None => Path::new("findings").join(format!("{}.trace.jsonl", unit.name())),
+        None => Path::new("findings").join(format!("{}.trace.jsonl", request.name())),
     };
     let trace = output_or(given, default, FileKind::Trace)?;
     trace.parent().map_or(Ok(()), create_folder).map(|()| trace)
@@ -169,10 +181,10 @@ fn create_folder(folder: &Path) -> Result<(), CommandError> {
 
 /// Returns whether to try runs similar to the finding: the replay did not reproduce its failure,
 /// and the program may have changed since.
-fn needs_search(finding: &Finding, source: &Source, outcome: &RunResult) -> bool {
+fn needs_search(finding: &SavedRun, source: &InputSource, outcome: &RunResult) -> bool {
     // Unless the replay uses recorded inputs, assume that executables or the files they read have
     // changed, since not all changes can be detected.
-    let may_have_changed = source.manifest.is_none() && finding.profile() != Profile::Linked;
+    let may_have_changed = source.manifest.is_none() && finding.profile() != StoryKind::Linked;
     (may_have_changed || finding.stormglass != build())
         && finding.is_of_bug()
         && !finding.is_repeated_by(outcome)
@@ -182,9 +194,9 @@ fn needs_search(finding: &Finding, source: &Source, outcome: &RunResult) -> bool
 /// Prints how a replay differs from its finding, and returns the exit code.
 fn compare(
     path: &Path,
-    finding: &Finding,
-    source: &Source,
-    unit: &Unit,
+    finding: &SavedRun,
+    source: &InputSource,
+    request: &RunRequest,
     outcome: &RunResult,
     limits: Limits,
 ) -> CommandResult {
@@ -219,7 +231,7 @@ fn compare(
     }
     print_note(difference);
     if outcome.profile.is_loaded_from_file() && !source.differs && finding.stormglass == build() {
-        print_likely_source(unit, outcome, source, limits)?;
+        print_likely_source(request, outcome, source, limits)?;
     }
     let has_changed = source.differs || finding.stormglass != build();
     let is_explained = is_fixed(finding, outcome) || has_changed && outcome.verdict.is_failure();
@@ -228,19 +240,19 @@ fn compare(
 
 /// Prints the likely cause when a replay differs from its finding although no input is known to have changed.
 fn print_likely_source(
-    unit: &Unit,
+    request: &RunRequest,
     outcome: &RunResult,
-    source: &Source,
+    source: &InputSource,
     limits: Limits,
 ) -> Result<(), CommandError> {
-    if !repeats(Workers::with(limits), unit, outcome)? {
+    if !repeats(Workers::with(limits), request, outcome)? {
         return Ok(());
     }
     let likely = match &source.manifest {
         None => "a library or a setting of the host, since no recorded inputs were used".to_owned(),
         Some(manifest) => {
             let machine = manifest.other_machine().map(|both| format!("the host: {both}"));
-            let files = read_here(&unit.story, |_| true)
+            let files = read_here(&request.story, |_| true)
                 .map(|paths| format!("files that were not recorded: {paths}"));
             machine
                 .or(files)
@@ -263,20 +275,20 @@ fn trace_line(outcome: &RunResult, trace: &Path) -> String {
 }
 
 /// Returns the schedule that the file names, if this version has replaced it by another.
-fn removed_schedule(path: &Path, finding: &Finding) -> Option<String> {
+fn removed_schedule(path: &Path, finding: &SavedRun) -> Option<String> {
     let file: serde_json::Value = from_bytes(&std::fs::read(path).ok()?).ok()?;
     let name = file["schedule"].as_str()?;
     (name != finding.schedule.to_string()).then(|| name.to_owned())
 }
 
 /// Returns whether the run failed when the file was written, and holds now.
-fn is_fixed(finding: &Finding, outcome: &RunResult) -> bool {
+fn is_fixed(finding: &SavedRun, outcome: &RunResult) -> bool {
     let failed = finding.expected.as_ref().is_some_and(|expected| expected.verdict.is_failure());
     failed && outcome.verdict == Verdict::Holds
 }
 
 /// Returns what differs between the outcome in the file and that of the run, if anything does.
-fn difference(finding: &Finding, outcome: &RunResult, has_same_programs: bool) -> Option<String> {
+fn difference(finding: &SavedRun, outcome: &RunResult, has_same_programs: bool) -> Option<String> {
     let expected =
         finding.expected.as_ref().filter(|expected| !expected.is_cut_short() && !outcome.is_cut_short())?;
     let (what, then, now) = if expected.verdict != outcome.verdict {

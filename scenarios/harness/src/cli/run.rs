@@ -8,15 +8,15 @@ use clap::Args;
 use stormglass_sim::Seed;
 
 use super::CommandResult;
-use super::html::{Comparison, WITHOUT_FAULTS, excerpt, run_with_logs, run_with_trace, write_page};
+use super::html::{FaultFreeRun, WITHOUT_FAULTS, excerpt, run_with_logs, run_with_trace, write_page};
 use super::output::{descriptor, output_file, write_output};
 use super::run_text::{self, Verbosity};
-use super::subject::{Named, Subject};
+use super::subject::{RunArgs, SelectedRun};
 use crate::campaign::batch::run_one;
-use crate::campaign::{Limits, Unit};
+use crate::campaign::{Limits, RunRequest};
 use crate::outcome::RunResult;
 use crate::report;
-use crate::report::html::Page;
+use crate::report::html::HtmlReport;
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
@@ -24,9 +24,9 @@ use crate::support::terminal::{print_json, print_line, print_note};
 
 #[derive(Args)]
 #[command(mut_arg("seed", |it| it.help("Seed of the run [default: a random one, which is printed]")))]
-pub(crate) struct Run {
+pub(crate) struct RunCommand {
     #[command(flatten)]
-    run: Named,
+    run: RunArgs,
     /// Write every event of the run to FILE, as JSON lines; - is stdout
     #[arg(long, help_heading = "Output", value_name = "FILE", value_parser = output_file(FileKind::Trace))]
     trace: Option<PathBuf>,
@@ -47,45 +47,51 @@ pub(crate) struct Run {
     limits: Limits,
 }
 
-impl Run {
+impl RunCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
-        let Subject { unit, file, .. } = self.run.subject_or(stories, Some(Seed::fresh().0))?;
-        let profile = stories.profile(&unit.story);
+        let SelectedRun { request, file, .. } = self.run.subject_or(stories, Some(Seed::fresh().0))?;
+        let profile = stories.profile(&request.story);
         let summary = file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
-        let comparison = Comparison::new(self.html.is_some())?;
+        let comparison = FaultFreeRun::new(self.html.is_some())?;
         let (outcome, trace) = match (&self.trace, &self.html) {
             // Skip the trace: executables can print their logs directly, and tracing makes a run
             // several times slower.
             (None, None) if self.logs && profile.is_loaded_from_file() => {
-                (run_one(Unit { shows_logs: true, ..unit.clone() }, self.limits)?, None)
+                (run_one(RunRequest { shows_logs: true, ..request.clone() }, self.limits)?, None)
             }
             (trace, _) if self.logs => run_with_logs(
-                comparison.recording(&unit),
+                comparison.recording(&request),
                 profile,
                 self.verbosity.verbose,
                 self.limits,
                 trace.as_deref(),
             )?,
             (trace, html) if html.is_some() || summary.is_some() => {
-                run_with_trace(comparison.recording(&unit), self.limits, trace.as_deref())?
+                run_with_trace(comparison.recording(&request), self.limits, trace.as_deref())?
             }
-            (Some(path), _) => (run_traced(unit.clone(), self.limits, path)?, None),
-            (None, _) => (run_one(unit.clone(), self.limits)?, None),
+            (Some(path), _) => (run_traced(request.clone(), self.limits, path)?, None),
+            (None, _) => (run_one(request.clone(), self.limits)?, None),
         };
         let reference = self.run.reference(stories, file.is_some(), &outcome, self.limits);
         let mut debug = None;
         if self.json {
             print_json(&outcome)?;
         } else {
-            let excerpt = excerpt(&unit, self.limits, &outcome, summary, trace.as_deref())?;
+            let excerpt = excerpt(&request, self.limits, &outcome, summary, trace.as_deref())?;
             debug = excerpt.debug_line(&reference);
             print_line(&run_text::body(&outcome, &excerpt.text, stories, self.verbosity))?;
         }
-        self.history.write(&unit, self.limits)?;
+        self.history.write(&request, self.limits)?;
         if let Some(path) = &self.html {
-            let other = comparison.run_if_needed(&unit, self.limits, &outcome, trace.as_deref())?;
+            let other = comparison.run_if_needed(&request, self.limits, &outcome, trace.as_deref())?;
             let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
-            let page = Page { outcome: Some(&outcome), summary, other, hides_other: true, ..Page::default() };
+            let page = HtmlReport {
+                outcome: Some(&outcome),
+                summary,
+                other,
+                hides_other: true,
+                ..HtmlReport::default()
+            };
             write_page(path, stories, &reference, trace.as_deref(), page)?;
         }
         if !self.json {
@@ -102,14 +108,18 @@ impl Run {
 }
 
 /// Runs one unit and writes its trace to `path`, for which `-` is stdout.
-pub(super) fn run_traced(unit: Unit, limits: Limits, path: &Path) -> Result<RunResult, CommandError> {
+pub(super) fn run_traced(
+    request: RunRequest,
+    limits: Limits,
+    path: &Path,
+) -> Result<RunResult, CommandError> {
     if descriptor(path).is_none() {
-        return run_one(Unit { trace: Some(std::path::absolute(path)?), ..unit }, limits);
+        return run_one(RunRequest { trace: Some(std::path::absolute(path)?), ..request }, limits);
     }
     // The worker process writes the trace, and its stdout is not this one.
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("trace.jsonl");
-    let outcome = run_one(Unit { trace: Some(file.clone()), ..unit }, limits)?;
+    let outcome = run_one(RunRequest { trace: Some(file.clone()), ..request }, limits)?;
     match fs::read(&file) {
         Ok(trace) => write_output(path, &trace)?,
         // A process that died wrote none.

@@ -31,7 +31,7 @@ pub struct RunName {
 
 /// A story, as it was typed, with the seed and the bug if they were given.
 #[derive(Debug, PartialEq)]
-pub(super) struct Parts {
+pub(super) struct RunNameParts {
     pub(super) story: String,
     pub(super) seed: Option<u64>,
     pub(super) bug: Option<String>,
@@ -53,7 +53,7 @@ fn names_finding(text: &str, stories: &[Story]) -> bool {
 impl RunName {
     /// Returns the story with its seed and bug, or `None` for a finding. The name of a story wins over a file
     /// with that name, such as a program called `raft`.
-    pub(super) fn parts(&self, stories: &[Story]) -> Result<Option<Parts>, CommandError> {
+    pub(super) fn parts(&self, stories: &[Story]) -> Result<Option<RunNameParts>, CommandError> {
         let seed = agree("seed", self.seed, self.trailing_seed()?)?;
         if names_finding(&self.what, stories) {
             if seed.is_some() || self.bug.is_some() {
@@ -63,7 +63,7 @@ impl RunName {
             return Ok(None);
         }
         let named = split(&self.what)?;
-        Ok(Some(Parts {
+        Ok(Some(RunNameParts {
             seed: agree("seed", named.seed, seed)?,
             bug: agree("bug", named.bug, self.bug.clone())?,
             story: named.story,
@@ -99,7 +99,7 @@ impl RunName {
     /// Returns the error for a folder of findings, if that is what was given.
     pub(super) fn folder_error(&self) -> Option<CommandError> {
         let paths = Path::new(&self.what).read_dir().ok()?.flatten().map(|entry| entry.path());
-        let first = paths.filter(|path| crate::campaign::Finding::load(path).is_ok()).min()?;
+        let first = paths.filter(|path| crate::campaign::SavedRun::load(path).is_ok()).min()?;
         let replace =
             |word: &String| if *word == self.what { first.display().to_string() } else { word.clone() };
         let words = Vec::from_iter(guess::typed().iter().map(replace));
@@ -123,13 +123,13 @@ fn agree<T: Display + PartialEq>(
 }
 
 /// Parses `STORY[:SEED[:BUG]]`. The path of a story file may contain colons.
-fn split(text: &str) -> Result<Parts, CommandError> {
+fn split(text: &str) -> Result<RunNameParts, CommandError> {
     let colons = text.rmatch_indices(':').map(|(at, _)| at);
     let after_file = std::iter::once(text.len()).chain(colons).find(|at| names_story_file(&text[..*at]));
     let (story, rest) = text.split_at(after_file.or(text.find(':')).unwrap_or(text.len()));
     let mut rest = rest.splitn(3, ':').skip(1);
     let seed = rest.next().map(args::seed).transpose();
-    Ok(Parts {
+    Ok(RunNameParts {
         story: story.to_owned(),
         seed: seed.map_err(|error| CommandError::Usage(printable(&format!("`{text}`: {error}"))))?,
         bug: rest.next().map(str::to_owned),
@@ -142,7 +142,7 @@ mod tests {
 
     #[test]
     fn a_name_is_split_after_its_story() {
-        let parts = |story: &str, seed, bug: Option<&str>| Parts {
+        let parts = |story: &str, seed, bug: Option<&str>| RunNameParts {
             story: story.into(),
             seed,
             bug: bug.map(Into::into),

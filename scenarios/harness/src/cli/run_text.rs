@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use crate::outcome::{Profile, RunResult, Verdict};
+use crate::outcome::{RunResult, StoryKind, Verdict};
 use crate::report;
 use crate::story::Story;
 use crate::support::terminal::printable;
@@ -31,7 +31,8 @@ pub(super) fn body(
 ) -> String {
     let mut text = format!("{}\n{cause}", report::verdict(outcome, verbose));
     // Without an excerpt, the faults are the only hint at why executables failed.
-    if verbose || cause.is_empty() && outcome.violation().is_some() && outcome.profile == Profile::Cluster {
+    if verbose || cause.is_empty() && outcome.violation().is_some() && outcome.profile == StoryKind::StoryFile
+    {
         text += &report::weather(outcome);
     }
     // A run that killed its worker process has no counts.

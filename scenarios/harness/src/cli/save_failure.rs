@@ -7,10 +7,10 @@ use stormglass_sim::chance::Overrides;
 
 use super::html::{cause, page_html, repeat_with_trace};
 use super::shrink::effort;
-use crate::campaign::{Baseline, Finding, TimeBudget, Unit, Workers, write_atomically};
-use crate::diagnosis::shrink::{Effort, Minimal, shrink};
+use crate::campaign::{Reproduction, RunRequest, SavedRun, TimeBudget, Workers, write_atomically};
+use crate::diagnosis::shrink::{Minimality, ShrinkBudget, shrink};
 use crate::outcome::RunResult;
-use crate::report::html::Page;
+use crate::report::html::HtmlReport;
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::link::link;
@@ -19,14 +19,14 @@ use crate::support::terminal::print_note;
 use crate::support::wrap::wrapped;
 
 #[doc(hidden)]
-pub struct Saved {
+pub struct SavedFailure {
     /// The smallest finding.
     pub path: PathBuf,
-    pub reduced: Option<Reduced>,
+    pub reduced: Option<ShrunkFinding>,
 }
 
 #[doc(hidden)]
-pub struct Reduced {
+pub struct ShrunkFinding {
     pub outcome: RunResult,
     /// Whether it needs each of its faults and preemptions.
     pub is_minimal: bool,
@@ -42,18 +42,18 @@ pub fn save_failure(
     name: &str,
     workers: Workers,
     time: TimeBudget,
-) -> Result<Saved, CommandError> {
-    let unit = Unit::new(&outcome.story, outcome.seed, None);
+) -> Result<SavedFailure, CommandError> {
+    let request = RunRequest::new(&outcome.story, outcome.seed, None);
     let is_repeatable = outcome.digest.is_some() && !outcome.is_cut_short();
-    let profile = stories.file(&unit.story).map_err(CommandError::Usage)?.profile();
+    let profile = stories.file(&request.story).map_err(CommandError::Usage)?.profile();
     // This run also records the inputs.
     if is_repeatable {
-        let again = workers.one().run_all(vec![unit.clone()])?.remove(0);
+        let again = workers.one().run_all(vec![request.clone()])?.remove(0);
         if again.verdict == outcome.verdict {
             outcome = again;
         }
     }
-    let write = |path: &Path, finding: &Finding, baseline| {
+    let write = |path: &Path, finding: &SavedRun, baseline| {
         let text = if is_repeatable {
             finding.text_with_baseline(stories, path, baseline)
         } else {
@@ -61,33 +61,37 @@ pub fn save_failure(
         };
         write_atomically(path, &text?)
     };
-    let path = folder.join(format!("{name}-{}.json", unit.seed));
-    write(&path, &Finding::new(outcome, Overrides::default()), Baseline::default())?;
+    let path = folder.join(format!("{name}-{}.json", request.seed));
+    write(&path, &SavedRun::new(outcome, Overrides::default()), Reproduction::default())?;
     if time.amount().is_zero() || !is_repeatable {
-        return Ok(Saved { path, reduced: None });
+        return Ok(SavedFailure { path, reduced: None });
     }
     print_note(format!("shrinking {}", path.display()));
-    let effort = Effort { time, ..effort(profile, workers) };
-    let shrunk = match shrink(unit, &[], &effort, &mut |_| {}) {
+    let effort = ShrinkBudget { time, ..effort(profile, workers) };
+    let shrunk = match shrink(request, &[], &effort, &mut |_| {}) {
         Err(CommandError::Usage(why) | CommandError::Internal(why)) => {
             print_note(format!("{} is not shrunk: {why}", path.display()));
-            return Ok(Saved { path, reduced: None });
+            return Ok(SavedFailure { path, reduced: None });
         }
         shrunk => shrunk?,
     };
-    let is_minimal = shrunk.minimal >= Minimal::Operations;
-    let finding = Finding { summary: shrunk.summary(), ..shrunk.finding };
+    let is_minimal = shrunk.minimal >= Minimality::Operations;
+    let finding = SavedRun { summary: shrunk.summary(), ..shrunk.finding };
     let (html, path) = (path.with_extension("html"), path.with_extension("min.json"));
     write(&path, &finding, shrunk.baseline)?;
-    let (outcome, trace) = repeat_with_trace(finding.unit(), workers.limits(), None)?;
+    let (outcome, trace) = repeat_with_trace(finding.request(), workers.limits(), None)?;
     let trace = &trace.unwrap_or_default();
-    let page =
-        Page { trace, outcome: Some(&outcome), summary: finding.summary.as_deref(), ..Page::default() };
+    let page = HtmlReport {
+        trace,
+        outcome: Some(&outcome),
+        summary: finding.summary.as_deref(),
+        ..HtmlReport::default()
+    };
     let rest = if is_minimal { "" } else { "; `shrink` may remove more" };
     let mut text = wrapped(&format!("shrunk to: {}{rest}", shrunk.after), 2) + "\n";
     text += &cause(&outcome, finding.summary.as_deref(), Some(trace))?.text;
     let replay = shell_word(&path.display().to_string());
     write_atomically(&html, page_html(stories, &replay, trace, page)?.as_bytes())?;
     text += &format!("  report:  {}", link(&html)?);
-    Ok(Saved { path, reduced: Some(Reduced { outcome, is_minimal, text }) })
+    Ok(SavedFailure { path, reduced: Some(ShrunkFinding { outcome, is_minimal, text }) })
 }

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 
 use super::progress::Progress;
-use crate::campaign::{Limits, Schedules, Unit, cores, shard_of_environment};
+use crate::campaign::{Limits, RunRequest, Schedules, cores, shard_of_environment};
 use crate::outcome::{RunResult, Verdict};
 use crate::story::Story;
 use crate::support::error::CommandError;
@@ -15,7 +15,7 @@ pub fn has_shard_variable() -> bool {
 
 /// The result of [`search`].
 #[derive(Debug)]
-pub struct Search {
+pub struct SeedSearch {
     /// The number of runs.
     pub runs: u64,
     /// The number of events in all runs.
@@ -25,16 +25,16 @@ pub struct Search {
 }
 
 /// Runs at most `seeds` seeds on all cores, from 0 upwards, until one fails.
-pub fn search(story: &Story, bug: Option<&str>, seeds: u64) -> Result<Search, CommandError> {
+pub fn search(story: &Story, bug: Option<&str>, seeds: u64) -> Result<SeedSearch, CommandError> {
     let progress = Progress::new(Some(seeds));
     let failure = RefCell::<Option<RunResult>>::default();
     let (mut given, mut runs, mut events) = (0, 0, 0);
     let mut next = || {
         let more = given < seeds && failure.borrow().is_none();
         given += u64::from(more);
-        more.then(|| Schedules::default().unit(story, given - 1, bug))
+        more.then(|| Schedules::default().request(story, given - 1, bug))
     };
-    let mut done = |_: &Unit, outcome: RunResult| {
+    let mut done = |_: &RunRequest, outcome: RunResult| {
         progress.step();
         runs += 1;
         events += outcome.events;
@@ -45,5 +45,5 @@ pub fn search(story: &Story, bug: Option<&str>, seeds: u64) -> Result<Search, Co
         }
     };
     Limits::default().pool(cores()).drive(&mut next, &mut done)?;
-    Ok(Search { runs, events, failure: failure.into_inner() })
+    Ok(SeedSearch { runs, events, failure: failure.into_inner() })
 }

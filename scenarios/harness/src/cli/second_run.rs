@@ -1,7 +1,7 @@
 //! The second run of a seed, which shows whether executables use something that a world does not control.
 
-use super::trace_diff::{Recording, TraceDiff, trace_diff};
-use crate::campaign::{Campaign, FirstRun, Unit, Workers};
+use super::trace_diff::{TraceDiff, TracedRun, trace_diff};
+use crate::campaign::{Campaign, FirstRun, RunRequest, Workers};
 use crate::outcome::RunResult;
 use crate::run::catalog::Catalog;
 use crate::run::inputs;
@@ -10,28 +10,29 @@ use crate::support::error::CommandError;
 use crate::support::terminal::print_note;
 
 /// Runs a seed again, in another process. If it differs, prints the first event that does.
-pub fn repeats(workers: Workers, unit: &Unit, first: &RunResult) -> Result<bool, CommandError> {
-    let second = workers.one().run_all(vec![unit.clone()])?.remove(0);
+pub fn repeats(workers: Workers, request: &RunRequest, first: &RunResult) -> Result<bool, CommandError> {
+    let second = workers.one().run_all(vec![request.clone()])?.remove(0);
     if !differ(first, &second) {
         return Ok(true);
     }
-    inputs::read_for(&unit.story);
+    inputs::read_for(&request.story);
     let folder = tempfile::tempdir()?;
-    let record = |name: &str| -> Result<Recording, CommandError> {
+    let record = |name: &str| -> Result<TracedRun, CommandError> {
         let path = folder.path().join(name);
-        let (_, decisions) = workers.one().record(Unit { trace: Some(path.clone()), ..unit.clone() })?;
-        Ok(Recording { trace: std::fs::read_to_string(path).unwrap_or_default(), decisions })
+        let (_, decisions) =
+            workers.one().record(RunRequest { trace: Some(path.clone()), ..request.clone() })?;
+        Ok(TracedRun { trace: std::fs::read_to_string(path).unwrap_or_default(), decisions })
     };
     let difference = trace_diff(&record("first")?, &record("second")?);
     let program = difference.as_ref().and_then(TraceDiff::program).unwrap_or_else(|| "a program".to_owned());
-    let source = match read_here(&unit.story, |noted| noted.has_changed) {
+    let source = match read_here(&request.story, |noted| noted.has_changed) {
         Some(paths) => format!("a file that has changed between them: {paths}"),
         None => "an instruction that a world does not control,\n    such as `rdrand` in generated code, `lsl` or `xbegin`".to_owned(),
     };
     print_note(format!(
         "seed {} of {} gave two different runs, first in {program}.\n    The likely source is {source}\n{}",
-        unit.seed,
-        unit.story,
+        request.seed,
+        request.story,
         difference.map(|found| found.describe()).unwrap_or_default().trim_end()
     ));
     Ok(false)
@@ -54,9 +55,9 @@ pub(super) fn story_files_repeat(
 ) -> Result<bool, CommandError> {
     let mut all = true;
     for story in campaign.tried_stories().filter(|story| stories.profile(story).is_loaded_from_file()) {
-        let unit = match campaign.first_run(story) {
-            Some(FirstRun { unit, outcome }) => {
-                let alone = Unit { may_branch: false, ..unit.clone() };
+        let request = match campaign.first_run(story) {
+            Some(FirstRun { request, outcome }) => {
+                let alone = RunRequest { may_branch: false, ..request.clone() };
                 if comparable_digest(outcome).is_none()
                     || !differ(outcome, &workers.one().run_all(vec![alone.clone()])?[0])
                 {
@@ -65,10 +66,11 @@ pub(super) fn story_files_repeat(
                 // A program may have been rebuilt during the campaign, so two new runs decide.
                 alone
             }
-            None => Unit::new(story, campaign.plan().from, None),
+            None => RunRequest::new(story, campaign.plan().from, None),
         };
-        let branch = workers.one().run_all(vec![Unit { may_branch: true, ..unit.clone() }])?.remove(0);
-        all &= repeats(workers, &unit, &branch)?;
+        let branch =
+            workers.one().run_all(vec![RunRequest { may_branch: true, ..request.clone() }])?.remove(0);
+        all &= repeats(workers, &request, &branch)?;
     }
     Ok(all)
 }

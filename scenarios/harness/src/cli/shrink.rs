@@ -7,16 +7,18 @@ use clap::Args;
 use serde::Serialize;
 
 use super::CommandResult;
-use super::html::{Comparison, WITHOUT_FAULTS, cause, repeat_with_trace, write_page};
+use super::html::{FaultFreeRun, WITHOUT_FAULTS, cause, repeat_with_trace, write_page};
 use super::output::{descriptor, output_file, output_or, write_output};
 use super::progress::Progress;
 use super::run_text::Verbosity;
-use super::subject::{Named, Subject};
-use crate::campaign::{Finding, OnExt4, TimeBudget, Unit, Workers, build};
-use crate::diagnosis::shrink::{Effort, Limit, Minimal, OtherFailure, Shrunk, shrink_and_save};
-use crate::outcome::{Failure, Profile, RunResult, Tolerance};
+use super::subject::{RunArgs, SelectedRun};
+use crate::campaign::{OnExt4, RunRequest, SavedRun, TimeBudget, Workers, build};
+use crate::diagnosis::shrink::{
+    ExhaustedBudget, Minimality, OtherFailure, ShrinkBudget, ShrinkResult, shrink_and_save,
+};
+use crate::outcome::{Failure, RunResult, StoryKind, Tolerance};
 use crate::report;
-use crate::report::html::Page;
+use crate::report::html::HtmlReport;
 use crate::run::catalog::Catalog;
 use crate::support::error::CommandError;
 use crate::support::file_kind::FileKind;
@@ -27,9 +29,9 @@ use crate::support::units::{counted, duration};
 use crate::support::wrap::wrapped;
 
 #[derive(Args)]
-pub(crate) struct Shrink {
+pub(crate) struct ShrinkCommand {
     #[command(flatten)]
-    run: Named,
+    run: RunArgs,
     /// File for the shrunk finding; - is stdout [default: next to the given file, or in findings/]
     #[arg(long, short, alias = "out", help_heading = "Output", value_name = "FILE", value_parser = output_file(FileKind::Finding))]
     output: Option<PathBuf>,
@@ -59,7 +61,7 @@ pub(crate) struct Shrink {
 
 /// The output of `--json`.
 #[derive(Serialize)]
-struct Report<'a> {
+struct ShrinkJson<'a> {
     file: &'a Path,
     before: String,
     after: String,
@@ -71,7 +73,7 @@ struct Report<'a> {
     finished_outside: bool,
     signature: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    ended_by: Option<Limit>,
+    ended_by: Option<ExhaustedBudget>,
     #[serde(skip_serializing_if = "Option::is_none")]
     on_ext4: Option<&'a OnExt4>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -116,8 +118,8 @@ impl SavedOther {
 }
 
 /// Returns the default effort for a story. A run of a story file takes seconds.
-pub(super) fn effort(profile: Profile, workers: Workers) -> Effort {
-    let effort = Effort {
+pub(super) fn effort(profile: StoryKind, workers: Workers) -> ShrinkBudget {
+    let effort = ShrinkBudget {
         workers,
         budget: 5000,
         time: TimeBudget::UNLIMITED,
@@ -127,27 +129,27 @@ pub(super) fn effort(profile: Profile, workers: Workers) -> Effort {
     let time = TimeBudget::Cpu(Duration::from_secs(60));
     match profile {
         // The search for costly runs does not suit a command, whose only faults are stalls in many small streams.
-        Profile::Command | Profile::Executables => Effort { time, ..effort },
-        Profile::Cluster => Effort { time, is_costly: true, ..effort },
-        Profile::Linked | Profile::Maelstrom => effort,
+        StoryKind::Command | StoryKind::Executables => ShrinkBudget { time, ..effort },
+        StoryKind::StoryFile => ShrinkBudget { time, is_costly: true, ..effort },
+        StoryKind::Linked | StoryKind::Maelstrom => effort,
     }
 }
 
 /// Returns the ids of the failures that shrinking must preserve: `wanted` if set, or else the
 /// finding's ids. Fails if the run lacks these failures, to avoid shrinking a different bug.
 fn ids_to_keep(
-    subject: &Subject,
+    subject: &SelectedRun,
     wanted: Option<String>,
     workers: Workers,
 ) -> Result<Vec<String>, CommandError> {
     let id = |failure: &Failure| failure.identity.id();
     let finding = subject.file.as_ref().map(|(_, finding)| finding).filter(|it| it.is_of_bug());
-    let stored = finding.map(Finding::failures).unwrap_or_default();
+    let stored = finding.map(SavedRun::failures).unwrap_or_default();
     let has_changed = finding.is_some_and(|it| subject.source.differs || it.stormglass != build());
     if wanted.is_none() && !has_changed {
         return Ok(stored.into_iter().map(id).collect());
     }
-    let outcome = workers.one().run_all(vec![subject.unit.clone()])?.remove(0);
+    let outcome = workers.one().run_all(vec![subject.request.clone()])?.remove(0);
     let is_meant = |now: &&Failure| match &wanted {
         Some(wanted) => now.ids().any(|id| id == *wanted),
         None => stored.iter().any(|it| it.recurs_as(now, Tolerance::OtherBuild)),
@@ -179,19 +181,19 @@ fn sequence(outcome: &RunResult) -> String {
 }
 
 /// Says whether the result is minimal, and if not, why the search ended.
-fn conclusion(shrunk: &Shrunk, is_costly: bool) -> String {
+fn conclusion(shrunk: &ShrinkResult, is_costly: bool) -> String {
     let state = match shrunk.minimal {
-        Minimal::Everything => "minimal: none of these can be removed",
-        Minimal::Operations if !is_costly => "no fault and no operation can be removed",
+        Minimality::Everything => "minimal: none of these can be removed",
+        Minimality::Operations if !is_costly => "no fault and no operation can be removed",
         // A removal from a costly run is tried only a few times.
-        Minimal::Operations => "no further fault or operation could be removed",
-        Minimal::Faults => "not minimal yet, but no further fault could be removed",
-        Minimal::Nothing => "not minimal yet",
+        Minimality::Operations => "no further fault or operation could be removed",
+        Minimality::Faults => "not minimal yet, but no further fault could be removed",
+        Minimality::Nothing => "not minimal yet",
     };
     let runs = counted(shrunk.runs, "run");
     match shrunk.ended_by {
-        Some(Limit::Time) => format!("{state}; ran out of time after {runs} (--time)"),
-        Some(Limit::Runs) => format!("{state}; stopped after {runs} (--budget)"),
+        Some(ExhaustedBudget::Time) => format!("{state}; ran out of time after {runs} (--time)"),
+        Some(ExhaustedBudget::Runs) => format!("{state}; stopped after {runs} (--budget)"),
         None => format!("{state} ({runs})"),
     }
 }
@@ -206,16 +208,16 @@ fn write(path: &Path, finding: &[u8]) -> Result<(), CommandError> {
         .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))
 }
 
-impl Shrink {
+impl ShrinkCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let subject = self.run.subject(stories)?;
         let default = match &subject.file {
             Some((path, _)) => path.with_extension("min.json"),
-            None => Path::new("findings").join(format!("{}.min.json", subject.unit.name())),
+            None => Path::new("findings").join(format!("{}.min.json", subject.request.name())),
         };
         let path = output_or(self.output.clone(), default, FileKind::Finding)?;
         let mut effort = effort(subject.profile(stories), self.workers);
-        if self.sequence && stories.profile(&subject.unit.story) != Profile::Cluster {
+        if self.sequence && stories.profile(&subject.request.story) != StoryKind::StoryFile {
             return Err(CommandError::usage("--sequence: only a story file can have a `sequence`"));
         }
         if let Some(budget) = self.budget {
@@ -225,7 +227,7 @@ impl Shrink {
         let ids = ids_to_keep(&subject, self.failure.clone(), self.workers)?;
         let shrunk = self.search(subject, &ids, &effort, stories, &path)?;
         let outcome = shrunk.finding.expected.clone().expect("a new finding has an outcome");
-        let finding = Finding { summary: shrunk.summary(), ..shrunk.finding.clone() };
+        let finding = SavedRun { summary: shrunk.summary(), ..shrunk.finding.clone() };
         write(&path, &finding.text_with_baseline(stories, &path, shrunk.baseline.clone())?)?;
         let on_ext4 = OnExt4::of(&finding, &shrunk.baseline, self.workers, effort.time)?;
         let other = shrunk.other.as_ref().and_then(|other| {
@@ -235,15 +237,15 @@ impl Shrink {
             SavedOther::save(other, stories).inspect_err(warn).ok()
         });
         if self.json {
-            print_json(&Report {
+            print_json(&ShrinkJson {
                 file: &path,
                 before: shrunk.before.to_string(),
                 after: shrunk.after.to_string(),
                 faults: shrunk.after.faults(),
                 operations: shrunk.after.operations,
                 runs: shrunk.runs,
-                finished: shrunk.minimal == Minimal::Everything,
-                finished_outside: shrunk.minimal >= Minimal::Operations,
+                finished: shrunk.minimal == Minimality::Everything,
+                finished_outside: shrunk.minimal >= Minimality::Operations,
                 signature: finding.signature.as_deref(),
                 ended_by: shrunk.ended_by,
                 on_ext4: on_ext4.as_ref(),
@@ -254,7 +256,7 @@ impl Shrink {
             let lines = self.summary_lines(&shrunk, effort.is_costly, on_ext4);
             self.show(&finding, &outcome, &lines, stories, &path)?;
         }
-        if !self.json && shrunk.minimal < Minimal::Operations {
+        if !self.json && shrunk.minimal < Minimality::Operations {
             print_line(&report::command_line("next", &format!("shrink {}", self.reference(&path))))?;
         }
         if let Some(other) = other.filter(|_| !self.json) {
@@ -269,21 +271,21 @@ impl Shrink {
     /// Shrinks the run. However that ends, the smallest run so far is in the file at `path`.
     fn search(
         &self,
-        subject: Subject,
+        subject: SelectedRun,
         ids: &[String],
-        effort: &Effort,
+        effort: &ShrinkBudget,
         stories: &Catalog,
         path: &Path,
-    ) -> Result<Shrunk, CommandError> {
+    ) -> Result<ShrinkResult, CommandError> {
         let _signals = interrupt::catch();
         let progress = Progress::searching();
         let mut smallest = None;
-        let mut save = |finding: Finding| {
+        let mut save = |finding: SavedRun| {
             let text = smallest.insert(finding.text_with_inputs(stories, path)?);
             if is_stream(path) { Ok(()) } else { write(path, text) }
         };
         let shrunk = shrink_and_save(
-            subject.unit,
+            subject.request,
             ids,
             effort,
             &mut |size| progress.message(size.to_string()),
@@ -304,8 +306,8 @@ impl Shrink {
         file + &self.run.options(self.workers.limits())
     }
 
-    fn summary_lines(&self, shrunk: &Shrunk, is_costly: bool, on_ext4: Option<OnExt4>) -> String {
-        let Shrunk { before, after, .. } = shrunk;
+    fn summary_lines(&self, shrunk: &ShrinkResult, is_costly: bool, on_ext4: Option<OnExt4>) -> String {
+        let ShrinkResult { before, after, .. } = shrunk;
         let mut lines = vec![format!("shrunk:  {}", before.change_to(after))];
         if self.verbosity.verbose {
             lines.extend([format!("before:  {before}"), format!("after:   {after}")]);
@@ -318,21 +320,22 @@ impl Shrink {
     /// Prints the shrunk failure above `lines`, and writes its HTML report.
     fn show(
         &self,
-        finding: &Finding,
+        finding: &SavedRun,
         outcome: &RunResult,
         lines: &str,
         stories: &Catalog,
         path: &Path,
     ) -> Result<(), CommandError> {
-        let unit = finding.unit();
+        let request = finding.request();
         let limits = self.workers.limits();
         let summary = finding.summary.as_deref();
-        let comparison = Comparison::new(self.html.is_some())?;
-        let recording = Unit { follows: outcome.disputed_value.clone(), ..comparison.recording(&unit) };
+        let comparison = FaultFreeRun::new(self.html.is_some())?;
+        let recording =
+            RunRequest { follows: outcome.disputed_value.clone(), ..comparison.recording(&request) };
         let (traced, trace) = repeat_with_trace(recording, limits, None)?;
         if !self.json {
             let verdict = report::verdict(outcome, self.verbosity.verbose);
-            let lists_faults = self.verbosity.verbose || outcome.profile == Profile::Cluster;
+            let lists_faults = self.verbosity.verbose || outcome.profile == StoryKind::StoryFile;
             let faults = if lists_faults { report::weather(outcome) } else { String::new() };
             let excerpt = cause(outcome, summary, trace.as_deref())?;
             print_line(&format!("{verdict}\n{}{faults}{lines}", excerpt.text))?;
@@ -340,9 +343,10 @@ impl Shrink {
             excerpt.debug_line(&self.reference(path)).map_or(Ok(()), |line| print_line(&line))?;
         }
         let Some(html) = &self.html else { return Ok(()) };
-        let other = comparison.run_if_needed(&unit, limits, &traced, trace.as_deref())?;
+        let other = comparison.run_if_needed(&request, limits, &traced, trace.as_deref())?;
         let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
-        let page = Page { outcome: Some(&traced), summary, other, hides_other: true, ..Page::default() };
+        let page =
+            HtmlReport { outcome: Some(&traced), summary, other, hides_other: true, ..HtmlReport::default() };
         write_page(html, stories, &self.reference(path), trace.as_deref(), page)
     }
 }

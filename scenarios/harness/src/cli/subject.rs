@@ -8,16 +8,16 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use stormglass_sim::World;
 
-use super::run_name::{Parts, RunName};
+use super::run_name::{RunName, RunNameParts};
 use super::{args, guess, select};
-use crate::campaign::{Attachments, Finding, Limits, Schedules, Unit, story_near};
-use crate::faults::Mix;
-use crate::outcome::{Profile, RunResult, ViolationKind};
+use crate::campaign::{Attachments, Limits, RunRequest, SavedRun, Schedules, story_near};
+use crate::faults::StrategyMix;
+use crate::outcome::{RunResult, StoryKind, ViolationKind};
 use crate::run::catalog::Catalog;
-use crate::run::inputs::changes::{Changes, listed};
-use crate::run::inputs::{self, FOLDER, Manifest, Store, Trust};
+use crate::run::inputs::changes::{InputChanges, listed};
+use crate::run::inputs::{self, FOLDER, InputStore, Manifest, TrustedStories};
 use crate::run::visit::visit;
-use crate::story::Threads;
+use crate::story::ThreadPolicy;
 use crate::support::error::CommandError;
 use crate::support::inputs::changes;
 use crate::support::shell::shell_word;
@@ -25,7 +25,7 @@ use crate::support::terminal::{print_note, printable};
 
 /// The arguments that name a run.
 #[derive(Args, Default)]
-pub struct Named {
+pub struct RunArgs {
     /// The run as it was typed.
     #[command(flatten)]
     pub name: RunName,
@@ -34,13 +34,13 @@ pub struct Named {
     pub(super) schedule: Option<Schedules>,
     /// Fault strategies from which the seed chooses, as for `fuzz` [default: mixed]
     #[arg(long, value_name = "NAMES", help_heading = "Variants", hide_short_help = true)]
-    pub(super) strategy: Option<Mix>,
+    pub(super) strategy: Option<StrategyMix>,
     #[command(flatten)]
-    pub(super) pins: crate::outcome::Pins,
+    pub(super) pins: crate::outcome::PinnedSettings,
     /// Use the programs and files recorded with a finding, or those now on the host [default: recorded, unless you
     /// have changed the story or your programs]
     #[arg(long, value_name = "WHICH", help_heading = "Variants", hide_short_help = true)]
-    pub inputs: Option<Inputs>,
+    pub inputs: Option<InputArgs>,
     /// Let the story recorded with a finding run its `model-program` on this host, outside of the simulation
     #[arg(long, help_heading = "Variants", hide_short_help = true)]
     pub(super) allow_host_commands: bool,
@@ -48,25 +48,25 @@ pub struct Named {
 
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
 #[doc(hidden)]
-pub enum Inputs {
+pub enum InputArgs {
     Recorded,
     Current,
 }
 
 #[doc(hidden)]
-pub struct Subject {
-    pub unit: Unit,
+pub struct SelectedRun {
+    pub request: RunRequest,
     /// The file that describes the run, and its content, unless the run is named as `STORY:SEED[:BUG]`.
-    pub file: Option<(PathBuf, Finding)>,
-    pub(super) source: Source,
+    pub file: Option<(PathBuf, SavedRun)>,
+    pub(super) source: InputSource,
 }
 
 /// Where the inputs of a run come from.
 #[derive(Default)]
-pub(super) struct Source {
+pub(super) struct InputSource {
     /// The recording, if it is used.
     pub(super) manifest: Option<Manifest>,
-    pub(super) changes: Changes,
+    pub(super) changes: InputChanges,
     /// Whether the run has other inputs than its finding had, as far as is known.
     pub(super) differs: bool,
 }
@@ -87,21 +87,21 @@ pub(crate) fn replayable_manifest(finding: &Path) -> Option<Manifest> {
 
 /// Reads the manifest of a finding; `None` if it names none, or the store lacks it.
 pub fn manifest_of(finding: &Path) -> io::Result<Option<Manifest>> {
-    Attachments::read(finding).inputs.map_or(Ok(None), |hash| Store::next_to(finding)?.manifest(&hash))
+    Attachments::read(finding).inputs.map_or(Ok(None), |hash| InputStore::next_to(finding)?.manifest(&hash))
 }
 
 /// Describes the finding in a file by its run and the version that wrote it.
 pub fn describe_finding(path: &Path) -> Result<String, CommandError> {
-    let finding = Finding::load(path).map_err(CommandError::Usage)?;
-    let lineage = finding.unit().lineage();
+    let finding = SavedRun::load(path).map_err(CommandError::Usage)?;
+    let lineage = finding.request().lineage();
     let name =
         finding.expected.map_or(finding.story, |run| crate::report::run_name(&RunResult { lineage, ..run }));
     Ok(format!("{name}, by Stormglass {}", finding.stormglass))
 }
 
-impl Named {
+impl RunArgs {
     /// Returns the run, and makes this command use its inputs. Fails if its story or its bug does not exist.
-    pub fn subject(&self, stories: &Catalog) -> Result<Subject, CommandError> {
+    pub fn subject(&self, stories: &Catalog) -> Result<SelectedRun, CommandError> {
         self.subject_or(stories, None)
     }
 
@@ -110,33 +110,36 @@ impl Named {
         &self,
         stories: &Catalog,
         default_seed: Option<u64>,
-    ) -> Result<Subject, CommandError> {
+    ) -> Result<SelectedRun, CommandError> {
         let what = &self.name.what;
         let mut subject = match self.name.parts(stories)? {
             None => self.open(stories)?,
-            Some(Parts { story, seed, bug }) => {
+            Some(RunNameParts { story, seed, bug }) => {
                 let story = select::story(stories, &story).map_err(|error| self.explain(error))?;
                 let seed = seed.or(default_seed).ok_or_else(|| self.name.missing_seed())?;
-                Subject {
-                    unit: Unit::new(story.name(), seed, bug.as_deref()),
+                SelectedRun {
+                    request: RunRequest::new(story.name(), seed, bug.as_deref()),
                     file: None,
-                    source: Source::default(),
+                    source: InputSource::default(),
                 }
             }
         };
-        if self.inputs == Some(Inputs::Recorded) && subject.source.manifest.is_none() {
+        if self.inputs == Some(InputArgs::Recorded) && subject.source.manifest.is_none() {
             return Err(CommandError::usage(format!("--inputs recorded: {what} has no recorded inputs")));
         }
-        let story = select::story(stories, &subject.unit.story)?;
-        select::with_bug(stories, vec![story], subject.unit.bug.as_deref())?;
-        subject.unit.story = story.name().into();
+        let story = select::story(stories, &subject.request.story)?;
+        select::with_bug(stories, vec![story], subject.request.bug.as_deref())?;
+        subject.request.story = story.name().into();
         stories.advice(story.name()).into_iter().for_each(print_note);
         match (&subject.file, self.schedule) {
             (None, schedules) => {
-                subject.unit =
-                    schedules.unwrap_or_default().unit(story, subject.unit.seed, subject.unit.bug.as_deref());
-                subject.unit.rules.strategy = self.strategy.unwrap_or_default();
-                subject.unit.rules.settings.pinned = self.pins.values();
+                subject.request = schedules.unwrap_or_default().request(
+                    story,
+                    subject.request.seed,
+                    subject.request.bug.as_deref(),
+                );
+                subject.request.rules.strategy = self.strategy.unwrap_or_default();
+                subject.request.rules.settings.pinned = self.pins.values();
                 Ok(subject)
             }
             (Some(_), _) if !self.pins.values().is_empty() => {
@@ -200,41 +203,41 @@ impl Named {
         words
     }
 
-    fn open(&self, stories: &Catalog) -> Result<Subject, CommandError> {
+    fn open(&self, stories: &Catalog) -> Result<SelectedRun, CommandError> {
         let (what, given) = (&self.name.what, Path::new(&self.name.what));
         let unpacked = is_bundle(given).then(tempfile::tempdir).transpose()?;
         let path = match &unpacked {
             Some(folder) => stories.unpack(given, folder.path()).map_err(CommandError::Usage)?,
             None => given.to_owned(),
         };
-        let mut finding = Finding::load(&path).map_err(CommandError::Usage)?;
+        let mut finding = SavedRun::load(&path).map_err(CommandError::Usage)?;
         let damaged = |error| {
             CommandError::usage(printable(&format!(
                 "{what}: {error}; `--inputs current` uses the files of the host"
             )))
         };
-        let wanted = self.inputs.or(unpacked.as_ref().map(|_| Inputs::Recorded));
+        let wanted = self.inputs.or(unpacked.as_ref().map(|_| InputArgs::Recorded));
         let manifest = match manifest_of(&path) {
-            Err(_) if wanted == Some(Inputs::Current) => None,
+            Err(_) if wanted == Some(InputArgs::Current) => None,
             manifest => manifest.map_err(damaged)?,
         };
-        let usable = manifest.as_ref().filter(|_| wanted != Some(Inputs::Current));
+        let usable = manifest.as_ref().filter(|_| wanted != Some(InputArgs::Current));
         usable.map_or(Ok(()), Manifest::check_architecture).map_err(damaged)?;
-        let mut source = Source {
-            changes: manifest.as_ref().map(Changes::since).unwrap_or_default(),
-            ..Source::default()
+        let mut source = InputSource {
+            changes: manifest.as_ref().map(InputChanges::since).unwrap_or_default(),
+            ..InputSource::default()
         };
         let (here, Attachments { programs, inputs, .. }) =
             (story_near(given, &finding.story), Attachments::read(&path));
         if !self.allow_host_commands {
-            inputs::set_trust(Trust::of_finding(given, Path::new(&here)));
+            inputs::set_trust(TrustedStories::of_finding(given, Path::new(&here)));
         }
         let changed = |except: &[String]| changes(programs.as_ref()?, stories.hashes(&here)?, except);
         let tries_fix =
             || source.changes.own().next().is_some() || changed(&stories.installed(&here)).is_some();
         let different = source.changes.describe();
         match manifest {
-            Some(manifest) if wanted.map_or_else(|| !tries_fix(), |it| it == Inputs::Recorded) => {
+            Some(manifest) if wanted.map_or_else(|| !tries_fix(), |it| it == InputArgs::Recorded) => {
                 manifest.verify().map_err(damaged)?;
                 if let Some(names) = listed(&source.changes.variables) {
                     print_note(format!(
@@ -270,31 +273,31 @@ impl Named {
                 finding.story = here;
             }
         }
-        Ok(Subject { unit: finding.unit(), file: Some((given.to_owned(), finding)), source })
+        Ok(SelectedRun { request: finding.request(), file: Some((given.to_owned(), finding)), source })
     }
 }
 
-impl Subject {
+impl SelectedRun {
     /// Returns the file name under which this run would be saved as a finding.
     pub fn file_name(&self) -> String {
-        self.unit.name() + ".json"
+        self.request.name() + ".json"
     }
 
     /// Returns the run's profile. Whether a Rust story starts executables is only known after
     /// running it, so that part is taken from the finding, if there is one.
-    pub fn profile(&self, stories: &Catalog) -> Profile {
+    pub fn profile(&self, stories: &Catalog) -> StoryKind {
         let stored = self.file.as_ref().map(|(_, finding)| finding.profile());
-        stories.profile(&self.unit.story).of_run(stored == Some(Profile::Executables))
+        stories.profile(&self.request.story).of_run(stored == Some(StoryKind::Executables))
     }
 
     /// Repeats the run, and returns it as a finding of this build. Fails unless it ends as its file says.
-    pub fn confirmed(&self, limits: Limits) -> Result<Finding, CommandError> {
-        let outcome = limits.pool(1).run_all(vec![self.unit.clone()])?.remove(0);
-        let new = Finding::new(outcome.clone(), self.unit.overrides.clone());
+    pub fn confirmed(&self, limits: Limits) -> Result<SavedRun, CommandError> {
+        let outcome = limits.pool(1).run_all(vec![self.request.clone()])?.remove(0);
+        let new = SavedRun::new(outcome.clone(), self.request.overrides.clone());
         match &self.file {
             None => Ok(new),
             Some((_, old)) if old.is_repeated_by(&outcome) => {
-                Ok(Finding { until_ns: old.until_ns, summary: old.summary.clone(), ..new })
+                Ok(SavedRun { until_ns: old.until_ns, summary: old.summary.clone(), ..new })
             }
             Some((path, _)) => Err(CommandError::usage(format!(
                 "{}: the run does not end as the file says; `replay` shows how it differs",
@@ -311,12 +314,12 @@ impl Subject {
         time: Duration,
         visitor: impl AsyncFnOnce(World) + Clone + Send + 'static,
     ) -> Result<RunResult, CommandError> {
-        let unit = Unit { memory: Some(limits.memory), ..self.unit };
-        let story = stories.story_of(&unit).map_err(CommandError::Usage)?;
-        if story.threads() == Threads::AfterTrial {
+        let request = RunRequest { memory: Some(limits.memory), ..self.request };
+        let story = stories.story_of(&request).map_err(CommandError::Usage)?;
+        if story.threads() == ThreadPolicy::AfterTrial {
             return Err(CommandError::usage("this story runs on threads of the test; `debug` looks into it"));
         }
         let timeout = limits.timeout.or(story.timeout).or(Some(limits.timeout()));
-        Ok(visit(&story, Unit { timeout, ..unit }, time, visitor))
+        Ok(visit(&story, RunRequest { timeout, ..request }, time, visitor))
     }
 }

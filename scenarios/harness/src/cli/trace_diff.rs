@@ -14,14 +14,14 @@ use crate::support::terminal::printable;
 const SHOWN: usize = 3;
 
 /// The trace and the decisions of one run.
-pub(super) struct Recording {
+pub(super) struct TracedRun {
     pub(super) trace: String,
     pub(super) decisions: Vec<Decision>,
 }
 
 /// What one of the runs did at the first difference.
 #[derive(Debug, Serialize, PartialEq)]
-pub(super) struct Side {
+pub(super) struct DiffSide {
     /// The event, unless the run had ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) event: Option<Value>,
@@ -38,8 +38,8 @@ pub(super) struct Side {
 pub(super) struct TraceDiff {
     /// Line number in both traces, from 1.
     pub(super) line: usize,
-    pub(super) first: Side,
-    pub(super) second: Side,
+    pub(super) first: DiffSide,
+    pub(super) second: DiffSide,
     /// The first decision that differs, if any does.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) decision: Option<DecisionDiff>,
@@ -72,7 +72,7 @@ pub(super) struct DifferenceReport<'a> {
 }
 
 /// Returns the first difference between two runs, if there is any.
-pub(super) fn trace_diff(a: &Recording, b: &Recording) -> Option<TraceDiff> {
+pub(super) fn trace_diff(a: &TracedRun, b: &TracedRun) -> Option<TraceDiff> {
     let (mut ones, mut twos) = (a.trace.lines(), b.trace.lines());
     let mut line = 1;
     loop {
@@ -90,13 +90,13 @@ pub(super) fn trace_diff(a: &Recording, b: &Recording) -> Option<TraceDiff> {
     }
 }
 
-fn side(run: &Recording, line: Option<&str>, number: usize) -> Side {
+fn side(run: &TracedRun, line: Option<&str>, number: usize) -> DiffSide {
     let event: Option<Value> = line.and_then(|line| serde_json::from_str(line).ok());
     let words = event.as_ref().map_or_else(|| "the run had ended".to_owned(), report::event_at);
     // The cause of a decision is the step in which it was made.
     let step = event.as_ref().and_then(|event| event["cause"].as_u64());
     let drawn = run.decisions.iter().filter(|decision| Some(decision.cause) == step).cloned().collect();
-    Side { words, place: place(&run.trace, number), drawn, event }
+    DiffSide { words, place: place(&run.trace, number), drawn, event }
 }
 
 fn decision_diff(a: &[Decision], b: &[Decision]) -> Option<DecisionDiff> {
@@ -203,13 +203,13 @@ mod tests {
         Decision { stream: stream.into(), index: 0, kind: "u64".into(), value, calm: 0, cause: 2 }
     }
 
-    fn recording(to: &str, value: u64) -> Recording {
+    fn recording(to: &str, value: u64) -> TracedRun {
         let trace = format!(
             r#"{{"id":1,"at":0,"node":"a","event":"spawn","task":3,"site":"src/a.rs:7:9"}}
 {{"id":2,"at":0,"node":"a","event":"run","cause":1,"task":3}}
 {{"id":3,"at":0,"node":"a","event":"send","cause":2,"to":"{to}","kind":"Put"}}"#
         );
-        Recording { trace, decisions: vec![decision("x", 1), decision(&format!("a>{to}/link"), value)] }
+        TracedRun { trace, decisions: vec![decision("x", 1), decision(&format!("a>{to}/link"), value)] }
     }
 
     #[test]

@@ -4,8 +4,8 @@ use std::rc::Rc;
 
 use stormglass_sim::NodeId;
 
-use super::caller::{OnServer, Worker, on_server};
-use super::engine::{Action, Changes, Move, Outcome, Perform};
+use super::caller::{CallTask, OnServer, on_server};
+use super::engine::{Action, ActionEnd, MemberChange, MembershipHooks, PerformAction};
 use super::{Cluster, Membership, OpError};
 use crate::Weather;
 use crate::weather::Kind;
@@ -21,17 +21,17 @@ pub enum Change {
 
 #[derive(Default)]
 pub(super) struct Administration {
-    actions: Vec<Named>,
-    members: Option<Members>,
+    actions: Vec<NamedAction>,
+    members: Option<MemberChanges>,
     limit: Option<usize>,
 }
 
-struct Named {
+struct NamedAction {
     name: String,
     function: OnServer<()>,
 }
 
-struct Members {
+struct MemberChanges {
     rules: Membership,
     change: Rc<dyn Fn(Change) -> OnServer<()>>,
 }
@@ -55,7 +55,7 @@ impl<A> Cluster<A> {
         name: &str,
         action: impl AsyncFn(u64) -> Result<(), OpError> + 'static,
     ) -> Self {
-        self.administration.actions.push(Named { name: name.to_owned(), function: on_server(action) });
+        self.administration.actions.push(NamedAction { name: name.to_owned(), function: on_server(action) });
         self
     }
 
@@ -69,7 +69,7 @@ impl<A> Cluster<A> {
             let function = function.clone();
             on_server(async move |server| function(server, change).await)
         });
-        self.administration.members = Some(Members { rules, change });
+        self.administration.members = Some(MemberChanges { rules, change });
         self
     }
 }
@@ -131,9 +131,9 @@ impl Cluster {
             .context()
             .faults
             .actions(|actions| actions.first_timeout = actions.first_timeout.max(self.pace.timeout));
-        for (index, Named { name, function }) in actions.iter().enumerate() {
+        for (index, NamedAction { name, function }) in actions.iter().enumerate() {
             if actions[..index].iter().any(|it| it.name == *name)
-                || members.is_some() && Move::named(name).is_some()
+                || members.is_some() && MemberChange::named(name).is_some()
             {
                 return Err(format!("two actions are called {name:?}"));
             }
@@ -141,22 +141,22 @@ impl Cluster {
             self.stage.context().faults.add_action(name, Action::new(servers.into(), perform));
             weather = weather.with(Kind::Commands);
         }
-        let Some(Members { rules, change }) = members else { return Ok(weather) };
+        let Some(MemberChanges { rules, change }) = members else { return Ok(weather) };
         if servers.len() < 2 || rules.spares >= servers.len() {
             return Err("`membership` needs at least two servers, and not all can be spares".into());
         }
         let (change, all) = (change.clone(), servers.to_vec());
         let request = Rc::new(move |direction, server| {
             let wanted = match direction {
-                Move::Leave => Change::Leave(number(&all, server)),
-                Move::Join => Change::Join(number(&all, server)),
+                MemberChange::Leave => Change::Leave(number(&all, server)),
+                MemberChange::Join => Change::Join(number(&all, server)),
             };
             perform(change(wanted), all.clone())
         });
         self.stage.context().faults.set_membership(
             *rules,
             servers,
-            Changes { request, prepare: Rc::new(drop) },
+            MembershipHooks { request, prepare: Rc::new(drop) },
         );
         Ok(weather.with(Kind::Membership))
     }
@@ -166,16 +166,16 @@ fn number(servers: &[NodeId], server: NodeId) -> u64 {
     1 + servers.iter().position(|it| *it == server).expect("only the first group has actions") as u64
 }
 
-fn perform(function: OnServer<()>, servers: Vec<NodeId>) -> Perform {
+fn perform(function: OnServer<()>, servers: Vec<NodeId>) -> PerformAction {
     Rc::new(move |server, limit| {
         let attempt = function(number(&servers, server));
         Box::pin(async move {
-            match Worker::default().within(limit, attempt).await {
-                Some(Ok(())) => Outcome::Done,
-                Some(Err(OpError::Refused)) => Outcome::Refused,
-                Some(Err(OpError::Unknown)) => Outcome::Uncertain,
-                Some(Err(OpError::Other(why))) => Outcome::Failed(format!("failed: {why}")),
-                None => Outcome::TimedOut,
+            match CallTask::default().within(limit, attempt).await {
+                Some(Ok(())) => ActionEnd::Done,
+                Some(Err(OpError::Refused)) => ActionEnd::Refused,
+                Some(Err(OpError::Unknown)) => ActionEnd::Uncertain,
+                Some(Err(OpError::Other(why))) => ActionEnd::Failed(format!("failed: {why}")),
+                None => ActionEnd::TimedOut,
             }
         })
     })

@@ -13,13 +13,14 @@ use futures::future::LocalBoxFuture;
 use stormglass_sim::task;
 use stormglass_sim::time::timeout;
 
-use super::engine::Ending;
+use super::engine::OpEnding;
 use crate::support::units::span;
 
 /// The time that a task has after the timeout to show that it is not blocked.
 const GRACE: Duration = Duration::from_millis(1);
 
-pub(super) type Call<C, Op, Reply> = Box<dyn Fn(&mut C, Op) -> LocalBoxFuture<'_, Result<Reply, OpError>>>;
+pub(super) type UserCall<C, Op, Reply> =
+    Box<dyn Fn(&mut C, Op) -> LocalBoxFuture<'_, Result<Reply, OpError>>>;
 
 /// A function of the user's that acts on the server with the given number.
 pub(super) type OnServer<T> = Rc<dyn Fn(u64) -> LocalBoxFuture<'static, Result<T, OpError>>>;
@@ -32,9 +33,9 @@ pub(super) fn on_server<T>(function: impl AsyncFn(u64) -> Result<T, OpError> + '
     })
 }
 
-pub(super) struct Functions<C, Op, Reply> {
+pub(super) struct UserFunctions<C, Op, Reply> {
     pub(super) connect: OnServer<C>,
-    pub(super) call: Call<C, Op, Reply>,
+    pub(super) call: UserCall<C, Op, Reply>,
     /// Whether a connection is used again after an error.
     pub(super) keeps_sessions: bool,
     /// The number of connections that all clients have tried to open.
@@ -43,21 +44,21 @@ pub(super) struct Functions<C, Op, Reply> {
 
 /// Why a request has no reply.
 pub(super) struct NoReply {
-    pub(super) ending: Ending,
+    pub(super) ending: OpEnding,
     /// What the server did, as the predicate of a sentence.
     pub(super) what: String,
 }
 
 pub(super) struct Caller<C, Op, Reply> {
-    functions: Rc<Functions<C, Op, Reply>>,
+    functions: Rc<UserFunctions<C, Op, Reply>>,
     /// The open connections, by server.
-    sessions: BTreeMap<u64, Session<C>>,
+    sessions: BTreeMap<u64, ClientSession<C>>,
     /// The number of the session of the latest call.
     pub(super) latest_session: u64,
-    worker: Worker,
+    worker: CallTask,
 }
 
-struct Session<C> {
+struct ClientSession<C> {
     connection: C,
     number: u64,
 }
@@ -65,10 +66,10 @@ struct Session<C> {
 impl NoReply {
     /// Describes an error, or with `None` the timeout `limit`.
     pub(super) fn new(error: Option<OpError>, limit: Duration) -> NoReply {
-        let unknown = |what| NoReply { ending: Ending::Unknown, what };
+        let unknown = |what| NoReply { ending: OpEnding::Unknown, what };
         match error {
             Some(OpError::Refused) => {
-                NoReply { ending: Ending::Failed, what: "refused the operation".into() }
+                NoReply { ending: OpEnding::Failed, what: "refused the operation".into() }
             }
             Some(OpError::Unknown) => unknown("left the outcome unknown".to_owned()),
             Some(OpError::Other(why)) => unknown(format!("failed: {why}")),
@@ -78,8 +79,8 @@ impl NoReply {
 }
 
 impl<C: 'static, Op: 'static, Reply: 'static> Caller<C, Op, Reply> {
-    pub(super) fn new(functions: Rc<Functions<C, Op, Reply>>) -> Self {
-        Caller { functions, sessions: BTreeMap::new(), latest_session: 0, worker: Worker::default() }
+    pub(super) fn new(functions: Rc<UserFunctions<C, Op, Reply>>) -> Self {
+        Caller { functions, sessions: BTreeMap::new(), latest_session: 0, worker: CallTask::default() }
     }
 
     /// Tries an operation on one server.
@@ -89,7 +90,7 @@ impl<C: 'static, Op: 'static, Reply: 'static> Caller<C, Op, Reply> {
             Some(session) => session,
             None => {
                 self.latest_session = functions.sessions.replace(functions.sessions.get() + 1);
-                Session { connection: self.connect(server, limit).await?, number: self.latest_session }
+                ClientSession { connection: self.connect(server, limit).await?, number: self.latest_session }
             }
         };
         self.latest_session = session.number;
@@ -109,18 +110,18 @@ impl<C: 'static, Op: 'static, Reply: 'static> Caller<C, Op, Reply> {
         let connected = self.worker.within(limit, (self.functions.connect)(server)).await;
         connected.unwrap_or_else(|| Err("timed out".into())).map_err(|error| {
             let why = if let OpError::Other(why) = error { format!(": {why}") } else { String::new() };
-            NoReply { ending: Ending::Failed, what: format!("accepted no connection{why}") }
+            NoReply { ending: OpEnding::Failed, what: format!("accepted no connection{why}") }
         })
     }
 }
 
 /// The task on which the user's functions run. It serves many calls, since each task may cost a thread.
 #[derive(Default)]
-pub(super) struct Worker {
+pub(super) struct CallTask {
     jobs: Option<mpsc::UnboundedSender<LocalBoxFuture<'static, ()>>>,
 }
 
-impl Worker {
+impl CallTask {
     /// Calls a function of the user's for one server. An error is the predicate of a sentence about that server.
     pub(super) async fn ask<T: 'static>(
         &mut self,

@@ -7,13 +7,13 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::caller::{Caller, Functions};
-use super::engine::{Adapter, CatchUp, Ending, Exchange, Keep, Meter, Purpose};
-use super::workload::Started;
+use super::caller::{Caller, UserFunctions};
+use super::engine::{Adapter, CatchUp, OpEnding, OpMeter, ProbeLog, Purpose, RehearsalStep};
+use super::workload::ActiveWorkload;
 use crate::Stage;
-use crate::faults::membership::Status;
-use crate::recovery::{Attempt, Probe, Task};
-use crate::support::rng::Dice;
+use crate::faults::membership::MemberStatus;
+use crate::recovery::{Attempt, Probe, ProbeOp};
+use crate::support::rng::SmallRng;
 use crate::workloads::generator::Bias;
 
 /// The pause between a client's attempts to get its first answer.
@@ -27,19 +27,19 @@ const SURVEY_TIMEOUT: Duration = Duration::from_millis(250);
 const SWITCH_PERCENT: u64 = 50;
 
 /// What the clients of a run share.
-pub(super) struct Shared<C, Op, Reply> {
+pub(super) struct ClientSetup<C, Op, Reply> {
     pub(super) stage: Stage,
-    pub(super) meter: Rc<Meter>,
-    pub(super) workload: Started<Op, Reply>,
-    pub(super) functions: Rc<Functions<C, Op, Reply>>,
+    pub(super) meter: Rc<OpMeter>,
+    pub(super) workload: ActiveWorkload<Op, Reply>,
+    pub(super) functions: Rc<UserFunctions<C, Op, Reply>>,
     /// The servers that clients talk to.
     pub(super) servers: Vec<NodeId>,
     pub(super) catch_up: CatchUp,
     pub(super) deadline: Duration,
 }
 
-pub(super) struct Client<C, Op, Reply> {
-    shared: Rc<Shared<C, Op, Reply>>,
+pub(super) struct RustClient<C, Op, Reply> {
+    shared: Rc<ClientSetup<C, Op, Reply>>,
     name: String,
     /// The index of the server that it talks to.
     server: usize,
@@ -48,10 +48,10 @@ pub(super) struct Client<C, Op, Reply> {
     last_error: Rc<RefCell<Option<String>>>,
 }
 
-impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
+impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
     /// Creates the client with this number, from 1. Clients begin at different servers.
-    pub(super) fn new(shared: &Rc<Shared<C, Op, Reply>>, number: u64) -> Self {
-        Client {
+    pub(super) fn new(shared: &Rc<ClientSetup<C, Op, Reply>>, number: u64) -> Self {
+        RustClient {
             shared: shared.clone(),
             name: format!("c{number}"),
             server: (number as usize - 1) % shared.servers.len(),
@@ -86,22 +86,22 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
     /// Finds out how many servers read and write before the first fault. A second pass shows that they do so at the
     /// same time.
     pub(super) async fn survey(&mut self, limit: Duration) {
-        let mut dice = Dice(0);
-        for task in [Task::Read, Task::Write] {
+        let mut rng = SmallRng(0);
+        for task in [ProbeOp::Read, ProbeOp::Write] {
             let mut working = self.members();
             for _ in 0..2 {
                 if working.len() < 2 {
                     break;
                 }
                 for server in std::mem::take(&mut working) {
-                    let op = self.shared.workload.generator.borrow_mut().probe(&task, dice.below(u64::MAX));
+                    let op = self.shared.workload.generator.borrow_mut().probe(&task, rng.below(u64::MAX));
                     if let Some(op) = op
                         && self.shared.stage.step_enabled("operations/survey")
                         && self
                             .send(
                                 &op,
                                 Some(server),
-                                Purpose::Probe(Keep::InHistory),
+                                Purpose::Probe(ProbeLog::InHistory),
                                 limit.min(SURVEY_TIMEOUT),
                             )
                             .await
@@ -116,9 +116,11 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
 
     /// Returns the indices of the servers that clients know of. They learn of a change only when it is complete.
     fn members(&self) -> Vec<usize> {
-        let (roster, servers) = (self.shared.stage.context().faults.roster(), &self.shared.servers);
+        let (member_list, servers) = (self.shared.stage.context().faults.member_list(), &self.shared.servers);
         (0..servers.len())
-            .filter(|at| matches!(roster.status(servers[*at]), Status::Member | Status::Leaving))
+            .filter(|at| {
+                matches!(member_list.status(servers[*at]), MemberStatus::Member | MemberStatus::Leaving)
+            })
             .collect()
     }
 
@@ -128,7 +130,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
     }
 
     /// Performs and records an operation, on `only` one server or else on the first that does not refuse it.
-    async fn send(&mut self, op: &Op, only: Option<usize>, purpose: Purpose, limit: Duration) -> Ending {
+    async fn send(&mut self, op: &Op, only: Option<usize>, purpose: Purpose, limit: Duration) -> OpEnding {
         let shared = self.shared.clone();
         let (world, journal) = (shared.stage.world(), &shared.workload.journal);
         let host = world.id(&self.name).expect("a client has a node");
@@ -160,7 +162,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
                 Ok(reply) => {
                     self.last_error.replace(None);
                     shared.stage.context().evidence.show_answer_of(shared.servers[server]);
-                    if purpose != Purpose::Probe(Keep::InTrace) {
+                    if purpose != Purpose::Probe(ProbeLog::InTrace) {
                         shared.workload.generator.borrow_mut().note_reply(&self.name, op, &reply);
                     }
                     let ending = journal.answer(call, op, reply, purpose);
@@ -175,11 +177,11 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
                 self.move_on();
             }
             left -= 1;
-            if error.ending != Ending::Failed {
+            if error.ending != OpEnding::Failed {
                 break error.ending;
             } else if left == 0 {
                 journal.fail(call, purpose);
-                break Ending::Failed;
+                break OpEnding::Failed;
             }
         };
         // The failure of one chosen server says nothing about the client or the key.
@@ -192,11 +194,11 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Client<C, Op, Reply> {
     }
 }
 
-impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for Client<C, Op, Reply> {
+impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for RustClient<C, Op, Reply> {
     type Op = Op;
 
     fn next(&mut self, random: u64, bias: Bias) -> Op {
-        if !bias.keeps_server && Dice(!random).percent(SWITCH_PERCENT) {
+        if !bias.keeps_server && SmallRng(!random).percent(SWITCH_PERCENT) {
             self.move_on();
         }
         self.shared.workload.generator.borrow_mut().next(&self.name, random, bias)
@@ -216,7 +218,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for Client<C, Op, 
     }
 
     fn should_read_again(&self, read: &Op) -> bool {
-        let Shared { workload, catch_up, stage, deadline, .. } = &*self.shared;
+        let ClientSetup { workload, catch_up, stage, deadline, .. } = &*self.shared;
         if !workload.generator.borrow().is_behind(&self.name, read) && !workload.journal.is_behind(&self.name)
         {
             return false;
@@ -230,11 +232,17 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for Client<C, Op, 
         has_time
     }
 
-    async fn perform(&mut self, op: &Op, limit: Duration) -> Ending {
+    async fn perform(&mut self, op: &Op, limit: Duration) -> OpEnding {
         self.send(op, None, Purpose::Workload, limit).await
     }
 
-    async fn probe(&mut self, probe: &Probe, random: u64, keep: Keep, limit: Duration) -> Option<Exchange> {
+    async fn probe(
+        &mut self,
+        probe: &Probe,
+        random: u64,
+        keep: ProbeLog,
+        limit: Duration,
+    ) -> Option<RehearsalStep> {
         let op = self.shared.workload.generator.borrow_mut().probe(&probe.task, random);
         let Some(op) = op else {
             self.shared.meter.with(|availability| availability.skip(probe));
@@ -244,7 +252,7 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> Adapter for Client<C, Op, 
         let only = self.shared.servers.iter().position(|server| Some(*server) == node);
         let ok = self.send(&op, only, Purpose::Probe(keep), limit).await.is_answer();
         let journal = &self.shared.workload.journal;
-        self.shared.stage.context().is_rehearsal().then(|| Exchange {
+        self.shared.stage.context().is_rehearsal().then(|| RehearsalStep {
             request: journal
                 .describe_latest(&self.name, Purpose::Probe(keep))
                 .filter(|_| ok)

@@ -12,8 +12,8 @@ use stormglass_sim::{NodeId, World};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
-use super::library::{Inbox, Job, Library};
-use super::{Change, Cluster, Connections, Membership, OpError, Remote, Workload};
+use super::library::{CallQueue, Library, LibraryCall};
+use super::{Change, Cluster, ConnectionMode, Membership, OpError, Remote, Workload};
 use crate::weather::Kind;
 use crate::{Stage, Weather};
 
@@ -181,20 +181,20 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
         workload: Workload<Op, Reply>,
         call: impl AsyncFn(&H, Op) -> Result<Reply, OpError> + Send + Sync + 'static,
     ) {
-        let call = Arc::new(async move |handle: &H, Counted { op, operations }| {
-            let _running = Running::begin(operations);
+        let call = Arc::new(async move |handle: &H, CountedOp { op, operations }| {
+            let _running = RunningOp::begin(operations);
             call(handle, op).await
         });
         let (access, observer) = (self.access.clone(), self.access.clone());
         let opener = access.clone();
         // A session ends with its process.
         let connect = async move |server| opener.connect(server);
-        let call = async move |link: &mut Link<H>, op| {
-            access.call(link, call.clone(), Counted { op, operations: link.inbox.operations.clone() }).await
+        let call = async move |link: &mut LibraryLink<H>, op| {
+            access.call(link, call.clone(), CountedOp { op, operations: link.inbox.operations.clone() }).await
         };
         let pending_call = Rc::new(move || observer.pending_call());
         let has_peers = self.stage.world().all_nodes().count() > 1;
-        let connections = if has_peers { Connections::Stateless } else { Connections::LoneLibrary };
+        let connections = if has_peers { ConnectionMode::Stateless } else { ConnectionMode::LoneLibrary };
         let weather = self.effective_weather(has_peers);
         let cluster =
             Cluster { connections, weather, keeps_sessions: false, pending_call, ..self.with_access(Remote) };
@@ -215,34 +215,34 @@ impl<H: Send + Sync + 'static> Cluster<Embedded<H>> {
 }
 
 /// An operation, with the count of those that run in its process.
-struct Counted<Op> {
+struct CountedOp<Op> {
     op: Op,
     operations: Arc<AtomicU64>,
 }
 
 /// Counts an operation until it returns or panics.
-struct Running(Arc<AtomicU64>);
+struct RunningOp(Arc<AtomicU64>);
 
-impl Running {
-    fn begin(operations: Arc<AtomicU64>) -> Running {
+impl RunningOp {
+    fn begin(operations: Arc<AtomicU64>) -> RunningOp {
         operations.fetch_add(1, Relaxed);
-        Running(operations)
+        RunningOp(operations)
     }
 }
 
-impl Drop for Running {
+impl Drop for RunningOp {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Relaxed);
     }
 }
 
 /// The way to one process.
-struct Link<H> {
+struct LibraryLink<H> {
     node: NodeId,
-    inbox: Arc<Inbox<H>>,
+    inbox: Arc<CallQueue<H>>,
 }
 
-impl<H> Link<H> {
+impl<H> LibraryLink<H> {
     fn is_alive(&self, world: World) -> bool {
         world.is_up(self.node) && world.starts(self.node) == self.inbox.start
     }
@@ -263,9 +263,9 @@ impl<H: Send + Sync + 'static> Embedded<H> {
         links.find(|link| link.inbox.operations.load(Relaxed) > 0).map(|link| link.node)
     }
 
-    fn connect(&self, server: u64) -> Result<Link<H>, OpError> {
+    fn connect(&self, server: u64) -> Result<LibraryLink<H>, OpError> {
         let inbox = self.library.inboxes(|inboxes| inboxes.get(&server).cloned());
-        let link = inbox.map(|inbox| Link { node: self.nodes[server as usize - 1], inbox });
+        let link = inbox.map(|inbox| LibraryLink { node: self.nodes[server as usize - 1], inbox });
         Ok(link
             .filter(|link| link.is_alive(self.stage.world()))
             .ok_or("it is down, or `open` has not returned")?)
@@ -273,13 +273,13 @@ impl<H: Send + Sync + 'static> Embedded<H> {
 
     async fn call<A: Send + 'static, T: Send + 'static>(
         &self,
-        link: &Link<H>,
+        link: &LibraryLink<H>,
         function: Arc<impl AsyncFn(&H, A) -> Result<T, OpError> + Send + Sync + 'static>,
         argument: A,
     ) -> Result<T, OpError> {
         let (world, node) = (self.stage.world(), link.node);
         let (called_at, (sender, mut reply)) = (world.now(), oneshot::channel());
-        let job: Job<H> =
+        let job: LibraryCall<H> =
             Box::new(move |handle| _ = sender.send(Handle::current().block_on(function(handle, argument))));
         if !link.is_alive(world) || link.inbox.jobs.send(job).is_err() {
             return Err(OpError::Refused);

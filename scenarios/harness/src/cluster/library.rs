@@ -18,26 +18,26 @@ use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::OpError;
 
-pub(super) type Job<H> = Box<dyn FnOnce(&H) + Send>;
+pub(super) type LibraryCall<H> = Box<dyn FnOnce(&H) + Send>;
 
-type Close<H> = Box<dyn Fn(H) -> Result<(), OpError> + Send + Sync>;
+type CloseHandle<H> = Box<dyn Fn(H) -> Result<(), OpError> + Send + Sync>;
 
 /// The queue of a process whose handle is open.
-pub(super) struct Inbox<H> {
+pub(super) struct CallQueue<H> {
     /// The number of the node's start.
     pub(super) start: u64,
     /// The number of operations that have begun in this process and have not returned.
     pub(super) operations: Arc<AtomicU64>,
     /// It is never dropped, because that would wake the runtime of a process that may have crashed.
-    pub(super) jobs: ManuallyDrop<mpsc::UnboundedSender<Job<H>>>,
+    pub(super) jobs: ManuallyDrop<mpsc::UnboundedSender<LibraryCall<H>>>,
 }
 
 /// What the processes of a library share with the test.
 pub(super) struct Library<H> {
     /// The latest queue of each server, by its number.
-    inboxes: Mutex<BTreeMap<u64, Arc<Inbox<H>>>>,
+    inboxes: Mutex<BTreeMap<u64, Arc<CallQueue<H>>>>,
     /// What a graceful stop does with the handle, if it does not just drop it. It may block.
-    pub(super) close: OnceLock<Close<H>>,
+    pub(super) close: OnceLock<CloseHandle<H>>,
     stops_gracefully: bool,
 }
 
@@ -47,7 +47,7 @@ impl<H: Send + Sync + 'static> Library<H> {
     }
 
     /// Calls `act` as code of the simulator, so that a thread is neither preempted nor crashed while it has the lock.
-    pub(super) fn inboxes<R>(&self, act: impl FnOnce(&mut BTreeMap<u64, Arc<Inbox<H>>>) -> R) -> R {
+    pub(super) fn inboxes<R>(&self, act: impl FnOnce(&mut BTreeMap<u64, Arc<CallQueue<H>>>) -> R) -> R {
         guard::unguarded(|| act(&mut self.inboxes.lock().unwrap_or_else(PoisonError::into_inner)))
     }
 
@@ -63,15 +63,15 @@ impl<H: Send + Sync + 'static> Library<H> {
             if self.stops_gracefully { Either::Left(stop_signal()) } else { Either::Right(pending::<()>()) };
         let mut stop = pin!(stop);
         let handle = Arc::new(open.await.map_err(|error| describe("open", error))?);
-        let (jobs, mut queue) = mpsc::unbounded_channel::<Job<H>>();
+        let (jobs, mut queue) = mpsc::unbounded_channel::<LibraryCall<H>>();
         self.inboxes(|inboxes| {
             let world = World::of_this_thread();
             let start = world.starts(world.id(host).expect("the node of this process exists"));
-            let inbox = Inbox { start, operations: Arc::default(), jobs: ManuallyDrop::new(jobs) };
+            let inbox = CallQueue { start, operations: Arc::default(), jobs: ManuallyDrop::new(jobs) };
             inboxes.insert(number, Arc::new(inbox));
         });
         let mut calls = Vec::<JoinHandle<()>>::new();
-        let mut begin = |job: Job<H>| {
+        let mut begin = |job: LibraryCall<H>| {
             let handle = handle.clone();
             calls.retain(|call| !call.is_finished());
             calls.push(spawn_blocking(move || job(&handle)));

@@ -7,10 +7,10 @@ use futures::future::LocalBoxFuture;
 use stormglass_sim::NodeId;
 
 use super::Cluster;
-use super::caller::{OnServer, Worker};
+use super::caller::{CallTask, OnServer};
 use super::engine::{FINAL_TIMEOUT, Server};
 
-struct Member {
+struct RustServer {
     id: NodeId,
     group: String,
     may_be_idle: bool,
@@ -21,7 +21,7 @@ struct Member {
     timeout: Duration,
 }
 
-impl Server for Member {
+impl Server for RustServer {
     fn id(&self) -> NodeId {
         self.id
     }
@@ -44,7 +44,7 @@ impl Server for Member {
 
     fn state(&self) -> LocalBoxFuture<'_, Result<String, String>> {
         let state = self.state.as_ref().expect("the server describes its state");
-        Box::pin(async { Worker::default().ask(state, self.number, self.timeout).await })
+        Box::pin(async { CallTask::default().ask(state, self.number, self.timeout).await })
     }
 }
 
@@ -58,7 +58,7 @@ pub(super) fn members(cluster: &Cluster) -> Result<Vec<Rc<dyn Server>>, String> 
             unknown.retain(|name| !names.contains(name));
             let may_be_idle = names.iter().any(|name| cluster.idle.contains(name));
             let state = cluster.state.clone().filter(|_| index == 0);
-            members.push(Rc::new(Member {
+            members.push(Rc::new(RustServer {
                 id,
                 group: group.name.clone(),
                 may_be_idle,

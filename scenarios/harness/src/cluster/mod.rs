@@ -32,9 +32,9 @@ use stormglass_sim::{IntoExit, NodeId};
 use self::administration::Administration;
 pub use self::administration::Change;
 pub use self::caller::OpError;
-use self::caller::{Call, OnServer, on_server};
+use self::caller::{OnServer, UserCall, on_server};
 pub use self::embedded::Embedded;
-use self::engine::{DEADLINE, Pace, Strictness, Syntax};
+use self::engine::{AdviceSyntax, DEADLINE, Pace, Strictness};
 pub use self::invariant::Invariant;
 pub use self::workload::built_in::Consistency;
 pub use self::workload::custom::Record;
@@ -68,7 +68,7 @@ pub struct Remote;
 pub struct Cluster<A = Remote> {
     access: A,
     stage: Stage,
-    groups: Vec<Group>,
+    groups: Vec<ServerGroup>,
     weather: Weather,
     clients: Option<u64>,
     pace: Pace,
@@ -82,7 +82,7 @@ pub struct Cluster<A = Remote> {
     /// Returns a node on which a call of an embedded library still runs.
     pending_call: Rc<dyn Fn() -> Option<NodeId>>,
     idle: Vec<String>,
-    connections: Connections,
+    connections: ConnectionMode,
     keeps_sessions: bool,
     setup: Vec<OnServer<()>>,
     state: Option<OnServer<String>>,
@@ -91,7 +91,7 @@ pub struct Cluster<A = Remote> {
 
 /// How the clients reach the servers.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Connections {
+enum ConnectionMode {
     /// Through objects of the user's, which may have a state such as a cache.
     Sessions,
     /// By a function that is the same for all clients.
@@ -100,7 +100,7 @@ enum Connections {
     LoneLibrary,
 }
 
-struct Group {
+struct ServerGroup {
     name: String,
     nodes: Vec<NodeId>,
 }
@@ -122,13 +122,13 @@ impl Stage {
             strictness: Strictness {
                 is_strict: false,
                 partial_outages: PartialOutages::Auto,
-                syntax: Syntax::Rust,
+                syntax: AdviceSyntax::Rust,
             },
             has_static_state: false,
             pending_call: Rc::new(|| None),
             idle: Vec::new(),
             access: Remote,
-            connections: Connections::Sessions,
+            connections: ConnectionMode::Sessions,
             keeps_sessions: false,
             setup: Vec::new(),
             state: None,
@@ -218,7 +218,7 @@ impl<A> Cluster<A> {
     /// # }
     /// ```
     pub fn servers(mut self, name: &str, nodes: impl IntoIterator<Item = NodeId>) -> Self {
-        self.groups.push(Group { name: name.to_owned(), nodes: Vec::from_iter(nodes) });
+        self.groups.push(ServerGroup { name: name.to_owned(), nodes: Vec::from_iter(nodes) });
         self
     }
 
@@ -377,7 +377,7 @@ impl Cluster {
         workload: Workload<Op, Reply>,
         call: impl AsyncFn(u64, Op) -> Result<Reply, OpError> + 'static,
     ) {
-        Cluster { connections: Connections::Stateless, ..self }
+        Cluster { connections: ConnectionMode::Stateless, ..self }
             .run_with(workload, async |server| Ok(server), async move |server, op| call(*server, op).await)
             .await;
     }
@@ -402,7 +402,7 @@ impl Cluster {
         call: impl AsyncFn(&mut C, Op) -> Result<Reply, OpError> + 'static,
     ) {
         let call = Rc::new(call);
-        let call: Call<C, Op, Reply> = Box::new(move |connection, op| {
+        let call: UserCall<C, Op, Reply> = Box::new(move |connection, op| {
             let call = call.clone();
             Box::pin(async move { call(connection, op).await })
         });

@@ -11,18 +11,18 @@ use futures::future::{LocalBoxFuture, join_all};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World, activity, task};
 
-use super::caller::{Call, Functions, OnServer, Worker};
-use super::client::{Client, Shared};
+use super::caller::{CallTask, OnServer, UserCall, UserFunctions};
+use super::client::{ClientSetup, RustClient};
 use super::engine::{
-    self, Cast, CatchUp, Driver, FINAL_TIMEOUT, FrontEnd, Keep, Meter, Monitor, Pace, PendingCall, Phases,
-    Plan, RESTART, Server, SprintLimits, Work,
+    self, CatchUp, ClusterFrontEnd, Driver, FINAL_TIMEOUT, InvariantMonitor, OpMeter, OpSource, Pace,
+    Participants, PendingCall, PhasePlan, Phases, ProbeLog, RESTART, Server, SprintLimits,
 };
 use super::member::members;
-use super::workload::{Checking, Tally, Workload};
-use super::{Cluster, Connections};
+use super::workload::{CheckMethod, SharedTally, Workload};
+use super::{Cluster, ConnectionMode};
 use crate::history::Level;
 use crate::outcome::{Verdict, Violation};
-use crate::recovery::{OperationKind, Participant, Scope};
+use crate::recovery::{OperationKind, Participant, ProbeScope};
 use crate::support::terminal::printable;
 use crate::weather::Kind;
 use crate::{Stage, Weather};
@@ -40,9 +40,9 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     cluster: Cluster,
     workload: Workload<Op, Reply>,
     connect: OnServer<C>,
-    call: Call<C, Op, Reply>,
+    call: UserCall<C, Op, Reply>,
 ) {
-    let mut test = or_end(&cluster.stage, Test::new(&cluster, plan(&cluster, &workload))).await;
+    let mut test = or_end(&cluster.stage, ClusterTest::new(&cluster, plan(&cluster, &workload))).await;
     test.may_block = workload.may_block;
     let workload =
         or_end(&cluster.stage, workload.start(&test.stage, test.tally.clone(), cluster.state.is_some()))
@@ -51,11 +51,11 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     for step in &cluster.setup {
         test.set_up(step).await;
     }
-    let shared = Rc::new(Shared {
+    let shared = Rc::new(ClientSetup {
         stage: test.stage.clone(),
         meter: test.meter.clone(),
         workload,
-        functions: Rc::new(Functions {
+        functions: Rc::new(UserFunctions {
             connect,
             call,
             keeps_sessions: cluster.keeps_sessions,
@@ -68,7 +68,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     for number in 1..=test.client_count {
         // The clients do not need each other, so `shrink` may leave out all but the first.
         let takes_part = number == 1 || test.stage.step_enabled("clients");
-        let mut client = Client::new(&shared, number);
+        let mut client = RustClient::new(&shared, number);
         let name = client.name().to_owned();
         test.last_errors.borrow_mut().push(LastError { client: name.clone(), text: client.last_error() });
         let (driver, pace) = (test.driver.clone(), test.pace);
@@ -100,24 +100,24 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     shared.workload.journal.record_end();
 }
 
-fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> Plan {
+fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> PhasePlan {
     let is_plain = !workload.may_block && workload.rules.own_claim.is_none();
     let sprints = match cluster.connections {
         // Each overlap of operations can multiply the states of a user's model, such as a queue.
-        _ if matches!(workload.checking, Checking::Model(_)) => None,
+        _ if matches!(workload.checking, CheckMethod::Model(_)) => None,
         _ if !is_plain => Some(SprintLimits { clients: 1, ..SprintLimits::DEFAULT }),
-        Connections::LoneLibrary => {
+        ConnectionMode::LoneLibrary => {
             Some(SprintLimits { operations: ENGINE_OPERATIONS, ..SprintLimits::DEFAULT })
         }
         _ => Some(SprintLimits::DEFAULT),
     };
-    Plan {
+    PhasePlan {
         storm: cluster.weather.lasts.1,
         expects_faults: cluster.weather.has_faults(),
         recovery: cluster.recovery,
         deadline: cluster.deadline,
         progress: cluster.progress,
-        weights: engine::Weights::default(),
+        weights: engine::OpWeights::default(),
         sprints,
         // The weaker levels compare the final reads of the clients, and earlier findings replay with all reads.
         // With several groups, the first may be a proxy that sends each client to another replica.
@@ -125,7 +125,7 @@ fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> Plan {
             && cluster.groups.len() == 1
             && workload.final_reads.is_none()
             && workload.rules.level == Level::Linearizable
-            && cluster.connections != Connections::Sessions
+            && cluster.connections != ConnectionMode::Sessions
             && cluster.stage.context().switches().shares_final_reads,
         strictness: cluster.strictness,
     }
@@ -149,22 +149,22 @@ struct LastError {
 }
 
 /// The parts of a run that do not depend on the types of the workload.
-struct Test {
+struct ClusterTest {
     stage: Stage,
     phases: Rc<Phases>,
     driver: Rc<Driver>,
-    tally: Tally,
-    meter: Rc<Meter>,
+    tally: SharedTally,
+    meter: Rc<OpMeter>,
     weather: Weather,
     pace: Pace,
     servers: Vec<Rc<dyn Server>>,
     /// The first group.
     reachable_servers: Vec<NodeId>,
     client_count: u64,
-    clients: Vec<engine::Client>,
+    clients: Vec<engine::StartedClient>,
     first_answers: Vec<oneshot::Receiver<()>>,
     last_errors: Rc<RefCell<Vec<LastError>>>,
-    monitors: Rc<[Monitor]>,
+    monitors: Rc<[InvariantMonitor]>,
     is_history_valid: Box<dyn Fn() -> bool>,
     reopen_history: Box<dyn Fn()>,
     kinds: Box<dyn Fn() -> Vec<OperationKind>>,
@@ -173,8 +173,8 @@ struct Test {
     may_block: bool,
 }
 
-impl Test {
-    fn new(cluster: &Cluster, plan: Plan) -> Result<Test, String> {
+impl ClusterTest {
+    fn new(cluster: &Cluster, plan: PhasePlan) -> Result<ClusterTest, String> {
         let Cluster { stage, groups, pace, leader_line, .. } = cluster;
         if !stage.context().setup.story.edition.has_cluster_tests {
             return Err(
@@ -191,21 +191,22 @@ impl Test {
         }
         let weather = cluster.declare_actions(&reachable_servers)?;
         let monitor = |invariant: &super::Invariant| match invariant.clone().compile() {
-            Ok(invariant) => Ok(Monitor::new(stage, invariant)),
-            Err(flaw) => Err(printable(&format!("{flaw}\nin {invariant:?}"))),
+            Ok(invariant) => Ok(InvariantMonitor::new(stage, invariant)),
+            Err(error) => Err(printable(&format!("{error}\nin {invariant:?}"))),
         };
-        let monitors: Rc<[Monitor]> = cluster.invariants.iter().map(monitor).collect::<Result<_, _>>()?;
+        let monitors: Rc<[InvariantMonitor]> =
+            cluster.invariants.iter().map(monitor).collect::<Result<_, _>>()?;
         let servers = members(cluster)?;
         if !monitors.is_empty() || leader_line.is_some() {
             watch_lines(stage, servers.iter().map(|it| it.id()).collect(), monitors.clone(), *leader_line);
         }
-        let plan = Plan { expects_faults: weather.has_faults(), ..plan };
-        let (tally, last_errors) = (Tally::default(), Rc::<RefCell<Vec<LastError>>>::default());
+        let plan = PhasePlan { expects_faults: weather.has_faults(), ..plan };
+        let (tally, last_errors) = (SharedTally::default(), Rc::<RefCell<Vec<LastError>>>::default());
         let errors = last_errors.clone();
         let last_lines = Box::new(move |_: &[String]| describe_errors(&errors.borrow()));
-        let meter = Rc::new(Meter::new(stage, cluster.strictness.policy()));
+        let meter = Rc::new(OpMeter::new(stage, cluster.strictness.policy()));
         let phases = Phases::new(stage, plan, Some(tally.clone()), meter.clone(), last_lines);
-        Ok(Test {
+        Ok(ClusterTest {
             stage: stage.clone(),
             driver: Driver::new(&phases),
             phases,
@@ -233,7 +234,7 @@ impl Test {
         self.stage.context().clients.assign_roles(&self.server_nodes(), &[]);
         let errors = RefCell::new(vec![String::new(); self.reachable_servers.len()]);
         let attempts = async {
-            let (mut worker, limit) = (Worker::default(), self.pace.timeout.max(FINAL_TIMEOUT));
+            let (mut worker, limit) = (CallTask::default(), self.pace.timeout.max(FINAL_TIMEOUT));
             for server in (1..=self.reachable_servers.len())
                 .filter(|it| !self.stage.context().faults.is_kept_down(self.reachable_servers[it - 1]))
                 .cycle()
@@ -257,7 +258,13 @@ impl Test {
         let (has_ended, end) = oneshot::channel();
         let host = self.stage.client(&name, work.map(|()| _ = has_ended.send(())));
         let end = end.map(drop).boxed_local().shared();
-        self.clients.push(engine::Client { name, host, is_guest: false, work: Work::Generated, end });
+        self.clients.push(engine::StartedClient {
+            name,
+            host,
+            is_guest: false,
+            work: OpSource::Generated,
+            end,
+        });
         self.first_answers.push(first_answer);
     }
 
@@ -277,13 +284,13 @@ impl Test {
             self.phases
                 .within_deadline("the cluster answers before the storm", answered, describe, Vec::new)
                 .await;
-            let cast = Cast {
+            let participants = Participants {
                 servers: self.servers.clone(),
                 clients: self.clients.clone(),
                 driver: Some(self.driver.clone()),
             };
             let supervisor = task::spawn(supervise(self.stage.clone(), self.server_nodes()));
-            self.phases.run(&cast, self).await;
+            self.phases.run(&participants, self).await;
             supervisor.abort();
         })
     }
@@ -297,7 +304,7 @@ impl Test {
     }
 }
 
-impl FrontEnd for Test {
+impl ClusterFrontEnd for ClusterTest {
     fn inject_faults(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async { self.stage.storm(self.weather, &self.server_nodes(), &self.client_nodes()).await })
     }
@@ -306,10 +313,10 @@ impl FrontEnd for Test {
         if self.weather.has(kind) { self.server_nodes() } else { Vec::new() }
     }
 
-    fn scope(&self, _: Keep) -> Scope {
+    fn scope(&self, _: ProbeLog) -> ProbeScope {
         let (world, clients) = (self.stage.world(), self.driver.names());
         let servers = self.reachable_servers.iter().zip(clients.iter().cycle());
-        Scope {
+        ProbeScope {
             servers: servers.map(|(node, client)| Participant::new(&world.name(*node), client)).collect(),
             clients: clients.iter().map(|name| Participant::new(name, name)).collect(),
             kinds: (self.kinds)(),
@@ -348,7 +355,7 @@ impl FrontEnd for Test {
     }
 
     fn record_end(&self) {
-        self.monitors.iter().for_each(Monitor::finish);
+        self.monitors.iter().for_each(InvariantMonitor::finish);
         let errors = describe_errors(&self.last_errors.borrow());
         self.stage.context().evidence.record(|facts| facts.last_output = errors);
     }
@@ -392,7 +399,7 @@ fn describe_errors(errors: &[LastError]) -> String {
 
 /// The server that has printed the leader's line last.
 #[derive(Clone, Copy)]
-struct Leader {
+struct LoggedLeader {
     node: NodeId,
     /// The number of its start at that time.
     start: u64,
@@ -402,10 +409,10 @@ struct Leader {
 fn watch_lines(
     stage: &Stage,
     servers: Vec<NodeId>,
-    monitors: Rc<[Monitor]>,
+    monitors: Rc<[InvariantMonitor]>,
     leader_line: Option<&'static str>,
 ) {
-    let (world, leader) = (stage.world(), Rc::new(Cell::new(None::<Leader>)));
+    let (world, leader) = (stage.world(), Rc::new(Cell::new(None::<LoggedLeader>)));
     let latest = leader.clone();
     if leader_line.is_some() {
         stage.find_leader_by(move || {
@@ -418,7 +425,7 @@ fn watch_lines(
             monitors.iter().for_each(|monitor| monitor.observe(node, line.trim_end()));
             if leader_line.is_some_and(|text| line.contains(text)) {
                 stage.context().evidence.show_leader(node);
-                leader.set(Some(Leader { node, start: world.starts(node) }));
+                leader.set(Some(LoggedLeader { node, start: world.starts(node) }));
             }
         }
     }));

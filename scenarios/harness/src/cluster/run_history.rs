@@ -12,14 +12,14 @@ use stormglass_checker::{ClientNames, CollectByInsert};
 use stormglass_sim::activity::{Phase, count_operation};
 use stormglass_sim::trace;
 
-use super::engine::{Answers, Effect, Keep, Purpose};
+use super::engine::{ProbeLog, Purpose, ReplyEffect, ReplyTally};
 use crate::Stage;
 use crate::history::access::{Verb, accesses, canonical, is_refusal};
-use crate::history::{CheckRules, Coverage, Decision, DueWrites, Level, Recorder, changes, observes};
-use crate::outcome::{Failure, Gap, verdict};
-use crate::recovery::{self, Attempt, Ending};
+use crate::history::{CheckRules, Decision, DueWrites, Level, ReadCoverage, Recorder, changes, observes};
+use crate::outcome::{Failure, MissingEvidence, verdict};
+use crate::recovery::{self, Attempt, OpEnding};
 use crate::support::units::span;
-use crate::workloads::checking::{Assessment, Circumstances, Completeness, check, export};
+use crate::workloads::checking::{CheckContext, CheckResult, Completeness, check, export};
 
 pub type Checker = Box<dyn Fn(&CheckRules, &[Operation], &ClientNames) -> Decision>;
 
@@ -28,7 +28,7 @@ pub struct RunHistory {
     stage: Stage,
     pub rules: CheckRules,
     checker: Option<Checker>,
-    pub answers: Rc<RefCell<Answers>>,
+    pub answers: Rc<RefCell<ReplyTally>>,
     checked: RefCell<Recorder>,
     /// The probes that only the trace shows.
     unchecked: RefCell<Recorder>,
@@ -60,7 +60,7 @@ impl RunHistory {
         stage: &Stage,
         rules: CheckRules,
         checker: Option<Checker>,
-        answers: Rc<RefCell<Answers>>,
+        answers: Rc<RefCell<ReplyTally>>,
     ) -> Rc<RunHistory> {
         if checker.is_some() {
             stage.context().evidence.record(|facts| facts.request_check(&rules.title()));
@@ -124,7 +124,7 @@ impl RunHistory {
     pub fn answer(&self, call: OpenCall, answered: Operation, text: String) {
         let world = self.stage.world();
         if call.purpose == Purpose::Workload {
-            let effect = Effect {
+            let effect = ReplyEffect {
                 observes: observes(&answered),
                 changes: changes(&answered),
                 is_refusal: is_refusal(&answered),
@@ -156,14 +156,14 @@ impl RunHistory {
     }
 
     fn note_change(&self, call: OpenCall) {
-        if call.purpose != Purpose::Probe(Keep::InTrace) {
+        if call.purpose != Purpose::Probe(ProbeLog::InTrace) {
             self.failures.take();
             self.due_writes.borrow_mut().take_if(|_| changes(&self.operation(call)));
         }
     }
 
     fn recorder(&self, purpose: Purpose) -> &RefCell<Recorder> {
-        if purpose == Purpose::Probe(Keep::InTrace) { &self.unchecked } else { &self.checked }
+        if purpose == Purpose::Probe(ProbeLog::InTrace) { &self.unchecked } else { &self.checked }
     }
 
     fn operation(&self, call: OpenCall) -> Ref<'_, Operation> {
@@ -233,7 +233,7 @@ impl RunHistory {
             true => Completeness::MayLag,
         };
         let final_from = self.answers.borrow().final_from.filter(|_| self.rules.has_typed_format);
-        let circumstances = Circumstances {
+        let circumstances = CheckContext {
             storm_ended_at: self.stage.context().faults.storm_ended_at(),
             final_from: final_from.map(|time| time.as_nanos() as u64),
             ..completeness.into()
@@ -253,13 +253,13 @@ impl RunHistory {
     }
 
     /// Summarizes the answered reads and writes, from which the verdict decides whether the run has tested enough.
-    pub fn evidence(&self) -> verdict::Answers {
-        let Coverage { acknowledged, unread } = Coverage::of(&self.checked.borrow().operations);
+    pub fn evidence(&self) -> verdict::AnswerSummary {
+        let ReadCoverage { acknowledged, unread } = ReadCoverage::of(&self.checked.borrow().operations);
         let answers = self.answers.borrow().evidence(acknowledged, unread);
         match self.checker {
             Some(_) => answers,
             // The comparison of the replicas' states takes the place of the final reads.
-            None => verdict::Answers { last_read: Some(Phase::Calm), unread_writes: 0, ..answers },
+            None => verdict::AnswerSummary { last_read: Some(Phase::Calm), unread_writes: 0, ..answers },
         }
     }
 }
@@ -272,14 +272,14 @@ pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
         keys.extend(["from", "to"].iter().filter_map(|side| operation.value.get(side)).map(canonical));
     }
     let access = match changes(operation) {
-        true => recovery::Access::Write(Vec::from_iter(keys)),
-        false => recovery::Access::Read,
+        true => recovery::DataAccess::Write(Vec::from_iter(keys)),
+        false => recovery::DataAccess::Read,
     };
     let ending = match operation.outcome {
-        Outcome::Ok { .. } if is_refusal(operation) => Ending::Declined,
-        Outcome::Ok { .. } => Ending::Answered,
-        Outcome::Failed { .. } => Ending::Failed,
-        Outcome::Unknown => Ending::Unknown,
+        Outcome::Ok { .. } if is_refusal(operation) => OpEnding::Declined,
+        Outcome::Ok { .. } => OpEnding::Answered,
+        Outcome::Failed { .. } => OpEnding::Failed,
+        Outcome::Unknown => OpEnding::Unknown,
     };
     Attempt {
         name: operation.f.clone(),
@@ -290,7 +290,7 @@ pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
     }
 }
 
-impl Assessment {
+impl CheckResult {
     /// Adds the check, the anomalies that it has tolerated and its dispute to a run, and returns all failures.
     pub fn record(self, stage: &Stage, rules: &CheckRules) -> Vec<Failure> {
         stage.context().evidence.record(|facts| {
@@ -299,7 +299,7 @@ impl Assessment {
             }
             for anomaly in &self.allowed {
                 match anomaly.kind {
-                    Kind::NoRead => facts.add_gap(Gap::NoRead),
+                    Kind::NoRead => facts.add_gap(MissingEvidence::NoRead),
                     kind => facts.note(format!("the history has the allowed anomaly `{kind}`")),
                 }
             }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::LocalBoxFuture;
 use stormglass_sim::NodeId;
 
-use crate::support::quotes::{Errors, Quote};
+use crate::support::quotes::{ErrorCounts, QuotedError};
 
 /// How often an action has run, by its outcomes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -27,11 +27,11 @@ pub struct ActionCounts {
 const FIRST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Performs one attempt on a server, within a timeout.
-pub type Perform = Rc<dyn Fn(NodeId, Duration) -> LocalBoxFuture<'static, Outcome>>;
+pub type PerformAction = Rc<dyn Fn(NodeId, Duration) -> LocalBoxFuture<'static, ActionEnd>>;
 
 /// How an attempt has ended. Each text is the predicate of a sentence about the server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum ActionEnd {
     /// It has succeeded.
     Done,
     /// It has had no effect, and another server may accept it.
@@ -46,15 +46,15 @@ pub enum Outcome {
     Unknown,
 }
 
-impl Outcome {
+impl ActionEnd {
     pub(crate) fn describe(&self) -> &str {
         match self {
-            Outcome::Done => "succeeded",
-            Outcome::Refused => "refused",
-            Outcome::Failed(what) => what,
-            Outcome::Uncertain => "left the outcome unknown",
-            Outcome::TimedOut => "timed out",
-            Outcome::Unknown => "gave no result",
+            ActionEnd::Done => "succeeded",
+            ActionEnd::Refused => "refused",
+            ActionEnd::Failed(what) => what,
+            ActionEnd::Uncertain => "left the outcome unknown",
+            ActionEnd::TimedOut => "timed out",
+            ActionEnd::Unknown => "gave no result",
         }
     }
 }
@@ -73,12 +73,12 @@ pub struct Action {
     /// Whether it runs to its end, whatever its timeout.
     pub ignores_timeout: bool,
     /// Performs it.
-    pub perform: Perform,
+    pub perform: PerformAction,
 }
 
 impl Action {
     /// Describes an action that ends within its timeout, and removes no member.
-    pub fn new(servers: Vec<NodeId>, perform: Perform) -> Action {
+    pub fn new(servers: Vec<NodeId>, perform: PerformAction) -> Action {
         Action {
             servers,
             may_remove_members: false,
@@ -96,75 +96,75 @@ impl Action {
 
 /// The direction of a change of members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Move {
+pub enum MemberChange {
     /// The cluster removes a member.
     Leave,
     /// It adds one.
     Join,
 }
 
-impl Move {
+impl MemberChange {
     /// Returns its name among the actions. Findings and story files contain it.
     pub fn name(self) -> &'static str {
         match self {
-            Move::Leave => "leave",
-            Move::Join => "join",
+            MemberChange::Leave => "leave",
+            MemberChange::Join => "join",
         }
     }
 
     /// Returns the move with this name.
-    pub fn named(name: &str) -> Option<Move> {
-        [Move::Leave, Move::Join].into_iter().find(|it| it.name() == name)
+    pub fn named(name: &str) -> Option<MemberChange> {
+        [MemberChange::Leave, MemberChange::Join].into_iter().find(|it| it.name() == name)
     }
 }
 
 /// How a front end changes the members.
 #[derive(Clone)]
-pub struct Changes {
+pub struct MembershipHooks {
     /// Returns what asks a member to remove or add this server.
-    pub request: Rc<dyn Fn(Move, NodeId) -> Perform>,
+    pub request: Rc<dyn Fn(MemberChange, NodeId) -> PerformAction>,
     /// Prepares a server that is down for its start as a new member.
     pub prepare: Rc<dyn Fn(NodeId)>,
 }
 
 /// An action that has not ended.
 #[derive(Clone)]
-pub(crate) struct Running {
+pub(crate) struct RunningAction {
     pub(crate) name: String,
     pub(crate) target: NodeId,
     pub(crate) since: Duration,
     /// The outcome of the latest attempt on each server.
-    pub(crate) attempts: BTreeMap<NodeId, Outcome>,
+    pub(crate) attempts: BTreeMap<NodeId, ActionEnd>,
     pub(super) was_struck: bool,
 }
 
 #[derive(PartialEq)]
-struct Setback {
+struct ActionFailure {
     name: String,
     server: NodeId,
 }
 
 pub(crate) struct Actions {
     pub(crate) all: BTreeMap<String, Action>,
-    pub(super) changes: Option<Changes>,
+    pub(super) changes: Option<MembershipHooks>,
     /// The most that run at once.
     pub(crate) limit: usize,
     pub(crate) first_timeout: Duration,
     /// The number of those that have begun, which is also the key of the latest.
     pub(super) begun: u64,
-    pub(crate) running: BTreeMap<u64, Running>,
+    pub(crate) running: BTreeMap<u64, RunningAction>,
     /// How long each took when it last ended.
     pub(crate) durations: BTreeMap<String, Duration>,
     /// The server on which each has last timed out.
     pub(crate) timed_out: BTreeMap<String, NodeId>,
     pub(crate) counts: BTreeMap<String, ActionCounts>,
-    pub(crate) errors: Errors,
+    pub(crate) errors: ErrorCounts,
     /// What the latest attempt has printed last.
     pub(crate) output: String,
     /// Those that have succeeded since the latest fault began.
     confirmed: BTreeSet<String>,
     /// The latest attempt of each on each server, if it has not succeeded.
-    setbacks: Vec<Setback>,
+    failures: Vec<ActionFailure>,
     /// For each server, the latest of its starts after which it was seen to be ready.
     pub(super) ready_starts: BTreeMap<NodeId, u64>,
     pub(crate) has_had_fault: bool,
@@ -184,10 +184,10 @@ impl Default for Actions {
             durations: BTreeMap::new(),
             timed_out: BTreeMap::new(),
             counts: BTreeMap::new(),
-            errors: Errors::default(),
+            errors: ErrorCounts::default(),
             output: String::new(),
             confirmed: BTreeSet::new(),
-            setbacks: Vec::new(),
+            failures: Vec::new(),
             ready_starts: BTreeMap::new(),
             has_had_fault: false,
             may_have_removed_member: false,
@@ -218,47 +218,52 @@ impl Actions {
     pub(super) fn begin(&mut self, name: &str, target: NodeId, since: Duration) -> u64 {
         self.begun += 1;
         let running =
-            Running { name: name.into(), target, since, attempts: BTreeMap::new(), was_struck: false };
+            RunningAction { name: name.into(), target, since, attempts: BTreeMap::new(), was_struck: false };
         self.running.insert(self.begun, running);
         self.counts.entry(name.into()).or_default().unknown += 1;
         self.begun
     }
 
     /// Notes how one attempt has ended.
-    pub(super) fn note_attempt(&mut self, name: &str, server: NodeId, outcome: &Outcome) {
-        let setback = Setback { name: name.into(), server };
-        self.setbacks.retain(|other| *other != setback);
-        self.setbacks.extend((*outcome != Outcome::Done).then_some(setback));
-        if let Outcome::Failed(_) | Outcome::TimedOut = outcome {
-            self.errors.add(Quote { subject: &format!("action {name}"), text: outcome.describe(), count: 1 });
+    pub(super) fn note_attempt(&mut self, name: &str, server: NodeId, outcome: &ActionEnd) {
+        let failure = ActionFailure { name: name.into(), server };
+        self.failures.retain(|other| *other != failure);
+        self.failures.extend((*outcome != ActionEnd::Done).then_some(failure));
+        if let ActionEnd::Failed(_) | ActionEnd::TimedOut = outcome {
+            self.errors.add(QuotedError {
+                subject: &format!("action {name}"),
+                text: outcome.describe(),
+                count: 1,
+            });
         }
     }
 
     /// Stops waiting for an action, whose outcome stays unknown.
     pub(crate) fn abandon(&mut self, key: u64) {
-        if let Some(Running { name, target, .. }) = self.running.remove(&key) {
-            self.note_attempt(&name, target, &Outcome::Unknown);
+        if let Some(RunningAction { name, target, .. }) = self.running.remove(&key) {
+            self.note_attempt(&name, target, &ActionEnd::Unknown);
         }
     }
 
     /// If a fault may have broken an action of this run, returns the servers on which it has last failed.
     pub(crate) fn in_doubt(&self, name: &str) -> Option<Vec<NodeId>> {
-        let failing = Vec::from_iter(self.setbacks.iter().filter(|it| it.name == name).map(|it| it.server));
+        let failing = Vec::from_iter(self.failures.iter().filter(|it| it.name == name).map(|it| it.server));
         // One that takes no time has not asked the system, and may have changed the simulation instead.
         let works = self.confirmed.contains(name) || self.durations.get(name)?.is_zero();
         (!works || !failing.is_empty()).then_some(failing)
     }
 
     /// Returns how long the action took.
-    pub(super) fn end(&mut self, key: u64, outcome: &Outcome, now: Duration) -> Duration {
-        let Running { name, since, was_struck, .. } = self.running.remove(&key).expect("an action ends once");
-        self.confirmed.extend((*outcome == Outcome::Done && !was_struck).then(|| name.clone()));
+    pub(super) fn end(&mut self, key: u64, outcome: &ActionEnd, now: Duration) -> Duration {
+        let RunningAction { name, since, was_struck, .. } =
+            self.running.remove(&key).expect("an action ends once");
+        self.confirmed.extend((*outcome == ActionEnd::Done && !was_struck).then(|| name.clone()));
         let counts = self.counts.entry(name.clone()).or_default();
         counts.unknown -= 1;
         match outcome {
-            Outcome::Done => counts.ok += 1,
-            Outcome::Refused | Outcome::Failed(_) | Outcome::Uncertain => counts.failed += 1,
-            Outcome::TimedOut | Outcome::Unknown => counts.unknown += 1,
+            ActionEnd::Done => counts.ok += 1,
+            ActionEnd::Refused | ActionEnd::Failed(_) | ActionEnd::Uncertain => counts.failed += 1,
+            ActionEnd::TimedOut | ActionEnd::Unknown => counts.unknown += 1,
         }
         self.durations.insert(name, now - since);
         now - since

@@ -15,7 +15,7 @@ use stormglass_sim::time::ClockFault;
 use stormglass_sim::{CrashPoint, Damage, NodeId, World};
 
 use super::topology::Topology;
-use crate::weather::{Cut, Kind, Rates, Setting, disk_fault};
+use crate::weather::{FaultRates, Kind, NetworkCut, Setting, disk_fault};
 
 /// A lasting effect of a fault. A link leads from the first node to the second.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -82,13 +82,13 @@ pub(crate) struct ActiveEffects {
 }
 
 /// The effects of one fault. If its storm is cancelled, they are forgotten but not undone.
-pub(super) struct Imposed {
+pub(super) struct AppliedEffects {
     world: World,
     active: Rc<ActiveEffects>,
     fault: u64,
 }
 
-impl Imposed {
+impl AppliedEffects {
     /// Undoes the effects when `work` completes.
     pub(super) async fn during(self, work: impl Future) {
         work.await;
@@ -97,29 +97,29 @@ impl Imposed {
     }
 }
 
-impl Drop for Imposed {
+impl Drop for AppliedEffects {
     fn drop(&mut self) {
         self.active.faults.borrow_mut().remove(&self.fault);
     }
 }
 
 impl ActiveEffects {
-    pub(super) fn impose(self: &Rc<Self>, world: World, effects: Vec<Effect>) -> Imposed {
+    pub(super) fn impose(self: &Rc<Self>, world: World, effects: Vec<Effect>) -> AppliedEffects {
         let fault = self.next_fault.replace(self.next_fault.get() + 1);
         self.faults.borrow_mut().insert(fault, effects.clone());
         effects.into_iter().for_each(|effect| self.update(world, effect));
-        Imposed { world, active: self.clone(), fault }
+        AppliedEffects { world, active: self.clone(), fault }
     }
 
-    pub(super) fn cut(self: &Rc<Self>, world: World, cuts: &[Cut]) -> Imposed {
-        for Cut { from, to, one_way } in cuts {
+    pub(super) fn cut(self: &Rc<Self>, world: World, cuts: &[NetworkCut]) -> AppliedEffects {
+        for NetworkCut { from, to, one_way } in cuts {
             if *one_way { world.partition_one_way(from, to) } else { world.partition(from, to) }
         }
-        self.impose(world, cuts.iter().flat_map(Cut::links).map(Effect::Cut).collect())
+        self.impose(world, cuts.iter().flat_map(NetworkCut::links).map(Effect::Cut).collect())
     }
 
     /// Stops a server that is no member, which counts as no fault.
-    pub(super) fn decommission(self: &Rc<Self>, world: World, server: NodeId) -> Imposed {
+    pub(super) fn decommission(self: &Rc<Self>, world: World, server: NodeId) -> AppliedEffects {
         world.stop(server);
         self.impose(world, vec![Effect::Down(server)])
     }
@@ -246,7 +246,7 @@ impl ActiveEffects {
     }
 }
 
-pub(super) fn begin_rates(world: World, topology: &Topology, rates: &Rates) {
+pub(super) fn begin_rates(world: World, topology: &Topology, rates: &FaultRates) {
     if let Some(link) = &rates.link {
         world.links(link.clone());
     }

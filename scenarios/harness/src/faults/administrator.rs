@@ -10,10 +10,10 @@ use stormglass_checker::Sort;
 use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{NodeId, World, task};
 
-use super::actions::{Actions, Changes, Move, Outcome, Perform};
+use super::actions::{ActionEnd, Actions, MemberChange, MembershipHooks, PerformAction};
 use super::active;
-use super::membership::{Membership, Roster, Status};
-use super::state::Shared;
+use super::membership::{MemberList, MemberStatus, Membership};
+use super::state::StormState;
 use crate::support::terminal::printable;
 use crate::support::units::span;
 
@@ -30,12 +30,12 @@ const READINESS: Duration = Duration::from_secs(5);
 #[derive(Clone)]
 pub(crate) struct Administrator {
     pub(crate) world: World,
-    pub(crate) shared: Rc<RefCell<Shared>>,
+    pub(crate) shared: Rc<RefCell<StormState>>,
 }
 
 /// An action that has begun.
 #[derive(Clone, Copy)]
-struct Job {
+struct StartedAction {
     key: u64,
     target: NodeId,
     /// Its index in the record of the storm.
@@ -44,10 +44,10 @@ struct Job {
 
 impl Administrator {
     /// Takes charge of the members of one group, and stops its spares.
-    pub(crate) fn manage(&self, rules: Membership, servers: &[NodeId], changes: Changes) {
-        self.shared.borrow_mut().topology.roster = Rc::new(Roster::new(rules, servers));
+    pub(crate) fn manage(&self, rules: Membership, servers: &[NodeId], changes: MembershipHooks) {
+        self.shared.borrow_mut().topology.member_list = Rc::new(MemberList::new(rules, servers));
         self.actions().changes = Some(changes);
-        self.roster().all(Status::Spare).into_iter().for_each(|spare| self.stop(spare));
+        self.member_list().all(MemberStatus::Spare).into_iter().for_each(|spare| self.stop(spare));
     }
 
     /// Starts an action. If its target refuses, the other servers are asked.
@@ -66,20 +66,20 @@ impl Administrator {
             let mut outcome = match begun {
                 Some(attempt) => attempt.await,
                 None if this.becomes_ready(target).await => (action.perform)(target, limit).await,
-                None => Outcome::Unknown,
+                None => ActionEnd::Unknown,
             };
             let mut asked = target;
             this.actions().note_attempt(&name, asked, &outcome);
             for other in this.reachable(action.servers).into_iter().filter(|it| *it != target) {
                 let moves_on =
-                    action.moves_on && matches!(outcome, Outcome::Failed(_)) && this.world.is_up(other);
-                if outcome == Outcome::Refused || moves_on {
+                    action.moves_on && matches!(outcome, ActionEnd::Failed(_)) && this.world.is_up(other);
+                if outcome == ActionEnd::Refused || moves_on {
                     outcome = (action.perform)(other, limit).await;
                     asked = other;
                     this.actions().note_attempt(&name, asked, &outcome);
                 }
             }
-            if outcome == Outcome::TimedOut {
+            if outcome == ActionEnd::TimedOut {
                 this.actions().timed_out.insert(name, asked);
             }
             this.end(job, outcome);
@@ -102,7 +102,7 @@ impl Administrator {
         drop(task::spawn(async move {
             let outcome = this
                 .retry(job, &action.perform, &|| this.reachable(vec![target]), &|it, _| {
-                    *it != Outcome::TimedOut
+                    *it != ActionEnd::TimedOut
                 })
                 .await;
             this.end(job, outcome);
@@ -111,58 +111,59 @@ impl Administrator {
 
     /// Starts to remove a member. It keeps running for the time `lingers` afterwards, and may disturb the others.
     pub(crate) fn remove(&self, member: NodeId, lingers: Duration, entry: Option<usize>) {
-        let (this, job) = (self.clone(), self.begin(Move::Leave.name(), member, entry));
-        self.set(member, Status::Leaving);
+        let (this, job) = (self.clone(), self.begin(MemberChange::Leave.name(), member, entry));
+        self.set(member, MemberStatus::Leaving);
         drop(task::spawn(async move {
-            this.request(job, Move::Leave).await;
+            this.request(job, MemberChange::Leave).await;
             this.world.note_on(member, "the cluster has removed it");
             sleep(lingers).await;
             this.stop(member);
-            this.set(member, Status::Removed);
-            this.end(job, Outcome::Done);
+            this.set(member, MemberStatus::Removed);
+            this.end(job, ActionEnd::Done);
         }));
     }
 
     /// Starts to add a server that is absent.
     pub(crate) fn add(&self, server: NodeId, entry: Option<usize>) {
-        let (this, job) = (self.clone(), self.begin(Move::Join.name(), server, entry));
-        let rules = self.roster().rules;
-        let wipes = !rules.keeps_data && self.roster().status(server) == Status::Removed;
-        self.set(server, Status::Joining);
+        let (this, job) = (self.clone(), self.begin(MemberChange::Join.name(), server, entry));
+        let rules = self.member_list().rules;
+        let wipes = !rules.keeps_data && self.member_list().status(server) == MemberStatus::Removed;
+        self.set(server, MemberStatus::Joining);
         drop(task::spawn(async move {
             if rules.starts_after_join {
-                this.request(job, Move::Join).await;
+                this.request(job, MemberChange::Join).await;
                 this.start(server, wipes).await;
             } else {
                 this.start(server, wipes).await;
-                this.request(job, Move::Join).await;
+                this.request(job, MemberChange::Join).await;
             }
             let is_ready = this.shared.borrow().hooks.ready.clone();
             OptionFuture::from(is_ready.map(|is_ready| is_ready(server))).await;
-            this.set(server, Status::Member);
-            this.end(job, Outcome::Done);
+            this.set(server, MemberStatus::Member);
+            this.end(job, ActionEnd::Done);
         }));
     }
 
     /// Repeats a change until it succeeds, so that its outcome is known in the end.
-    async fn request(&self, job: Job, direction: Move) {
-        let (perform, roster) = ((self.changes().request)(direction, job.target), self.roster());
+    async fn request(&self, job: StartedAction, direction: MemberChange) {
+        let (perform, member_list) = ((self.changes().request)(direction, job.target), self.member_list());
         // The leader alone may accept the change. That may be the member that leaves, or the one that joins if an earlier
         // attempt has taken effect.
         let servers = || {
-            let may_have_joined = direction == Move::Join && roster.is_doubtful(job.target);
-            let mut servers =
-                self.reachable([roster.all(Status::Member), roster.all(Status::Leaving)].concat());
+            let may_have_joined = direction == MemberChange::Join && member_list.is_doubtful(job.target);
+            let mut servers = self.reachable(
+                [member_list.all(MemberStatus::Member), member_list.all(MemberStatus::Leaving)].concat(),
+            );
             servers.extend(Some(job.target).filter(|it| may_have_joined && self.is_running(*it)));
             servers
         };
-        let is_done = |outcome: &Outcome, took: Duration| {
+        let is_done = |outcome: &ActionEnd, took: Duration| {
             match outcome {
-                Outcome::Done | Outcome::Refused => {}
-                Outcome::Failed(_) if took < SLOW_ERROR => {}
-                _ => roster.set_doubtful(job.target),
+                ActionEnd::Done | ActionEnd::Refused => {}
+                ActionEnd::Failed(_) if took < SLOW_ERROR => {}
+                _ => member_list.set_doubtful(job.target),
             }
-            *outcome == Outcome::Done
+            *outcome == ActionEnd::Done
         };
         self.retry(job, &perform, &servers, &is_done).await;
     }
@@ -170,11 +171,11 @@ impl Administrator {
     /// Asks one server after the other, until `is_final` accepts an outcome and its duration.
     async fn retry(
         &self,
-        job: Job,
-        perform: &Perform,
+        job: StartedAction,
+        perform: &PerformAction,
         servers: &dyn Fn() -> Vec<NodeId>,
-        is_final: &dyn Fn(&Outcome, Duration) -> bool,
-    ) -> Outcome {
+        is_final: &dyn Fn(&ActionEnd, Duration) -> bool,
+    ) -> ActionEnd {
         let (mut limit, mut pause) = (self.actions().first_timeout, FIRST_PAUSE);
         loop {
             let mut has_timed_out = false;
@@ -182,7 +183,7 @@ impl Administrator {
                 let since = self.world.now();
                 let outcome = perform(server, limit).await;
                 self.name_of(job).inspect(|name| self.actions().note_attempt(name, server, &outcome));
-                has_timed_out |= outcome == Outcome::TimedOut;
+                has_timed_out |= outcome == ActionEnd::TimedOut;
                 self.actions()
                     .running
                     .entry(job.key)
@@ -202,7 +203,8 @@ impl Administrator {
     /// Returns the servers that run and may be members. Those that are cut off come last.
     fn reachable(&self, mut servers: Vec<NodeId>) -> Vec<NodeId> {
         let (world, topology) = (self.world, &self.shared.borrow().topology);
-        servers.retain(|it| self.is_running(*it) && topology.roster.status(*it) != Status::Joining);
+        servers
+            .retain(|it| self.is_running(*it) && topology.member_list.status(*it) != MemberStatus::Joining);
         servers.order_by_key(|server| topology.is_cut_from_majority(world, *server));
         servers
     }
@@ -231,16 +233,16 @@ impl Administrator {
         stopped.expect("an absent server is stopped").during(ready(())).await;
     }
 
-    fn begin(&self, name: &str, target: NodeId, entry: Option<usize>) -> Job {
-        Job { key: self.actions().begin(name, target, self.world.now()), target, entry }
+    fn begin(&self, name: &str, target: NodeId, entry: Option<usize>) -> StartedAction {
+        StartedAction { key: self.actions().begin(name, target, self.world.now()), target, entry }
     }
 
     /// Returns `None` if the action was abandoned.
-    fn name_of(&self, job: Job) -> Option<String> {
+    fn name_of(&self, job: StartedAction) -> Option<String> {
         self.actions().running.get(&job.key).map(|it| it.name.clone())
     }
 
-    fn end(&self, job: Job, outcome: Outcome) {
+    fn end(&self, job: StartedAction, outcome: ActionEnd) {
         let Some(name) = self.name_of(job) else { return };
         let took = self.actions().end(job.key, &outcome, self.world.now());
         let text =
@@ -251,15 +253,15 @@ impl Administrator {
         }
     }
 
-    fn set(&self, server: NodeId, status: Status) {
-        self.roster().set(server, status, self.world.now());
+    fn set(&self, server: NodeId, status: MemberStatus) {
+        self.member_list().set(server, status, self.world.now());
     }
 
-    fn roster(&self) -> Rc<Roster> {
-        self.shared.borrow().topology.roster.clone()
+    fn member_list(&self) -> Rc<MemberList> {
+        self.shared.borrow().topology.member_list.clone()
     }
 
-    fn changes(&self) -> Changes {
+    fn changes(&self) -> MembershipHooks {
         self.actions().changes.clone().expect("a test with a roster can change its members")
     }
 

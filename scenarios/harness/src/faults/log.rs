@@ -8,10 +8,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::step::{Pattern, Script};
+use super::step::{EventPattern, Script};
 use crate::support::json::{is_default, nanos};
 use crate::support::units::span;
-use crate::weather::{Kind, Shape};
+use crate::weather::{Kind, PartitionShape};
 
 /// How much earlier or later than in the recorded run an event may come.
 pub(super) const TOLERANCE: Duration = Duration::from_millis(300);
@@ -20,18 +20,18 @@ pub(super) const TOLERANCE: Duration = Duration::from_millis(300);
 const LINE_LEAD: u64 = 1_000_000;
 
 #[derive(Default)]
-pub(crate) struct Record {
+pub(crate) struct FaultLog {
     /// The steps of each storm with a strategy.
     pub(crate) scripts: Vec<Script>,
-    pub(crate) entries: Vec<Entry>,
-    pub(crate) missed: Vec<Missed>,
+    pub(crate) entries: Vec<LoggedFault>,
+    pub(crate) missed: Vec<SkipReason>,
     /// The kinds that the story has asked for, and the kind of each fault that was injected.
     pub(crate) enabled: Vec<Kind>,
     pub(crate) struck: Vec<Kind>,
 }
 
 /// The reason why a fault in a fixed sequence was skipped.
-pub(crate) enum Missed {
+pub(crate) enum SkipReason {
     /// No node printed this text, which was to trigger the fault.
     Line(String),
     /// No server had this role.
@@ -39,34 +39,34 @@ pub(crate) enum Missed {
 }
 
 /// A fault that took effect.
-pub(crate) struct Entry {
+pub(crate) struct LoggedFault {
     pub(super) kind: Kind,
     /// Its time in the world.
     pub(super) during: Range<Duration>,
     pub(super) is_active: bool,
     pub(super) text: String,
     /// Its nodes, or each of its cuts.
-    pub(crate) parts: Vec<Injected>,
+    pub(crate) parts: Vec<InjectedFault>,
     /// Its circumstances, if a strategy or a crash point has caused it.
-    pub(crate) applied: Option<Applied>,
+    pub(crate) applied: Option<AppliedFault>,
 }
 
 /// The circumstances of a fault, with which another seed, program or kernel can get a similar one. Servers are
 /// indices in the storm's list of servers, and times are those of the storm.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Applied {
+pub struct AppliedFault {
     /// The number of earlier storms in the run.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) storm: usize,
     pub(crate) kind: Kind,
     /// What the fault waited for, other than its time.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(super) after: Option<Waited>,
+    pub(super) after: Option<FinishedWait>,
     #[serde(rename = "at_ns", with = "nanos")]
     pub(crate) at: Duration,
     /// What its end waited for, other than its time.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(super) until: Option<Waited>,
+    pub(super) until: Option<FinishedWait>,
     #[serde(rename = "end_ns", with = "nanos")]
     pub(crate) end: Duration,
     pub(crate) targets: Vec<usize>,
@@ -78,7 +78,7 @@ pub struct Applied {
     /// Faults with the same number chose their targets together.
     pub(super) episode: u64,
     pub(super) random: u64,
-    pub(super) shape: Shape,
+    pub(super) shape: PartitionShape,
     pub(super) divides_clients: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) command: Option<String>,
@@ -89,19 +89,19 @@ pub struct Applied {
 
 /// A wait that has ended.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct Waited {
+pub(super) struct FinishedWait {
     /// The position that the storm had to reach first.
-    pub(super) from: Position,
+    pub(super) from: StormPosition,
     /// The event that was awaited from then on.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(super) event: Option<Awaited>,
+    pub(super) event: Option<AwaitedEvent>,
     /// The position at which the wait ended.
-    pub(super) to: Position,
+    pub(super) to: StormPosition,
 }
 
 /// How far a storm has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct Position {
+pub(super) struct StormPosition {
     #[serde(rename = "at_ns", with = "nanos")]
     pub(super) at: Duration,
     /// The number of acknowledged writes, if the planner followed them instead of the time.
@@ -111,14 +111,14 @@ pub(super) struct Position {
 
 /// An event of one server.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct Awaited {
+pub(super) struct AwaitedEvent {
     pub(super) server: usize,
-    pub(super) like: Pattern,
+    pub(super) like: EventPattern,
 }
 
 /// A fault in the terms of a story file's `sequence`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Injected {
+pub struct InjectedFault {
     pub(crate) kind: Kind,
     #[serde(default)]
     pub(crate) storm_began_ns: u64,
@@ -126,7 +126,7 @@ pub struct Injected {
     pub(crate) at_ns: u64,
     pub(crate) lasts_ns: u64,
     #[serde(flatten)]
-    pub(crate) struck: Struck,
+    pub(crate) struck: FaultScope,
     /// The source of its details, if they matter.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) variant: Option<String>,
@@ -135,7 +135,7 @@ pub struct Injected {
 /// What a fault has struck.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Struck {
+pub(crate) struct FaultScope {
     /// The targets, by name or by role.
     pub(crate) nodes: Vec<String>,
     /// The nodes at the other end of the affected links.
@@ -150,7 +150,7 @@ pub(crate) struct Struck {
     pub(super) on: Option<String>,
 }
 
-impl Record {
+impl FaultLog {
     /// Corrects the faults that have outlasted their plan when the run ends.
     pub(crate) fn close(&mut self, now: Duration) {
         self.entries.iter_mut().filter(|it| it.is_active).for_each(|it| it.end_at(now.max(it.during.end)));
@@ -167,7 +167,7 @@ impl Record {
     }
 }
 
-impl Entry {
+impl LoggedFault {
     pub(super) fn end_at(&mut self, time: Duration) {
         self.during.end = time;
         self.is_active = false;
@@ -180,7 +180,7 @@ impl Entry {
     }
 }
 
-impl fmt::Display for Entry {
+impl fmt::Display for LoggedFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let lasts =
             if self.during.is_empty() { String::new() } else { format!(" for {}", span(self.lasts())) };
@@ -188,7 +188,7 @@ impl fmt::Display for Entry {
     }
 }
 
-impl Applied {
+impl AppliedFault {
     /// Returns whether its planner followed the progress of the workload.
     pub(crate) fn follows_progress(&self) -> bool {
         self.after.as_ref().is_some_and(|wait| wait.to.writes.is_some())
@@ -213,16 +213,17 @@ impl Applied {
     /// Replaces its waits for disk changes and messages, which a real cluster does not show, by their times.
     /// Returns whether the fault began at such an event.
     pub(crate) fn forget_hidden_events(&mut self) -> bool {
-        let forget = |wait: &mut Waited| wait.event.take_if(|it| !matches!(it.like, Pattern::Line(_)));
+        let forget =
+            |wait: &mut FinishedWait| wait.event.take_if(|it| !matches!(it.like, EventPattern::Line(_)));
         self.until.as_mut().and_then(forget);
         self.after.as_mut().and_then(forget).is_some()
     }
 }
 
-impl Injected {
+impl InjectedFault {
     /// Formats the fault as an entry of a `sequence`.
     pub(crate) fn to_toml(&self) -> String {
-        let Struck { nodes, from, one_way, command, on } = &self.struck;
+        let FaultScope { nodes, from, one_way, command, on } = &self.struck;
         let time = |ns: u64| format!("\"{}ms\"", (ns / 1000) as f64 / 1e3);
         let at = time(self.at_ns.saturating_sub(if on.is_some() { LINE_LEAD } else { 0 }));
         let mut text = format!("{{ at = {at}, kind = {}", json!(self.kind));

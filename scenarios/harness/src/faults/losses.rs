@@ -8,18 +8,18 @@ use stormglass_sim::NodeId;
 use crate::weather::Kind;
 
 #[derive(Default)]
-pub(crate) struct Losses(Vec<Loss>);
+pub(crate) struct DataLosses(Vec<DataLoss>);
 
-struct Loss {
+struct DataLoss {
     server: NodeId,
     kind: Kind,
     /// The time in which it explains a failure of the server.
     during: Range<Duration>,
 }
 
-impl Losses {
+impl DataLosses {
     pub(super) fn add(&mut self, server: NodeId, kind: Kind, now: Duration) {
-        self.0.push(Loss { server, kind, during: now..Duration::MAX });
+        self.0.push(DataLoss { server, kind, during: now..Duration::MAX });
     }
 
     /// Returns the servers that have ever lost data, in the order of their first losses.

@@ -37,7 +37,7 @@ impl Membership {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Status {
+pub(crate) enum MemberStatus {
     /// It has never been a member.
     Spare,
     /// The cluster may have added it, but it is not ready yet.
@@ -48,8 +48,8 @@ pub(crate) enum Status {
     Removed,
 }
 
-struct Seat {
-    status: Status,
+struct MemberState {
+    status: MemberStatus,
     was_spare: bool,
     /// Whether an attempt to change it may still take effect, and would undo the opposite change.
     is_doubtful: bool,
@@ -59,81 +59,97 @@ struct Seat {
 
 /// The servers of the group whose members change. Any other server is always a member of its own group.
 #[derive(Default)]
-pub(crate) struct Roster {
+pub(crate) struct MemberList {
     pub(super) rules: Membership,
-    seats: RefCell<BTreeMap<NodeId, Seat>>,
+    states: RefCell<BTreeMap<NodeId, MemberState>>,
 }
 
-impl Roster {
-    pub(super) fn new(rules: Membership, servers: &[NodeId]) -> Roster {
-        let seats = servers.iter().rev().enumerate().map(|(from_end, server)| {
-            let status = if from_end < rules.spares { Status::Spare } else { Status::Member };
+impl MemberList {
+    pub(super) fn new(rules: Membership, servers: &[NodeId]) -> MemberList {
+        let states = servers.iter().rev().enumerate().map(|(from_end, server)| {
+            let status = if from_end < rules.spares { MemberStatus::Spare } else { MemberStatus::Member };
             (
                 *server,
-                Seat { status, was_spare: status == Status::Spare, is_doubtful: false, leaves: Vec::new() },
+                MemberState {
+                    status,
+                    was_spare: status == MemberStatus::Spare,
+                    is_doubtful: false,
+                    leaves: Vec::new(),
+                },
             )
         });
-        Roster { rules, seats: RefCell::new(seats.collect_by_insert()) }
+        MemberList { rules, states: RefCell::new(states.collect_by_insert()) }
     }
 
     /// Returns the number of members at the beginning.
     pub(crate) fn initial_size(&self) -> usize {
-        self.seats.borrow().len() - self.rules.spares
+        self.states.borrow().len() - self.rules.spares
     }
 
     pub(crate) fn has(&self, server: NodeId) -> bool {
-        self.seats.borrow().contains_key(&server)
+        self.states.borrow().contains_key(&server)
     }
 
     pub(crate) fn was_spare(&self, server: NodeId) -> bool {
-        self.seats.borrow().get(&server).is_some_and(|seat| seat.was_spare)
+        self.states.borrow().get(&server).is_some_and(|member| member.was_spare)
     }
 
-    pub(crate) fn status(&self, server: NodeId) -> Status {
-        self.seats.borrow().get(&server).map_or(Status::Member, |seat| seat.status)
+    pub(crate) fn status(&self, server: NodeId) -> MemberStatus {
+        self.states.borrow().get(&server).map_or(MemberStatus::Member, |member| member.status)
     }
 
     pub(crate) fn is_member(&self, server: NodeId) -> bool {
-        self.status(server) == Status::Member
+        self.status(server) == MemberStatus::Member
     }
 
     /// Returns whether a server is certainly no member.
     pub(crate) fn is_absent(&self, server: NodeId) -> bool {
-        matches!(self.status(server), Status::Spare | Status::Removed)
+        matches!(self.status(server), MemberStatus::Spare | MemberStatus::Removed)
     }
 
-    pub(crate) fn all(&self, status: Status) -> Vec<NodeId> {
-        self.seats.borrow().iter().filter(|(_, seat)| seat.status == status).map(|(node, _)| *node).collect()
+    pub(crate) fn all(&self, status: MemberStatus) -> Vec<NodeId> {
+        self.states
+            .borrow()
+            .iter()
+            .filter(|(_, member)| member.status == status)
+            .map(|(node, _)| *node)
+            .collect()
     }
 
     pub(super) fn is_changing(&self) -> bool {
-        self.seats.borrow().values().any(|seat| matches!(seat.status, Status::Joining | Status::Leaving))
+        self.states
+            .borrow()
+            .values()
+            .any(|member| matches!(member.status, MemberStatus::Joining | MemberStatus::Leaving))
     }
 
     pub(super) fn has_changed(&self) -> bool {
-        self.all(Status::Spare).len() < self.rules.spares
-            || self.seats.borrow().values().any(|it| !it.leaves.is_empty())
+        self.all(MemberStatus::Spare).len() < self.rules.spares
+            || self.states.borrow().values().any(|it| !it.leaves.is_empty())
     }
 
     pub(crate) fn is_doubtful(&self, server: NodeId) -> bool {
-        self.seats.borrow().get(&server).is_some_and(|seat| seat.is_doubtful)
+        self.states.borrow().get(&server).is_some_and(|member| member.is_doubtful)
     }
 
     /// Returns whether the cluster may just have removed a server at this time, which explains its exit.
     pub(crate) fn was_leaving(&self, server: NodeId, time: Duration) -> bool {
-        self.seats.borrow().get(&server).is_some_and(|seat| seat.leaves.iter().any(|it| it.contains(&time)))
+        self.states
+            .borrow()
+            .get(&server)
+            .is_some_and(|member| member.leaves.iter().any(|it| it.contains(&time)))
     }
 
     pub(super) fn set_doubtful(&self, server: NodeId) {
-        self.seats.borrow_mut().entry(server).and_modify(|seat| seat.is_doubtful = true);
+        self.states.borrow_mut().entry(server).and_modify(|member| member.is_doubtful = true);
     }
 
-    pub(super) fn set(&self, server: NodeId, status: Status, now: Duration) {
-        self.seats.borrow_mut().entry(server).and_modify(|seat| {
-            seat.status = status;
-            if status == Status::Leaving {
-                seat.leaves.push(now..Duration::MAX);
-            } else if let Some(leave) = seat.leaves.last_mut() {
+    pub(super) fn set(&self, server: NodeId, status: MemberStatus, now: Duration) {
+        self.states.borrow_mut().entry(server).and_modify(|member| {
+            member.status = status;
+            if status == MemberStatus::Leaving {
+                member.leaves.push(now..Duration::MAX);
+            } else if let Some(leave) = member.leaves.last_mut() {
                 leave.end = leave.end.min(now);
             }
         });

@@ -32,6 +32,6 @@ mod tests;
 pub(crate) mod topology;
 mod traffic;
 
-pub(crate) use self::log::{Applied, Injected};
-pub(crate) use plan::mix::Mix;
+pub(crate) use self::log::{AppliedFault, InjectedFault};
+pub(crate) use plan::mix::StrategyMix;
 pub(crate) use step::Script;

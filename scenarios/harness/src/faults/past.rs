@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use stormglass_sim::NodeId;
 use stormglass_sim::activity::{Action, Event};
 
-use super::step::{Choice, Source};
-use crate::support::rng::Dice;
+use super::step::{EventOdds, EventSource};
+use crate::support::rng::SmallRng;
 
 /// A message counts as large if it is at least this many times the mean message size.
 const LARGE: usize = 4;
 
 #[derive(Default)]
-pub(super) struct Past {
+pub(super) struct PastEvents {
     /// The patterns of [`Weather::spared_files`](crate::Weather::spared_files).
     pub(super) spared_files: &'static [&'static str],
     /// The servers that were restarted by a fault and have sent nothing since.
@@ -29,7 +29,7 @@ pub(super) struct Past {
     pub(super) last_changes: BTreeMap<NodeId, u64>,
 }
 
-impl Past {
+impl PastEvents {
     pub(super) fn add(&mut self, event: &Event, servers: &[NodeId]) {
         if !servers.contains(&event.node) {
             return;
@@ -56,20 +56,20 @@ impl Past {
         self.counts.get(&event.shape).copied().unwrap_or_default()
     }
 
-    pub(super) fn chooses(&self, choice: &Choice, event: &Event, servers: &[NodeId]) -> bool {
+    pub(super) fn chooses(&self, choice: &EventOdds, event: &Event, servers: &[NodeId]) -> bool {
         let is_of_source = match (choice.source, &event.action) {
-            (Source::All, _)
-            | (Source::Disk, Action::Changes { .. })
-            | (Source::Log, Action::Printed(_))
-            | (Source::Network, Action::Connects(_) | Action::Sent { .. }) => true,
-            (Source::Recovery, Action::Changes { .. }) => self.recovering.contains(&event.node),
-            (Source::LargeMessages, Action::Sent { to, bytes }) => {
+            (EventSource::All, _)
+            | (EventSource::Disk, Action::Changes { .. })
+            | (EventSource::Log, Action::Printed(_))
+            | (EventSource::Network, Action::Connects(_) | Action::Sent { .. }) => true,
+            (EventSource::Recovery, Action::Changes { .. }) => self.recovering.contains(&event.node),
+            (EventSource::LargeMessages, Action::Sent { to, bytes }) => {
                 servers.contains(to) && bytes * self.messages >= LARGE * self.bytes
             }
             _ => false,
         };
         let percent = (choice.if_new / self.count(event).max(1)).max(choice.if_common);
-        is_of_source && Dice(choice.salt ^ event.shape).percent(percent)
+        is_of_source && SmallRng(choice.salt ^ event.shape).percent(percent)
     }
 
     /// Returns whether an event changes a file at which no fault may strike.

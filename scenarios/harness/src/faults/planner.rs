@@ -7,14 +7,14 @@ use stormglass_sim::activity::Event;
 use stormglass_sim::{NodeId, World};
 
 use super::actions::Actions;
-use super::step::{Origin, Step};
+use super::step::{FaultOrigin, PlanStep};
 use super::topology::Topology;
-use super::traffic::Traffic;
+use super::traffic::PeerTraffic;
 
 /// A source of steps. It must not change the world, or its steps alone would give another run.
 pub(crate) trait Planner {
     /// Returns the next steps, once the injector has taken all earlier ones. `None` ends the track.
-    fn next(&mut self, view: &View<'_>) -> Option<Vec<Step>>;
+    fn next(&mut self, view: &StormView<'_>) -> Option<Vec<PlanStep>>;
 
     /// Returns whether its faults are those of a rhythm.
     fn is_periodic(&self) -> bool {
@@ -22,21 +22,22 @@ pub(crate) trait Planner {
     }
 }
 
-impl Planner for Vec<Step> {
-    fn next(&mut self, _: &View<'_>) -> Option<Vec<Step>> {
+impl Planner for Vec<PlanStep> {
+    fn next(&mut self, _: &StormView<'_>) -> Option<Vec<PlanStep>> {
         (!self.is_empty()).then(|| std::mem::take(self))
     }
 
     fn is_periodic(&self) -> bool {
-        self.iter().any(|step| matches!(step, Step::Begin(fault) if fault.origin == Origin::Periodic))
+        self.iter()
+            .any(|step| matches!(step, PlanStep::Begin(fault) if fault.origin == FaultOrigin::Periodic))
     }
 }
 
 /// What a planner sees of its storm.
-pub(crate) struct View<'a> {
+pub(crate) struct StormView<'a> {
     pub(super) world: World,
     pub(super) topology: &'a Topology,
-    pub(super) traffic: &'a Traffic,
+    pub(super) traffic: &'a PeerTraffic,
     pub(super) actions: Ref<'a, Actions>,
     /// The time of the storm.
     pub(super) now: Duration,
@@ -52,7 +53,7 @@ pub(crate) struct View<'a> {
     pub(super) named_leader: Option<NodeId>,
 }
 
-impl View<'_> {
+impl StormView<'_> {
     /// Returns the candidate that the story has named, or else the one that sends most.
     pub(super) fn leader(&self, candidates: &[NodeId]) -> Option<NodeId> {
         self.named_leader.filter(|it| candidates.contains(it)).or_else(|| self.traffic.busiest(candidates))

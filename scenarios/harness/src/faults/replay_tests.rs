@@ -6,7 +6,7 @@ use stormglass_sim::net::UdpSocket;
 use stormglass_sim::time::timeout;
 use stormglass_sim::{Schedule, fs};
 
-use crate::campaign::{Finding, Unit};
+use crate::campaign::{RunRequest, SavedRun};
 use crate::cluster::{KvOp, Workload};
 use crate::outcome::RunResult;
 use crate::run::mode::ExecutionMode;
@@ -37,9 +37,9 @@ async fn forgetful(stage: Stage) {
     cluster.run(Workload::kv(), async |_, _: KvOp| Ok(None)).await;
 }
 
-fn run(unit: &Unit) -> RunResult {
+fn run(request: &RunRequest) -> RunResult {
     let story = Story::new("test/forgetful", "it keeps its data", forgetful).edition(2);
-    on_fresh_thread(&story, unit, ExecutionMode::Tasks, None).attempt.outcome
+    on_fresh_thread(&story, request, ExecutionMode::Tasks, None).attempt.outcome
 }
 
 fn scripts_replay(seeds: u64) {
@@ -47,14 +47,14 @@ fn scripts_replay(seeds: u64) {
         let mut faults = 0;
         for seed in 0..seeds {
             let schedule: Schedule = ["random", "pos"][seed as usize % 2].parse().unwrap();
-            let mut unit = Unit::new("test/forgetful", seed, None).under(schedule);
-            unit.rules.strategy = strategy.parse().unwrap();
-            let first = run(&unit);
-            let text = serde_json::to_string(&Finding::new(first.clone(), unit.overrides)).unwrap();
-            let mut unit = serde_json::from_str::<Finding>(&text).unwrap().unit();
-            unit.rules.strategy = "events=900,final-restart=0".parse().unwrap();
-            unit.overrides.calm("weather/strategy");
-            let again = run(&unit);
+            let mut request = RunRequest::new("test/forgetful", seed, None).under(schedule);
+            request.rules.strategy = strategy.parse().unwrap();
+            let first = run(&request);
+            let text = serde_json::to_string(&SavedRun::new(first.clone(), request.overrides)).unwrap();
+            let mut request = serde_json::from_str::<SavedRun>(&text).unwrap().request();
+            request.rules.strategy = "events=900,final-restart=0".parse().unwrap();
+            request.overrides.calm("weather/strategy");
+            let again = run(&request);
             assert_eq!(again.steps, first.steps, "{strategy}, seed {seed}");
             assert_eq!(again.digest, first.digest, "{strategy}, seed {seed}");
             assert_eq!(again.scripts, first.scripts, "{strategy}, seed {seed}");

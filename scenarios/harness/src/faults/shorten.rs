@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::log::{Applied, Position};
+use super::log::{AppliedFault, StormPosition};
 use super::planner::Planner;
-use super::step::{Length, Script};
+use super::step::{Script, StormLength};
 use crate::weather::{FaultPlan, Kind};
 
 impl Script {
@@ -16,13 +16,13 @@ impl Script {
 
     /// Ends the storm at this time, but never later than planned. Until then the run stays the same.
     pub(crate) fn end_at(&mut self, time: Duration) {
-        self.shortened_from.get_or_insert(Length { lasts: self.lasts, is_own: self.has_own_length });
+        self.shortened_from.get_or_insert(StormLength { lasts: self.lasts, is_own: self.has_own_length });
         self.has_own_length = true;
         self.edit(|script| script.lasts = time.min(script.planned_length()));
     }
 
     pub(crate) fn restore_length(&mut self) {
-        if let Some(Length { lasts, is_own }) = self.shortened_from.take() {
+        if let Some(StormLength { lasts, is_own }) = self.shortened_from.take() {
             self.has_own_length = is_own;
             self.edit(|script| script.lasts = lasts);
         }
@@ -37,26 +37,27 @@ impl Script {
         });
         if !keeps() {
             self.tracks.retain(|track| !track.is_periodic());
-            self.description = self.lines_without_rhythms();
+            self.description = self.lines_without_periodic_faults();
         }
     }
 
     /// Changes the length or the rates, and keeps the description true.
     fn edit(&mut self, change: impl FnOnce(&mut Script)) {
-        let outdated = self.lines_without_rhythms();
+        let outdated = self.lines_without_periodic_faults();
         change(self);
-        let rhythms = self.description.iter().skip(1).filter(|line| !outdated.contains(line)).cloned();
-        self.description = self.lines_without_rhythms().into_iter().chain(rhythms).collect();
+        let periodic_faults =
+            self.description.iter().skip(1).filter(|line| !outdated.contains(line)).cloned();
+        self.description = self.lines_without_periodic_faults().into_iter().chain(periodic_faults).collect();
     }
 
-    fn lines_without_rhythms(&self) -> Vec<String> {
+    fn lines_without_periodic_faults(&self) -> Vec<String> {
         FaultPlan { rates: self.rates.clone(), ..FaultPlan::calm(self.lasts) }.lines()
     }
 }
 
 /// The longest intervals between the moments at which faults begin or end.
 #[derive(Clone, Copy)]
-pub(crate) struct Gaps {
+pub(crate) struct MaxIntervals {
     pub(crate) before_first: Duration,
     pub(crate) between_faults: Duration,
     pub(crate) during_faults: Duration,
@@ -67,8 +68,8 @@ pub(crate) struct Gaps {
 }
 
 /// Moves faults forward, in the same order. A wait for writes changes in proportion to its time.
-pub(crate) fn close_gaps(faults: &mut [Applied], gaps: Gaps) {
-    let times = BTreeSet::from_iter(faults.iter_mut().flat_map(Applied::times_mut).map(|time| *time));
+pub(crate) fn close_gaps(faults: &mut [AppliedFault], gaps: MaxIntervals) {
+    let times = BTreeSet::from_iter(faults.iter_mut().flat_map(AppliedFault::times_mut).map(|time| *time));
     let waits = Vec::from_iter(faults.iter().flat_map(|it| it.after.iter().chain(&it.until)));
     let mut moved = BTreeMap::<Duration, Duration>::new();
     for time in times {
@@ -98,7 +99,7 @@ fn scaled_writes(
     moved: &BTreeMap<Duration, Duration>,
 ) -> BTreeMap<u64, u64> {
     let mut scaled = BTreeMap::new();
-    let [mut old, mut new] = [Position::default(); 2];
+    let [mut old, mut new] = [StormPosition::default(); 2];
     for (&count, &at) in times {
         let share = if at == old.at {
             1.0
@@ -108,15 +109,15 @@ fn scaled_writes(
         let more = (count - old.writes.unwrap_or(0)) as f64 * share;
         let writes = new.writes.unwrap_or(0) + more.ceil() as u64;
         scaled.insert(count, writes);
-        old = Position { at, writes: Some(count) };
-        new = Position { at: moved[&at], writes: Some(writes) };
+        old = StormPosition { at, writes: Some(count) };
+        new = StormPosition { at: moved[&at], writes: Some(writes) };
     }
     scaled
 }
 
 /// Extends each fault until `gap` before the next one on its server. The faults that were
 /// removed in between may only have kept that server behind. Returns whether any fault has grown.
-pub(crate) fn bridge(faults: &mut [Applied], gap: Duration) -> bool {
+pub(crate) fn bridge(faults: &mut [AppliedFault], gap: Duration) -> bool {
     let mut has_grown = false;
     let mut rest = faults;
     while let [fault, later @ ..] = rest {
@@ -133,7 +134,7 @@ pub(crate) fn bridge(faults: &mut [Applied], gap: Duration) -> bool {
 
 /// Makes faults depend less on luck: they come at fixed times, keep the roles of the first one, and disks begin to
 /// fail `margin` earlier than the other faults.
-pub(crate) fn widen(faults: &mut [Applied], margin: Duration) {
+pub(crate) fn widen(faults: &mut [AppliedFault], margin: Duration) {
     for (index, fault) in faults.iter_mut().enumerate() {
         fault.after = None;
         fault.until = None;
@@ -148,12 +149,12 @@ pub(crate) fn widen(faults: &mut [Applied], margin: Duration) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::weather::Shape;
+    use crate::weather::PartitionShape;
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    fn crash(server: usize, at: u32) -> Applied {
-        Applied {
+    fn crash(server: usize, at: u32) -> AppliedFault {
+        AppliedFault {
             storm: 0,
             kind: Kind::Crashes,
             after: None,
@@ -166,7 +167,7 @@ mod tests {
             is_leader_named: false,
             episode: 0,
             random: 0,
-            shape: Shape::default(),
+            shape: PartitionShape::default(),
             divides_clients: false,
             command: None,
             is_at_crash_point: false,

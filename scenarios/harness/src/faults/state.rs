@@ -10,23 +10,23 @@ use futures::future::{self, LocalBoxFuture};
 use stormglass_sim::NodeId;
 
 use super::actions::Actions;
-use super::active::{ActiveEffects, Imposed};
-use super::log::Record;
-use super::losses::Losses;
+use super::active::{ActiveEffects, AppliedEffects};
+use super::log::FaultLog;
+use super::losses::DataLosses;
 use super::plan::ending::FinalRestart;
 use super::topology::Topology;
 
 type Hook<T = ()> = Rc<dyn Fn(NodeId) -> T>;
 
 #[derive(Default)]
-pub(crate) struct Shared {
-    pub(crate) hooks: Hooks,
+pub(crate) struct StormState {
+    pub(crate) hooks: FaultHooks,
     /// The groups and the exempt nodes. Each storm adds its own servers and clients.
     pub(crate) topology: Topology,
-    pub(crate) progress: Progress,
+    pub(crate) progress: WorkloadProgress,
     pub(crate) active: Rc<ActiveEffects>,
-    pub(crate) record: Record,
-    pub(crate) losses: Losses,
+    pub(crate) record: FaultLog,
+    pub(crate) losses: DataLosses,
     /// The servers that were killed because they outlasted a stop signal, until that is recorded.
     pub(crate) overdue: BTreeSet<NodeId>,
     /// The nodes of embedded libraries, which get as much time to close as executables.
@@ -36,12 +36,12 @@ pub(crate) struct Shared {
     pub(crate) has_workload: bool,
     pub(crate) actions: Actions,
     /// Keeps the servers down that are no members.
-    pub(super) stopped: BTreeMap<NodeId, Imposed>,
+    pub(super) stopped: BTreeMap<NodeId, AppliedEffects>,
     /// Resolves when the story wants to end the storm early.
     pub(crate) early_end: Option<future::Shared<LocalBoxFuture<'static, ()>>>,
 }
 
-impl Shared {
+impl StormState {
     pub(crate) fn is_stopped(&self, server: NodeId) -> bool {
         self.stopped.contains_key(&server)
     }
@@ -49,7 +49,7 @@ impl Shared {
 
 /// The parts of faults that only the story knows.
 #[derive(Clone, Default)]
-pub(crate) struct Hooks {
+pub(crate) struct FaultHooks {
     pub(crate) find_leader: Option<Rc<dyn Fn() -> LocalBoxFuture<'static, Option<NodeId>>>>,
     /// Waits until a server is ready.
     pub(crate) ready: Option<Hook<LocalBoxFuture<'static, ()>>>,
@@ -70,7 +70,7 @@ pub struct Failover {
 
 /// What a generated workload and its storm tell each other.
 #[derive(Default)]
-pub(crate) struct Progress {
+pub(crate) struct WorkloadProgress {
     /// The number of acknowledged writes.
     pub(super) writes: u64,
     /// The latest time at which a write began that has been acknowledged.
@@ -91,7 +91,7 @@ pub(crate) struct Progress {
     pub(crate) stalled_for: Duration,
 }
 
-impl Progress {
+impl WorkloadProgress {
     /// Sets the number of acknowledged writes.
     pub(crate) fn update(&mut self, writes: u64) {
         if std::mem::replace(&mut self.writes, writes) < writes {

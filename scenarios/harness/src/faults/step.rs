@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::{NodeId, World};
 
 use crate::support::json::{bits, is_default, nanos};
-use crate::weather::{Kind, Rates, Setting, Shape};
+use crate::weather::{FaultRates, Kind, PartitionShape, Setting};
 
 /// All that the planners of one storm have decided.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -21,8 +21,8 @@ pub struct Script {
     pub(crate) has_own_length: bool,
     /// Its length before `shrink` changed it. The verification of a fix needs that room for longer faults.
     #[serde(skip_serializing_if = "is_default")]
-    pub(super) shortened_from: Option<Length>,
-    pub(super) rates: Rates,
+    pub(super) shortened_from: Option<StormLength>,
+    pub(super) rates: FaultRates,
     /// Whether the workload should favour reads, to detect stale answers from an outdated server.
     pub(super) wants_reads: bool,
     /// The servers that get no faults in this seed.
@@ -30,12 +30,12 @@ pub struct Script {
     /// The index of the first server of the restart after the final reads, if there is one.
     pub(crate) final_restart: Option<usize>,
     /// The steps of each planner. The injector follows all tracks at once.
-    pub(super) tracks: Vec<Vec<Step>>,
+    pub(super) tracks: Vec<Vec<PlanStep>>,
 }
 
 /// The fields `lasts` and `has_own_length` of a [`Script`].
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct Length {
+pub(super) struct StormLength {
     #[serde(rename = "lasts_ns", with = "nanos")]
     pub(super) lasts: Duration,
     pub(super) is_own: bool,
@@ -44,7 +44,7 @@ pub(super) struct Length {
 /// One instruction for the injector. Durations are stored in nanoseconds.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Step {
+pub(crate) enum PlanStep {
     /// Waits until this time of the storm.
     Until(#[serde(with = "nanos")] Duration),
     /// Waits for writes or for an event. The thread of the event is suspended until time passes again.
@@ -68,10 +68,10 @@ pub(crate) struct Wait {
     #[serde(skip_serializing_if = "is_default")]
     pub(super) writes: Option<u64>,
     #[serde(skip_serializing_if = "is_default")]
-    pub(super) event: Option<Pattern>,
+    pub(super) event: Option<EventPattern>,
     /// The nodes whose events count. Without targets, all do.
     #[serde(flatten)]
-    pub(super) aim: Aim,
+    pub(super) targets: FaultTargets,
     #[serde(rename = "timeout_ns", with = "nanos")]
     pub(super) timeout: Duration,
 }
@@ -79,7 +79,7 @@ pub(crate) struct Wait {
 /// What recognises an event.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Pattern {
+pub(super) enum EventPattern {
     /// A log line that contains this text.
     Text(String),
     /// A log line that differs from this one only in numbers and dates.
@@ -93,13 +93,13 @@ pub(super) enum Pattern {
     /// A message to another server. One client is asked for a request, so that it comes soon.
     Send,
     /// A random event. The script gets the shape of the one that was chosen.
-    Any(Choice),
+    Any(EventOdds),
 }
 
 /// The odds of a random event. Only the first event of each shape can be chosen, so frequent ones hide no others.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct Choice {
-    pub(super) source: Source,
+pub(super) struct EventOdds {
+    pub(super) source: EventSource,
     #[serde(with = "bits")]
     pub(super) salt: u64,
     /// The percentage for a shape that is new in this storm. Its `n`th event has an `n`th of that.
@@ -111,7 +111,7 @@ pub(super) struct Choice {
 /// A class of events.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Source {
+pub(super) enum EventSource {
     All,
     Disk,
     /// The disk changes that a restarted server makes before it sends its first message.
@@ -127,19 +127,19 @@ pub(super) enum Source {
 pub(crate) struct Fault {
     pub(super) kind: Kind,
     #[serde(flatten)]
-    pub(super) aim: Aim,
+    pub(super) targets: FaultTargets,
     #[serde(rename = "lasts_ns", with = "nanos")]
     pub(super) lasts: Duration,
-    /// If it is set, the fault lasts until [`Step::End`] or the end of its track, and `lasts` is an estimate.
+    /// If it is set, the fault lasts until [`PlanStep::End`] or the end of its track, and `lasts` is an estimate.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) label: Option<usize>,
     /// The source of its details, such as the bit that flips.
     #[serde(with = "bits")]
     pub(super) random: u64,
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(super) origin: Origin,
+    pub(super) origin: FaultOrigin,
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(super) shape: Shape,
+    pub(super) shape: PartitionShape,
     /// Whether each client reaches only one side of a partition.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) divides_clients: bool,
@@ -155,7 +155,7 @@ pub(crate) struct Fault {
 /// Who has asked for a fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Origin {
+pub(super) enum FaultOrigin {
     /// A planner. The injector skips the fault if the story would not tolerate it now.
     #[default]
     Drawn,
@@ -168,24 +168,24 @@ pub(super) enum Origin {
 /// The nodes of a step.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Aim {
+pub(super) struct FaultTargets {
     #[serde(skip_serializing_if = "is_default")]
-    pub(super) targets: Vec<Whom>,
+    pub(super) targets: Vec<NodeSelector>,
     /// The other end of the links; if it is empty, all other servers.
     #[serde(skip_serializing_if = "is_default")]
-    pub(super) others: Vec<Whom>,
+    pub(super) others: Vec<NodeSelector>,
     /// The servers that get the first ranks; if it is empty, all.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) among: Vec<String>,
     /// How these are ranked. Without it they keep their order.
     #[serde(skip_serializing_if = "is_default")]
-    pub(super) roles: Option<Roles>,
+    pub(super) roles: Option<ServerOrder>,
 }
 
 /// A node, by its name or by its role.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Whom {
+pub(super) enum NodeSelector {
     Node(String),
     Rank(usize),
     FormerLeader,
@@ -194,23 +194,31 @@ pub(super) enum Whom {
 
 /// An order of the servers. It is fixed at the first step that has it, so that later ones can return to the same server.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct Roles {
+pub(super) struct ServerOrder {
     /// The number that shuffles them.
     #[serde(with = "bits")]
     pub(super) random: u64,
     /// Whether the leader comes first.
-    pub(super) is_aimed: bool,
+    #[serde(rename = "is_aimed")]
+    pub(super) is_targeted: bool,
     /// Whether servers that are cut off from the majority come last.
     pub(super) prefers_connected: bool,
 }
 
-impl Aim {
-    pub(super) fn at(world: World, nodes: &[NodeId]) -> Aim {
-        Aim { targets: nodes.iter().map(|node| Whom::Node(world.name(*node))).collect(), ..Aim::default() }
+impl FaultTargets {
+    pub(super) fn at(world: World, nodes: &[NodeId]) -> FaultTargets {
+        FaultTargets {
+            targets: nodes.iter().map(|node| NodeSelector::Node(world.name(*node))).collect(),
+            ..FaultTargets::default()
+        }
     }
 
-    pub(super) fn ranks(roles: Roles, ranks: impl IntoIterator<Item = usize>) -> Aim {
-        Aim { targets: ranks.into_iter().map(Whom::Rank).collect(), roles: Some(roles), ..Aim::default() }
+    pub(super) fn ranks(roles: ServerOrder, ranks: impl IntoIterator<Item = usize>) -> FaultTargets {
+        FaultTargets {
+            targets: ranks.into_iter().map(NodeSelector::Rank).collect(),
+            roles: Some(roles),
+            ..FaultTargets::default()
+        }
     }
 }
 
@@ -218,11 +226,11 @@ impl Fault {
     /// The `random` of a disk that always fails, a hold at any change, and a one-way cut away from the targets.
     pub(super) const PLAIN: u64 = 2;
 
-    pub(super) fn new(kind: Kind, aim: Aim, lasts: Duration, random: u64) -> Fault {
+    pub(super) fn new(kind: Kind, targets: FaultTargets, lasts: Duration, random: u64) -> Fault {
         let (label, origin, shape, divides_clients, command, setting) = Default::default();
         Fault {
             kind,
-            aim,
+            targets,
             lasts,
             label,
             random,

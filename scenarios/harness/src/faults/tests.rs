@@ -15,7 +15,7 @@ use crate::weather::{Kind, Strike, Target, Weather};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-struct Seen {
+struct ObservedStorm {
     activity: Activity,
     struck: Vec<String>,
     most_down: usize,
@@ -34,7 +34,7 @@ async fn serve(is_leader: bool) -> std::io::Result<()> {
 }
 
 /// Runs a storm of these kinds, or else these strikes. The leader is `b`.
-fn storm(seed: u64, kinds: &[Kind], max_down: usize, strikes: &[Strike]) -> Seen {
+fn storm(seed: u64, kinds: &[Kind], max_down: usize, strikes: &[Strike]) -> ObservedStorm {
     let weather = kinds
         .iter()
         .copied()
@@ -70,7 +70,7 @@ fn storm(seed: u64, kinds: &[Kind], max_down: usize, strikes: &[Strike]) -> Seen
         let is_damaged =
             |it: &_| world.disk(*it, |disk| disk.content("data")).ok() != Some(b"content".into());
         let struck = stage.context().faults.log().entries.iter().map(ToString::to_string).collect();
-        Seen {
+        ObservedStorm {
             activity: world.activity(|it| it.clone()),
             struck,
             most_down: most_down.get(),
@@ -139,9 +139,9 @@ fn each_server_is_upgraded_once() {
 
 #[test]
 fn faults_prefer_the_server_that_sends_most() {
-    let aimed =
+    let targeted =
         (0..100).filter(|seed| storm(*seed, &[Kind::FullDisks], 1, &[]).struck[0].ends_with(": b")).count();
-    assert!((55..90).contains(&aimed), "{aimed}");
+    assert!((55..90).contains(&targeted), "{targeted}");
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn a_sequence_strikes_as_it_is_written() {
         Strike::new(Kind::Crashes, 2 * SECOND, SECOND, [Target::Follower(0), Target::Follower(1)]),
         Strike::new(Kind::Partitions, SECOND, 3 * SECOND, [Target::Leader]),
     ];
-    let Seen { struck, most_down, activity, .. } = storm(1, &[], 1, &strikes);
+    let ObservedStorm { struck, most_down, activity, .. } = storm(1, &[], 1, &strikes);
     assert!(struck[0].contains("for 3 s: partition: b from ") && struck.len() == 3, "{struck:?}");
     assert_eq!((most_down, activity.restarts), (2, 2));
 }

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use stormglass_sim::{NodeId, World};
 
-use super::membership::Roster;
+use super::membership::MemberList;
 
 /// Returns whether `count` members of a group are more than half of it.
 pub(crate) fn is_majority(count: usize, group: usize) -> bool {
@@ -25,7 +25,7 @@ pub(crate) struct Topology {
     pub(crate) exempt: Vec<NodeId>,
     /// The groups of a cluster test, with their exempt members. In other stories all servers are one group.
     pub(crate) groups: Vec<Vec<NodeId>>,
-    pub(crate) roster: Rc<Roster>,
+    pub(crate) member_list: Rc<MemberList>,
 }
 
 impl Topology {
@@ -43,7 +43,7 @@ impl Topology {
     /// Returns the servers among which this one has a role. One without replicas counts among all.
     pub(super) fn peers_of(&self, server: NodeId) -> impl Iterator<Item = &NodeId> + Clone {
         let group = self.groups.iter().find(|group| group.len() > 1 && group.contains(&server));
-        group.unwrap_or(&self.servers).iter().filter(|peer| !self.roster.is_absent(**peer))
+        group.unwrap_or(&self.servers).iter().filter(|peer| !self.member_list.is_absent(**peer))
     }
 
     pub(super) fn are_replicas(&self, one: NodeId, other: NodeId) -> bool {
@@ -54,7 +54,7 @@ impl Topology {
     pub(super) fn quorum_groups(&self) -> Vec<Vec<NodeId>> {
         let mut groups = self.groups.clone();
         groups.iter_mut().for_each(|group| {
-            group.retain(|node| self.servers.contains(node) && !self.roster.is_absent(*node))
+            group.retain(|node| self.servers.contains(node) && !self.member_list.is_absent(*node))
         });
         groups.retain(|group| minority(group.len()) > 0);
         groups

@@ -12,19 +12,23 @@ const INTERVAL: Duration = Duration::from_millis(250);
 const SAMPLES: usize = 4;
 
 /// The bytes that each server had sent to the others at recent times, oldest first.
-pub(super) struct Traffic {
+pub(super) struct PeerTraffic {
     world: World,
     servers: Vec<NodeId>,
     samples: RefCell<VecDeque<Vec<u64>>>,
 }
 
-impl Traffic {
-    pub(super) fn new(world: World, servers: &[NodeId]) -> Traffic {
-        Traffic { world, servers: servers.to_vec(), samples: RefCell::new([vec![0; servers.len()]].into()) }
+impl PeerTraffic {
+    pub(super) fn new(world: World, servers: &[NodeId]) -> PeerTraffic {
+        PeerTraffic {
+            world,
+            servers: servers.to_vec(),
+            samples: RefCell::new([vec![0; servers.len()]].into()),
+        }
     }
 
     fn sent(&self) -> Vec<u64> {
-        let Traffic { world, servers, .. } = self;
+        let PeerTraffic { world, servers, .. } = self;
         let of = |from: &NodeId| {
             servers.iter().filter(|to| *to != from).map(|to| world.sent(*from, *to).bytes).sum()
         };

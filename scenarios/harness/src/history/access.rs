@@ -39,17 +39,17 @@ impl Verb {
 }
 
 /// An operation on one key, or one step of a transaction.
-pub(crate) struct Access<'a> {
+pub(crate) struct KeyAccess<'a> {
     pub(crate) key: Option<String>,
     pub(crate) verb: Verb,
     /// The argument, or the result of a read.
     pub(crate) value: &'a Value,
 }
 
-pub(crate) fn accesses(operation: &Operation) -> Vec<Access<'_>> {
-    fn step(step: &Value) -> Option<Access<'_>> {
+pub(crate) fn accesses(operation: &Operation) -> Vec<KeyAccess<'_>> {
+    fn step(step: &Value) -> Option<KeyAccess<'_>> {
         let [verb, key, rest @ ..] = step.items()? else { return None };
-        Some(Access {
+        Some(KeyAccess {
             key: Some(key.to_json()),
             verb: Verb::of(verb.name()?),
             value: rest.first().unwrap_or(&Value::Nil),
@@ -61,7 +61,7 @@ pub(crate) fn accesses(operation: &Operation) -> Vec<Access<'_>> {
     }
     let verb = Verb::of(&operation.f);
     let value = operation.answer().filter(|_| verb == Verb::Read).unwrap_or(&operation.value);
-    vec![Access { key: operation.key.as_ref().map(canonical), verb, value }]
+    vec![KeyAccess { key: operation.key.as_ref().map(canonical), verb, value }]
 }
 
 /// Converts a value to a string for loose comparison: 4 and "4" give the same string.
@@ -95,7 +95,7 @@ pub fn changes(operation: &Operation) -> bool {
     accesses(operation).iter().any(|access| !matches!(access.verb, Verb::Read | Verb::Lookup))
 }
 
-impl Access<'_> {
+impl KeyAccess<'_> {
     fn observes(&self, operation: &Operation) -> bool {
         let is_informative =
             |answer: &Value| !matches!(answer, Value::Nil | Value::Bool(true)) && *answer != operation.value;
@@ -108,14 +108,14 @@ impl Access<'_> {
 
 /// Counts how many writes were later read back. Losing a write that is never read goes unnoticed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Coverage {
+pub struct ReadCoverage {
     pub acknowledged: u64,
     /// The number of acknowledged writes whose key was never read afterwards.
     pub unread: u64,
 }
 
-impl Coverage {
-    pub fn of(history: &[Operation]) -> Coverage {
+impl ReadCoverage {
+    pub fn of(history: &[Operation]) -> ReadCoverage {
         let mut answered = Vec::from_iter(history.iter().filter(|operation| operation.answer().is_some()));
         answered.order_by_key(|operation| operation.returned_at());
         let mut acknowledged = 0;
@@ -132,12 +132,12 @@ impl Coverage {
                 }
             }
             let is_write =
-                |access: &Access<'_>| !matches!(access.verb, Verb::Read | Verb::Lookup | Verb::Other);
+                |access: &KeyAccess<'_>| !matches!(access.verb, Verb::Read | Verb::Lookup | Verb::Other);
             for write in accesses.into_iter().filter(is_write).filter(|_| !is_refusal(operation)) {
                 acknowledged += 1;
                 *unread.entry(write.key).or_default() += 1;
             }
         }
-        Coverage { acknowledged, unread: unread.values().sum() }
+        ReadCoverage { acknowledged, unread: unread.values().sum() }
     }
 }

@@ -10,7 +10,7 @@ use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::Operation;
 use stormglass_checker::{CollectByInsert, Sort};
 
-use super::access::{Access, canonical};
+use super::access::{KeyAccess, canonical};
 
 /// The maximum number of balances to compute while searching for a matching subset of transfers.
 const MAX_WORK: usize = 200_000;
@@ -33,7 +33,7 @@ impl Transfer {
 
 /// Returns whether the transfers at the indices `changes` can produce the balances that `read` returned, or
 /// `None` if that cannot be decided.
-pub(super) fn is_possible(history: &[Operation], changes: &[usize], read: &Access<'_>) -> Option<bool> {
+pub(super) fn is_possible(history: &[Operation], changes: &[usize], read: &KeyAccess<'_>) -> Option<bool> {
     let is_read = |it: &&Operation| {
         it.f == "read" && it.answer().is_some() && it.key.as_ref().map(canonical) == read.key
     };

@@ -4,7 +4,7 @@ use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::Kind;
 
 use super::Level;
-use crate::outcome::{Identified, Identity};
+use crate::outcome::{FailureSignature, SignaturePair};
 
 /// The kind of an anomaly, without run-specific details such as values and times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,21 +20,21 @@ pub enum AnomalyClass {
 impl AnomalyClass {
     /// Returns a failure identity for each class, skipping classes that are a usual side effect of
     /// a more serious one. `classes` must be sorted with the most serious first.
-    pub(super) fn identities(classes: &[AnomalyClass]) -> Vec<Identified> {
+    pub(super) fn identities(classes: &[AnomalyClass]) -> Vec<SignaturePair> {
         let is_separate = |at: &usize| !classes[..*at].iter().any(|cause| cause.explains(classes[*at]));
         let separate = (0..classes.len()).filter(is_separate).filter_map(|at| classes[at].identity());
-        separate.map(|identity| Identified { identity, former: None }).collect()
+        separate.map(|identity| SignaturePair { identity, former: None }).collect()
     }
 
     /// Returns the identity of the failure. Returns `None` for a violated consistency level,
     /// because the check's claim already names the level.
-    fn identity(self) -> Option<Identity> {
+    fn identity(self) -> Option<FailureSignature> {
         let class = match self {
             AnomalyClass::Level(_) => return None,
             AnomalyClass::Isolation(phenomenon) => phenomenon.name(),
             AnomalyClass::Workload(kind) => kind.name(),
         };
-        Some(Identity::Anomaly { class: class.to_owned() })
+        Some(FailureSignature::Anomaly { class: class.to_owned() })
     }
 
     fn explains(self, other: AnomalyClass) -> bool {

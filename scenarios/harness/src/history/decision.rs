@@ -5,26 +5,26 @@ use stormglass_checker::{
     self as checker, Budget, ClientNames, Counterexample, Explainer, Model, describe_lost_writes,
 };
 
-use super::{Anomaly, AnomalyClass, CheckRules, Entry, symptoms};
+use super::{AnomalyClass, CheckRules, FoundAnomaly, IndexedOp, symptoms};
 use crate::outcome::Failure;
 
 /// What a checker has found.
 #[derive(Default)]
 pub struct Decision {
-    pub conclusion: Conclusion,
+    pub conclusion: CheckVerdict,
     /// The classes of the violations, the most serious first, if the checker has classes.
     pub classes: Vec<AnomalyClass>,
     /// The anomalies that are no violation.
-    pub allowed: Vec<Anomaly>,
+    pub allowed: Vec<FoundAnomaly>,
     /// What might explain a violation.
     pub remarks: Vec<String>,
     pub contradiction: Contradiction,
     /// A history that is not linearizable, as its model sees it.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<IndexedOp>,
 }
 
 #[derive(Default)]
-pub enum Conclusion {
+pub enum CheckVerdict {
     #[default]
     Holds,
     Undecided(String),
@@ -33,8 +33,8 @@ pub enum Conclusion {
     Failed(Box<Failure>),
 }
 
-impl From<Conclusion> for Decision {
-    fn from(conclusion: Conclusion) -> Decision {
+impl From<CheckVerdict> for Decision {
+    fn from(conclusion: CheckVerdict) -> Decision {
         Decision { conclusion, ..Decision::default() }
     }
 }
@@ -47,13 +47,13 @@ impl Decision {
         let with_remarks =
             |text: &String| remarks.iter().fold(text.clone(), |text, remark| text + "\n" + remark);
         match conclusion {
-            Conclusion::Holds => Vec::new(),
-            Conclusion::Failed(failure) => vec![(**failure).clone()],
-            Conclusion::Undecided(why) => vec![rules.undecided(&with_remarks(why))],
-            Conclusion::Violated(why) if rules.claims_linearizability() => {
+            CheckVerdict::Holds => Vec::new(),
+            CheckVerdict::Failed(failure) => vec![(**failure).clone()],
+            CheckVerdict::Undecided(why) => vec![rules.undecided(&with_remarks(why))],
+            CheckVerdict::Violated(why) if rules.claims_linearizability() => {
                 symptoms::split(rules.violated(&with_remarks(why)), entries, final_from)
             }
-            Conclusion::Violated(why) => {
+            CheckVerdict::Violated(why) => {
                 rules.violated(&with_remarks(why)).split(AnomalyClass::identities(classes))
             }
         }
@@ -100,14 +100,14 @@ pub(crate) fn linearizability<M: Model>(
     checker::export::name_clients(clients);
     match verdict {
         checker::Verdict::Linearizable { .. } => Decision::default(),
-        checker::Verdict::Undecided { explored, why } => Conclusion::Undecided(why.after(explored)).into(),
+        checker::Verdict::Undecided { explored, why } => CheckVerdict::Undecided(why.after(explored)).into(),
         checker::Verdict::NotLinearizable(found) => {
             let lost = describe_lost_writes(model, history, found.culprit).map(|line| line + "\n");
             let sentence = Explainer::new(model, history).clients(clients.clone()).explain(&found);
             Decision {
-                conclusion: Conclusion::Violated(lost.unwrap_or_default() + &sentence),
+                conclusion: CheckVerdict::Violated(lost.unwrap_or_default() + &sentence),
                 contradiction: Contradiction::of(&found),
-                entries: Entry::all_of(model, history),
+                entries: IndexedOp::all_of(model, history),
                 ..Decision::default()
             }
         }

@@ -4,11 +4,11 @@ use stormglass_checker::format::edn::Value;
 use stormglass_checker::models::Text;
 use stormglass_checker::{Answer, Model, Operation, Role, workloads};
 
-use super::access::{Access, Verb, accesses, canonical, is_refusal};
+use super::access::{KeyAccess, Verb, accesses, canonical, is_refusal};
 
 /// An operation as the index sees it.
-pub struct Entry {
-    pub(crate) span: Span,
+pub struct IndexedOp {
+    pub(crate) span: OpSpan,
     pub(super) effects: Vec<KeyEffect>,
     /// The operation in the words of its model.
     pub(super) description: String,
@@ -16,7 +16,7 @@ pub struct Entry {
 
 /// When an operation ran, and how it ended.
 #[derive(Clone, Copy)]
-pub(crate) struct Span {
+pub(crate) struct OpSpan {
     pub(crate) client: u64,
     pub(crate) call: u64,
     /// The time of the reply, if there was one.
@@ -29,24 +29,24 @@ pub(crate) struct Span {
 
 pub(super) struct KeyEffect {
     pub(super) key: Option<Text>,
-    pub(super) effect: Effect,
+    pub(super) effect: ValueEffect,
 }
 
-pub(super) enum Effect {
+pub(super) enum ValueEffect {
     /// Replaces the value. A missing value is empty.
     Put(Text),
     /// Adds an element, a suffix or an amount.
     Add(Text),
     /// Removes this element, or an unknown one.
     Remove(Option<Text>),
-    Read(Seen),
+    Read(ReadValue),
     /// A change that is none of these.
     Opaque,
 }
 
 /// What a read has returned.
 #[derive(Clone)]
-pub(crate) enum Seen {
+pub(crate) enum ReadValue {
     /// A missing value is empty.
     Value(Text),
     List(Vec<Text>),
@@ -57,28 +57,28 @@ pub(crate) enum Seen {
     Taken(Text),
 }
 
-impl Seen {
-    pub(super) fn of(value: &Value) -> Seen {
+impl ReadValue {
+    pub(super) fn of(value: &Value) -> ReadValue {
         value.items().map_or_else(
-            || Seen::Value(text_of(value)),
-            |items| Seen::Set(items.iter().map(text_of).collect()),
+            || ReadValue::Value(text_of(value)),
+            |items| ReadValue::Set(items.iter().map(text_of).collect()),
         )
     }
 
     pub(crate) fn values(&self) -> &[Text] {
         match self {
-            Seen::Value(value) | Seen::Taken(value) => std::slice::from_ref(value),
-            Seen::List(elements) | Seen::Set(elements) => elements,
-            Seen::Count(_) => &[],
+            ReadValue::Value(value) | ReadValue::Taken(value) => std::slice::from_ref(value),
+            ReadValue::List(elements) | ReadValue::Set(elements) => elements,
+            ReadValue::Count(_) => &[],
         }
     }
 }
 
-impl Span {
-    pub(super) fn of(operation: &workloads::Operation) -> Span {
+impl OpSpan {
+    pub(super) fn of(operation: &workloads::Operation) -> OpSpan {
         let has_failed = operation.has_failed() || is_refusal(operation);
         let end = operation.returned_at();
-        Span {
+        OpSpan {
             client: operation.client,
             call: operation.call,
             end,
@@ -88,16 +88,16 @@ impl Span {
     }
 }
 
-impl Entry {
+impl IndexedOp {
     /// Converts the history of a model, by the roles of its operations.
-    pub fn all_of<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> Vec<Entry> {
+    pub fn all_of<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> Vec<IndexedOp> {
         let entry = |operation: &Operation<M::Input, M::Output>| {
             let Operation { client, call, ref input, .. } = *operation;
             let role = model.role(input, operation.output());
             let end = operation.returned_at();
             let is_uncertain = matches!(role, Role::VersionedPut { answer, .. } if answer != Answer::Ok);
-            Entry {
-                span: Span {
+            IndexedOp {
+                span: OpSpan {
                     client,
                     call,
                     end,
@@ -112,24 +112,24 @@ impl Entry {
     }
 
     /// Converts an untyped operation, by its name.
-    pub(crate) fn of(operation: &workloads::Operation) -> Entry {
-        let effects = accesses(operation).into_iter().filter_map(|Access { key, verb, value }| {
+    pub(crate) fn of(operation: &workloads::Operation) -> IndexedOp {
+        let effects = accesses(operation).into_iter().filter_map(|KeyAccess { key, verb, value }| {
             let effect = match verb {
-                Verb::Read => operation.answer().map(|_| Effect::Read(Seen::of(value)))?,
-                Verb::Write => Effect::Put(text_of(value)),
+                Verb::Read => operation.answer().map(|_| ValueEffect::Read(ReadValue::of(value)))?,
+                Verb::Write => ValueEffect::Put(text_of(value)),
                 // The value is either the new one, or a pair of the old and the new one.
                 Verb::CompareAndSet => {
-                    Effect::Put(text_of(value.items().and_then(<[_]>::last).unwrap_or(value)))
+                    ValueEffect::Put(text_of(value.items().and_then(<[_]>::last).unwrap_or(value)))
                 }
-                Verb::Add => Effect::Add(text_of(value)),
-                Verb::Remove if *value == Value::Nil => Effect::Put(Text::default()),
-                Verb::Remove => Effect::Remove(Some(text_of(value))),
-                Verb::Transfer | Verb::Other => Effect::Opaque,
+                Verb::Add => ValueEffect::Add(text_of(value)),
+                Verb::Remove if *value == Value::Nil => ValueEffect::Put(Text::default()),
+                Verb::Remove => ValueEffect::Remove(Some(text_of(value))),
+                Verb::Transfer | Verb::Other => ValueEffect::Opaque,
                 Verb::Lookup => return None,
             };
             Some(KeyEffect { key: key.map(Text::from), effect })
         });
-        Entry { span: Span::of(operation), effects: effects.collect(), description: String::new() }
+        IndexedOp { span: OpSpan::of(operation), effects: effects.collect(), description: String::new() }
     }
 }
 
@@ -142,29 +142,29 @@ fn effects_of(key: Option<&str>, role: Role<'_>, is_answered: bool) -> Vec<KeyEf
     let seen = match role {
         _ if !is_answered => None,
         Role::Read(value) | Role::Swap { from: value, .. } | Role::Append { old: Some(value), .. } => {
-            Some(Seen::Value(text(value)))
+            Some(ReadValue::Value(text(value)))
         }
-        Role::VersionedRead(seen) => Some(Seen::Value(text(seen.map(|(value, _)| value)))),
-        Role::Elements(list) => Some(Seen::List(list.to_vec())),
-        Role::Members(set) => Some(Seen::Set(set.iter().cloned().collect())),
+        Role::VersionedRead(seen) => Some(ReadValue::Value(text(seen.map(|(value, _)| value)))),
+        Role::Elements(list) => Some(ReadValue::List(list.to_vec())),
+        Role::Members(set) => Some(ReadValue::Set(set.iter().cloned().collect())),
         Role::Dequeue(Some(taken)) | Role::Pop(Some(taken)) => {
-            Some(taken.map_or(Seen::Set(Vec::new()), |it| Seen::Taken(it.into())))
+            Some(taken.map_or(ReadValue::Set(Vec::new()), |it| ReadValue::Taken(it.into())))
         }
-        Role::Count(count) => Some(Seen::Count(count)),
+        Role::Count(count) => Some(ReadValue::Count(count)),
         _ => None,
     };
     let change = match role {
-        Role::Write(value) | Role::Swap { to: value, .. } => Some(Effect::Put(text(value))),
-        Role::VersionedPut { value, .. } => Some(Effect::Put(value.into())),
+        Role::Write(value) | Role::Swap { to: value, .. } => Some(ValueEffect::Put(text(value))),
+        Role::VersionedPut { value, .. } => Some(ValueEffect::Put(value.into())),
         Role::Append { token: added, .. }
         | Role::AppendElement(added)
         | Role::Add(added)
         | Role::Enqueue(added)
-        | Role::Push(added) => Some(Effect::Add(added.into())),
-        Role::Increment(amount) => Some(Effect::Add(amount.to_string().into())),
-        Role::Dequeue(None) | Role::Pop(None) => Some(Effect::Remove(None)),
+        | Role::Push(added) => Some(ValueEffect::Add(added.into())),
+        Role::Increment(amount) => Some(ValueEffect::Add(amount.to_string().into())),
+        Role::Dequeue(None) | Role::Pop(None) => Some(ValueEffect::Remove(None)),
         Role::Remove(element) | Role::Dequeue(Some(Some(element))) | Role::Pop(Some(Some(element))) => {
-            Some(Effect::Remove(Some(element.into())))
+            Some(ValueEffect::Remove(Some(element.into())))
         }
         Role::Look
         | Role::Dequeue(Some(None))
@@ -176,8 +176,8 @@ fn effects_of(key: Option<&str>, role: Role<'_>, is_answered: bool) -> Vec<KeyEf
         | Role::Members(_)
         | Role::Contains(..)
         | Role::Count(_) => None,
-        _ => Some(Effect::Opaque),
+        _ => Some(ValueEffect::Opaque),
     };
-    let effects = seen.map(Effect::Read).into_iter().chain(change);
+    let effects = seen.map(ValueEffect::Read).into_iter().chain(change);
     effects.map(|effect| KeyEffect { key: key.map(Text::from), effect }).collect()
 }

@@ -6,36 +6,36 @@ use rustc_hash::FxHashMap;
 use stormglass_checker::Sort;
 use stormglass_checker::models::Text;
 
-use super::entry::{Effect, Entry, KeyEffect, Seen, Span};
+use super::entry::{IndexedOp, KeyEffect, OpSpan, ReadValue, ValueEffect};
 
 /// A time after all others.
 pub(crate) const NEVER: u64 = u64::MAX;
 
 #[derive(Default)]
-pub(crate) struct Index {
-    pub(crate) keys: BTreeMap<Option<Text>, Key>,
+pub(crate) struct HistoryIndex {
+    pub(crate) keys: BTreeMap<Option<Text>, KeyHistory>,
 }
 
 /// The operations on one key.
 #[derive(Default)]
-pub(crate) struct Key {
+pub(crate) struct KeyHistory {
     /// In the order of their calls.
-    pub(crate) writes: Vec<Write>,
+    pub(crate) writes: Vec<IndexedWrite>,
     /// In the order of their ends.
-    pub(crate) reads: Vec<Read>,
+    pub(crate) reads: Vec<IndexedRead>,
     /// The operations that may have had an effect which is not understood here.
     pub(super) opaque: Vec<usize>,
     pub(crate) has_puts: bool,
     has_unknown_removal: bool,
-    sources: FxHashMap<Text, Sources>,
+    sources: FxHashMap<Text, ValueWrites>,
     /// The distinct lengths of the values that were put, and of those that were added.
     put_lengths: Vec<usize>,
     added_lengths: Vec<usize>,
 }
 
-/// The writes of one value that have not failed, as indices into `Key::writes`.
+/// The writes of one value that have not failed, as indices into `KeyHistory::writes`.
 #[derive(Default)]
-struct Sources {
+struct ValueWrites {
     puts: Vec<usize>,
     additions: Vec<usize>,
     /// For each put, the time by which it and all earlier ones were visible.
@@ -43,9 +43,9 @@ struct Sources {
     is_removed: bool,
 }
 
-pub(crate) struct Write {
+pub(crate) struct IndexedWrite {
     pub(crate) operation: usize,
-    pub(crate) span: Span,
+    pub(crate) span: OpSpan,
     pub(crate) value: Text,
     pub(crate) is_put: bool,
     /// The time at which the write became known to have taken effect, by its acknowledgement or by a read.
@@ -54,10 +54,10 @@ pub(crate) struct Write {
     pub(super) observed: Option<Text>,
 }
 
-pub(crate) struct Read {
+pub(crate) struct IndexedRead {
     pub(crate) operation: usize,
-    pub(crate) span: Span,
-    pub(crate) seen: Seen,
+    pub(crate) span: OpSpan,
+    pub(crate) seen: ReadValue,
     /// Whether writes explain all that it has returned.
     pub(crate) is_written: bool,
     /// The put with which its value begins; several if the value can be split in several ways.
@@ -69,58 +69,58 @@ pub(crate) struct Read {
     based_at: Option<u64>,
 }
 
-impl Index {
-    pub(crate) fn new(history: &[Entry]) -> Index {
-        let mut index = Index::of_writes(history);
+impl HistoryIndex {
+    pub(crate) fn new(history: &[IndexedOp]) -> HistoryIndex {
+        let mut index = HistoryIndex::of_writes(history);
         for (operation, entry) in history.iter().enumerate() {
             for KeyEffect { key, effect } in &entry.effects {
-                if let (Effect::Read(seen), Some(key)) = (effect, index.keys.get_mut(key)) {
+                if let (ValueEffect::Read(seen), Some(key)) = (effect, index.keys.get_mut(key)) {
                     key.reads.push(key.read(operation, entry.span, seen.clone()));
                 }
             }
         }
-        index.keys.values_mut().for_each(Key::note_first_reads);
+        index.keys.values_mut().for_each(KeyHistory::note_first_reads);
         index
     }
 
     /// Creates an index without reads, in which only its acknowledgement makes a write visible.
-    pub(super) fn of_writes(history: &[Entry]) -> Index {
-        let mut index = Index::default();
-        for (operation, Entry { span, effects, .. }) in history.iter().enumerate() {
+    pub(super) fn of_writes(history: &[IndexedOp]) -> HistoryIndex {
+        let mut index = HistoryIndex::default();
+        for (operation, IndexedOp { span, effects, .. }) in history.iter().enumerate() {
             for (nth, KeyEffect { key: name, effect }) in effects.iter().enumerate() {
                 let key = index.keys.entry(name.clone()).or_default();
                 match effect {
-                    Effect::Put(value) | Effect::Add(value) => key.writes.push(Write {
+                    ValueEffect::Put(value) | ValueEffect::Add(value) => key.writes.push(IndexedWrite {
                         operation,
                         span: *span,
                         value: value.clone(),
-                        is_put: matches!(effect, Effect::Put(_)),
+                        is_put: matches!(effect, ValueEffect::Put(_)),
                         visible_at: span.end.filter(|_| span.is_acknowledged).unwrap_or(NEVER),
                         observed: latest_read(&effects[..nth], name),
                     }),
-                    Effect::Read(_) => {}
+                    ValueEffect::Read(_) => {}
                     _ if span.has_failed => {}
-                    Effect::Remove(Some(element)) => {
+                    ValueEffect::Remove(Some(element)) => {
                         key.sources.entry(element.clone()).or_default().is_removed = true
                     }
-                    Effect::Remove(None) => key.has_unknown_removal = true,
-                    Effect::Opaque => key.opaque.push(operation),
+                    ValueEffect::Remove(None) => key.has_unknown_removal = true,
+                    ValueEffect::Opaque => key.opaque.push(operation),
                 }
             }
         }
-        index.keys.values_mut().for_each(Key::index_writes);
+        index.keys.values_mut().for_each(KeyHistory::index_writes);
         index
     }
 }
 
 fn latest_read(effects: &[KeyEffect], key: &Option<Text>) -> Option<Text> {
     effects.iter().rev().find_map(|it| match &it.effect {
-        Effect::Read(Seen::Value(value)) if it.key == *key => Some(value.clone()),
+        ValueEffect::Read(ReadValue::Value(value)) if it.key == *key => Some(value.clone()),
         _ => None,
     })
 }
 
-impl Read {
+impl IndexedRead {
     pub(crate) fn end(&self) -> u64 {
         self.span.end.unwrap_or(NEVER)
     }
@@ -128,20 +128,20 @@ impl Read {
     /// Returns how often it has a value, as a put or else as an addition.
     pub(crate) fn occurrences(&self, value: &str, is_put: bool) -> usize {
         match &self.seen {
-            Seen::Value(text) if !self.is_written && !is_put => text.matches(value).count(),
-            Seen::Value(text) if is_put => {
+            ReadValue::Value(text) if !self.is_written && !is_put => text.matches(value).count(),
+            ReadValue::Value(text) if is_put => {
                 usize::from(text == value || self.bases.iter().any(|it| it == value))
             }
             _ => self.added.get(value).copied().unwrap_or(0),
         }
     }
 
-    pub(crate) fn has(&self, write: &Write) -> bool {
+    pub(crate) fn has(&self, write: &IndexedWrite) -> bool {
         self.occurrences(&write.value, write.is_put) > 0
     }
 }
 
-impl Key {
+impl KeyHistory {
     fn index_writes(&mut self) {
         self.writes.order_by_key(|write| write.span.call);
         for (index, write) in self.writes.iter().enumerate().filter(|(_, it)| !it.span.has_failed) {
@@ -173,8 +173,8 @@ impl Key {
     /// Makes each write visible from the first read that has returned it, if no other write has its value.
     fn note_first_reads(&mut self) {
         let mut reads = std::mem::take(&mut self.reads);
-        reads.order_by_key(Read::end);
-        for read in reads.iter().filter(|it| !it.is_ambiguous && !matches!(it.seen, Seen::Taken(_))) {
+        reads.order_by_key(IndexedRead::end);
+        for read in reads.iter().filter(|it| !it.is_ambiguous && !matches!(it.seen, ReadValue::Taken(_))) {
             for value in read.bases.iter().chain(read.added.keys()).filter(|it| !it.is_empty()) {
                 if let Some(write) = self.only_write(value).map(|index| &mut self.writes[index])
                     && write.span.call < read.end()
@@ -206,8 +206,8 @@ impl Key {
     }
 
     /// Finds the writes in the result of a read.
-    pub(super) fn read(&self, operation: usize, span: Span, seen: Seen) -> Read {
-        let mut read = Read {
+    pub(super) fn read(&self, operation: usize, span: OpSpan, seen: ReadValue) -> IndexedRead {
+        let mut read = IndexedRead {
             operation,
             span,
             seen,
@@ -217,7 +217,7 @@ impl Key {
             is_ambiguous: false,
             based_at: None,
         };
-        if let Seen::Value(text) = &read.seen {
+        if let ReadValue::Value(text) = &read.seen {
             self.split(&text.clone(), &mut read);
         } else {
             for element in read.seen.values() {
@@ -230,7 +230,7 @@ impl Key {
     }
 
     /// Splits a value, in all possible ways, into a put and the suffixes that were appended to it.
-    fn split(&self, text: &str, read: &mut Read) {
+    fn split(&self, text: &str, read: &mut IndexedRead) {
         let end = read.end();
         let is_written = |part: Option<&str>, is_put| {
             part.and_then(|it| self.writes_of(it, is_put).first())
@@ -264,7 +264,7 @@ impl Key {
         read.is_written = !read.bases.is_empty();
     }
 
-    fn based_at(&self, read: &Read) -> Option<u64> {
+    fn based_at(&self, read: &IndexedRead) -> Option<u64> {
         let of_base = |base: &Text| {
             let sources = self.sources.get(base)?;
             let begun = sources.puts.partition_point(|put| self.writes[*put].span.call < read.end());
@@ -280,19 +280,19 @@ impl Key {
     }
 
     /// Returns whether a write would show in a read that came after it, since nothing can have replaced or removed it.
-    fn would_show(&self, read: &Read, write: &Write) -> bool {
+    fn would_show(&self, read: &IndexedRead, write: &IndexedWrite) -> bool {
         let is_removed =
             self.has_unknown_removal || self.sources.get(&write.value).is_some_and(|it| it.is_removed);
         let can_show = match read.seen {
-            Seen::Value(_) => write.is_put || !write.value.is_empty(),
-            Seen::List(_) | Seen::Set(_) => !self.has_puts,
-            Seen::Count(_) | Seen::Taken(_) => false,
+            ReadValue::Value(_) => write.is_put || !write.value.is_empty(),
+            ReadValue::List(_) | ReadValue::Set(_) => !self.has_puts,
+            ReadValue::Count(_) | ReadValue::Taken(_) => false,
         };
         can_show && !is_removed && !write.span.has_failed && read.based_at < Some(write.span.call)
     }
 
     /// Returns whether a read shows a state before a write that had begun.
-    pub(crate) fn lacks(&self, read: &Read, write: &Write) -> bool {
+    pub(crate) fn lacks(&self, read: &IndexedRead, write: &IndexedWrite) -> bool {
         read.operation != write.operation
             && write.span.call <= read.end()
             && self.would_show(read, write)
@@ -300,21 +300,25 @@ impl Key {
     }
 
     /// Returns the writes that were visible before `time`, and that a read lacks.
-    pub(super) fn missed<'a>(&'a self, read: &'a Read, time: u64) -> impl Iterator<Item = &'a Write> {
+    pub(super) fn missed<'a>(
+        &'a self,
+        read: &'a IndexedRead,
+        time: u64,
+    ) -> impl Iterator<Item = &'a IndexedWrite> {
         let first = self.writes.partition_point(|write| Some(write.span.call) <= read.based_at);
         let begun = self.writes[first..].iter().take_while(move |write| write.span.call < time);
         let mut due = FxHashMap::<Text, usize>::default();
         begun.filter(move |write| write.visible_at < time && self.would_show(read, write)).filter(
             move |write| {
                 let count = due.entry(write.value.clone()).or_default();
-                *count = if matches!(read.seen, Seen::Set(_)) { 1 } else { *count + 1 };
+                *count = if matches!(read.seen, ReadValue::Set(_)) { 1 } else { *count + 1 };
                 write.is_put || read.occurrences(&write.value, false) < *count
             },
         )
     }
 
     /// Returns whether a read has an element or a suffix more often than it was written.
-    pub(super) fn has_duplicate(&self, read: &Read) -> bool {
+    pub(super) fn has_duplicate(&self, read: &IndexedRead) -> bool {
         !read.is_ambiguous
             && read.added.iter().any(|(value, count)| (1..*count).contains(&self.possible_writes(value)))
     }

@@ -79,13 +79,13 @@ fn answer_of(fields: &Fields) -> Value {
 }
 
 /// An operation from a file that Stormglass has written.
-pub struct Parsed {
+pub struct ParsedOp {
     pub client: String,
     pub operation: Operation,
 }
 
 /// Reads a line that has the JSON of an [`object`].
-pub fn parse(line: &str) -> Result<Parsed, String> {
+pub fn parse(line: &str) -> Result<ParsedOp, String> {
     let mut fields: Fields = serde_json::from_str(line).map_err(|error| error.to_string())?;
     let [client, called, returned, kind] =
         ["client", "call", "return", "type"].map(|name| fields.remove(name).unwrap_or_default());
@@ -102,7 +102,7 @@ pub fn parse(line: &str) -> Result<Parsed, String> {
     if let Outcome::Ok { at, .. } = &mut operation.outcome {
         *at = time(&returned)?;
     }
-    Ok(Parsed { client: Edn::from(&client).text().ok_or("\"client\" is missing")?, operation })
+    Ok(ParsedOp { client: Edn::from(&client).text().ok_or("\"client\" is missing")?, operation })
 }
 
 /// Returns an operation with the fields that `stormglass check` reads. Only those of a transaction show a failure.

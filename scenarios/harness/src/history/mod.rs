@@ -22,12 +22,12 @@ mod symptoms;
 
 mod wording;
 
-pub use self::access::{Coverage, changes, observes};
+pub use self::access::{ReadCoverage, changes, observes};
 pub use self::built_in::{BuiltIn, ModelName};
 pub use self::class::AnomalyClass;
-pub use self::decision::{Conclusion, Contradiction, Decision};
-pub use self::entry::Entry;
+pub use self::decision::{CheckVerdict, Contradiction, Decision};
+pub use self::entry::IndexedOp;
 pub use self::level::Level;
-pub use self::read_back::{Anomaly, DueWrites};
+pub use self::read_back::{DueWrites, FoundAnomaly};
 pub use self::recorder::Recorder;
 pub use self::rules::{CheckRules, Producer, ScanRule};

@@ -11,9 +11,9 @@ use stormglass_checker::models::Text;
 use stormglass_checker::workloads::{Kind, Operation, Workload};
 use stormglass_checker::{ClientNames, CollectByInsert};
 
-use super::access::{Access, Verb, accesses, canonical, changes};
-use super::entry::{Entry, Seen, Span, text_of};
-use super::index::{Index, Key, NEVER, Write};
+use super::access::{KeyAccess, Verb, accesses, canonical, changes};
+use super::entry::{IndexedOp, OpSpan, ReadValue, text_of};
+use super::index::{HistoryIndex, IndexedWrite, KeyHistory, NEVER};
 use super::{CheckRules, Level, ModelName, balances};
 use crate::support::terminal::printable;
 
@@ -22,7 +22,7 @@ const MAX_LISTED: usize = 8;
 
 /// All cases of one kind of anomaly.
 #[derive(Clone)]
-pub struct Anomaly {
+pub struct FoundAnomaly {
     pub kind: Kind,
     pub cases: usize,
     /// One case in words.
@@ -33,7 +33,7 @@ pub struct Anomaly {
 
 /// The data type that is stored under each key of a history.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Data {
+enum DataType {
     Registers(WriteOrder),
     /// Sets or lists.
     Elements,
@@ -57,19 +57,19 @@ enum WriteOrder {
 
 /// The writes that final reads must reflect. It need not be rebuilt when reads are appended to its history.
 pub struct DueWrites {
-    data: Data,
-    index: Index,
+    data: DataType,
+    index: HistoryIndex,
 }
 
 impl CheckRules {
-    fn data(&self) -> Option<Data> {
+    fn data(&self) -> Option<DataType> {
         match self.own_workload() {
             Some(
                 Workload::Set | Workload::SetFull | Workload::GSet | Workload::Broadcast | Workload::Kafka,
             ) => {
-                return Some(Data::Elements);
+                return Some(DataType::Elements);
             }
-            Some(Workload::Bank) => return Some(Data::Balances),
+            Some(Workload::Bank) => return Some(DataType::Balances),
             None => {}
             _ => return None,
         }
@@ -94,11 +94,11 @@ impl CheckRules {
         };
         match self.model()? {
             ModelName::Register | ModelName::CasRegister | ModelName::Kv | ModelName::RwRegister => {
-                Some(Data::Registers(order))
+                Some(DataType::Registers(order))
             }
-            ModelName::Set | ModelName::AppendList | ModelName::ListAppend => Some(Data::Elements),
-            ModelName::Counter => Some(Data::Counters),
-            ModelName::Bank => Some(Data::Balances),
+            ModelName::Set | ModelName::AppendList | ModelName::ListAppend => Some(DataType::Elements),
+            ModelName::Counter => Some(DataType::Counters),
+            ModelName::Bank => Some(DataType::Balances),
             ModelName::VersionedKv
             | ModelName::Queue
             | ModelName::Stack
@@ -111,12 +111,14 @@ impl CheckRules {
     /// notices every lost write, or if the data type is unknown.
     pub fn due_writes(&self, history: &[Operation]) -> Option<DueWrites> {
         let entry = |operation: &Operation| match changes(operation) {
-            true => Entry::of(operation),
-            false => Entry { span: Span::of(operation), effects: Vec::new(), description: String::new() },
+            true => IndexedOp::of(operation),
+            false => {
+                IndexedOp { span: OpSpan::of(operation), effects: Vec::new(), description: String::new() }
+            }
         };
         Some(DueWrites {
             data: self.data()?,
-            index: Index::of_writes(&Vec::from_iter(history.iter().map(entry))),
+            index: HistoryIndex::of_writes(&Vec::from_iter(history.iter().map(entry))),
         })
     }
 }
@@ -129,31 +131,32 @@ impl DueWrites {
 
     /// Returns the indices of the acknowledged writes that a final read misses. A wrong counter or balance does not show
     /// which are missing, so all those of its key are returned.
-    fn missed(&self, history: &[Operation], reader: &Operation, read: &Access<'_>) -> BTreeSet<usize> {
+    fn missed(&self, history: &[Operation], reader: &Operation, read: &KeyAccess<'_>) -> BTreeSet<usize> {
         let Some(key) = self.index.keys.get(&read.key.as_ref().map(Text::from)) else {
             return BTreeSet::new();
         };
-        let is_due = |index: &usize| Span::of(&history[*index]).is_acknowledged && !history[*index].is_final;
+        let is_due =
+            |index: &usize| OpSpan::of(&history[*index]).is_acknowledged && !history[*index].is_final;
         let possible = || key.writes.iter().filter(|write| !write.span.has_failed);
         let all =
             || Vec::from_iter(possible().map(|write| write.operation).chain(key.opaque.iter().copied()));
-        let lacking = |seen, counts: &dyn Fn(&Write) -> bool| {
-            let read = key.read(history.len(), Span { end: None, ..Span::of(reader) }, seen);
+        let lacking = |seen, counts: &dyn Fn(&IndexedWrite) -> bool| {
+            let read = key.read(history.len(), OpSpan { end: None, ..OpSpan::of(reader) }, seen);
             Vec::from_iter(key.missed(&read, NEVER).filter(|it| counts(it)).map(|it| it.operation))
         };
         let missed = match self.data {
-            Data::Elements => lacking(Seen::of(read.value), &|_| true),
-            Data::Registers(order) => {
+            DataType::Elements => lacking(ReadValue::of(read.value), &|_| true),
+            DataType::Registers(order) => {
                 let value = text_of(read.value);
                 // At these levels, an append may have been applied to any earlier value.
                 if possible().any(|write| !write.is_put && value.ends_with(&*write.value)) {
                     return BTreeSet::new();
                 }
-                lacking(Seen::Value(value.clone()), &|write| order.must_replace(key, write, &value))
+                lacking(ReadValue::Value(value.clone()), &|write| order.must_replace(key, write, &value))
             }
-            Data::Counters => {
+            DataType::Counters => {
                 // All uncertain decrements may have taken effect.
-                let least = |write: &Write| {
+                let least = |write: &IndexedWrite| {
                     let amount = i128::from(write.value.parse::<i64>().ok()?);
                     Some(if is_due(&write.operation) { amount } else { amount.min(0) })
                 };
@@ -164,8 +167,8 @@ impl DueWrites {
                     Vec::new()
                 }
             }
-            Data::Balances if balances::is_possible(history, &all(), read) == Some(false) => all(),
-            Data::Balances => Vec::new(),
+            DataType::Balances if balances::is_possible(history, &all(), read) == Some(false) => all(),
+            DataType::Balances => Vec::new(),
         };
         missed.into_iter().filter(is_due).collect_by_insert()
     }
@@ -173,7 +176,7 @@ impl DueWrites {
 
 impl WriteOrder {
     /// Returns whether a write, which began after all writes of `value` had ended, must have replaced that value.
-    fn must_replace(self, key: &Key, write: &Write, value: &Text) -> bool {
+    fn must_replace(self, key: &KeyHistory, write: &IndexedWrite, value: &Text) -> bool {
         let sources = key.writes_of(value, true);
         // Equal values prove that a transaction has read a write only if the value was written once, and is not the initial one.
         let has_read = sources.len() == 1 && !value.is_empty() && write.observed.as_ref() == Some(value);
@@ -187,15 +190,15 @@ impl WriteOrder {
 }
 
 /// One client's final read of a key, and the acknowledged writes that are missing from it.
-struct Shortfall<'a> {
+struct MissedWrites<'a> {
     operation: usize,
-    read: Access<'a>,
+    read: KeyAccess<'a>,
     writes: BTreeSet<usize>,
 }
 
 /// Compares each client's last final read of each key with the acknowledged writes.
-pub(crate) fn find(due: &DueWrites, history: &[Operation], clients: &ClientNames) -> Option<Anomaly> {
-    let mut reads: BTreeMap<Option<String>, BTreeMap<u64, Shortfall<'_>>> = BTreeMap::new();
+pub(crate) fn find(due: &DueWrites, history: &[Operation], clients: &ClientNames) -> Option<FoundAnomaly> {
+    let mut reads: BTreeMap<Option<String>, BTreeMap<u64, MissedWrites<'_>>> = BTreeMap::new();
     let mut has_finished = BTreeMap::new();
     for (index, operation) in history.iter().enumerate().filter(|(_, operation)| operation.is_final) {
         let is_answered = operation.answer().is_some();
@@ -205,7 +208,7 @@ pub(crate) fn find(due: &DueWrites, history: &[Operation], clients: &ClientNames
         has_finished.insert(client, is_answered);
         for read in accesses(operation).into_iter().filter(|it| is_answered && it.verb == Verb::Read) {
             let of_key = reads.entry(read.key.clone()).or_default();
-            of_key.insert(client, Shortfall { operation: index, read, writes: BTreeSet::new() });
+            of_key.insert(client, MissedWrites { operation: index, read, writes: BTreeSet::new() });
         }
     }
     // Writes count as lost only if every client's last final read got a reply, because a replica
@@ -223,19 +226,19 @@ pub(crate) fn find(due: &DueWrites, history: &[Operation], clients: &ClientNames
         if writes.is_empty() {
             diverged.extend(shortfalls.into_iter().filter(|it| !it.writes.is_empty()));
         } else {
-            lost.push(Shortfall { writes, ..shortfalls.swap_remove(0) });
+            lost.push(MissedWrites { writes, ..shortfalls.swap_remove(0) });
         }
     }
     let (kind, shortfalls) = if lost.is_empty() { (Kind::Diverged, diverged) } else { (Kind::Lost, lost) };
-    let Shortfall { operation, read, writes } = shortfalls.first()?;
+    let MissedWrites { operation, read, writes } = shortfalls.first()?;
     let missing: BTreeSet<usize> = shortfalls.iter().flat_map(|it| &it.writes).collect_by_insert();
     let cases = missing.len();
     let write = &history[*writes.first()?];
     let reason = match due.data {
-        Data::Counters | Data::Balances => {
+        DataType::Counters | DataType::Balances => {
             format!("which cannot include all {} acknowledged writes", writes.len())
         }
-        Data::Registers(_) | Data::Elements => {
+        DataType::Registers(_) | DataType::Elements => {
             let listed = missing.iter().take(MAX_LISTED).map(|write| brief(&history[*write].to_string()));
             let listed =
                 Vec::from_iter(listed.chain((cases > MAX_LISTED).then(|| "…".to_owned()))).join(", ");
@@ -254,7 +257,7 @@ pub(crate) fn find(due: &DueWrites, history: &[Operation], clients: &ClientNames
         brief(&read.value.to_json())
     );
     let operations = writes.first().copied().into_iter().chain([*operation]).collect();
-    Some(Anomaly { kind, cases, sentence, operations })
+    Some(FoundAnomaly { kind, cases, sentence, operations })
 }
 
 /// Truncates and escapes text from the history, so that it fits into a one-line message.

@@ -8,7 +8,7 @@ use super::Failure;
 
 /// A kind of request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Request {
+pub(crate) enum RequestKind {
     /// A plain read.
     Read,
     /// A plain write.
@@ -23,16 +23,16 @@ pub(crate) enum Capability {
     /// Servers reply, if only with an error.
     Replies,
     /// Servers perform a request that is directed to them.
-    Servers(Request),
+    Servers(RequestKind),
     /// Clients get a request performed.
-    Clients(Request),
+    Clients(RequestKind),
     /// Servers perform this action, however often they are asked.
     Action(String),
 }
 
 /// How many servers or clients have a capability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Share {
+pub(crate) enum WorkingShare {
     /// Only this many, as if they had a role. Roles move, so their names do not matter.
     Only(usize),
     /// Each of them.
@@ -43,7 +43,7 @@ pub(crate) enum Share {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Measurement {
     pub(crate) capability: Capability,
-    pub(crate) share: Share,
+    pub(crate) share: WorkingShare,
 }
 
 /// What works without faults.
@@ -57,7 +57,7 @@ pub struct Baseline {
 }
 
 impl Baseline {
-    pub(crate) fn share_of(&self, capability: &Capability) -> Option<Share> {
+    pub(crate) fn share_of(&self, capability: &Capability) -> Option<WorkingShare> {
         share_of(&self.measurements, capability)
     }
 
@@ -87,13 +87,13 @@ impl Baseline {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RoleCounts(Vec<Measurement>);
 
-fn share_of(measurements: &[Measurement], capability: &Capability) -> Option<Share> {
+fn share_of(measurements: &[Measurement], capability: &Capability) -> Option<WorkingShare> {
     measurements.iter().find(|found| found.capability == *capability).map(|found| found.share)
 }
 
 /// How a run relates to the rehearsal of its test. Two passes of a seed differ only after the storm.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub enum Pass {
+pub enum RunPass {
     /// No rehearsal is available, as under a debugger. Only what the run sees before its first fault must work again.
     #[default]
     Only,
@@ -110,8 +110,8 @@ pub enum Pass {
     },
 }
 
-impl Pass {
-    pub(crate) const REHEARSAL: Pass = Pass::Rehearsal { repeats: 0, operations: BTreeMap::new() };
+impl RunPass {
+    pub(crate) const REHEARSAL: RunPass = RunPass::Rehearsal { repeats: 0, operations: BTreeMap::new() };
 }
 
 /// What a run hands to its worker besides its result.
@@ -130,7 +130,7 @@ pub struct Examination {
     pub(crate) is_strict: bool,
     /// What a rehearsal has found to work, if it got that far.
     pub(crate) baseline: Option<Baseline>,
-    pub(crate) transcript: Vec<Exchange>,
+    pub(crate) transcript: Vec<RehearsalStep>,
     /// Why the test would pass without testing what it should.
     pub(crate) obstacle: Option<String>,
     /// The doubts about the test that only a rehearsal can have.
@@ -141,7 +141,7 @@ pub struct Examination {
 
 /// One step of a rehearsal, with the system's answer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Exchange {
+pub struct RehearsalStep {
     /// What was asked.
     pub request: String,
     /// The output or the error.
@@ -158,14 +158,14 @@ impl RoleCounts {
         };
         let is_role = |found: &&Measurement| match found.capability {
             Capability::Replies
-            | Capability::Servers(Request::Read | Request::Write)
-            | Capability::Clients(Request::Read | Request::Write) => found.share != Share::All,
+            | Capability::Servers(RequestKind::Read | RequestKind::Write)
+            | Capability::Clients(RequestKind::Read | RequestKind::Write) => found.share != WorkingShare::All,
             _ => false,
         };
         RoleCounts(baseline.measurements.iter().filter(is_role).cloned().collect())
     }
 
-    pub(crate) fn share_of(&self, capability: &Capability) -> Option<Share> {
+    pub(crate) fn share_of(&self, capability: &Capability) -> Option<WorkingShare> {
         share_of(&self.0, capability)
     }
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::outcome::is_default;
+use super::is_default;
 
 /// Numbers of runs, which include zeros.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Exercised {
+pub(crate) struct UsageCounts {
     /// The runs with each value of each setting.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) settings: BTreeMap<String, BTreeMap<String, ValueCounts>>,
@@ -30,13 +30,13 @@ pub(crate) struct ValueCounts {
     pub(crate) failed: u64,
 }
 
-impl Exercised {
+impl UsageCounts {
     /// Counts the one run as failed.
     pub(crate) fn fail(&mut self) {
         self.settings.values_mut().flat_map(BTreeMap::values_mut).for_each(|it| it.failed = it.runs);
     }
 
-    pub(crate) fn add(&mut self, other: &Exercised) {
+    pub(crate) fn add(&mut self, other: &UsageCounts) {
         for (name, values) in &other.settings {
             let all = self.settings.entry(name.clone()).or_default();
             for (value, ValueCounts { runs, failed }) in values {

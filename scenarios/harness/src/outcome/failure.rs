@@ -2,7 +2,7 @@
 
 use super::reworded::is_same_claim;
 use super::signature::comparable;
-use super::{Clue, Identified, Identity, Verdict, Violation};
+use super::{Clue, FailureSignature, SignaturePair, Verdict, Violation};
 
 /// One reason why a run does not pass. A violation with several identities, such as the exit of a
 /// test runner, is one failure for each of them.
@@ -13,9 +13,9 @@ pub struct Failure {
     /// The violated claim and its witness.
     pub violation: Violation,
     /// What tells this failure from others.
-    pub identity: Identity,
+    pub identity: FailureSignature,
     /// The coarser identity that an earlier version gave to this failure. Users' files may refer to it.
-    pub former: Option<Identity>,
+    pub former: Option<FailureSignature>,
 }
 
 /// What may have changed between two runs whose failures are compared.
@@ -34,37 +34,37 @@ pub(crate) enum Tolerance {
 impl Failure {
     /// Creates a failure that is identified by its check and its claim.
     pub fn new(verdict: Verdict, violation: Violation) -> Failure {
-        let identity = Identity::Check { verdict, violation: violation.clone() };
+        let identity = FailureSignature::Check { verdict, violation: violation.clone() };
         Failure { verdict, violation, identity, former: None }
     }
 
     /// Returns the failure with another identity.
-    pub fn identified_as(self, identity: Identity) -> Failure {
+    pub fn identified_as(self, identity: FailureSignature) -> Failure {
         Failure { identity, ..self }
     }
 
     /// Returns the failure with a finer identity, which its present one still covers in users' files.
-    pub fn refined(self, identity: Identity) -> Failure {
+    pub fn refined(self, identity: FailureSignature) -> Failure {
         Failure { former: Some(self.identity), identity, ..self }
     }
 
     /// Identifies a stall by the role that is stuck, and by the last error that it printed.
     pub(crate) fn stuck(self, role: &str, error: Option<String>) -> Failure {
         let claim = self.violation.claim.clone();
-        self.refined(Identity::Stall { claim, role: role.to_owned(), error, last_line: None })
+        self.refined(FailureSignature::Stall { claim, role: role.to_owned(), error, last_line: None })
     }
 
     /// Adds to the identity of a stall without an error the last line of the program that keeps exiting.
     pub(crate) fn after_line(mut self, line: Option<String>) -> Failure {
-        if let Identity::Stall { error: None, last_line, .. } = &mut self.identity {
+        if let FailureSignature::Stall { error: None, last_line, .. } = &mut self.identity {
             *last_line = line;
         }
         self
     }
 
     /// Returns one failure for each identity, or this one if there is none.
-    pub fn split(self, identities: impl IntoIterator<Item = Identified>) -> Vec<Failure> {
-        let each = |Identified { identity, former }| Failure { identity, former, ..self.clone() };
+    pub fn split(self, identities: impl IntoIterator<Item = SignaturePair>) -> Vec<Failure> {
+        let each = |SignaturePair { identity, former }| Failure { identity, former, ..self.clone() };
         let failures = Vec::from_iter(identities.into_iter().map(each));
         if failures.is_empty() { vec![self] } else { failures }
     }
@@ -73,11 +73,11 @@ impl Failure {
     /// mistake of the test. Only such a failure can be known, or verified as fixed.
     pub(crate) fn is_of_system(&self) -> bool {
         matches!(self.verdict, Verdict::Safety | Verdict::Liveness)
-            || matches!(self.identity, Identity::Stall { .. })
+            || matches!(self.identity, FailureSignature::Stall { .. })
     }
 
     /// Returns its identity, and then those of earlier versions.
-    fn identities(&self) -> impl Iterator<Item = Identity> {
+    fn identities(&self) -> impl Iterator<Item = FailureSignature> {
         std::iter::once(self.identity.clone()).chain(self.identity.coarser()).chain(self.former.clone())
     }
 
@@ -88,7 +88,8 @@ impl Failure {
 
     /// Returns the ids by which a file of known failures can accept this failure.
     pub(crate) fn listable_ids(&self) -> impl Iterator<Item = String> {
-        let is_listable = self.is_of_system() && !matches!(self.identity, Identity::Unexplained { .. });
+        let is_listable =
+            self.is_of_system() && !matches!(self.identity, FailureSignature::Unexplained { .. });
         self.ids().filter(move |_| is_listable)
     }
 
@@ -101,7 +102,7 @@ impl Failure {
         match (&self.identity, tolerance) {
             (_, Tolerance::SameBuild) => key == later.identity.key(),
             // Findings up to format 3 have no identities, so they also take this branch.
-            (Identity::Check { violation, .. }, _) => {
+            (FailureSignature::Check { violation, .. }, _) => {
                 is_same_claim(violation, &later.violation)
                     || is_same_claim(&comparable(violation), &comparable(&later.violation))
             }
@@ -115,11 +116,13 @@ impl Failure {
 }
 
 /// Returns an identity without what only the simulator observes, or `None` if it has no such part.
-fn on_real_kernel(mut identity: Identity) -> Option<Identity> {
+fn on_real_kernel(mut identity: FailureSignature) -> Option<FailureSignature> {
     match &mut identity {
         // A shell exits with 128 + N if signal N killed its child.
-        Identity::Signal { origin, .. } | Identity::Exit { code: 129.., origin, .. } => origin.frames.clear(),
-        Identity::Exit { code: Clue::STOPPED | Clue::LATE, origin, .. } => origin.context = None,
+        FailureSignature::Signal { origin, .. } | FailureSignature::Exit { code: 129.., origin, .. } => {
+            origin.frames.clear()
+        }
+        FailureSignature::Exit { code: Clue::STOPPED | Clue::LATE, origin, .. } => origin.context = None,
         _ => return None,
     }
     Some(identity)
@@ -128,14 +131,14 @@ fn on_real_kernel(mut identity: Identity) -> Option<Identity> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::outcome::ErrorOrigin;
     use crate::outcome::HistorySymptom;
-    use crate::outcome::Origin;
 
     #[test]
     fn a_finer_symptom_keeps_the_ids_of_all_versions() {
         let plain = Failure::new(Verdict::Safety, Violation::new("linearizable", "", ""));
         let [lost, undone] = [HistorySymptom::Lost, HistorySymptom::Undone]
-            .map(|symptom| plain.clone().refined(Identity::History { symptom }));
+            .map(|symptom| plain.clone().refined(FailureSignature::History { symptom }));
         assert!(undone.ids().skip(1).eq(lost.ids()));
         assert!(
             lost.recurs_as(&undone, Tolerance::OtherBuild) && !undone.recurs_as(&lost, Tolerance::OtherBuild)
@@ -145,12 +148,9 @@ mod tests {
     #[test]
     fn only_a_real_run_repeats_a_stop_without_its_cause() {
         let [simulated, later] = [Some("half-open".to_owned()), None].map(|context| {
-            let origin = Origin { context, ..Origin::of("stopped") };
-            Failure::new(Verdict::Safety, Violation::new("claim", "", "")).identified_as(Identity::Exit {
-                role: "audit".into(),
-                code: Clue::STOPPED,
-                origin,
-            })
+            let origin = ErrorOrigin { context, ..ErrorOrigin::of("stopped") };
+            Failure::new(Verdict::Safety, Violation::new("claim", "", ""))
+                .identified_as(FailureSignature::Exit { role: "audit".into(), code: Clue::STOPPED, origin })
         });
         assert!(simulated.recurs_as(&later, Tolerance::RealKernel));
         assert!(!simulated.recurs_as(&later, Tolerance::EditedProgram));

@@ -5,7 +5,7 @@ use stormglass_sim::Schedule;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
-pub enum Lineage {
+pub enum RunOrigin {
     /// The run of its seed.
     #[default]
     Seed,

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[expect(missing_docs, reason = "the comment of each variant covers its fields")]
-pub enum Gap {
+pub enum MissingEvidence {
     /// The story asks for faults, and none took effect.
     NoFault,
     /// The only faults were partitions that no message met.
@@ -122,7 +122,7 @@ pub enum Ability {
 
 /// How severely missing evidence affects the verdict of a run and of its campaign.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Weight {
+pub(crate) enum Severity {
     /// All checks ran, but no fault challenged the system. The run passes, and its campaign counts
     /// it as untested.
     Unchallenged,
@@ -132,73 +132,76 @@ pub(crate) enum Weight {
     Suspicious,
 }
 
-impl Gap {
-    pub(crate) fn weight(&self) -> Weight {
+impl MissingEvidence {
+    pub(crate) fn weight(&self) -> Severity {
         match self {
-            Gap::NoFault
-            | Gap::NoTrafficBlocked
-            | Gap::ClientsEndedBeforeStorm
-            | Gap::ClientsEndedBeforeFault
-            | Gap::FaultsUnobserved
-            | Gap::CommandFailed { .. }
-            | Gap::OperationFailed { .. }
-            | Gap::LateOperations => Weight::Unchallenged,
-            Gap::NoAnswer
-            | Gap::NoAnswerInCalm { is_lasting: false }
-            | Gap::FailedToStart { .. }
-            | Gap::Unreachable { .. }
-            | Gap::NoReply
-            | Gap::NoTests
-            | Gap::NoRead
-            | Gap::NoWrite
-            | Gap::NoWriteReadBack
-            | Gap::NoReadAfterFaults
-            | Gap::LastWritesFailed
-            | Gap::ClientsStopped
-            | Gap::ClientSkipped { .. }
-            | Gap::FinallySkipped
-            | Gap::CheckSkipped { .. }
-            | Gap::LostToDamage { .. }
-            | Gap::TriggerUnmatched { .. }
-            | Gap::RoleVacant { .. }
-            | Gap::InvariantUnmatched { .. }
-            | Gap::NoOutput { .. }
-            | Gap::EmptyInput { .. }
-            | Gap::IdleServer { .. }
-            | Gap::StoryUnfinished => Weight::Untested,
-            Gap::NeverStayedUp { .. }
-            | Gap::NoReplyAfterRecovery
-            | Gap::NoAnswerInCalm { is_lasting: true }
-            | Gap::NotServing { .. }
-            | Gap::InputMissing
-            | Gap::NotRunning { .. }
-            | Gap::SeemsToHaveQuit { .. }
-            | Gap::StoppedListening { .. }
-            | Gap::KeyNotWritable { .. }
-            | Gap::FewerWork { .. }
-            | Gap::SilentSinceRestart { .. }
-            | Gap::OperationStaysBroken { .. }
-            | Gap::ActionStaysBroken { .. }
-            | Gap::CallNeverReturns { .. }
-            | Gap::StateNeverChanges { .. }
-            | Gap::NoWriteAfterRecovery => Weight::Suspicious,
+            MissingEvidence::NoFault
+            | MissingEvidence::NoTrafficBlocked
+            | MissingEvidence::ClientsEndedBeforeStorm
+            | MissingEvidence::ClientsEndedBeforeFault
+            | MissingEvidence::FaultsUnobserved
+            | MissingEvidence::CommandFailed { .. }
+            | MissingEvidence::OperationFailed { .. }
+            | MissingEvidence::LateOperations => Severity::Unchallenged,
+            MissingEvidence::NoAnswer
+            | MissingEvidence::NoAnswerInCalm { is_lasting: false }
+            | MissingEvidence::FailedToStart { .. }
+            | MissingEvidence::Unreachable { .. }
+            | MissingEvidence::NoReply
+            | MissingEvidence::NoTests
+            | MissingEvidence::NoRead
+            | MissingEvidence::NoWrite
+            | MissingEvidence::NoWriteReadBack
+            | MissingEvidence::NoReadAfterFaults
+            | MissingEvidence::LastWritesFailed
+            | MissingEvidence::ClientsStopped
+            | MissingEvidence::ClientSkipped { .. }
+            | MissingEvidence::FinallySkipped
+            | MissingEvidence::CheckSkipped { .. }
+            | MissingEvidence::LostToDamage { .. }
+            | MissingEvidence::TriggerUnmatched { .. }
+            | MissingEvidence::RoleVacant { .. }
+            | MissingEvidence::InvariantUnmatched { .. }
+            | MissingEvidence::NoOutput { .. }
+            | MissingEvidence::EmptyInput { .. }
+            | MissingEvidence::IdleServer { .. }
+            | MissingEvidence::StoryUnfinished => Severity::Untested,
+            MissingEvidence::NeverStayedUp { .. }
+            | MissingEvidence::NoReplyAfterRecovery
+            | MissingEvidence::NoAnswerInCalm { is_lasting: true }
+            | MissingEvidence::NotServing { .. }
+            | MissingEvidence::InputMissing
+            | MissingEvidence::NotRunning { .. }
+            | MissingEvidence::SeemsToHaveQuit { .. }
+            | MissingEvidence::StoppedListening { .. }
+            | MissingEvidence::KeyNotWritable { .. }
+            | MissingEvidence::FewerWork { .. }
+            | MissingEvidence::SilentSinceRestart { .. }
+            | MissingEvidence::OperationStaysBroken { .. }
+            | MissingEvidence::ActionStaysBroken { .. }
+            | MissingEvidence::CallNeverReturns { .. }
+            | MissingEvidence::StateNeverChanges { .. }
+            | MissingEvidence::NoWriteAfterRecovery => Severity::Suspicious,
         }
     }
 
     /// If this gap shows that a working system did not recover, returns the role that is stuck.
     pub(crate) fn stuck_role(&self) -> Option<&str> {
         match self {
-            Gap::NoWriteAfterRecovery
-            | Gap::NoReplyAfterRecovery
-            | Gap::KeyNotWritable { .. }
-            | Gap::FewerWork { .. }
-            | Gap::NoAnswerInCalm { is_lasting: true } => Some("the clients"),
-            Gap::OperationStaysBroken { name, .. } | Gap::ActionStaysBroken { name } => Some(name),
-            Gap::CallNeverReturns { name }
-            | Gap::SilentSinceRestart { name }
-            | Gap::NotServing { name }
-            | Gap::StoppedListening { name }
-            | Gap::SeemsToHaveQuit { name } => Some(name.trim_end_matches(|c: char| c.is_ascii_digit())),
+            MissingEvidence::NoWriteAfterRecovery
+            | MissingEvidence::NoReplyAfterRecovery
+            | MissingEvidence::KeyNotWritable { .. }
+            | MissingEvidence::FewerWork { .. }
+            | MissingEvidence::NoAnswerInCalm { is_lasting: true } => Some("the clients"),
+            MissingEvidence::OperationStaysBroken { name, .. }
+            | MissingEvidence::ActionStaysBroken { name } => Some(name),
+            MissingEvidence::CallNeverReturns { name }
+            | MissingEvidence::SilentSinceRestart { name }
+            | MissingEvidence::NotServing { name }
+            | MissingEvidence::StoppedListening { name }
+            | MissingEvidence::SeemsToHaveQuit { name } => {
+                Some(name.trim_end_matches(|c: char| c.is_ascii_digit()))
+            }
             _ => None,
         }
     }
@@ -207,12 +210,16 @@ impl Gap {
     pub(crate) fn is_about_errors(&self) -> bool {
         matches!(
             self,
-            Gap::NoAnswer | Gap::NoRead | Gap::NoWrite | Gap::NoWriteReadBack | Gap::LastWritesFailed
+            MissingEvidence::NoAnswer
+                | MissingEvidence::NoRead
+                | MissingEvidence::NoWrite
+                | MissingEvidence::NoWriteReadBack
+                | MissingEvidence::LastWritesFailed
         )
     }
 
     /// Returns the first of the gaps that weigh most.
-    pub(crate) fn worst(gaps: &[Gap]) -> Option<&Gap> {
+    pub(crate) fn worst(gaps: &[MissingEvidence]) -> Option<&MissingEvidence> {
         gaps.iter().rev().max_by_key(|gap| gap.weight())
     }
 }

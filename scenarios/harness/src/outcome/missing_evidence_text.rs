@@ -1,6 +1,6 @@
 //! The words for each kind of missing evidence.
 
-use super::{Ability, Gap};
+use super::{Ability, MissingEvidence};
 
 impl Ability {
     fn claim(self) -> &'static str {
@@ -28,7 +28,7 @@ const PARTIAL_OUTAGE: &str = "`recovery` gives the system more time; if it is me
     `partial-outages = \"warn\"` in [check], or call `Cluster::partial_outages`";
 
 /// The user-facing message that explains which evidence is missing.
-pub(crate) struct Text {
+pub(crate) struct EvidenceText {
     /// The condition that a run must meet to pass.
     pub(crate) claim: &'static str,
     /// What happened in this run that falls short of `claim`.
@@ -36,228 +36,234 @@ pub(crate) struct Text {
     pub(crate) advice: String,
 }
 
-impl Gap {
+impl MissingEvidence {
     /// Says in one line what is missing, and what to do about it.
     pub fn summary(&self) -> String {
-        let Text { what, advice, .. } = self.text();
+        let EvidenceText { what, advice, .. } = self.text();
         format!("{what}: {advice}")
     }
 
     /// Describes an outage that the run tolerates. It names no key or client, so that a campaign can count it.
     pub fn warning(&self) -> String {
         match self {
-            Gap::KeyNotWritable { .. } => "a key cannot be written after the recovery".to_owned(),
-            Gap::FewerWork { ability, .. } => ability.loss().to_owned(),
-            Gap::OperationStaysBroken { name, .. } => format!("`{name}` keeps failing after the recovery"),
+            MissingEvidence::KeyNotWritable { .. } => "a key cannot be written after the recovery".to_owned(),
+            MissingEvidence::FewerWork { ability, .. } => ability.loss().to_owned(),
+            MissingEvidence::OperationStaysBroken { name, .. } => {
+                format!("`{name}` keeps failing after the recovery")
+            }
             _ => self.text().what,
         }
     }
 
     #[expect(clippy::too_many_lines, reason = "it is a table")]
-    pub(crate) fn text(&self) -> Text {
-        let text = |claim, what: &str, advice: &str| Text { claim, what: what.into(), advice: advice.into() };
+    pub(crate) fn text(&self) -> EvidenceText {
+        let text = |claim, what: &str, advice: &str| EvidenceText {
+            claim,
+            what: what.into(),
+            advice: advice.into(),
+        };
         match self {
-            Gap::NoFault => text(
+            MissingEvidence::NoFault => text(
                 "a fault strikes",
                 "no fault struck",
                 "name `kinds` that these programs can meet, or make the `storm` longer",
             ),
-            Gap::NoTrafficBlocked => text(
+            MissingEvidence::NoTrafficBlocked => text(
                 "a fault strikes",
                 "no partition blocked any traffic",
                 "let the nodes and clients talk to each other during the storm",
             ),
-            Gap::ClientsEndedBeforeStorm => text(
+            MissingEvidence::ClientsEndedBeforeStorm => text(
                 "a fault strikes",
                 "the clients ended before the storm began",
                 "let them run longer, or lower `after`",
             ),
-            Gap::ClientsEndedBeforeFault => text(
+            MissingEvidence::ClientsEndedBeforeFault => text(
                 "a fault strikes",
                 "the clients ended before a fault struck",
                 "let them run for as long as the storm",
             ),
-            Gap::FaultsUnobserved => text(
+            MissingEvidence::FaultsUnobserved => text(
                 "a read follows the faults",
                 "no read was answered after any fault",
                 "let a client read after the storm",
             ),
-            Gap::CommandFailed { name } => text(
+            MissingEvidence::CommandFailed { name } => text(
                 "each command succeeds once",
                 &format!("the command `{name}` never exited with 0"),
                 "read its output with --logs",
             ),
-            Gap::OperationFailed { name } => text(
+            MissingEvidence::OperationFailed { name } => text(
                 "each kind of operation succeeds once",
                 &format!("no `{name}` was ever answered"),
                 "`rehearse` shows what the system answers",
             ),
-            Gap::LateOperations => text(
+            MissingEvidence::LateOperations => text(
                 "an operation succeeds in the storm",
                 "operations only began to succeed after the storm",
                 "make the storm longer; in a story file, also give the nodes `ready`, or raise `after`",
             ),
-            Gap::NoTests => text(
+            MissingEvidence::NoTests => text(
                 "a test runs",
                 "no test ran",
                 "check the filter, and pass variables that enable tests with --env",
             ),
-            Gap::InputMissing => text(
+            MissingEvidence::InputMissing => text(
                 "the program gets its input",
                 "the program read its standard input, which had not arrived",
                 "add `--stdin -` to wait for it, or `</dev/null` if there is none",
             ),
-            Gap::NoAnswer => text(
+            MissingEvidence::NoAnswer => text(
                 "an operation is answered",
                 "no operation returned",
                 "check that the clients reach the servers and report each call and its answer",
             ),
-            Gap::NoAnswerInCalm { .. } => text(
+            MissingEvidence::NoAnswerInCalm { .. } => text(
                 "an operation is answered after the storm",
                 "all reads or all writes after the storm have failed",
                 "let a client retry until the system has recovered",
             ),
-            Gap::FailedToStart { name, error } => text(
+            MissingEvidence::FailedToStart { name, error } => text(
                 "a program starts",
                 &format!("{name} failed before it had received anything"),
                 &format!("it ended with {error}"),
             ),
-            Gap::Unreachable { attempt } => {
+            MissingEvidence::Unreachable { attempt } => {
                 text("a client reaches a server", "no client ever reached a server", attempt)
             }
-            Gap::NoReply => text(
+            MissingEvidence::NoReply => text(
                 "a client gets a reply",
                 "no client ever got a reply",
                 "if the clients only send, check the effect with `stage.claim`",
             ),
-            Gap::NoReplyAfterRecovery => text(
+            MissingEvidence::NoReplyAfterRecovery => text(
                 "a client gets a reply after the storm",
                 "no client got a reply after the storm",
                 "either the servers have not recovered, or the clients wait without a timeout",
             ),
-            Gap::NotServing { name } => text(
+            MissingEvidence::NotServing { name } => text(
                 "a server listens again",
                 &format!("{name} no longer listens on any port"),
                 "it hangs or keeps failing; `replay --logs` shows its output",
             ),
-            Gap::NoRead => text(
+            MissingEvidence::NoRead => text(
                 "a read is answered",
                 "no read was answered",
                 "only reads can show a wrong state, so let a client read and report the result (in JSON, as \"output\")",
             ),
-            Gap::NoWrite => text(
+            MissingEvidence::NoWrite => text(
                 "a write is acknowledged",
                 "no write was acknowledged",
                 "`rehearse` and --logs show what the system answers",
             ),
-            Gap::NoWriteReadBack => text(
+            MissingEvidence::NoWriteReadBack => text(
                 "a write is read back",
                 "no acknowledged write was read back",
                 "the clients must read the keys that were written, and the servers must answer these reads",
             ),
-            Gap::NoReadAfterFaults => text(
+            MissingEvidence::NoReadAfterFaults => text(
                 "a read follows the faults",
                 "no read was answered after the storm began",
                 "let a client read at the end",
             ),
-            Gap::ClientsStopped => text(
+            MissingEvidence::ClientsStopped => text(
                 "a client finishes",
                 "all clients went down with their nodes",
                 "add one with phase = \"final\"",
             ),
-            Gap::ClientSkipped { name, reason } => {
+            MissingEvidence::ClientSkipped { name, reason } => {
                 text("every client runs its tests", &format!("the client {name} skipped its tests"), reason)
             }
-            Gap::FinallySkipped => text(
+            MissingEvidence::FinallySkipped => text(
                 "every check runs",
                 "no `finally_` command could run, because another test command was killed",
                 "add an `eventually_` command, or list the node of the commands under `exempt` in [faults]",
             ),
-            Gap::CheckSkipped { check } => text(
+            MissingEvidence::CheckSkipped { check } => text(
                 "every check runs",
                 &format!("{check} did not run to its end"),
                 "read the programs' output with --logs",
             ),
-            Gap::LostToDamage { role } => text(
+            MissingEvidence::LostToDamage { role } => text(
                 "enough nodes keep their data",
                 &format!("{role} stopped working after faults had destroyed its data"),
                 "that is allowed, but it leaves nothing to check: add replicas, or leave out these kinds of faults",
             ),
-            Gap::TriggerUnmatched { text: line } => text(
+            MissingEvidence::TriggerUnmatched { text: line } => text(
                 "each fault of the sequence strikes",
                 &format!("no node printed {line:?}, which a fault waited for"),
                 "compare the text with the output of --logs",
             ),
-            Gap::RoleVacant { role } => text(
+            MissingEvidence::RoleVacant { role } => text(
                 "each fault of the sequence strikes",
                 &format!("no server had the role `{role}`"),
                 "let the fault strike later, or name a node",
             ),
-            Gap::InvariantUnmatched { name } => text(
+            MissingEvidence::InvariantUnmatched { name } => text(
                 "each invariant matches a line",
                 &format!("no line matched the invariant {name:?}"),
                 "compare its pattern with the output of --logs, or mark it as `rare`",
             ),
-            Gap::NoOutput { name } => text(
+            MissingEvidence::NoOutput { name } => text(
                 "each invariant reads a line",
                 &format!("no node printed anything for the invariant {name:?} to read"),
                 "let the nodes log to stderr or flush their stdout; if they are meant to be silent, mark it as `rare`",
             ),
-            Gap::EmptyInput { name, source } => text(
+            MissingEvidence::EmptyInput { name, source } => text(
                 "an audit gets input",
                 &format!("{name} had nothing to check, because {source} printed nothing"),
                 "read the clients' errors with --logs, and flush their stdout after each line",
             ),
-            Gap::StoryUnfinished => text(
+            MissingEvidence::StoryUnfinished => text(
                 "the story reaches its end",
                 "the story did not reach its end",
                 "its last checks did not run",
             ),
-            Gap::NeverStayedUp { name, exit } => text(
+            MissingEvidence::NeverStayedUp { name, exit } => text(
                 "a server stays up",
                 &format!("{name} never stayed up"),
                 &format!(
                     "it ended with {exit}; keep a server in the foreground, and read its output with --logs"
                 ),
             ),
-            Gap::NotRunning { name } => text(
+            MissingEvidence::NotRunning { name } => text(
                 "a server is up at the end",
                 &format!("{name} is not running at the end"),
                 "start it again after the last fault",
             ),
-            Gap::SeemsToHaveQuit { name } => text(
+            MissingEvidence::SeemsToHaveQuit { name } => text(
                 "a server stays up",
                 &format!("{name} looks like a server, but it exited with 0 and is down"),
                 "if it is meant to finish, give its [[node]] `job = true`, or let a service await `service_completed_successfully`",
             ),
-            Gap::StoppedListening { name } => text(
+            MissingEvidence::StoppedListening { name } => text(
                 "a server listens again",
                 &format!("{name} has not listened on any port since its restart"),
                 "if it has recovered nevertheless, give it a `healthcheck`, or a command as `ready`, that shows this",
             ),
-            Gap::KeyNotWritable { key } => text(
+            MissingEvidence::KeyNotWritable { key } => text(
                 "each key can be written after the storm",
                 &format!(
                     "writes of the key {key:.100} keep failing after the recovery, while others succeed"
                 ),
                 PARTIAL_OUTAGE,
             ),
-            Gap::FewerWork { ability, names } => text(
+            MissingEvidence::FewerWork { ability, names } => text(
                 ability.claim(),
                 &format!("{}: {} did not recover", ability.loss(), names.join(", ")),
                 PARTIAL_OUTAGE,
             ),
-            Gap::SilentSinceRestart { name } => text(
+            MissingEvidence::SilentSinceRestart { name } => text(
                 "a server sends messages again",
                 &format!("{name} gets messages, but has sent none since its restart"),
                 PARTIAL_OUTAGE,
             ),
-            Gap::IdleServer { name } => text(
+            MissingEvidence::IdleServer { name } => text(
                 "each server exchanges a message",
                 &format!("{name} exchanged no message in the whole run"),
                 "check its address and port; if it is a spare, give its [[node]] `idle = true`, or call `Cluster::idle`",
             ),
-            Gap::OperationStaysBroken { name, names } => text(
+            MissingEvidence::OperationStaysBroken { name, names } => text(
                 "each kind of operation works after the storm",
                 &format!(
                     "`{name}` works without faults, but keeps failing after them for {}",
@@ -265,23 +271,23 @@ impl Gap {
                 ),
                 PARTIAL_OUTAGE,
             ),
-            Gap::ActionStaysBroken { name } => text(
+            MissingEvidence::ActionStaysBroken { name } => text(
                 "each repeatable action works after the storm",
                 &format!("the action `{name}` works without faults, but keeps failing after them"),
                 PARTIAL_OUTAGE,
             ),
-            Gap::CallNeverReturns { name } => text(
+            MissingEvidence::CallNeverReturns { name } => text(
                 "each call returns",
                 &format!("a call on {name} has never returned, although its process still runs"),
                 PARTIAL_OUTAGE,
             ),
-            Gap::StateNeverChanges { group, state } => text(
+            MissingEvidence::StateNeverChanges { group, state } => text(
                 "writes change the state of a replica",
                 &format!("the state of `{group}` is {state:?} both before and after writes"),
                 "its convergence would test nothing. Let it describe the data, or declare `static-state = true` \
                  in its [[node]], or call `Cluster::static_state`",
             ),
-            Gap::LastWritesFailed | Gap::NoWriteAfterRecovery => text(
+            MissingEvidence::LastWritesFailed | MissingEvidence::NoWriteAfterRecovery => text(
                 "a write is acknowledged after the storm",
                 "writes keep failing although all faults have ended",
                 "in a story file or a cluster test, `recovery` gives the system more time",

@@ -26,31 +26,31 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::missing_evidence::Weight;
-pub use self::missing_evidence::{Ability, Gap};
-pub(crate) use self::options::Rules;
+pub(crate) use self::missing_evidence::Severity;
+pub use self::missing_evidence::{Ability, MissingEvidence};
+pub(crate) use self::options::RunOptions;
+pub use self::signature::{ErrorOrigin, FailureSignature};
 pub(crate) use self::signature::{HistorySymptom, ID_LENGTH};
-pub use self::signature::{Identity, Origin};
-pub use self::story_kind::{COMMAND_SUFFIX, Profile, names_story_file};
+pub use self::story_kind::{COMMAND_SUFFIX, StoryKind, names_story_file};
 pub use crate::faults::actions::ActionCounts;
 pub(crate) use crate::support::json::is_default;
 pub(crate) use crate::support::quotes::excerpt;
-pub use crate::support::quotes::{Errors, Quote};
+pub use crate::support::quotes::{ErrorCounts, QuotedError};
 pub use clue::Clue;
-pub use examination::Exchange;
+pub use examination::RehearsalStep;
 pub(crate) use examination::{
-    Baseline, Capability, Examination, Measurement, Pass, Request, RoleCounts, Share,
+    Baseline, Capability, Examination, Measurement, RequestKind, RoleCounts, RunPass, WorkingShare,
 };
-pub(crate) use exercised::Exercised;
+pub(crate) use exercised::UsageCounts;
 pub use failure::Failure;
 pub(crate) use failure::Tolerance;
 pub use kind::ViolationKind;
-pub(crate) use lineage::Lineage;
+pub(crate) use lineage::RunOrigin;
 pub use mask::without_values;
 pub(crate) use phase_costs::PhaseCosts;
 pub use result::RunResult;
-pub(crate) use setting_rules::{Pins, SettingRules};
-pub use symptoms::{FailedTest, Identified, Symptoms, TestReport};
+pub(crate) use setting_rules::{PinnedSettings, SettingRules};
+pub use symptoms::{FailedTest, SignaturePair, Symptoms, TestReport};
 pub use tested::{Operations, Tested};
 
 /// The name of the check that finds a run to have tested nothing.

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::{Failure, SettingRules, is_default};
-use crate::faults::plan::repeat::Stretch;
-use crate::faults::{Applied, Mix, Script};
+use crate::faults::plan::repeat::TimeStretch;
+use crate::faults::{AppliedFault, Script, StrategyMix};
 use crate::support::versions::{FINDING_FORMAT, FormatSwitches};
 
 /// The switches of a run. Shrinking and verification keep them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Rules {
+pub struct RunOptions {
     /// The format of the findings whose behaviour the run has.
     pub(crate) format: u32,
     /// Whether all programs get the ext4 model, whatever the story says.
@@ -23,7 +23,7 @@ pub struct Rules {
     pub(crate) known: BTreeSet<String>,
     /// The fault strategies from which the seed chooses.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) strategy: Mix,
+    pub(crate) strategy: StrategyMix,
     /// The values of settings that do not come from the seed.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) settings: SettingRules,
@@ -32,19 +32,19 @@ pub struct Rules {
     pub(crate) scripts: Vec<Script>,
     /// The faults of another run that replace those of the strategy or of the scripts. Rates and rhythms stay.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) steps: Option<Vec<Applied>>,
+    pub(crate) steps: Option<Vec<AppliedFault>>,
     /// How these faults are moved in time.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) stretch: Option<Stretch>,
+    pub(crate) stretch: Option<TimeStretch>,
 }
 
-impl Default for Rules {
-    fn default() -> Rules {
-        Rules {
+impl Default for RunOptions {
+    fn default() -> RunOptions {
+        RunOptions {
             format: FINDING_FORMAT,
             forces_ext4: false,
             known: BTreeSet::new(),
-            strategy: Mix::default(),
+            strategy: StrategyMix::default(),
             settings: SettingRules::default(),
             scripts: Vec::new(),
             steps: None,
@@ -53,9 +53,9 @@ impl Default for Rules {
     }
 }
 
-impl Rules {
+impl RunOptions {
     pub(crate) fn is_default(&self) -> bool {
-        *self == Rules::default()
+        *self == RunOptions::default()
     }
 
     pub(crate) fn knows(&self, failure: &Failure) -> bool {

@@ -6,10 +6,10 @@ use std::time::Duration;
 use stormglass_sim::Schedule;
 
 use super::{
-    Clue, EventCounts, Failure, Gap, Identity, Lineage, Profile, Rules, Tested, Tolerance, Verdict,
-    Violation, ViolationKind, is_default,
+    Clue, EventCounts, Failure, FailureSignature, MissingEvidence, RunOptions, RunOrigin, StoryKind, Tested,
+    Tolerance, Verdict, Violation, ViolationKind, is_default,
 };
-use crate::faults::{Applied, Injected, Script};
+use crate::faults::{AppliedFault, InjectedFault, Script};
 use crate::support::shell::shell_word;
 use crate::support::terminal::printable;
 
@@ -22,7 +22,7 @@ pub struct RunResult {
     /// The seed of the run.
     pub seed: u64,
     /// The seed that reproduces its failure, if any does.
-    pub lineage: Lineage,
+    pub lineage: RunOrigin,
     /// The name of the planted bug.
     pub bug: Option<String>,
     /// The schedule of the run.
@@ -30,15 +30,15 @@ pub struct RunResult {
     /// Whether the seed alone would have another schedule.
     pub has_explicit_schedule: bool,
     /// The switches of the run.
-    pub rules: Rules,
+    pub rules: RunOptions,
     /// The kind of the story.
-    pub profile: Profile,
+    pub profile: StoryKind,
     /// The verdict, for which known failures count too.
     pub verdict: Verdict,
     /// The distinct failures. Known ones come last, and otherwise the most severe comes first.
     pub failures: Vec<Failure>,
     /// The missing evidence that no failure explains.
-    pub gaps: Vec<Gap>,
+    pub gaps: Vec<MissingEvidence>,
     /// The dead connections and uncaught exceptions at the failure, the most telling first.
     pub clues: Vec<Clue>,
     /// The value that a violated history is about, if a report can search for it.
@@ -60,11 +60,11 @@ pub struct RunResult {
     /// What the run has tested.
     pub tested: Tested,
     /// The faults that struck whole nodes and links of a story file. `tested` counts all faults.
-    pub faults: Vec<Injected>,
+    pub faults: Vec<InjectedFault>,
     /// The duration of the longest fault of each kind, in nanoseconds.
     pub longest_faults_ns: BTreeMap<String, u64>,
     /// The faults of the strategy that took effect, unless the run holds.
-    pub steps: Vec<Applied>,
+    pub steps: Vec<AppliedFault>,
     /// What the injector was told in each storm with a strategy, unless the run holds.
     pub scripts: Vec<Script>,
     /// The faults in words, for people.
@@ -96,12 +96,12 @@ impl RunResult {
         RunResult {
             story: story.into(),
             seed,
-            lineage: Lineage::Seed,
+            lineage: RunOrigin::Seed,
             bug: bug.map(str::to_owned),
             schedule: Schedule::default(),
             has_explicit_schedule: false,
-            rules: Rules::default(),
-            profile: Profile::of_stored_name(story),
+            rules: RunOptions::default(),
+            profile: StoryKind::of_stored_name(story),
             verdict,
             failures: vec![Failure::new(verdict, violation)],
             gaps: Vec::new(),
@@ -143,7 +143,7 @@ impl RunResult {
     }
 
     /// Returns the identities of that violation.
-    pub(crate) fn identities(&self) -> Vec<Identity> {
+    pub(crate) fn identities(&self) -> Vec<FailureSignature> {
         let own = self.failures.iter().filter(|it| Some(&it.violation) == self.violation());
         own.map(|it| it.identity.clone()).collect()
     }
@@ -156,7 +156,7 @@ impl RunResult {
             it.violation == first.violation
                 && self.rules.knows(it) == self.rules.knows(first)
                 // The milder symptoms of a history may be those of another bug.
-                && !matches!(it.identity, Identity::History { .. })
+                && !matches!(it.identity, FailureSignature::History { .. })
         };
         std::iter::once(first).chain(others.iter().filter(belongs)).collect()
     }
@@ -201,9 +201,9 @@ impl RunResult {
     }
 
     /// Returns the lineage of a run that is shrunk from this one.
-    pub(crate) fn lineage_of_shrunk(&self) -> Lineage {
+    pub(crate) fn lineage_of_shrunk(&self) -> RunOrigin {
         match self.lineage {
-            Lineage::Seed => Lineage::Shrunk { seed: self.seed, schedule: self.explicit_schedule() },
+            RunOrigin::Seed => RunOrigin::Shrunk { seed: self.seed, schedule: self.explicit_schedule() },
             inherited => inherited,
         }
     }
@@ -223,16 +223,16 @@ impl RunResult {
         if !is_default(&self.rules.strategy) {
             reference.push_str(&format!(" --strategy {}", self.rules.strategy));
         }
-        reference + &crate::outcome::Pins::arguments(&self.rules.settings.pinned)
+        reference + &crate::outcome::PinnedSettings::arguments(&self.rules.settings.pinned)
     }
 }
 
 /// Names a run by all that is needed to reproduce its failure: `raft/generic, shrunk from seed 7, bug NAME`.
 pub(crate) fn run_name(outcome: &RunResult) -> String {
     let (origin, schedule) = match outcome.lineage {
-        Lineage::Seed => (format!("seed {}", outcome.seed), outcome.explicit_schedule()),
-        Lineage::Shrunk { seed, schedule } => (format!("shrunk from seed {seed}"), schedule),
-        Lineage::Altered => ("saved run".to_owned(), None),
+        RunOrigin::Seed => (format!("seed {}", outcome.seed), outcome.explicit_schedule()),
+        RunOrigin::Shrunk { seed, schedule } => (format!("shrunk from seed {seed}"), schedule),
+        RunOrigin::Altered => ("saved run".to_owned(), None),
     };
     let mut parts = vec![outcome.story.clone(), origin];
     parts.extend(outcome.bug.as_ref().map(|bug| format!("bug {bug}")));

@@ -24,7 +24,7 @@ pub(crate) struct SettingRules {
 
 /// The option that pins settings.
 #[derive(clap::Args, Clone, Default)]
-pub(crate) struct Pins {
+pub(crate) struct PinnedSettings {
     /// Give one of the story's settings this value, whatever the seed. May be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = pin, hide_short_help = true)]
     setting: Vec<[String; 2]>,
@@ -35,7 +35,7 @@ fn pin(text: &str) -> Result<[String; 2], &'static str> {
     Ok([name.into(), value.into()])
 }
 
-impl Pins {
+impl PinnedSettings {
     pub(crate) fn values(&self) -> BTreeMap<String, String> {
         self.setting.iter().cloned().map(Into::into).collect()
     }

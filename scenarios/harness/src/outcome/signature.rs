@@ -9,7 +9,7 @@ use super::mask::{without_numbered_names, without_operands, without_values};
 use super::{Verdict, Violation, ViolationKind};
 use crate::support::inputs::hash_text;
 
-/// The number of hexadecimal digits of [`Identity::id`].
+/// The number of hexadecimal digits of [`FailureSignature::id`].
 pub(crate) const ID_LENGTH: usize = 10;
 
 /// One way in which a run failed. A role is the name of a group of nodes, such as `db` for `db2`.
@@ -18,27 +18,27 @@ pub(crate) const ID_LENGTH: usize = 10;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[doc(hidden)]
-pub enum Identity {
+pub enum FailureSignature {
     /// A program exited when it should not have, or with an error.
     Exit {
         role: String,
         code: i32,
         #[serde(flatten)]
-        origin: Origin,
+        origin: ErrorOrigin,
     },
     /// A signal ended a program.
     Signal {
         role: String,
         signal: i32,
         #[serde(flatten)]
-        origin: Origin,
+        origin: ErrorOrigin,
     },
     /// A sanitizer or a race detector reported an error. The message is its kind.
     Sanitizer {
         role: String,
         detector: String,
         #[serde(flatten)]
-        origin: Origin,
+        origin: ErrorOrigin,
     },
     /// A node did not complete its initialisation handshake.
     NotInitialized,
@@ -53,8 +53,8 @@ pub enum Identity {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         has_exact_name: bool,
         /// The parts of the assertion or exception that are compared.
-        #[serde(default, skip_serializing_if = "Origin::is_empty")]
-        cause: Origin,
+        #[serde(default, skip_serializing_if = "ErrorOrigin::is_empty")]
+        cause: ErrorOrigin,
     },
     /// A test runner has failures that its output does not name, or it ended before its summary.
     Unexplained { role: String },
@@ -72,7 +72,7 @@ pub enum Identity {
         /// The last error that the stuck program printed.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<String>,
-        /// Without an error, the [`Origin::last_line`] of a program that keeps exiting.
+        /// Without an error, the [`ErrorOrigin::last_line`] of a program that keeps exiting.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         last_line: Option<String>,
     },
@@ -119,44 +119,44 @@ impl HistorySymptom {
     }
 }
 
-impl Identity {
+impl FailureSignature {
     /// Returns the string by which identities are compared. Within one build, it is the same for
     /// every occurrence of this failure.
     ///
     /// Campaign results store keys, and users commit hashes of them, so the format must not change.
     pub fn key(&self) -> String {
         match self {
-            Identity::Exit { role, code, origin } => {
+            FailureSignature::Exit { role, code, origin } => {
                 format!("exit {code}: {role}{}", origin.key(without_values))
             }
-            Identity::Signal { role, signal, origin } => {
+            FailureSignature::Signal { role, signal, origin } => {
                 format!("signal {signal}: {role}{}", origin.key(without_values))
             }
             // Mask the values in a test name that looks like a sentence. It may really be a
             // script's error message, such as `FAIL: order 17 is lost`.
-            Identity::Test { role, name, cause, has_exact_name: false, .. }
+            FailureSignature::Test { role, name, cause, has_exact_name: false, .. }
                 if name.contains(' ') && !name.starts_with("test") && !name.contains("::") =>
             {
                 format!("test: {role}: {}{}", without_values(name), cause.key(without_operands))
             }
-            Identity::Test { role, name, cause, .. } => {
+            FailureSignature::Test { role, name, cause, .. } => {
                 format!("test: {role}: {name}{}", cause.key(without_operands))
             }
-            Identity::Sanitizer { role, detector, origin } => {
+            FailureSignature::Sanitizer { role, detector, origin } => {
                 format!("{detector}: {role}{}", origin.key(without_values))
             }
-            Identity::Unexplained { role } => format!("unexplained: {role}"),
-            Identity::Assertion { message } => format!("claim: {message}"),
-            Identity::NotInitialized => "not initialized".to_owned(),
-            Identity::Anomaly { class } => format!("anomaly: {class}"),
-            Identity::History { symptom } => {
+            FailureSignature::Unexplained { role } => format!("unexplained: {role}"),
+            FailureSignature::Assertion { message } => format!("claim: {message}"),
+            FailureSignature::NotInitialized => "not initialized".to_owned(),
+            FailureSignature::Anomaly { class } => format!("anomaly: {class}"),
+            FailureSignature::History { symptom } => {
                 format!("linearizable: the history is linearizable: {}", symptom.name())
             }
-            Identity::Stall { claim, role, error, last_line } => {
+            FailureSignature::Stall { claim, role, error, last_line } => {
                 let error = error.as_deref().or(last_line.as_deref());
                 format!("stall: {claim}: {role}: {}", without_values(error.unwrap_or_default()))
             }
-            Identity::Check { verdict, violation } => match (verdict, violation.kind()) {
+            FailureSignature::Check { verdict, violation } => match (verdict, violation.kind()) {
                 // Add a suffix so that a history check that ran out of budget never has the same
                 // key as one that failed.
                 (Verdict::Undecided, ViolationKind::Linearizable | ViolationKind::History) => {
@@ -168,10 +168,10 @@ impl Identity {
     }
 
     /// Returns the identity that this failure would have if the program had printed nothing.
-    pub(crate) fn without_message(mut self) -> Identity {
-        if let Identity::Exit { origin, .. } | Identity::Signal { origin, .. } = &mut self {
-            *origin = Origin { frames: std::mem::take(&mut origin.frames), ..Origin::default() };
-        } else if let Identity::Stall { error, last_line, .. } = &mut self {
+    pub(crate) fn without_message(mut self) -> FailureSignature {
+        if let FailureSignature::Exit { origin, .. } | FailureSignature::Signal { origin, .. } = &mut self {
+            *origin = ErrorOrigin { frames: std::mem::take(&mut origin.frames), ..ErrorOrigin::default() };
+        } else if let FailureSignature::Stall { error, last_line, .. } = &mut self {
             *error = None;
             *last_line = None;
         }
@@ -179,20 +179,19 @@ impl Identity {
     }
 
     /// Returns the coarser identity that version 0.2.2 gave to this failure, if there was one.
-    pub(super) fn coarser(&self) -> Option<Identity> {
+    pub(super) fn coarser(&self) -> Option<FailureSignature> {
         let mut coarser = self.clone();
         match &mut coarser {
-            Identity::History { symptom: symptom @ HistorySymptom::Undone } => {
+            FailureSignature::History { symptom: symptom @ HistorySymptom::Undone } => {
                 *symptom = HistorySymptom::Lost
             }
-            Identity::Exit { origin, .. } | Identity::Signal { origin, .. }
+            FailureSignature::Exit { origin, .. } | FailureSignature::Signal { origin, .. }
                 if origin.superseded.is_some() =>
             {
                 *origin = *origin.superseded.take()?
             }
-            Identity::Exit { origin: Origin { last_line, .. }, .. } | Identity::Stall { last_line, .. } => {
-                _ = last_line.take()?
-            }
+            FailureSignature::Exit { origin: ErrorOrigin { last_line, .. }, .. }
+            | FailureSignature::Stall { last_line, .. } => _ = last_line.take()?,
             _ => return None,
         }
         Some(coarser)
@@ -211,7 +210,9 @@ impl Identity {
 
     fn id_with(&self, mask: fn(&Violation) -> Violation) -> String {
         let portable = match self {
-            Identity::Check { violation: violation @ Violation { place: Some(place), .. }, .. } => {
+            FailureSignature::Check {
+                violation: violation @ Violation { place: Some(place), .. }, ..
+            } => {
                 let path = place.rsplitn(3, ':').last().unwrap_or_default();
                 // Strip an absolute path up to `/src/`, since dependencies are in different folders
                 // on different hosts.
@@ -239,7 +240,7 @@ pub(super) fn comparable(violation: &Violation) -> Violation {
 /// The error message and stack frames that show why a program ended or a test failed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Origin {
+pub struct ErrorOrigin {
     /// The program's panic message, exception, failed assertion or last error.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
@@ -257,17 +258,17 @@ pub struct Origin {
     pub statement: Option<String>,
     /// The exception of a request that the program had survived. Version 0.2.2 identified the exit by it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub superseded: Option<Box<Origin>>,
+    pub superseded: Option<Box<ErrorOrigin>>,
 }
 
-impl Origin {
+impl ErrorOrigin {
     /// Returns an origin that has only a message.
-    pub fn of(message: impl Into<String>) -> Origin {
-        Origin { message: Some(message.into()), ..Origin::default() }
+    pub fn of(message: impl Into<String>) -> ErrorOrigin {
+        ErrorOrigin { message: Some(message.into()), ..ErrorOrigin::default() }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        *self == Origin::default()
+        *self == ErrorOrigin::default()
     }
 
     /// Returns the origin's part of a key. `mask` removes the values from a message.
@@ -285,14 +286,14 @@ impl Origin {
 mod tests {
     use super::*;
 
-    fn panic_at(place: &str) -> Identity {
+    fn panic_at(place: &str) -> FailureSignature {
         let violation = Violation { place: Some(place.into()), ..Violation::new("panic", "lost 3", "") };
-        Identity::Check { verdict: Verdict::Safety, violation }
+        FailureSignature::Check { verdict: Verdict::Safety, violation }
     }
 
     #[test]
     fn one_assertion_is_one_failure_whatever_it_names() {
-        let of = |message: &str| Identity::Check {
+        let of = |message: &str| FailureSignature::Check {
             verdict: Verdict::Safety,
             violation: Violation { place: Some("a.rs:1:1".into()), ..Violation::new("panic", message, "") },
         };

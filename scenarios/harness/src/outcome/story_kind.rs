@@ -10,14 +10,15 @@ use super::EXEC;
 /// stored in every outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Profile {
+pub enum StoryKind {
     /// A Rust story whose nodes are linked into the test program.
     #[default]
     Linked,
     /// A Rust story that starts executables. This is only known once it has run.
     Executables,
     /// A story file or a Compose file.
-    Cluster,
+    #[serde(rename = "cluster")]
+    StoryFile,
     /// A command that is run by `stormglass exec`.
     Command,
     /// A test that is run by `stormglass maelstrom`.
@@ -28,58 +29,58 @@ pub enum Profile {
 pub const COMMAND_SUFFIX: &str = ".exec.toml";
 
 /// Returns whether a story name is the path of a TOML or YAML file, judging by its extension. For a
-/// story that is already loaded, check its [`Profile`] instead.
+/// story that is already loaded, check its [`StoryKind`] instead.
 pub fn names_story_file(name: &str) -> bool {
     let extension = Path::new(name).extension().unwrap_or_default();
     ["toml", "yaml", "yml"].iter().any(|known| extension.eq_ignore_ascii_case(known))
 }
 
-impl Profile {
+impl StoryKind {
     /// Infers the profile from the story's name. This is the fallback when no profile was stored,
     /// as in files written by an earlier version or the outcome of a crashed worker.
-    pub(crate) fn of_stored_name(name: &str) -> Profile {
+    pub(crate) fn of_stored_name(name: &str) -> StoryKind {
         if name == EXEC || name.ends_with(COMMAND_SUFFIX) {
-            Profile::Command
+            StoryKind::Command
         } else if names_story_file(name) {
-            Profile::Cluster
+            StoryKind::StoryFile
         } else if name.starts_with("maelstrom/") {
-            Profile::Maelstrom
+            StoryKind::Maelstrom
         } else {
-            Profile::Linked
+            StoryKind::Linked
         }
     }
 
     /// Returns the profile to record for a run: `Linked` becomes `Executables` if the run started
     /// any executables, and other profiles are unchanged.
-    pub(crate) fn of_run(self, has_executables: bool) -> Profile {
-        if self == Profile::Linked && has_executables { Profile::Executables } else { self }
+    pub(crate) fn of_run(self, has_executables: bool) -> StoryKind {
+        if self == StoryKind::Linked && has_executables { StoryKind::Executables } else { self }
     }
 
     /// Returns whether the story is defined by a file rather than in Rust. The findings of such a
     /// story record the inputs that it reads from the host.
     pub fn is_loaded_from_file(self) -> bool {
-        matches!(self, Profile::Cluster | Profile::Command)
+        matches!(self, StoryKind::StoryFile | StoryKind::Command)
     }
 
     /// Returns whether any code under test runs inside the worker process.
     pub(crate) fn has_code_in_worker(self) -> bool {
-        matches!(self, Profile::Linked | Profile::Executables)
+        matches!(self, StoryKind::Linked | StoryKind::Executables)
     }
 
     /// Returns whether the claims are worded by Stormglass and not by the user.
     pub(crate) fn has_built_in_claims(self) -> bool {
-        matches!(self, Profile::Cluster | Profile::Command | Profile::Maelstrom)
+        matches!(self, StoryKind::StoryFile | StoryKind::Command | StoryKind::Maelstrom)
     }
 
     /// Returns whether a run is better explained by the programs' logs than by their network
     /// messages, which for these profiles are just raw bytes.
     pub(crate) fn is_explained_by_logs(self) -> bool {
-        matches!(self, Profile::Executables | Profile::Cluster | Profile::Command)
+        matches!(self, StoryKind::Executables | StoryKind::StoryFile | StoryKind::Command)
     }
 
     /// Returns whether exceeding the CPU time or memory limit fails the run, rather than leaving it
     /// undecided. A test must terminate, but a cluster may just be expensive to simulate.
     pub(crate) fn fails_at_resource_limit(self) -> bool {
-        matches!(self, Profile::Linked | Profile::Command)
+        matches!(self, StoryKind::Linked | StoryKind::Command)
     }
 }

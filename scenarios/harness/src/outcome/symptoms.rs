@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use stormglass_sim::process::Exit;
 
-use super::signature::{Identity, Origin};
+use super::signature::{ErrorOrigin, FailureSignature};
 
 /// One failure of a test. A test with several failed assertions has several.
 #[derive(Clone, Debug, Default)]
@@ -17,7 +17,7 @@ pub struct FailedTest {
     /// The message to show, with its values.
     pub assertion: Option<String>,
     /// What distinguishes this failure from others of the same test.
-    pub cause: Origin,
+    pub cause: ErrorOrigin,
     /// The names under which it may appear in [`Symptoms::tests`], the most specific first.
     pub former_names: Vec<String>,
 }
@@ -28,7 +28,7 @@ pub struct TestReport {
     /// The failures, the main one first.
     pub failures: Vec<FailedTest>,
     /// The fatal errors outside of tests, such as a build failure or an exception after the summary.
-    pub other_errors: Vec<Origin>,
+    pub other_errors: Vec<ErrorOrigin>,
     /// Whether a runner has counted failures that are not in `failures`.
     pub has_unnamed: bool,
     /// Whether a runner has ended before its summary, for an unknown reason.
@@ -45,20 +45,20 @@ pub struct Symptoms {
     /// The failed tests by which the failure is identified.
     pub report: TestReport,
     /// The main reason for the program's end.
-    pub origin: Origin,
+    pub origin: ErrorOrigin,
     /// Its further reasons, such as the other members of an exception group.
-    pub further_origins: Vec<Origin>,
+    pub further_origins: Vec<ErrorOrigin>,
     /// The origin that version 0.2.1 found. `None` stands for `origin`.
-    pub former_origin: Option<Origin>,
+    pub former_origin: Option<ErrorOrigin>,
 }
 
 /// An identity, together with the one under which users' files may list the same failure.
 #[derive(Clone, Debug)]
-pub struct Identified {
+pub struct SignaturePair {
     /// The identity of the failure.
-    pub identity: Identity,
+    pub identity: FailureSignature,
     /// Its identity in version 0.2.1, unless that is equal or that version did not see the failure.
-    pub former: Option<Identity>,
+    pub former: Option<FailureSignature>,
 }
 
 impl Symptoms {
@@ -83,18 +83,20 @@ impl Symptoms {
 
     /// Returns the distinct identities for a program whose exit counts as a failure: those of its
     /// failed tests, plus those of the exit itself unless the tests explain it.
-    pub fn identities(self, role: &str, exit: Exit) -> Vec<Identified> {
-        let ended = |origin: &Origin| match exit {
-            Exit::Code(code) => Some(Identity::Exit { role: role.to_owned(), code, origin: origin.clone() }),
+    pub fn identities(self, role: &str, exit: Exit) -> Vec<SignaturePair> {
+        let ended = |origin: &ErrorOrigin| match exit {
+            Exit::Code(code) => {
+                Some(FailureSignature::Exit { role: role.to_owned(), code, origin: origin.clone() })
+            }
             Exit::Signal(signal) => {
-                Some(Identity::Signal { role: role.to_owned(), signal, origin: origin.clone() })
+                Some(FailureSignature::Signal { role: role.to_owned(), signal, origin: origin.clone() })
             }
             _ => None,
         };
         // In version 0.2.1, any failed test explained an exit code.
         let former_end = ended(self.former_origin.as_ref().unwrap_or(&self.origin))
             .filter(|_| self.tests.is_empty() || matches!(exit, Exit::Signal(_)));
-        let tests = self.report.failures.iter().map(|test| Identified {
+        let tests = self.report.failures.iter().map(|test| SignaturePair {
             identity: test.clone().into_identity(role),
             former: self
                 .former_test(test, role)
@@ -111,14 +113,14 @@ impl Symptoms {
             false => Vec::from_iter(other_errors),
         };
         let is_unexplained = *has_unnamed || *is_cut_short && !has_own_reason;
-        let unexplained = is_unexplained.then(|| Identity::Unexplained { role: role.to_owned() });
+        let unexplained = is_unexplained.then(|| FailureSignature::Unexplained { role: role.to_owned() });
         let ends = origins.into_iter().filter_map(ended).chain(unexplained);
 
         let mut all = Vec::from_iter(
-            tests.chain(ends.map(|identity| Identified { identity, former: former_end.clone() })),
+            tests.chain(ends.map(|identity| SignaturePair { identity, former: former_end.clone() })),
         );
         let mut keys = BTreeSet::new();
-        all.retain_mut(|Identified { identity, former }| {
+        all.retain_mut(|SignaturePair { identity, former }| {
             let key = identity.key();
             former.take_if(|former| former.key() == key);
             keys.insert(key)
@@ -130,7 +132,7 @@ impl Symptoms {
         test.former_names.iter().find(|name| self.tests.contains(name)).map(String::as_str)
     }
 
-    fn former_test(&self, test: &FailedTest, role: &str) -> Option<Identity> {
+    fn former_test(&self, test: &FailedTest, role: &str) -> Option<FailureSignature> {
         let name = self.former_name(test)?.to_owned();
         let assertion = self.assertions.get(&name).cloned();
         Some(FailedTest { name, assertion, ..FailedTest::default() }.into_identity(role))
@@ -138,8 +140,8 @@ impl Symptoms {
 }
 
 impl FailedTest {
-    fn into_identity(self, role: &str) -> Identity {
+    fn into_identity(self, role: &str) -> FailureSignature {
         let FailedTest { name, has_exact_name, assertion, cause, .. } = self;
-        Identity::Test { role: role.to_owned(), name, has_exact_name, assertion, cause }
+        FailureSignature::Test { role: role.to_owned(), name, has_exact_name, assertion, cause }
     }
 }

@@ -7,7 +7,7 @@ use stormglass_checker::CollectByInsert;
 use stormglass_sim::activity::{Activity, Phase};
 use stormglass_sim::fs::FileSystem;
 
-use super::{Errors, Quote};
+use super::{ErrorCounts, QuotedError};
 use crate::faults::actions::ActionCounts;
 
 /// What a run or a campaign has tested: the key `tested` of its JSON.
@@ -33,8 +33,8 @@ pub struct Tested {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub actions: BTreeMap<String, ActionCounts>,
     /// The errors of each operation and action, and of `state`, with their numbers.
-    #[serde(skip_serializing_if = "Errors::is_empty")]
-    pub(crate) errors: Errors,
+    #[serde(skip_serializing_if = "ErrorCounts::is_empty")]
+    pub(crate) errors: ErrorCounts,
     /// The number of runs that met each feature of Linux that is not simulated.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub absent: BTreeMap<String, u64>,
@@ -75,7 +75,7 @@ pub struct Tested {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub shared_starts: BTreeSet<String>,
     #[serde(skip_serializing_if = "super::is_default")]
-    pub(crate) exercised: super::Exercised,
+    pub(crate) exercised: super::UsageCounts,
 }
 
 fn is_zero(count: &u64) -> bool {
@@ -218,7 +218,7 @@ impl Tested {
             }
             "errors" => {
                 let (subject, text) = name.rsplit_once('\n').unwrap_or_default();
-                return self.errors.add(Quote { subject, text, count });
+                return self.errors.add(QuotedError { subject, text, count });
             }
             "starts" => return self.add_start(name),
             "before" => self.before_storm.field(name),

@@ -10,7 +10,7 @@ pub(super) const MIN_TRIES: u64 = 3;
 
 /// How an operation has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ending {
+pub enum OpEnding {
     /// The system has answered.
     Answered,
     /// The system has answered that the write changed nothing, as it does for a failed compare-and-set.
@@ -21,25 +21,25 @@ pub enum Ending {
     Unknown,
 }
 
-impl Ending {
+impl OpEnding {
     /// Adds one to its count.
     pub fn count_in(self, outcomes: &mut Operations) {
         match self {
-            Ending::Answered | Ending::Declined => outcomes.ok += 1,
-            Ending::Failed => outcomes.failed += 1,
-            Ending::Unknown => outcomes.unknown += 1,
+            OpEnding::Answered | OpEnding::Declined => outcomes.ok += 1,
+            OpEnding::Failed => outcomes.failed += 1,
+            OpEnding::Unknown => outcomes.unknown += 1,
         }
     }
 
     /// Returns whether the system has answered.
     pub fn is_answer(self) -> bool {
-        matches!(self, Ending::Answered | Ending::Declined)
+        matches!(self, OpEnding::Answered | OpEnding::Declined)
     }
 }
 
 /// What an operation does to the data.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Access {
+pub enum DataAccess {
     /// It changes nothing.
     Read,
     /// It writes these keys. There are none if the workload has a single object.
@@ -52,18 +52,18 @@ pub struct Attempt {
     /// The name of the operation.
     pub name: String,
     /// Whether it reads or writes.
-    pub access: Access,
+    pub access: DataAccess,
     /// The times of its call and its end.
     pub during: Range<Duration>,
     /// How it has ended.
-    pub ending: Ending,
+    pub ending: OpEnding,
     /// Why it has no answer, if the front end knows.
     pub error: Option<String>,
 }
 
 /// The successes and failures of one server, client or key.
 #[derive(Debug, Default)]
-pub(super) struct Attempts {
+pub(super) struct AttemptCounts {
     pub(super) successes: u64,
     pub(super) has_failed_last: bool,
     pub(super) last_error: Option<String>,
@@ -81,8 +81,8 @@ pub(super) struct Attempts {
     pub(super) is_unconfirmed: bool,
 }
 
-impl Attempts {
-    pub(super) const NONE: &Attempts = &Attempts {
+impl AttemptCounts {
+    pub(super) const NONE: &AttemptCounts = &AttemptCounts {
         successes: 0,
         has_failed_last: false,
         last_error: None,
@@ -93,19 +93,19 @@ impl Attempts {
         is_unconfirmed: false,
     };
 
-    pub(super) fn add(&mut self, attempt: &Attempt, ending: Ending, recovered_from: Option<Duration>) {
+    pub(super) fn add(&mut self, attempt: &Attempt, ending: OpEnding, recovered_from: Option<Duration>) {
         let counts = recovered_from.is_some_and(|from| attempt.during.start >= from);
         self.tries += u64::from(counts);
         self.is_unconfirmed = false;
         match ending {
-            Ending::Answered => {
+            OpEnding::Answered => {
                 self.successes += 1;
                 self.has_failed_last = false;
                 self.has_recovered |= counts;
             }
             // The state of the data explains it, so it shows neither that writes work nor that they do not.
-            Ending::Declined => {}
-            Ending::Failed | Ending::Unknown => {
+            OpEnding::Declined => {}
+            OpEnding::Failed | OpEnding::Unknown => {
                 self.has_failed_last = true;
                 if counts {
                     self.failures += 1;

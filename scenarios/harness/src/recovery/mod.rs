@@ -1,7 +1,7 @@
 //! The examination: each kind of operation through each client and each server. What works without faults must work
 //! after them.
 //!
-//! A front end adds the outcome of each operation to an [`Availability`], and performs the operations that [`Probes`]
+//! A front end adds the outcome of each operation to an [`Availability`], and performs the operations that [`ProbeRounds`]
 //! asks for. Without faults that gives a baseline, and after them the [`Outage`]s. This module has no world and no
 //! clock, so simulated runs, Maelstrom tests and recordings all use it.
 
@@ -17,12 +17,12 @@ use std::time::Duration;
 
 use stormglass_checker::Sort;
 
-use self::attempts::Attempts;
-pub use self::attempts::{Access, Attempt, Ending};
+use self::attempts::AttemptCounts;
+pub use self::attempts::{Attempt, DataAccess, OpEnding};
 pub use self::outages::{Outage, PartialOutages};
-pub use self::probes::{Next, Probe, Probes, Task};
-pub use self::scope::{Depth, Nature, OperationKind, Participant, Scope};
-use crate::outcome::{Baseline, Capability, Measurement, Request, RoleCounts, Share};
+pub use self::probes::{Probe, ProbeOp, ProbeRounds, ProbeStep};
+pub use self::scope::{OpCategory, OperationKind, Participant, ProbeDepth, ProbeScope};
+use crate::outcome::{Baseline, Capability, Measurement, RequestKind, RoleCounts, WorkingShare};
 
 /// How long a simulated system may take to work again after its recovery time.
 pub const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -32,9 +32,9 @@ const SAMPLED_KEYS: usize = 8;
 
 /// The attempts of each participant at one capability.
 #[derive(Debug)]
-struct Row {
+struct CapabilityAttempts {
     capability: Capability,
-    participants: BTreeMap<String, Attempts>,
+    participants: BTreeMap<String, AttemptCounts>,
 }
 
 /// Which clients, servers and keys work.
@@ -42,7 +42,7 @@ struct Row {
 pub struct Availability {
     policy: PartialOutages,
     /// What is examined.
-    pub scope: Scope,
+    pub scope: ProbeScope,
     /// What must work. A capability that it lacks is only measured.
     pub(crate) baseline: Baseline,
     /// How many must work before the others are no longer asked, where the baseline does not say.
@@ -50,9 +50,9 @@ pub struct Availability {
     /// When each client or server last took part in an answered operation, if there are roles.
     answered_at: BTreeMap<String, Duration>,
     /// All writes, as if one client had made them.
-    writes: Attempts,
-    keys: BTreeMap<String, Attempts>,
-    rows: Vec<Row>,
+    writes: AttemptCounts,
+    keys: BTreeMap<String, AttemptCounts>,
+    rows: Vec<CapabilityAttempts>,
     /// The time from which operations show whether the system has recovered.
     recovered_from: Option<Duration>,
     /// The keys that must be written again, with those that were written most often first.
@@ -71,13 +71,13 @@ impl Availability {
 
     /// Takes the latest attempts for the baseline. Call it before the first fault.
     pub fn take_baseline(&mut self) {
-        let found = self.measure(Attempts::works, &|all| all.iter().any(|it| it.is_known()));
+        let found = self.measure(AttemptCounts::works, &|all| all.iter().any(|it| it.is_known()));
         self.baseline.extend(&found);
     }
 
     /// Measures the capabilities for which all were asked, by their latest attempts.
     pub(crate) fn measure_survey(&self) -> Vec<Measurement> {
-        self.measure(Attempts::works, &|all| !all.is_empty() && all.iter().all(|it| it.is_known()))
+        self.measure(AttemptCounts::works, &|all| !all.is_empty() && all.iter().all(|it| it.is_known()))
     }
 
     /// Measures what has succeeded in the latest examination.
@@ -87,8 +87,8 @@ impl Availability {
 
     fn measure(
         &self,
-        works: fn(&Attempts) -> bool,
-        suffices: &dyn Fn(&[&Attempts]) -> bool,
+        works: fn(&AttemptCounts) -> bool,
+        suffices: &dyn Fn(&[&AttemptCounts]) -> bool,
     ) -> Vec<Measurement> {
         let mut found = Vec::new();
         for capability in self.scope.capabilities() {
@@ -107,11 +107,11 @@ impl Availability {
         participants
             .chain(self.keys.values_mut())
             .chain([&mut self.writes])
-            .for_each(Attempts::forget_recovery);
+            .for_each(AttemptCounts::forget_recovery);
         // No write may have met the outage of a key yet, if the last fault has caused it.
         let mut keys = Vec::from_iter(&self.keys);
         keys.order_by_key(|(_, key)| std::cmp::Reverse(key.successes));
-        let is_due = |rank, key: &Attempts| !key.works() || rank < SAMPLED_KEYS && key.successes > 1;
+        let is_due = |rank, key: &AttemptCounts| !key.works() || rank < SAMPLED_KEYS && key.successes > 1;
         let due = keys.into_iter().enumerate().filter(|(rank, (_, key))| is_due(*rank, key));
         self.due_keys = due.map(|(_, (name, _))| name.clone()).collect();
     }
@@ -120,7 +120,7 @@ impl Availability {
     pub fn add_operation(&mut self, client: &str, operation: &Attempt) {
         self.count_request(Capability::Clients, client, operation);
         self.note_answer(client, operation);
-        let Access::Write(keys) = &operation.access else { return };
+        let DataAccess::Write(keys) = &operation.access else { return };
         // That one kind of operation fails, or that a key can be deleted, says nothing about plain writes.
         if self.recovered_from.is_some() && !self.is_plain(operation) {
             return;
@@ -144,7 +144,7 @@ impl Availability {
     /// Adds a request that was directed to this server. An error message counts as a reply.
     pub fn add_request(&mut self, server: &str, request: &Attempt, has_replied: bool) {
         let reply =
-            if has_replied || request.ending.is_answer() { Ending::Answered } else { Ending::Unknown };
+            if has_replied || request.ending.is_answer() { OpEnding::Answered } else { OpEnding::Unknown };
         self.count(Capability::Replies, server, request, reply);
         self.count_request(Capability::Servers, server, request);
         self.note_answer(server, request);
@@ -166,7 +166,7 @@ impl Availability {
 
     /// Notes that the workload has no operation for a probe, for example because it has moved on to other keys.
     pub(crate) fn skip(&mut self, probe: &Probe) {
-        if let Task::WriteKey(key) = &probe.task
+        if let ProbeOp::WriteKey(key) = &probe.task
             && let Some(attempts) = self.keys.get_mut(key)
         {
             // Each client may fail once for a reason of its own, such as an expired session.
@@ -176,22 +176,23 @@ impl Availability {
     }
 
     fn is_plain(&self, attempt: &Attempt) -> bool {
-        self.scope.nature_of(&attempt.name).is_none_or(|nature| nature == Nature::Custom)
+        self.scope.category_of(&attempt.name).is_none_or(|category| category == OpCategory::Custom)
     }
 
-    fn count_request(&mut self, through: fn(Request) -> Capability, name: &str, attempt: &Attempt) {
+    fn count_request(&mut self, through: fn(RequestKind) -> Capability, name: &str, attempt: &Attempt) {
         if self.is_plain(attempt) {
-            let request = if attempt.access == Access::Read { Request::Read } else { Request::Write };
+            let request =
+                if attempt.access == DataAccess::Read { RequestKind::Read } else { RequestKind::Write };
             self.count(through(request), name, attempt, attempt.ending);
         }
-        if self.scope.nature_of(&attempt.name).is_some() {
-            self.count(through(Request::Operation(attempt.name.clone())), name, attempt, attempt.ending);
+        if self.scope.category_of(&attempt.name).is_some() {
+            self.count(through(RequestKind::Operation(attempt.name.clone())), name, attempt, attempt.ending);
         }
     }
 
-    fn count(&mut self, capability: Capability, name: &str, attempt: &Attempt, ending: Ending) {
+    fn count(&mut self, capability: Capability, name: &str, attempt: &Attempt, ending: OpEnding) {
         let index = self.rows.iter().position(|row| row.capability == capability).unwrap_or_else(|| {
-            self.rows.push(Row { capability, participants: BTreeMap::new() });
+            self.rows.push(CapabilityAttempts { capability, participants: BTreeMap::new() });
             self.rows.len() - 1
         });
         self.rows[index].participants.entry(name.to_owned()).or_default().add(
@@ -201,12 +202,12 @@ impl Availability {
         );
     }
 
-    fn attempts(&self, capability: &Capability, participant: &Participant) -> &Attempts {
+    fn attempts(&self, capability: &Capability, participant: &Participant) -> &AttemptCounts {
         let row = self.rows.iter().find(|row| row.capability == *capability);
-        row.and_then(|row| row.participants.get(&participant.name)).unwrap_or(Attempts::NONE)
+        row.and_then(|row| row.participants.get(&participant.name)).unwrap_or(AttemptCounts::NONE)
     }
 
-    fn share(&self, capability: &Capability, works: fn(&Attempts) -> bool) -> Share {
+    fn share(&self, capability: &Capability, works: fn(&AttemptCounts) -> bool) -> WorkingShare {
         let (mut working, mut is_all) = (Vec::new(), true);
         for participant in self.scope.asked_for(capability) {
             if !works(self.attempts(capability, participant)) {
@@ -215,7 +216,7 @@ impl Availability {
                 working.push(&participant.servers);
             }
         }
-        if is_all { Share::All } else { Share::Only(working.len()) }
+        if is_all { WorkingShare::All } else { WorkingShare::Only(working.len()) }
     }
 
     /// Returns the keys that a client has tried to write.
@@ -230,7 +231,8 @@ impl Availability {
 
     /// Returns whether writes have worked, and none has since the recovery.
     pub fn lacks_write(&self) -> bool {
-        let in_baseline = self.baseline.share_of(&Capability::Clients(Request::Write)) > Some(Share::Only(0));
+        let in_baseline =
+            self.baseline.share_of(&Capability::Clients(RequestKind::Write)) > Some(WorkingShare::Only(0));
         (self.writes.successes > 0 || in_baseline) && !self.writes.has_recovered
     }
 }

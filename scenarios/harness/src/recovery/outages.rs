@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use stormglass_checker::Sort;
 
 use super::attempts::MIN_TRIES;
-use super::{Availability, Nature, Participant};
-use crate::outcome::{Ability, Capability, Gap, Measurement, Request, Share};
+use super::{Availability, OpCategory, Participant};
+use crate::outcome::{Ability, Capability, Measurement, MissingEvidence, RequestKind, WorkingShare};
 
 /// What a test does if only a part of the system has recovered, such as all keys but one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -27,8 +27,8 @@ pub enum PartialOutages {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outage {
     /// What does not work.
-    pub gap: Gap,
-    /// Whether it prevents a pass. Otherwise it is a [warning](Gap::warning).
+    pub gap: MissingEvidence,
+    /// Whether it prevents a pass. Otherwise it is a [warning](MissingEvidence::warning).
     pub prevents_pass: bool,
     /// What the system has last answered.
     pub error: Option<String>,
@@ -40,7 +40,7 @@ impl Availability {
         if self.lacks_write() && self.writes.tries >= MIN_TRIES {
             let prevents_pass = !self.may_refuse || self.policy == PartialOutages::Fail;
             let error = self.writes.last_error.clone();
-            return vec![Outage { gap: Gap::NoWriteAfterRecovery, prevents_pass, error }];
+            return vec![Outage { gap: MissingEvidence::NoWriteAfterRecovery, prevents_pass, error }];
         }
         let mut shortfalls = self.shortfalls();
         shortfalls.order_by_key(|it| it.capability.clone());
@@ -48,7 +48,7 @@ impl Availability {
         // A key that was never overwritten may be one that can be written only once.
         let of_keys = self.due_keys.iter().filter(|name| self.keys[*name].is_down()).map(|name| {
             let key = &self.keys[name];
-            let gap = Gap::KeyNotWritable { key: name.clone() };
+            let gap = MissingEvidence::KeyNotWritable { key: name.clone() };
             let outage = self.partial_outage(gap, key.successes > 1, key.last_error.clone());
             Outage { prevents_pass: outage.prevents_pass && !key.is_unconfirmed, ..outage }
         });
@@ -74,14 +74,14 @@ impl Availability {
             let share = self.share(&capability, |attempts| attempts.has_recovered);
             Measurement { capability, share }
         };
-        filled.map(measure).filter(|found| found.share != Share::All).collect()
+        filled.map(measure).filter(|found| found.share != WorkingShare::All).collect()
     }
 
     /// Counts the earlier successes of each kind of operation at which a client keeps failing.
     pub(crate) fn successes_of_failing_operations(&self) -> BTreeMap<String, u64> {
         let mut counts = BTreeMap::new();
         for row in self.rows.iter().filter(|row| !self.failing(&row.capability).is_empty()) {
-            if let Capability::Clients(Request::Operation(name)) = &row.capability {
+            if let Capability::Clients(RequestKind::Operation(name)) = &row.capability {
                 counts.insert(name.clone(), row.participants.values().map(|it| it.successes).sum());
             }
         }
@@ -104,18 +104,19 @@ impl Availability {
         let failing = self.failing(capability);
         let names = failing.iter().map(|it| it.name.clone()).collect();
         // If not all work without faults, they have roles, and one of them may have taken over a second role.
-        let mut is_certain = expected == Share::All && !self.may_have_shrunk;
-        let fewer = |ability, names| Gap::FewerWork { ability, names };
+        let mut is_certain = expected == WorkingShare::All && !self.may_have_shrunk;
+        let fewer = |ability, names| MissingEvidence::FewerWork { ability, names };
         let gap = match capability {
             Capability::Replies => fewer(Ability::ServerAnswers, names),
-            Capability::Servers(Request::Read) => fewer(Ability::ServerReads, names),
-            Capability::Servers(Request::Write) => fewer(Ability::ServerWrites, names),
-            Capability::Clients(Request::Read) => fewer(Ability::ClientReads, names),
-            Capability::Clients(Request::Write) => fewer(Ability::ClientWrites, names),
-            Capability::Servers(Request::Operation(name)) | Capability::Clients(Request::Operation(name)) => {
-                is_certain |= *share == Share::Only(0) && matches!(capability, Capability::Clients(_));
-                is_certain &= self.scope.nature_of(name) != Some(Nature::Custom);
-                Gap::OperationStaysBroken { name: name.clone(), names }
+            Capability::Servers(RequestKind::Read) => fewer(Ability::ServerReads, names),
+            Capability::Servers(RequestKind::Write) => fewer(Ability::ServerWrites, names),
+            Capability::Clients(RequestKind::Read) => fewer(Ability::ClientReads, names),
+            Capability::Clients(RequestKind::Write) => fewer(Ability::ClientWrites, names),
+            Capability::Servers(RequestKind::Operation(name))
+            | Capability::Clients(RequestKind::Operation(name)) => {
+                is_certain |= *share == WorkingShare::Only(0) && matches!(capability, Capability::Clients(_));
+                is_certain &= self.scope.category_of(name) != Some(OpCategory::Custom);
+                MissingEvidence::OperationStaysBroken { name: name.clone(), names }
             }
             Capability::Action(_) => return None,
         };
@@ -124,7 +125,12 @@ impl Availability {
     }
 
     /// Applies the test's policy to an outage. It `is_certain` if no correct system is known to look the same.
-    pub(crate) fn partial_outage(&self, gap: Gap, is_certain: bool, error: Option<String>) -> Outage {
+    pub(crate) fn partial_outage(
+        &self,
+        gap: MissingEvidence,
+        is_certain: bool,
+        error: Option<String>,
+    ) -> Outage {
         let prevents_pass = match self.policy {
             PartialOutages::Auto => is_certain && !self.may_refuse,
             PartialOutages::Fail => true,

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use stormglass_checker::Sort;
 
-use super::attempts::{Attempts, MIN_TRIES};
+use super::attempts::{AttemptCounts, MIN_TRIES};
 use super::{Availability, Participant};
-use crate::outcome::{Capability, Request};
+use crate::outcome::{Capability, RequestKind};
 
 /// The pause between two rounds doubles from the first value to the second. Few attempts keep a history with
 /// their unknown outcomes easy to check.
@@ -29,12 +29,12 @@ pub struct Probe {
     /// The only server on which to try it.
     pub server: Option<String>,
     /// The operation.
-    pub task: Task,
+    pub task: ProbeOp,
 }
 
 /// The operation of a [`Probe`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Task {
+pub enum ProbeOp {
     /// Any read.
     Read,
     /// Any write, preferably of a new key.
@@ -47,7 +47,7 @@ pub enum Task {
 
 /// What a front end is to do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Next {
+pub enum ProbeStep {
     /// Perform an operation.
     Probe(Probe),
     /// Let this time pass.
@@ -55,21 +55,21 @@ pub enum Next {
 }
 
 /// What a probe is to find out about a participant.
-struct Question {
-    topic: Topic,
+struct ProbeGoal {
+    topic: ProbeSubject,
     participant: Participant,
     times_asked: u64,
 }
 
-enum Topic {
+enum ProbeSubject {
     Capability(Capability),
     Key(String),
 }
 
 /// Rounds of probes, which continue until everything works or the time is over. They ask only what has not succeeded
 /// since the recovery.
-pub struct Probes {
-    questions: Vec<Question>,
+pub struct ProbeRounds {
+    questions: Vec<ProbeGoal>,
     timeout: Duration,
     give_up_at: Duration,
     /// The indices of the questions that remain in this round.
@@ -84,32 +84,32 @@ pub struct Probes {
     last_key: Option<String>,
 }
 
-impl Probes {
+impl ProbeRounds {
     /// Plans an examination from the time `now` on.
-    pub fn new(availability: &Availability, now: Duration, timeout: Duration) -> Probes {
+    pub fn new(availability: &Availability, now: Duration, timeout: Duration) -> ProbeRounds {
         let (scope, mut questions) = (&availability.scope, Vec::new());
         let mut ask = |topic, participant: &Participant| {
-            questions.push(Question { topic, participant: participant.clone(), times_asked: 0 });
+            questions.push(ProbeGoal { topic, participant: participant.clone(), times_asked: 0 });
         };
-        let writes = Capability::Clients(Request::Write);
+        let writes = Capability::Clients(RequestKind::Write);
         for capability in scope.capabilities() {
             let mut participants = scope.asked_for(&capability);
             participants.order_by_key(|participant| {
                 Reverse(availability.answered_at.get(&participant.name).copied())
             });
             for participant in participants {
-                ask(Topic::Capability(capability.clone()), participant);
+                ask(ProbeSubject::Capability(capability.clone()), participant);
             }
             if capability == writes {
                 // The clients that have written last come first, since the others may wait for a follower.
                 let mut clients = scope.asked_for(&writes);
                 clients.order_by_key(|client| !availability.attempts(&writes, client).works());
                 for key in &availability.due_keys {
-                    clients.iter().for_each(|client| ask(Topic::Key(key.clone()), client));
+                    clients.iter().for_each(|client| ask(ProbeSubject::Key(key.clone()), client));
                 }
             }
         }
-        Probes {
+        ProbeRounds {
             questions,
             timeout,
             give_up_at: now + timeout,
@@ -122,9 +122,9 @@ impl Probes {
     }
 
     /// Returns `None` when [`Availability::outages`] has the result.
-    pub fn next(&mut self, availability: &Availability, now: Duration) -> Option<Next> {
+    pub fn next(&mut self, availability: &Availability, now: Duration) -> Option<ProbeStep> {
         if let Some(probe) = self.prepared.take().or_else(|| self.next_of_round(availability)) {
-            return Some(Next::Probe(probe));
+            return Some(ProbeStep::Probe(probe));
         }
         self.last_key = None;
         self.round = (0..self.questions.len()).collect();
@@ -144,7 +144,7 @@ impl Probes {
         }
         let pause = FIRST_PAUSE * ((1 << self.rounds.min(MIN_ROUNDS)) - 1);
         self.rounds += 1;
-        Some(Next::Pause(pause.min(MAX_PAUSE).min(self.timeout / MIN_ROUNDS)))
+        Some(ProbeStep::Pause(pause.min(MAX_PAUSE).min(self.timeout / MIN_ROUNDS)))
     }
 
     fn next_of_round(&mut self, availability: &Availability) -> Option<Probe> {
@@ -153,7 +153,7 @@ impl Probes {
             if !availability.is_open(question) {
                 continue;
             }
-            if let Topic::Key(key) = &question.topic {
+            if let ProbeSubject::Key(key) = &question.topic {
                 // Each failure may cost a timeout, and one key is enough for a verdict.
                 if self
                     .last_key
@@ -166,29 +166,31 @@ impl Probes {
             }
             question.times_asked += 1;
             let probe = question.probe();
-            if question.times_asked == 1 || !matches!(probe.task, Task::Operation(_)) {
+            if question.times_asked == 1 || !matches!(probe.task, ProbeOp::Operation(_)) {
                 return Some(probe);
             }
             // The earlier attempt may have failed because of what its key held.
             self.prepared = Some(probe.clone());
-            return Some(Probe { task: Task::Write, ..probe });
+            return Some(Probe { task: ProbeOp::Write, ..probe });
         }
     }
 }
 
-impl Question {
+impl ProbeGoal {
     fn probe(&self) -> Probe {
         let task = match &self.topic {
-            Topic::Key(key) => Task::WriteKey(key.clone()),
-            Topic::Capability(Capability::Servers(request) | Capability::Clients(request)) => match request {
-                Request::Read => Task::Read,
-                Request::Write => Task::Write,
-                Request::Operation(name) => Task::Operation(name.clone()),
-            },
-            Topic::Capability(_) => Task::Read,
+            ProbeSubject::Key(key) => ProbeOp::WriteKey(key.clone()),
+            ProbeSubject::Capability(Capability::Servers(request) | Capability::Clients(request)) => {
+                match request {
+                    RequestKind::Read => ProbeOp::Read,
+                    RequestKind::Write => ProbeOp::Write,
+                    RequestKind::Operation(name) => ProbeOp::Operation(name.clone()),
+                }
+            }
+            ProbeSubject::Capability(_) => ProbeOp::Read,
         };
         let is_directed =
-            matches!(self.topic, Topic::Capability(Capability::Replies | Capability::Servers(_)));
+            matches!(self.topic, ProbeSubject::Capability(Capability::Replies | Capability::Servers(_)));
         let Participant { name, client, .. } = &self.participant;
         Probe { client: client.clone(), server: is_directed.then(|| name.clone()), task }
     }
@@ -196,27 +198,27 @@ impl Question {
 
 impl Availability {
     /// Returns whether a probe could show something that is not known yet.
-    fn is_open(&self, Question { topic, participant, times_asked }: &Question) -> bool {
+    fn is_open(&self, ProbeGoal { topic, participant, times_asked }: &ProbeGoal) -> bool {
         // A workload may have no such operation.
-        let is_pointless = |it: &Attempts| it.has_recovered || *times_asked > 0 && it.tries == 0;
+        let is_pointless = |it: &AttemptCounts| it.has_recovered || *times_asked > 0 && it.tries == 0;
         let capability = match topic {
-            Topic::Key(key) => return self.writes.successes > 0 && !is_pointless(&self.keys[key]),
-            Topic::Capability(capability) => capability,
+            ProbeSubject::Key(key) => return self.writes.successes > 0 && !is_pointless(&self.keys[key]),
+            ProbeSubject::Capability(capability) => capability,
         };
         let attempts = self.attempts(capability, participant);
         if is_pointless(attempts) {
             return false;
         }
-        let is_serving = |through: fn(Request) -> Capability| {
-            [Request::Read, Request::Write]
+        let is_serving = |through: fn(RequestKind) -> Capability| {
+            [RequestKind::Read, RequestKind::Write]
                 .into_iter()
                 .any(|it| self.attempts(&through(it), participant).has_recovered)
         };
         match capability {
-            Capability::Clients(Request::Write) if self.lacks_write() => true,
+            Capability::Clients(RequestKind::Write) if self.lacks_write() => true,
             _ if self.lacks_write() && self.writes.is_suspect() => false,
-            Capability::Servers(Request::Operation(_)) if !is_serving(Capability::Servers) => false,
-            Capability::Clients(Request::Operation(_)) if !is_serving(Capability::Clients) => false,
+            Capability::Servers(RequestKind::Operation(_)) if !is_serving(Capability::Servers) => false,
+            Capability::Clients(RequestKind::Operation(_)) if !is_serving(Capability::Clients) => false,
             // The system answers, but declines each write that the workload can draw.
             _ if *times_asked >= MIN_TRIES && attempts.failures == 0 => false,
             _ => match self.baseline.share_of(capability) {

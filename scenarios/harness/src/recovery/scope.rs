@@ -1,10 +1,10 @@
 //! Says what an examination asks, and whom.
 
-use crate::outcome::{Capability, Request};
+use crate::outcome::{Capability, RequestKind};
 
 /// The clients, servers and kinds of operations of a test.
 #[derive(Clone, Debug, Default)]
-pub struct Scope {
+pub struct ProbeScope {
     /// The clients.
     pub clients: Vec<Participant>,
     /// The servers to which a request can be directed.
@@ -25,14 +25,14 @@ pub struct Participant {
     /// The servers that it uses, or else its own name. Clients with the same servers share their roles.
     pub servers: Vec<String>,
     /// How much it is asked.
-    pub depth: Depth,
+    pub depth: ProbeDepth,
     /// Whether it may fail although all work without faults, because it has joined later or has lost its data.
     pub is_optional: bool,
 }
 
 /// How much a participant is asked. Each level includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd)]
-pub enum Depth {
+pub enum ProbeDepth {
     /// Any reply. The rest is asked of a client that uses only this server.
     Replies,
     /// A read.
@@ -49,12 +49,12 @@ pub struct OperationKind {
     /// Its name in the history.
     pub name: String,
     /// What is known about it.
-    pub nature: Nature,
+    pub category: OpCategory,
 }
 
 /// What is known about a kind of operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Nature {
+pub enum OpCategory {
     /// It does not depend on the state of the data.
     BuiltIn,
     /// The same, but it erases all data.
@@ -66,7 +66,7 @@ pub enum Nature {
 impl Participant {
     /// Returns whether its client is made to ask it in place of other servers.
     pub(crate) fn is_redirected(&self) -> bool {
-        matches!(self.depth, Depth::Reads | Depth::Writes)
+        matches!(self.depth, ProbeDepth::Reads | ProbeDepth::Writes)
     }
 
     /// Describes one that is asked everything, through this client.
@@ -75,19 +75,19 @@ impl Participant {
             name: name.into(),
             client: client.into(),
             servers: vec![name.into()],
-            depth: Depth::Everything,
+            depth: ProbeDepth::Everything,
             is_optional: false,
         }
     }
 }
 
-impl Scope {
+impl ProbeScope {
     /// Returns the capabilities in the order in which they are examined.
     pub(super) fn capabilities(&self) -> Vec<Capability> {
-        let mut requests = vec![Request::Read];
+        let mut requests = vec![RequestKind::Read];
         if !self.is_read_only {
-            requests.push(Request::Write);
-            requests.extend(self.kinds.iter().map(|kind| Request::Operation(kind.name.clone())));
+            requests.push(RequestKind::Write);
+            requests.extend(self.kinds.iter().map(|kind| RequestKind::Operation(kind.name.clone())));
         }
         let of_both =
             requests.into_iter().flat_map(|it| [Capability::Clients(it.clone()), Capability::Servers(it)]);
@@ -99,15 +99,15 @@ impl Scope {
         let depth = match capability {
             Capability::Clients(_) => return self.clients.iter().collect(),
             Capability::Action(_) => return Vec::new(),
-            Capability::Replies => Depth::Replies,
-            Capability::Servers(Request::Read) => Depth::Reads,
-            Capability::Servers(Request::Write) => Depth::Writes,
-            Capability::Servers(Request::Operation(_)) => Depth::Everything,
+            Capability::Replies => ProbeDepth::Replies,
+            Capability::Servers(RequestKind::Read) => ProbeDepth::Reads,
+            Capability::Servers(RequestKind::Write) => ProbeDepth::Writes,
+            Capability::Servers(RequestKind::Operation(_)) => ProbeDepth::Everything,
         };
         self.servers.iter().filter(|server| server.depth >= depth).collect()
     }
 
-    pub(super) fn nature_of(&self, name: &str) -> Option<Nature> {
-        self.kinds.iter().find(|kind| kind.name == name).map(|kind| kind.nature)
+    pub(super) fn category_of(&self, name: &str) -> Option<OpCategory> {
+        self.kinds.iter().find(|kind| kind.name == name).map(|kind| kind.category)
     }
 }

@@ -1,35 +1,35 @@
 use super::*;
-use crate::outcome::{Ability, Gap};
+use crate::outcome::{Ability, MissingEvidence};
 
 const SECOND: Duration = Duration::from_secs(1);
 const CLIENTS: [&str; 3] = ["c1", "c2", "c3"];
 
 /// Decides whether a write succeeds, by its client and its key.
-type Store<'a> = &'a dyn Fn(&str, &str) -> bool;
+type FakeStore<'a> = &'a dyn Fn(&str, &str) -> bool;
 
-struct Run {
+struct ProbedRun {
     availability: Availability,
     now: Duration,
 }
 
-impl Run {
-    fn new(policy: PartialOutages, before: Store<'_>) -> Run {
-        let mut run = Run { availability: Availability::new(policy), now: SECOND };
+impl ProbedRun {
+    fn new(policy: PartialOutages, before: FakeStore<'_>) -> ProbedRun {
+        let mut run = ProbedRun { availability: Availability::new(policy), now: SECOND };
         run.availability.scope.clients = CLIENTS.map(|name| Participant::new(name, name)).into();
         run.work(before);
         run.availability.take_baseline();
         run
     }
 
-    fn write(&mut self, client: &str, key: &str, store: Store<'_>) {
-        let ending = if store(client, key) { Ending::Answered } else { Ending::Unknown };
+    fn write(&mut self, client: &str, key: &str, store: FakeStore<'_>) {
+        let ending = if store(client, key) { OpEnding::Answered } else { OpEnding::Unknown };
         let during = self.now..self.now + SECOND / 100;
         self.now = during.end;
         self.availability.add_operation(
             client,
             &Attempt {
                 name: "put".into(),
-                access: Access::Write(vec![key.into()]),
+                access: DataAccess::Write(vec![key.into()]),
                 during,
                 ending,
                 error: None,
@@ -37,54 +37,60 @@ impl Run {
         );
     }
 
-    fn work(&mut self, store: Store<'_>) {
+    fn work(&mut self, store: FakeStore<'_>) {
         for key in ["a", "b", "c"] {
             CLIENTS.iter().for_each(|client| self.write(client, key, store));
         }
     }
 
     /// Probes a store that behaves like `after` for the time `lasts`, and then works.
-    fn probe_for(mut self, lasts: Duration, after: Store<'_>) -> Vec<Outage> {
+    fn probe_for(mut self, lasts: Duration, after: FakeStore<'_>) -> Vec<Outage> {
         self.availability.begin_recovered(self.now);
-        let mut probes = Probes::new(&self.availability, self.now, 60 * SECOND);
+        let mut probes = ProbeRounds::new(&self.availability, self.now, 60 * SECOND);
         while let Some(next) = probes.next(&self.availability, self.now) {
             let store = if self.now < lasts { after } else { WORKS };
             match next {
-                Next::Pause(pause) => self.now += pause,
-                Next::Probe(Probe { task: Task::Read, .. }) => {}
-                Next::Probe(Probe { client, task: Task::WriteKey(key), .. }) => {
+                ProbeStep::Pause(pause) => self.now += pause,
+                ProbeStep::Probe(Probe { task: ProbeOp::Read, .. }) => {}
+                ProbeStep::Probe(Probe { client, task: ProbeOp::WriteKey(key), .. }) => {
                     self.write(&client, &key, store)
                 }
-                Next::Probe(Probe { client, .. }) => self.write(&client, &format!("{:?}", self.now), store),
+                ProbeStep::Probe(Probe { client, .. }) => {
+                    self.write(&client, &format!("{:?}", self.now), store)
+                }
             }
         }
         self.availability.outages()
     }
 
-    fn probe(self, after: Store<'_>) -> Vec<Outage> {
+    fn probe(self, after: FakeStore<'_>) -> Vec<Outage> {
         self.probe_for(Duration::MAX, after)
     }
 }
 
-const WORKS: Store<'static> = &|_, _| true;
+const WORKS: FakeStore<'static> = &|_, _| true;
 
-fn auto(before: Store<'_>) -> Run {
-    Run::new(PartialOutages::Auto, before)
+fn auto(before: FakeStore<'_>) -> ProbedRun {
+    ProbedRun::new(PartialOutages::Auto, before)
 }
 
 fn clients(names: &[&str], prevents_pass: bool) -> [Outage; 1] {
     let names = names.iter().map(|name| (*name).to_owned()).collect();
-    [Outage { gap: Gap::FewerWork { ability: Ability::ClientWrites, names }, prevents_pass, error: None }]
+    [Outage {
+        gap: MissingEvidence::FewerWork { ability: Ability::ClientWrites, names },
+        prevents_pass,
+        error: None,
+    }]
 }
 
 fn key(key: &str, prevents_pass: bool) -> [Outage; 1] {
-    [Outage { gap: Gap::KeyNotWritable { key: key.into() }, prevents_pass, error: None }]
+    [Outage { gap: MissingEvidence::KeyNotWritable { key: key.into() }, prevents_pass, error: None }]
 }
 
 #[test]
 fn outages_are_found_although_no_earlier_write_met_them() {
     assert_eq!(auto(WORKS).probe(WORKS), []);
-    let total = Outage { gap: Gap::NoWriteAfterRecovery, prevents_pass: true, error: None };
+    let total = Outage { gap: MissingEvidence::NoWriteAfterRecovery, prevents_pass: true, error: None };
     assert_eq!(auto(WORKS).probe(&|_, _| false), [total]);
     assert_eq!(auto(WORKS).probe(&|client, _| client != "c2"), clients(&["c2"], true));
     assert_eq!(auto(WORKS).probe(&|_, key| key != "c"), key("c", true));
@@ -111,10 +117,10 @@ fn a_role_that_moves_to_fewer_clients_is_only_a_warning() {
 #[test]
 fn the_policy_decides_about_a_key_that_was_written_only_once() {
     for policy in [PartialOutages::Auto, PartialOutages::Fail] {
-        let run = Run::new(policy, &|client, key| key != "a" || client == "c1");
+        let run = ProbedRun::new(policy, &|client, key| key != "a" || client == "c1");
         assert_eq!(run.probe(&|_, key| key != "a"), key("a", policy == PartialOutages::Fail));
     }
-    assert_eq!(Run::new(PartialOutages::Warn, WORKS).probe(&|_, key| key != "a"), key("a", false));
+    assert_eq!(ProbedRun::new(PartialOutages::Warn, WORKS).probe(&|_, key| key != "a"), key("a", false));
 }
 
 #[test]
@@ -136,23 +142,23 @@ fn nothing_is_asked_that_has_succeeded_since_the_recovery() {
     let mut run = auto(WORKS);
     run.availability.begin_recovered(run.now);
     run.work(WORKS);
-    let mut probes = Probes::new(&run.availability, run.now, SECOND);
+    let mut probes = ProbeRounds::new(&run.availability, run.now, SECOND);
     let steps = Vec::from_iter(std::iter::from_fn(|| probes.next(&run.availability, run.now)));
-    let reads =
-        CLIENTS.map(|client| Next::Probe(Probe { client: client.into(), server: None, task: Task::Read }));
+    let reads = CLIENTS
+        .map(|client| ProbeStep::Probe(Probe { client: client.into(), server: None, task: ProbeOp::Read }));
     assert_eq!(steps[1..], reads);
 }
 
 #[test]
 fn declined_writes_do_not_turn_one_failure_into_an_outage() {
-    for (ending, outages) in [(Ending::Declined, 0), (Ending::Unknown, 1)] {
+    for (ending, outages) in [(OpEnding::Declined, 0), (OpEnding::Unknown, 1)] {
         let mut run = auto(WORKS);
         run.availability.begin_recovered(run.now);
         CLIENTS.iter().for_each(|client| run.write(client, "b", WORKS));
-        for ending in [ending, ending, Ending::Unknown] {
+        for ending in [ending, ending, OpEnding::Unknown] {
             let attempt = Attempt {
                 name: "put".into(),
-                access: Access::Write(vec!["a".into()]),
+                access: DataAccess::Write(vec!["a".into()]),
                 during: run.now..run.now,
                 ending,
                 error: None,
@@ -169,12 +175,16 @@ fn one_failure_of_each_client_is_only_a_warning_if_the_key_cannot_be_written_aga
     for (clients, others_work, prevents_pass) in
         [(CLIENTS, true, false), (twice, true, true), (twice, false, false)]
     {
-        let mut run = Run::new(PartialOutages::Fail, WORKS);
+        let mut run = ProbedRun::new(PartialOutages::Fail, WORKS);
         run.availability.begin_recovered(run.now);
         run.write("c3", "b", &|_, _| others_work);
         clients.iter().for_each(|client| run.write(client, "a", &|_, _| false));
         run.write("c3", "b", WORKS);
-        run.availability.skip(&Probe { client: "c1".into(), server: None, task: Task::WriteKey("a".into()) });
+        run.availability.skip(&Probe {
+            client: "c1".into(),
+            server: None,
+            task: ProbeOp::WriteKey("a".into()),
+        });
         assert_eq!(run.availability.outages(), key("a", prevents_pass));
     }
 }

@@ -1,6 +1,6 @@
 //! Compares the failures of a campaign with those of an earlier one.
 
-use super::overview::{Change, rate};
+use super::overview::{FailureChange, rate};
 use super::{FailureOverview, Overview, StoryOverview, title};
 use crate::campaign::{CampaignResult, FailureReport, StoryTally, is_same_story};
 use crate::outcome::Tolerance;
@@ -23,7 +23,7 @@ impl<'a> StoryOverview<'a> {
         };
         for failure in &mut self.failures {
             let then = reports.iter().find(|then| recurs(then, failure));
-            failure.change = Some(if then.is_some() { Change::Ongoing } else { Change::New });
+            failure.change = Some(if then.is_some() { FailureChange::Ongoing } else { FailureChange::New });
             failure.facts.push(match then {
                 Some(then) => format!("ongoing: earlier in {}", rate(then, runs)),
                 None if runs == 0 => "new: the earlier campaign did not run this story".to_owned(),
@@ -54,6 +54,6 @@ impl<'a> StoryOverview<'a> {
             ));
         }
         let failure = FailureOverview::new(report, earlier_runs, None);
-        self.gone.push(FailureOverview { change: Some(Change::Gone), facts, ..failure });
+        self.gone.push(FailureOverview { change: Some(FailureChange::Gone), facts, ..failure });
     }
 }

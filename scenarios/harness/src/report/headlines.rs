@@ -2,7 +2,9 @@
 
 use stormglass_sim::process::Exit;
 
-use crate::outcome::{Failure, Identity, Origin, Profile, RunResult, Verdict, Violation, ViolationKind};
+use crate::outcome::{
+    ErrorOrigin, Failure, FailureSignature, RunResult, StoryKind, Verdict, Violation, ViolationKind,
+};
 use crate::support::terminal::printable;
 use crate::support::value_text::{cut, without_runs};
 
@@ -16,23 +18,23 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
             .map_or_else(|| of_check(failure.verdict, &failure.violation), str::to_owned)
     };
     let text = match &failure.identity {
-        Identity::Exit { role, code, origin } => ended(role, Exit::Code(*code), origin),
-        Identity::Signal { role, signal, origin } => ended(role, Exit::Signal(*signal), origin),
-        Identity::Test { role, name, assertion: None, .. } => format!("{role}: {name} failed"),
-        Identity::Test { role, name, assertion: Some(assertion), cause, .. } => {
+        FailureSignature::Exit { role, code, origin } => ended(role, Exit::Code(*code), origin),
+        FailureSignature::Signal { role, signal, origin } => ended(role, Exit::Signal(*signal), origin),
+        FailureSignature::Test { role, name, assertion: None, .. } => format!("{role}: {name} failed"),
+        FailureSignature::Test { role, name, assertion: Some(assertion), cause, .. } => {
             format!("{role}: {name} failed: {assertion}{}{}", frames(cause), details(cause))
         }
-        Identity::Sanitizer { role, detector, origin } => {
+        FailureSignature::Sanitizer { role, detector, origin } => {
             format!("{role}: {detector}: {}{}", origin.message.as_deref().unwrap_or_default(), frames(origin))
         }
-        Identity::Unexplained { role } => {
+        FailureSignature::Unexplained { role } => {
             format!("{role}: the test runner has a failure that its output does not name")
         }
-        Identity::Assertion { message } => format!("assertion failed: {message}"),
-        Identity::NotInitialized => "a node did not answer `init`".to_owned(),
-        Identity::Anomaly { class } => format!("the history has the anomaly {class}"),
-        Identity::History { symptom } => format!("{}: {}", of_claim(), symptom.sentence()),
-        Identity::Stall { role, error, last_line, .. } => {
+        FailureSignature::Assertion { message } => format!("assertion failed: {message}"),
+        FailureSignature::NotInitialized => "a node did not answer `init`".to_owned(),
+        FailureSignature::Anomaly { class } => format!("the history has the anomaly {class}"),
+        FailureSignature::History { symptom } => format!("{}: {}", of_claim(), symptom.sentence()),
+        FailureSignature::Stall { role, error, last_line, .. } => {
             let mut text = of_claim();
             text.extend(
                 (failure.violation.kind() == ViolationKind::Converges).then(|| format!(": {role} is stuck")),
@@ -40,7 +42,7 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
             text.extend(error.iter().chain(last_line).map(|error| format!(", after: {error}")));
             text
         }
-        Identity::Check { .. } => of_claim(),
+        FailureSignature::Check { .. } => of_claim(),
     };
     printable(&cut(&without_runs(&text), MAX_LENGTH)).replace('\n', " ")
 }
@@ -50,17 +52,17 @@ pub fn titles(outcome: &RunResult) -> String {
     Vec::from_iter(outcome.failures.iter().map(|failure| title(failure, outcome))).join("; ")
 }
 
-fn ended(role: &str, exit: Exit, origin: &Origin) -> String {
+fn ended(role: &str, exit: Exit, origin: &ErrorOrigin) -> String {
     let message =
         String::from_iter(origin.message.iter().chain(&origin.last_line).map(|it| format!(": {it}")));
     format!("{role} ended with {exit}{}{message}{}", frames(origin), details(origin))
 }
 
-fn frames(origin: &Origin) -> String {
+fn frames(origin: &ErrorOrigin) -> String {
     if origin.frames.is_empty() { String::new() } else { format!(" in {}", origin.frames.join(" < ")) }
 }
 
-fn details(origin: &Origin) -> String {
+fn details(origin: &ErrorOrigin) -> String {
     let statement = origin.statement.iter().map(|statement| format!(" at `{statement}`"));
     statement.chain(origin.context.iter().map(|context| format!(" ({context})"))).collect()
 }
@@ -87,7 +89,7 @@ fn of_check(verdict: Verdict, violation: &Violation) -> String {
 
 /// Returns what has happened, if the witness begins with that. The claims of executables are not their user's words, and would
 /// read like the opposite.
-pub(super) fn event(violation: &Violation, profile: Profile) -> Option<&str> {
+pub(super) fn event(violation: &Violation, profile: StoryKind) -> Option<&str> {
     let is_built_in = profile.has_built_in_claims();
     let is_told =
         matches!(violation.kind(), ViolationKind::Claim | ViolationKind::History | ViolationKind::Untested);

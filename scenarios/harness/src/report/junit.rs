@@ -6,23 +6,23 @@ use std::fmt::Write;
 use anstream::adapter::strip_str;
 
 use super::publish::plain_failure;
-use super::status::Standing;
+use super::status::OverallStatus;
 use super::{Overview, StoryOverview};
 use crate::outcome::Verdict;
 
 #[derive(Default)]
-struct Case {
+struct TestCase {
     suite: String,
     name: String,
     runs: u64,
     cpu_ms: u64,
     properties: BTreeMap<&'static str, String>,
-    problem: Option<Problem>,
+    problem: Option<CaseProblem>,
     output: Vec<String>,
 }
 
 /// Why a case has not passed.
-struct Problem {
+struct CaseProblem {
     /// `failure`, `error` or `skipped`.
     element: &'static str,
     message: String,
@@ -35,12 +35,12 @@ pub(crate) fn junit(overview: &Overview<'_>) -> String {
     let result = overview.result;
     let stories = overview.stories.iter().zip(result.cpu_ms_by_story());
     let mut cases =
-        Vec::from_iter(stories.map(|(story, cpu_ms)| Case { cpu_ms, ..story_case(overview, story) }));
-    let without_runs = |suite: &str, name: &str, element, message| Case {
+        Vec::from_iter(stories.map(|(story, cpu_ms)| TestCase { cpu_ms, ..story_case(overview, story) }));
+    let without_runs = |suite: &str, name: &str, element, message| TestCase {
         suite: suite.to_owned(),
         name: name.to_owned(),
-        problem: Some(Problem { element, message, verdict: Verdict::Undecided, content: String::new() }),
-        ..Case::default()
+        problem: Some(CaseProblem { element, message, verdict: Verdict::Undecided, content: String::new() }),
+        ..TestCase::default()
     };
     let obstacles = overview.obstacles().join("; ");
     if result.is_nondeterministic {
@@ -64,19 +64,19 @@ pub(crate) fn junit(overview: &Overview<'_>) -> String {
     xml + "</testsuites>\n"
 }
 
-fn story_case(overview: &Overview<'_>, story: &StoryOverview<'_>) -> Case {
+fn story_case(overview: &Overview<'_>, story: &StoryOverview<'_>) -> TestCase {
     let tally = story.tally;
     let mut properties = BTreeMap::from([("seeds", overview.seeds())]);
     properties.extend(overview.result.plan.shard.map(|shard| ("shard", shard.to_string())));
     properties.extend((tally.inconclusive > 0).then(|| ("excused", tally.inconclusive.to_string())));
-    let element = match story.standing() {
-        Standing::Passed | Standing::OnlyKnownFailures => None,
-        Standing::NotRun | Standing::NoTests => Some("skipped"),
-        Standing::Error => Some("error"),
-        Standing::Undecided | Standing::Incomplete | Standing::Failed => Some("failure"),
+    let element = match story.status() {
+        OverallStatus::Passed | OverallStatus::OnlyKnownFailures => None,
+        OverallStatus::NotRun | OverallStatus::NoTests => Some("skipped"),
+        OverallStatus::Error => Some("error"),
+        OverallStatus::Undecided | OverallStatus::Incomplete | OverallStatus::Failed => Some("failure"),
     };
     let unexpected = || story.failures.iter().filter(|it| !it.is_known());
-    let problem = element.map(|element| Problem {
+    let problem = element.map(|element| CaseProblem {
         element,
         message: Vec::from_iter(unexpected().map(|it| it.title.clone()).chain(tally.warnings.clone()))
             .join("; "),
@@ -87,19 +87,19 @@ fn story_case(overview: &Overview<'_>, story: &StoryOverview<'_>) -> Case {
     let mut output = vec![format!("{} (seeds {})", story.counts(), overview.seeds())];
     output.extend(story.failures.iter().filter(|it| it.is_known()).map(plain_failure));
     output.extend(story.warnings.iter().map(|warning| format!("warning: {warning}")));
-    Case {
+    TestCase {
         suite: tally.story.split('/').find(|part| !part.is_empty()).unwrap_or_default().to_owned(),
         name: story.name.to_owned(),
         runs: tally.runs,
         properties,
         problem,
         output,
-        ..Case::default()
+        ..TestCase::default()
     }
 }
 
 /// Returns the attributes that sum up some cases.
-fn totals(cases: &[Case]) -> String {
+fn totals(cases: &[TestCase]) -> String {
     let [skipped, failures, errors] = ["skipped", "failure", "error"].map(|element| {
         cases.iter().flat_map(|case| &case.problem).filter(|it| it.element == element).count()
     });
@@ -114,7 +114,7 @@ fn seconds(millis: u64) -> String {
     format!("{}.{:03}", millis / 1000, millis % 1000)
 }
 
-impl Case {
+impl TestCase {
     fn write(&self, xml: &mut String) {
         let [name, suite] = [&self.name, &self.suite].map(|it| text(it));
         let time = seconds(self.cpu_ms);
@@ -130,7 +130,7 @@ impl Case {
             }
             xml.push_str("            </properties>\n");
         }
-        if let Some(Problem { element, message, verdict, content }) = &self.problem {
+        if let Some(CaseProblem { element, message, verdict, content }) = &self.problem {
             let [message, content] = [message, content].map(|it| text(it));
             _ = writeln!(
                 xml,

@@ -7,10 +7,12 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use stormglass_checker::Sort;
 
-use super::status::{Counts, Standing};
+use super::status::{OverallStatus, VerdictCounts};
 use super::{command, tested, title};
-use crate::campaign::{CampaignResult, FailureReport, Plan, Rate, Rejection, Shard, StoryTally, Timer};
-use crate::outcome::{Pins, Verdict};
+use crate::campaign::{
+    CampaignPlan, CampaignResult, FailureRate, FailureReport, Rejection, Shard, StoryTally, Timer,
+};
+use crate::outcome::{PinnedSettings, Verdict};
 use crate::story::Story;
 use crate::support::shell::shell_word;
 use crate::support::units::counted;
@@ -49,7 +51,7 @@ pub(crate) struct FailureOverview<'a> {
     pub(crate) report: FailureReport<'a>,
     pub(crate) title: String,
     /// `None` without an earlier campaign.
-    pub(crate) change: Option<Change>,
+    pub(crate) change: Option<FailureChange>,
     /// Lines with its id, rate and seeds, and with what else is known about it.
     pub(crate) facts: Vec<String>,
     /// The saved run that is easiest to debug.
@@ -73,7 +75,7 @@ impl<'a> Overview<'a> {
         };
         let stories = result.stories.iter().map(story).collect();
         let unready = result.stories.iter().find(|tally| tally.needs_rehearsal());
-        let pins = Pins::arguments(&result.plan.settings);
+        let pins = PinnedSettings::arguments(&result.plan.settings);
         let rehearse = unready.map(|tally| command(&format!("rehearse {}{pins}", shell_word(&tally.story))));
         Overview {
             result,
@@ -86,12 +88,12 @@ impl<'a> Overview<'a> {
         }
     }
 
-    pub(crate) fn standing(&self) -> Standing {
-        Standing::of_campaign(self.result)
+    pub(crate) fn status(&self) -> OverallStatus {
+        OverallStatus::of_campaign(self.result)
     }
 
-    pub(crate) fn counts(&self) -> Counts {
-        Counts::of(&self.result.stories)
+    pub(crate) fn counts(&self) -> VerdictCounts {
+        VerdictCounts::of(&self.result.stories)
     }
 
     pub(crate) fn failures(&self) -> impl Iterator<Item = &FailureOverview<'a>> {
@@ -107,7 +109,7 @@ impl<'a> Overview<'a> {
             lines.push(format!("shards are missing: {}", missing.join(", ")));
         }
         for (shard, done) in &result.unfinished {
-            let runs = match (Plan { shard: Some(*shard), ..result.plan.clone() }).total() {
+            let runs = match (CampaignPlan { shard: Some(*shard), ..result.plan.clone() }).total() {
                 Some(total) => format!("{done} of {}", counted(total, "run")),
                 None => counted(*done, "run"),
             };
@@ -157,12 +159,12 @@ impl<'a> StoryOverview<'a> {
         }
     }
 
-    pub(crate) fn standing(&self) -> Standing {
-        Standing::of_story(self.tally)
+    pub(crate) fn status(&self) -> OverallStatus {
+        OverallStatus::of_story(self.tally)
     }
 
-    pub(crate) fn counts(&self) -> Counts {
-        Counts::of(std::slice::from_ref(self.tally))
+    pub(crate) fn counts(&self) -> VerdictCounts {
+        VerdictCounts::of(std::slice::from_ref(self.tally))
     }
 
     /// Returns what the runs have tested, a line for each subject.
@@ -250,7 +252,7 @@ fn seed_list(seeds: &[u64], count: u64) -> String {
 }
 
 /// Says how many failures a known rate rejects in a campaign of `runs` runs.
-pub(super) fn threshold(rate: Rate, runs: u64) -> String {
+pub(super) fn threshold(rate: FailureRate, runs: u64) -> String {
     match rate.rejected_from(runs) {
         Some(count) => {
             format!("with the rate {rate}, a campaign fails at {count} or more failures in {runs} runs")
@@ -278,7 +280,7 @@ fn acceptance(failure: &FailureReport<'_>) -> Option<String> {
 
 #[derive(Clone, Copy, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Change {
+pub(crate) enum FailureChange {
     New,
     Ongoing,
     #[serde(rename = "no longer seen")]

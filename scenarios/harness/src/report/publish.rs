@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-use super::summary::{Share, shares};
+use super::summary::{ScheduleShare, shares};
 use super::{FailureOverview, Overview, StoryOverview, headline};
 use crate::campaign::{CampaignResult, FailureReport, StoryTally};
 use crate::support::terminal::printable;
@@ -110,21 +110,16 @@ pub(crate) fn markdown(overview: &Overview<'_>, limit: usize) -> String {
 /// Returns the head of the page, with one line per story.
 fn table(overview: &Overview<'_>) -> String {
     let mut text =
-        format!("# Stormglass: {}\n\n{}. Seeds {}", overview.standing(), overview.totals(), overview.seeds());
+        format!("# Stormglass: {}\n\n{}. Seeds {}", overview.status(), overview.totals(), overview.seeds());
     text.extend(overview.result.plan.shard.map(|shard| format!(", shard {shard}")));
     text.push_str(".\n");
     overview.obstacles().iter().for_each(|obstacle| _ = writeln!(text, "\n**{}**", inline(obstacle)));
     text.push_str("\n| story | runs | failed | result | distinct failures |\n");
     text.push_str("| --- | ---: | ---: | --- | ---: |\n");
     for story in &overview.stories {
-        let super::Counts { runs, failed, .. } = story.counts();
+        let super::VerdictCounts { runs, failed, .. } = story.counts();
         let name = inline(story.name);
-        _ = writeln!(
-            text,
-            "| {name} | {runs} | {failed} | {} | {} |",
-            story.standing(),
-            story.failures.len()
-        );
+        _ = writeln!(text, "| {name} | {runs} | {failed} | {} | {} |", story.status(), story.failures.len());
     }
     text
 }
@@ -157,7 +152,7 @@ fn schedules(result: &CampaignResult) -> String {
     let mut text = "\n## Schedules\n\n| schedule | runs | failed | distinct failures | found by no other |\n\
                     | --- | ---: | ---: | ---: | ---: |\n"
         .to_owned();
-    for (schedule, Share { runs, failed, found, alone }) in shares {
+    for (schedule, ScheduleShare { runs, failed, found, alone }) in shares {
         _ = writeln!(text, "| {schedule} | {runs} | {failed} | {found} | {alone} |");
     }
     text
@@ -221,7 +216,7 @@ fn never_tested(result: &CampaignResult) -> String {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::campaign::Plan;
+    use crate::campaign::CampaignPlan;
     use crate::outcome::{RunResult, Verdict, Violation};
     use crate::story::Story;
 
@@ -248,7 +243,7 @@ pub(super) mod tests {
         let violation = Violation::new("always", "x < 1 & stays", "50% went:\nx, then <y>");
         tally.count(&RunResult::lost("kv/x", 417, None, Verdict::Safety, violation));
         let held = StoryTally::new(&Story::new("kvonce/y", "c", |_| async {}));
-        let plan = Plan { seeds: Some(1), ..Plan::default() };
+        let plan = CampaignPlan { seeds: Some(1), ..CampaignPlan::default() };
         let unreached = vec!["a line (mine::server)".to_owned()];
         CampaignResult { unreached, ..CampaignResult::new(plan, vec![tally, held], 0) }
     }

@@ -2,7 +2,7 @@
 
 use owo_colors::OwoColorize;
 
-use crate::outcome::{Exchange, RunResult, excerpt};
+use crate::outcome::{RehearsalStep, RunResult, excerpt};
 use crate::support::terminal::printable;
 use crate::support::wrap::WIDTH;
 
@@ -16,7 +16,7 @@ pub(crate) fn transcript(run: &RunResult) -> String {
     text
 }
 
-fn step(Exchange { request, answer, ok }: &Exchange) -> String {
+fn step(RehearsalStep { request, answer, ok }: &RehearsalStep) -> String {
     let [request, answer] = [request, answer].map(|text| printable(&excerpt(text)));
     let status = if *ok { "ok    ".green().to_string() } else { "error ".yellow().to_string() };
     match MARGIN + format!("{request} → {answer}").chars().count() {

@@ -8,7 +8,7 @@ use crate::campaign::{CampaignResult, StoryTally};
 use crate::outcome::Verdict;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum OverallStatus {
     Passed,
     OnlyKnownFailures,
     NotRun,
@@ -21,32 +21,32 @@ pub(crate) enum Standing {
     Error,
 }
 
-impl Standing {
-    pub(super) fn of_story(tally: &StoryTally) -> Standing {
+impl OverallStatus {
+    pub(super) fn of_story(tally: &StoryTally) -> OverallStatus {
         match tally.verdict() {
-            _ if tally.is_untried() => Standing::NotRun,
-            Verdict::Holds if !tally.known.is_empty() => Standing::OnlyKnownFailures,
-            Verdict::Holds if tally.is_mostly_untested() => Standing::NoTests,
+            _ if tally.is_untried() => OverallStatus::NotRun,
+            Verdict::Holds if !tally.known.is_empty() => OverallStatus::OnlyKnownFailures,
+            Verdict::Holds if tally.is_mostly_untested() => OverallStatus::NoTests,
             verdict => verdict.into(),
         }
     }
 
-    pub(super) fn of_campaign(result: &CampaignResult) -> Standing {
+    pub(super) fn of_campaign(result: &CampaignResult) -> OverallStatus {
         match result.verdict {
-            Verdict::Undecided if !result.is_complete() => Standing::Incomplete,
+            Verdict::Undecided if !result.is_complete() => OverallStatus::Incomplete,
             Verdict::Holds if result.stories.iter().any(|it| !it.known.is_empty()) => {
-                Standing::OnlyKnownFailures
+                OverallStatus::OnlyKnownFailures
             }
             verdict => verdict.into(),
         }
     }
 
     pub(crate) fn is_pass(self) -> bool {
-        matches!(self, Standing::Passed | Standing::OnlyKnownFailures)
+        matches!(self, OverallStatus::Passed | OverallStatus::OnlyKnownFailures)
     }
 
     pub(crate) fn is_failure(self) -> bool {
-        matches!(self, Standing::Failed | Standing::Error)
+        matches!(self, OverallStatus::Failed | OverallStatus::Error)
     }
 
     pub(super) fn coloured(self) -> String {
@@ -58,44 +58,44 @@ impl Standing {
     }
 }
 
-impl From<Verdict> for Standing {
-    fn from(verdict: Verdict) -> Standing {
+impl From<Verdict> for OverallStatus {
+    fn from(verdict: Verdict) -> OverallStatus {
         match verdict {
-            Verdict::Holds => Standing::Passed,
-            Verdict::Excused | Verdict::Undecided => Standing::Undecided,
-            Verdict::Liveness | Verdict::Safety => Standing::Failed,
-            Verdict::Broken => Standing::Error,
+            Verdict::Holds => OverallStatus::Passed,
+            Verdict::Excused | Verdict::Undecided => OverallStatus::Undecided,
+            Verdict::Liveness | Verdict::Safety => OverallStatus::Failed,
+            Verdict::Broken => OverallStatus::Error,
         }
     }
 }
 
-impl fmt::Display for Standing {
+impl fmt::Display for OverallStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
-            Standing::Passed => "ok",
-            Standing::OnlyKnownFailures => "ok, only known failures",
-            Standing::NotRun => "not run",
-            Standing::NoTests => "no tests",
-            Standing::Undecided => "UNDECIDED",
-            Standing::Incomplete => "INCOMPLETE",
-            Standing::Failed => "FAILED",
-            Standing::Error => "ERROR",
+            OverallStatus::Passed => "ok",
+            OverallStatus::OnlyKnownFailures => "ok, only known failures",
+            OverallStatus::NotRun => "not run",
+            OverallStatus::NoTests => "no tests",
+            OverallStatus::Undecided => "UNDECIDED",
+            OverallStatus::Incomplete => "INCOMPLETE",
+            OverallStatus::Failed => "FAILED",
+            OverallStatus::Error => "ERROR",
         })
     }
 }
 
 /// The numbers of runs, by their verdicts.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Counts {
+pub(crate) struct VerdictCounts {
     pub(crate) runs: u64,
     pub(crate) passed: u64,
     pub(crate) failed: u64,
     pub(crate) inconclusive: u64,
 }
 
-impl Counts {
-    pub(crate) fn of(tallies: &[StoryTally]) -> Counts {
-        let mut counts = Counts::default();
+impl VerdictCounts {
+    pub(crate) fn of(tallies: &[StoryTally]) -> VerdictCounts {
+        let mut counts = VerdictCounts::default();
         for tally in tallies {
             counts.runs += tally.runs;
             counts.passed += tally.holds;
@@ -110,7 +110,7 @@ impl Counts {
     }
 }
 
-impl fmt::Display for Counts {
+impl fmt::Display for VerdictCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} passed, {} failed", self.passed, self.failed)?;
         if self.undecided() > 0 {

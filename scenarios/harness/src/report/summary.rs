@@ -6,10 +6,10 @@ use owo_colors::OwoColorize;
 use stormglass_sim::Schedule;
 
 use super::overview::threshold;
-use super::status::Standing;
+use super::status::OverallStatus;
 use super::tested::brief_error_lines;
 use super::{FailureOverview, Overview, StoryOverview};
-use crate::campaign::{Plan, Rate, StoryTally};
+use crate::campaign::{CampaignPlan, FailureRate, StoryTally};
 use crate::outcome::{Verdict, is_default};
 use crate::support::terminal::printable;
 use crate::support::units::{counted, real_time};
@@ -23,7 +23,7 @@ const PASS_LINES: usize = 3;
 
 /// What a summary shows beyond verdicts, failures and warnings.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Detail {
+pub(crate) struct SummaryDetail {
     /// Faults, operations, exits, schedules and fault strategies.
     pub(crate) is_verbose: bool,
     /// The lines with which a file of known failures would accept the new failures.
@@ -31,7 +31,7 @@ pub(crate) struct Detail {
 }
 
 /// Returns the first line of a campaign, which says what will run. `plural` is the word for its stories.
-pub(crate) fn opening(plan: &Plan, plural: &str) -> String {
+pub(crate) fn opening(plan: &CampaignPlan, plural: &str) -> String {
     let millis = |time| real_time(std::time::Duration::from_millis(time));
     let mut text = match &plan.stories[..] {
         [story] => format!("running {story}: "),
@@ -50,7 +50,7 @@ pub(crate) fn opening(plan: &Plan, plural: &str) -> String {
 
 impl Overview<'_> {
     /// Returns the stories with their failures, and all warnings.
-    pub(crate) fn summary(&self, detail: Detail) -> String {
+    pub(crate) fn summary(&self, detail: SummaryDetail) -> String {
         let names_checks = self.stories.len() <= MAX_DETAILED;
         let never_tested = self.never_tested(detail);
         let is_blank = |it: &&StoryOverview<'_>| {
@@ -97,7 +97,7 @@ impl Overview<'_> {
                 took += &format!(" ({} of CPU time)", real_time(times.cpu));
             }
         }
-        text + &verdict_line("result", self.standing(), &(self.totals() + &corpus + &took))
+        text + &verdict_line("result", self.status(), &(self.totals() + &corpus + &took))
     }
 
     /// Returns the numbers of passed and failed runs, and of distinct failures.
@@ -109,7 +109,7 @@ impl Overview<'_> {
     }
 
     /// Names as much of what was never tested as fits on one line, or else all of it.
-    fn never_tested(&self, detail: Detail) -> String {
+    fn never_tested(&self, detail: SummaryDetail) -> String {
         let items = self.result.never_tested();
         if items.is_empty() {
             return String::new();
@@ -131,7 +131,7 @@ impl Overview<'_> {
         for tally in self.result.stories.iter().filter(|_| plan.bug.is_none()) {
             for report in tally.failure_reports().filter(|it| it.known.is_none() && it.rejection.is_none()) {
                 if let Some((runs, id)) = report.runs.zip(report.failure.listable_ids().next()) {
-                    let rate = Rate { failed: runs.count, runs: tally.runs };
+                    let rate = FailureRate { failed: runs.count, runs: tally.runs };
                     lines += &format!("  {id} {rate} {}: REASON\n", printable(&tally.story));
                     // The next campaign runs all its seeds, even if this one has stopped at the failure.
                     let planned = plan.seeds.unwrap_or(tally.runs).min(u32::MAX.into());
@@ -150,8 +150,8 @@ impl Overview<'_> {
 impl StoryOverview<'_> {
     /// Returns the story's verdict, failures and warnings. `further_lines` counts the `coverage:` and `never tested:` lines
     /// that follow. A passing story gets that many fewer lines, so that its campaign prints at most five.
-    fn summary(&self, detail: Detail, names_checks: bool, further_lines: usize) -> String {
-        let mut text = verdict_line(self.name, self.standing(), &self.activity());
+    fn summary(&self, detail: SummaryDetail, names_checks: bool, further_lines: usize) -> String {
+        let mut text = verdict_line(self.name, self.status(), &self.activity());
         if detail.is_verbose {
             text.extend(self.claim.map(|claim| line(&format!("claim: {claim}"), 2)));
             text.extend(self.details().iter().map(|it| line(it, 2)));
@@ -179,13 +179,13 @@ impl StoryOverview<'_> {
         // Any of the errors may be the one that matters, so their line may be long.
         let errors = Some(brief_error_lines(&self.tally.tested).join("; ")).filter(|it| !it.is_empty());
         let mut lines = Vec::from_iter(self.checked(2).into_iter().chain(errors.clone()));
-        let mut text = verdict_line(self.name, self.standing(), &self.activity());
+        let mut text = verdict_line(self.name, self.status(), &self.activity());
         if let excess @ 1.. = (1 + lines.len()).saturating_sub(max_lines) {
             let runs = counted(self.tally.runs, "run");
-            let indent = format!("{}: {}. {runs}; ", self.name, self.standing()).chars().count();
+            let indent = format!("{}: {}. {runs}; ", self.name, self.status()).chars().count();
             lines = Vec::from_iter(self.checked(indent).into_iter().chain(errors));
             let joined = printable(&Vec::from_iter(lines.drain(..excess)).join("; "));
-            text = format!("{}; {joined}\n", verdict_line(self.name, self.standing(), &runs).trim_end());
+            text = format!("{}; {joined}\n", verdict_line(self.name, self.status(), &runs).trim_end());
         }
         text.extend(lines.iter().map(|it| unwrapped_line(it)));
         text
@@ -216,7 +216,7 @@ impl StoryOverview<'_> {
 }
 
 impl FailureOverview<'_> {
-    fn summary(&self, label: &str, detail: Detail) -> String {
+    fn summary(&self, label: &str, detail: SummaryDetail) -> String {
         let mut text = line(&format!("{label} {}", self.title), 2);
         let strategies = self.strategies().filter(|_| detail.is_verbose);
         text.extend(self.facts.iter().chain(&strategies).map(|fact| line(fact, 4)));
@@ -237,10 +237,10 @@ fn warning(text: &str, indent: usize) -> String {
     line(&format!("warning: {text}"), indent).replacen("warning", &"warning".yellow().to_string(), 1)
 }
 
-fn verdict_line(subject: &str, standing: Standing, counts: &str) -> String {
+fn verdict_line(subject: &str, status: OverallStatus, counts: &str) -> String {
     let subject = printable(subject);
-    let fits = format!("{subject}: {standing}. {counts}").chars().count() <= WIDTH;
-    format!("{}: {}.{}{counts}\n", subject.bold(), standing.coloured(), if fits { " " } else { "\n    " })
+    let fits = format!("{subject}: {status}. {counts}").chars().count() <= WIDTH;
+    format!("{}: {}.{}{counts}\n", subject.bold(), status.coloured(), if fits { " " } else { "\n    " })
 }
 
 /// Returns one line per schedule with its runs and failures, if there are several schedules.
@@ -250,7 +250,7 @@ fn schedules(tallies: &[StoryTally]) -> String {
         return String::new();
     }
     let mut text = "schedules of all runs:\n".to_owned();
-    for (schedule, Share { runs, found, alone, .. }) in shares {
+    for (schedule, ScheduleShare { runs, found, alone, .. }) in shares {
         text += &format!("  {schedule}: {}, {}", counted(runs, "run"), counted(found, "distinct failure"));
         text.extend((alone > 0).then(|| format!(" ({alone} found by no other schedule)")));
         text.push('\n');
@@ -260,7 +260,7 @@ fn schedules(tallies: &[StoryTally]) -> String {
 
 /// The runs and failures of one schedule in a campaign.
 #[derive(Default)]
-pub(super) struct Share {
+pub(super) struct ScheduleShare {
     pub(super) runs: u64,
     /// The number of runs that failed.
     pub(super) failed: u64,
@@ -271,8 +271,8 @@ pub(super) struct Share {
 }
 
 /// Returns the runs and failures of each schedule.
-pub(super) fn shares(tallies: &[StoryTally]) -> BTreeMap<Schedule, Share> {
-    let mut shares: BTreeMap<Schedule, Share> = BTreeMap::new();
+pub(super) fn shares(tallies: &[StoryTally]) -> BTreeMap<Schedule, ScheduleShare> {
+    let mut shares: BTreeMap<Schedule, ScheduleShare> = BTreeMap::new();
     for tally in tallies {
         for (schedule, runs) in &tally.schedules {
             shares.entry(*schedule).or_default().runs += runs;

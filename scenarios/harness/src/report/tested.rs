@@ -8,7 +8,7 @@ use stormglass_checker::Sort;
 use stormglass_sim::activity::Cost;
 
 use crate::campaign::StoryTally;
-use crate::outcome::{ActionCounts, Operations, PhaseCosts, Quote, Tested};
+use crate::outcome::{ActionCounts, Operations, PhaseCosts, QuotedError, Tested};
 use crate::support::terminal::printable;
 use crate::support::units::{counted, span};
 use crate::support::wrap::wrapped;
@@ -95,7 +95,7 @@ pub(super) fn detail_lines(tested: &Tested) -> Vec<String> {
 
 /// Quotes the commonest error of each subject. Subjects with the same error share a line.
 fn error_lines(tested: &Tested) -> Vec<String> {
-    let mut groups: Vec<Vec<Quote<'_>>> = Vec::new();
+    let mut groups: Vec<Vec<QuotedError<'_>>> = Vec::new();
     for quote in tested.errors.commonest() {
         match groups.iter_mut().find(|group| group[0].is_like(quote)) {
             Some(group) => group.push(quote),
@@ -104,7 +104,7 @@ fn error_lines(tested: &Tested) -> Vec<String> {
     }
     // Faults cause the errors that several subjects share, so the others say more.
     groups.order_by_key(Vec::len);
-    let line = |group: &Vec<Quote<'_>>| {
+    let line = |group: &Vec<QuotedError<'_>>| {
         let subjects = Vec::from_iter(group.iter().map(|it| it.subject)).join(", ");
         format!(
             "errors of {subjects}: {} × \"{}\"",

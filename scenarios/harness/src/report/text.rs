@@ -6,7 +6,7 @@ use owo_colors::{OwoColorize, Style};
 use super::headlines::event;
 use super::{command, title, witness};
 use crate::outcome::result::run_name;
-use crate::outcome::{Failure, Identity, Profile, RunResult, Verdict, ViolationKind as Kind};
+use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Verdict, ViolationKind as Kind};
 use crate::support::terminal::printable;
 use crate::support::units::span;
 use crate::support::value_text::{cut, without_runs};
@@ -98,8 +98,9 @@ pub(crate) fn other_failures(outcome: &RunResult) -> impl Iterator<Item = String
 /// `MAX_TESTS`. Empty unless the run has the `Cluster` profile.
 fn failed_tests(outcome: &RunResult) -> Vec<String> {
     let own = outcome.failures.iter().filter(|it| Some(&it.violation) == outcome.violation());
-    let tests =
-        own.filter(|it| matches!(it.identity, Identity::Test { .. }) && outcome.profile == Profile::Cluster);
+    let tests = own.filter(|it| {
+        matches!(it.identity, FailureSignature::Test { .. }) && outcome.profile == StoryKind::StoryFile
+    });
     tests.take(MAX_TESTS).map(|test| title(test, outcome)).collect()
 }
 

@@ -2,7 +2,7 @@
 
 use stormglass_sim::{Finding, FindingKind};
 
-use super::Unit;
+use super::RunRequest;
 use crate::outcome::{RunResult, ViolationKind};
 use crate::story::Story;
 
@@ -11,8 +11,8 @@ const MAX_LINES: usize = 120;
 
 /// Returns whether a run captures backtraces. Capturing one takes longer than most runs, so a test does it
 /// only when it repeats a failure with a trace.
-pub(super) fn is_captured(story: &Story, unit: &Unit) -> bool {
-    unit.captures_stacks || story.rules.is_test && unit.trace.is_some() && is_requested()
+pub(super) fn is_captured(story: &Story, request: &RunRequest) -> bool {
+    request.captures_stacks || story.rules.is_test && request.trace.is_some() && is_requested()
 }
 
 fn is_requested() -> bool {

@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 
 use super::source_coverage::LineReader;
 use super::visit::DebugRequest;
-use super::{Unit, inputs};
-use crate::outcome::{Profile, RunResult, names_story_file};
+use super::{RunRequest, inputs};
+use crate::outcome::{RunResult, StoryKind, names_story_file};
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::inputs::{Hashes, hash_text};
 
 /// Makes stories that are not compiled in.
-pub trait FrontEnd: Sync {
+pub trait StoryLoader: Sync {
     /// Returns the story of a file, or what is wrong with the file.
     fn file(&self, path: &str) -> Result<&'static Story, String>;
 
@@ -32,7 +32,7 @@ pub trait FrontEnd: Sync {
     fn line_reader(&self) -> LineReader;
 
     /// Returns the story that a worker runs for a unit; `None` if it is one that is compiled in.
-    fn story_of(&self, unit: &Unit) -> Option<Result<Story, String>>;
+    fn story_of(&self, request: &RunRequest) -> Option<Result<Story, String>>;
 }
 
 /// Lets a debugger follow an executable, and returns the result of the run.
@@ -42,7 +42,7 @@ type DebugServer = fn(DebugRequest<'_>) -> Result<RunResult, CommandError>;
 #[derive(Clone)]
 pub struct Catalog {
     stories: Vec<Story>,
-    front_end: Option<&'static dyn FrontEnd>,
+    front_end: Option<&'static dyn StoryLoader>,
     pub(crate) debug_server: Option<DebugServer>,
 }
 
@@ -53,7 +53,7 @@ impl Catalog {
     }
 
     /// Adds the stories of a front end.
-    pub fn with(self, front_end: &'static dyn FrontEnd) -> Catalog {
+    pub fn with(self, front_end: &'static dyn StoryLoader) -> Catalog {
         Catalog { front_end: Some(front_end), ..self }
     }
 
@@ -70,9 +70,9 @@ impl Catalog {
     }
 
     /// Returns the profile of the named story, loading its file if necessary.
-    pub(crate) fn profile(&self, name: &str) -> Profile {
+    pub(crate) fn profile(&self, name: &str) -> StoryKind {
         let story = self.stories.iter().find(|story| story.name() == name).or_else(|| self.file(name).ok());
-        story.map_or_else(|| Profile::of_stored_name(name), Story::profile)
+        story.map_or_else(|| StoryKind::of_stored_name(name), Story::profile)
     }
 
     pub(crate) fn unpack(&self, bundle: &Path, folder: &Path) -> Result<PathBuf, String> {
@@ -82,12 +82,12 @@ impl Catalog {
     }
 
     /// Returns the front end, ready to read a story file.
-    fn reader_of(&self, name: &str) -> Option<&'static dyn FrontEnd> {
+    fn reader_of(&self, name: &str) -> Option<&'static dyn StoryLoader> {
         self.front_end.filter(|_| names_story_file(name)).inspect(|_| inputs::read_for(name))
     }
 
     pub(crate) fn line_reader(&self) -> Option<LineReader> {
-        self.front_end.map(FrontEnd::line_reader)
+        self.front_end.map(StoryLoader::line_reader)
     }
 
     pub(crate) fn advice(&self, name: &str) -> Option<String> {
@@ -111,12 +111,12 @@ impl Catalog {
     }
 
     /// Returns the story that a worker runs for a unit.
-    pub(crate) fn story_of(&self, unit: &Unit) -> Result<Story, String> {
-        let has_inputs = names_story_file(&unit.story) || unit.command.is_some();
-        stormglass_sim::inputs::read_for(has_inputs.then(|| inputs::key(&unit.story)));
-        self.front_end.and_then(|front_end| front_end.story_of(unit)).unwrap_or_else(|| {
-            let story = self.stories.iter().find(|story| story.name() == unit.story);
-            story.cloned().ok_or_else(|| format!("no story is called `{}` in this process", unit.story))
+    pub(crate) fn story_of(&self, request: &RunRequest) -> Result<Story, String> {
+        let has_inputs = names_story_file(&request.story) || request.command.is_some();
+        stormglass_sim::inputs::read_for(has_inputs.then(|| inputs::key(&request.story)));
+        self.front_end.and_then(|front_end| front_end.story_of(request)).unwrap_or_else(|| {
+            let story = self.stories.iter().find(|story| story.name() == request.story);
+            story.cloned().ok_or_else(|| format!("no story is called `{}` in this process", request.story))
         })
     }
 }

@@ -12,7 +12,7 @@ use crate::support::terminal::printable;
 const MAX_NAMED: usize = 5;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Costs {
+pub(crate) struct CpuCosts {
     /// The seconds of each program, with those of the simulator for its calls.
     programs: BTreeMap<String, f64>,
     /// The number of runs that have continued the snapshot of an earlier one, and the seconds that they have saved.
@@ -20,9 +20,9 @@ pub(crate) struct Costs {
     saved: f64,
 }
 
-impl Costs {
-    pub(super) fn of(usage: &[Usage]) -> Costs {
-        let mut costs = Costs::default();
+impl CpuCosts {
+    pub(super) fn of(usage: &[Usage]) -> CpuCosts {
+        let mut costs = CpuCosts::default();
         usage.iter().for_each(|it| costs.charge(&label(it), it.processor_time.as_secs_f64()));
         costs
     }
@@ -34,7 +34,7 @@ impl Costs {
         usage.iter().for_each(|it| self.charge(&label(it), -it.processor_time.as_secs_f64()));
     }
 
-    pub(crate) fn add(&mut self, other: &Costs) {
+    pub(crate) fn add(&mut self, other: &CpuCosts) {
         self.branches += other.branches;
         self.saved += other.saved;
         other.programs.iter().for_each(|(program, seconds)| self.charge(program, *seconds));

@@ -2,15 +2,15 @@
 
 use stormglass_sim::activity::Activity;
 
-use crate::outcome::Exercised;
+use crate::outcome::UsageCounts;
 use crate::outcome::verdict::Evidence;
 use crate::story::context::RunContext;
 use crate::support::fault_table::{Kind, Occurs};
 use crate::weather::disk_fault;
 
 /// Returns the counts of one run, as if it had passed.
-pub(super) fn of(context: &RunContext, evidence: &Evidence, activity: &Activity) -> Exercised {
-    let mut run = Exercised::default();
+pub(super) fn of(context: &RunContext, evidence: &Evidence, activity: &Activity) -> UsageCounts {
+    let mut run = UsageCounts::default();
     for (name, drawn) in &*context.settings() {
         let counts = run.settings.entry(name.clone()).or_default();
         for value in &drawn.values {

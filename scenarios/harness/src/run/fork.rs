@@ -5,26 +5,26 @@ use std::time::Duration;
 
 use stormglass_sim::guard::{self, ForkError};
 
+use super::mode::{self, ExecutionMode, ForkMode, RunAttempt};
 use crate::outcome::{RunResult, Verdict, Violation, ViolationKind};
-use crate::run::mode::{self, Attempt, ExecutionMode, Fork};
 use crate::support::json::from_bytes;
 use crate::support::os;
 
 /// How long code may run without blocking or yielding.
 pub(crate) const STEP: Duration = Duration::from_secs(20);
 
-impl Fork {
-    /// Makes the run in this fork, and returns its [`Attempt`] as JSON.
-    pub(crate) fn perform(self, run: &dyn Fn(ExecutionMode) -> Attempt) -> Vec<u8> {
+impl ForkMode {
+    /// Makes the run in this fork, and returns its [`RunAttempt`] as JSON.
+    pub(crate) fn perform(self, run: &dyn Fn(ExecutionMode) -> RunAttempt) -> Vec<u8> {
         let mode = match self {
-            Fork::Tasks => ExecutionMode::Tasks,
-            Fork::Trial => ExecutionMode::Trial,
-            Fork::Threads => ExecutionMode::Threads,
-            Fork::FirstStep => {
+            ForkMode::Tasks => ExecutionMode::Tasks,
+            ForkMode::Trial => ExecutionMode::Trial,
+            ForkMode::Threads => ExecutionMode::Threads,
+            ForkMode::FirstStep => {
                 silence();
                 ExecutionMode::FirstStep
             }
-            Fork::Probe { events, has_runtime } => {
+            ForkMode::Probe { events, has_runtime } => {
                 silence();
                 // Also where it is not used: it changes static variables, which processes inherit.
                 let built = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -36,21 +36,21 @@ impl Fork {
     }
 
     /// Does the same in a new fork of this process.
-    pub(crate) fn launch(self, run: &dyn Fn(ExecutionMode) -> Attempt) -> Result<Vec<u8>, ForkError> {
+    pub(crate) fn launch(self, run: &dyn Fn(ExecutionMode) -> RunAttempt) -> Result<Vec<u8>, ForkError> {
         guard::in_fork(STEP, || self.perform(run))
     }
 }
 
 /// The runs of one seed, each in a fork.
 #[derive(Clone, Copy)]
-pub(crate) struct Forks<'a> {
-    /// Has a fork [perform](Fork::perform) a run.
-    pub(crate) launch: &'a dyn Fn(Fork) -> Result<Vec<u8>, ForkError>,
+pub(crate) struct ForkedRuns<'a> {
+    /// Has a fork [perform](ForkMode::perform) a run.
+    pub(crate) launch: &'a dyn Fn(ForkMode) -> Result<Vec<u8>, ForkError>,
     /// Returns the outcome of a run that does not end.
     pub(crate) lost: &'a dyn Fn(Verdict, Violation) -> RunResult,
 }
 
-impl Forks<'_> {
+impl ForkedRuns<'_> {
     /// Runs the seed on threads if `on_threads` is set, or if it turns out to need them.
     pub(crate) fn as_needed(self, on_threads: &mut bool) -> RunResult {
         if !*on_threads {
@@ -60,23 +60,23 @@ impl Forks<'_> {
             }
             *on_threads = true;
         }
-        self.once(Fork::Threads).outcome
+        self.once(ForkMode::Threads).outcome
     }
 
     pub(crate) fn on_tasks(self) -> RunResult {
-        self.examine(self.once(Fork::Tasks))
+        self.examine(self.once(ForkMode::Tasks))
     }
 
     /// Returns the outcome of an attempt: a refusal if it has panicked for want of a tokio runtime.
     ///
     /// Such a panic differs from others only by its text, so an experiment decides. The run is repeated with a runtime that never
     /// runs, and without. Nothing else differs between these two, so if only one has the panic, the code has asked for the runtime.
-    pub(crate) fn examine(self, Attempt { outcome, may_need_runtime, .. }: Attempt) -> RunResult {
+    pub(crate) fn examine(self, RunAttempt { outcome, may_need_runtime, .. }: RunAttempt) -> RunResult {
         if !may_need_runtime {
             return outcome;
         }
         let with = self.probe(&outcome, true);
-        if with == Panic::of(&outcome) {
+        if with == PanicSite::of(&outcome) {
             return outcome;
         }
         match self.probe(&outcome, false) {
@@ -86,15 +86,15 @@ impl Forks<'_> {
     }
 
     /// Repeats a run silently, until well after its panic.
-    fn probe(self, first: &RunResult, has_runtime: bool) -> Option<Panic> {
-        Panic::of(&self.once(Fork::Probe { events: 2 * first.events + 1000, has_runtime }).outcome)
+    fn probe(self, first: &RunResult, has_runtime: bool) -> Option<PanicSite> {
+        PanicSite::of(&self.once(ForkMode::Probe { events: 2 * first.events + 1000, has_runtime }).outcome)
     }
 
-    pub(crate) fn once(self, fork: Fork) -> Attempt {
+    pub(crate) fn once(self, fork: ForkMode) -> RunAttempt {
         let failed = |verdict, oracle, error: &dyn std::fmt::Display| {
             (self.lost)(verdict, Violation::new(oracle, "the world runs to its end", error.to_string()))
         };
-        Attempt::from(match (self.launch)(fork) {
+        RunAttempt::from(match (self.launch)(fork) {
             Ok(json) => match from_bytes(&json) {
                 Ok(attempt) => return attempt,
                 Err(error) => failed(Verdict::Broken, "process", &error),
@@ -113,15 +113,15 @@ impl Forks<'_> {
 
 /// Where and when a run has panicked.
 #[derive(PartialEq)]
-struct Panic {
+struct PanicSite {
     place: Option<String>,
     events: u64,
 }
 
-impl Panic {
-    fn of(outcome: &RunResult) -> Option<Panic> {
+impl PanicSite {
+    fn of(outcome: &RunResult) -> Option<PanicSite> {
         let violation = outcome.violation().filter(|violation| violation.kind() == ViolationKind::Panic)?;
-        Some(Panic { place: violation.place.clone(), events: outcome.events })
+        Some(PanicSite { place: violation.place.clone(), events: outcome.events })
     }
 }
 

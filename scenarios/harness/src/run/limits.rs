@@ -4,7 +4,7 @@ use stormglass_sim::process::{Report, Resource};
 use stormglass_sim::{Finding, FindingKind};
 
 use super::MAX_EVENTS;
-use crate::outcome::{Profile, Verdict, Violation, ViolationKind};
+use crate::outcome::{StoryKind, Verdict, Violation, ViolationKind};
 
 /// Returns the note that tells the user that the simulator throttled a busy node.
 pub(super) fn throttle_note(node: &str) -> String {
@@ -16,7 +16,7 @@ pub(super) fn throttle_note(node: &str) -> String {
 /// If the run reached a simulator limit, removes the corresponding entry from `findings` and
 /// returns the verdict and violation to report instead.
 pub(super) fn take_violation(
-    profile: Profile,
+    profile: StoryKind,
     report: &Report,
     events: u64,
     findings: &mut Vec<Finding>,
@@ -34,7 +34,7 @@ pub(super) fn take_violation(
         let advice = "the simulator cannot tell a long computation from an endless loop: shorten it, or let it sleep or yield";
         let Finding { message, node, .. } = take(FindingKind::Livelock)?;
         Violation { node, ..limit("threads make system calls", format!("{message}\n{advice}")) }
-    } else if profile != Profile::Linked && events > MAX_EVENTS {
+    } else if profile != StoryKind::Linked && events > MAX_EVENTS {
         take(FindingKind::Limit)?;
         limit(
             "the events suffice",
@@ -46,21 +46,21 @@ pub(super) fn take_violation(
     Some((Verdict::Undecided, violation))
 }
 
-fn exceeded(profile: Profile, resource: Resource, message: &str) -> (Verdict, Violation) {
+fn exceeded(profile: StoryKind, resource: Resource, message: &str) -> (Verdict, Violation) {
     let (kind, option) = if resource == Resource::Time {
         (ViolationKind::OutOfTime, "cpu-limit")
     } else {
         (ViolationKind::OutOfMemory, "memory")
     };
     // Without executables, only the memory that the simulator retains of crashed processes is reported here.
-    let is_retained = profile == Profile::Linked && resource == Resource::Memory;
+    let is_retained = profile == StoryKind::Linked && resource == Resource::Memory;
     let verdict = if profile.fails_at_resource_limit() && !is_retained {
         Verdict::Liveness
     } else {
         Verdict::Undecided
     };
     let advice = match profile {
-        Profile::Cluster => format!("--{option}, or with `{option}` in the story file"),
+        StoryKind::StoryFile => format!("--{option}, or with `{option}` in the story file"),
         _ => format!("--{option}"),
     };
     (
@@ -86,9 +86,9 @@ mod tests {
                 Finding { kind, node: None, at: Default::default(), message: String::new(), backtrace: None };
             take_violation(profile, &report, MAX_EVENTS + 1, &mut vec![finding]).map(|(verdict, _)| verdict)
         };
-        assert_eq!(verdict(Profile::Command, FindingKind::Livelock, true), Some(Verdict::Undecided));
-        assert_eq!(verdict(Profile::Cluster, FindingKind::Limit, false), Some(Verdict::Undecided));
-        assert_eq!(verdict(Profile::Executables, FindingKind::Livelock, false), None);
-        assert_eq!(verdict(Profile::Linked, FindingKind::Limit, false), None);
+        assert_eq!(verdict(StoryKind::Command, FindingKind::Livelock, true), Some(Verdict::Undecided));
+        assert_eq!(verdict(StoryKind::StoryFile, FindingKind::Limit, false), Some(Verdict::Undecided));
+        assert_eq!(verdict(StoryKind::Executables, FindingKind::Livelock, false), None);
+        assert_eq!(verdict(StoryKind::Linked, FindingKind::Limit, false), None);
     }
 }

@@ -32,13 +32,13 @@ use stormglass_sim::schedule::search::Run;
 use stormglass_sim::trace::Output;
 use stormglass_sim::{Config, Finding, FindingKind, Schedule, Seed, Sim, guard, process};
 
-pub(crate) use self::mode::Fork;
-use self::mode::{Attempt, ExecutionMode};
-pub use self::request::Unit;
-use self::start::Course;
-use crate::faults::log::Entry;
-use crate::outcome::verdict::{self, Conclusion, Extent, RunRecord};
-use crate::outcome::{EventCounts, Failure, PhaseCosts, Profile, RunResult, Verdict, Violation};
+pub(crate) use self::mode::ForkMode;
+use self::mode::{ExecutionMode, RunAttempt};
+pub use self::request::RunRequest;
+use self::start::SeedAndSchedule;
+use crate::faults::log::LoggedFault;
+use crate::outcome::verdict::{self, Conclusion, RunExtent, RunRecord};
+use crate::outcome::{EventCounts, Failure, PhaseCosts, RunResult, StoryKind, Verdict, Violation};
 use crate::story::Story;
 use crate::story::context::evidence::{CollectedEvidence, FinalCheck, RunEvidence};
 use crate::story::context::{RunContext, RunSetup};
@@ -59,13 +59,13 @@ const MAX_LISTED_FAULTS: usize = 12;
 pub(crate) const STACK: usize = 8 << 20;
 
 /// The outcome of a run, and its trace if the unit asked for one.
-pub(crate) struct Completed {
-    pub(crate) attempt: Attempt,
+pub(crate) struct CompletedRun {
+    pub(crate) attempt: RunAttempt,
     pub(crate) trace: Option<Vec<u8>>,
     endless_loop: Option<process::EndlessLoop>,
 }
 
-impl Completed {
+impl CompletedRun {
     /// Returns the loops with which the run starts again, if one more than the `known` ones has ended it.
     pub(crate) fn retry_with(&self, known: &[process::EndlessLoop]) -> Option<Vec<process::EndlessLoop>> {
         self.endless_loop.filter(|_| known.len() < MAX_LOOPS).map(|new| [known, &[new]].concat())
@@ -76,16 +76,16 @@ impl Completed {
 /// next seed. `listener` receives every decision.
 pub(crate) fn on_fresh_thread(
     story: &Story,
-    unit: &Unit,
+    request: &RunRequest,
     mode: ExecutionMode,
     listener: Option<DecisionListener>,
-) -> Completed {
-    let (story, unit) = (story.clone(), unit.clone());
-    let is_traced = unit.trace.is_some();
-    let seed = Course::shared(&story, &unit).map_or(unit.seed, |start| start.seed);
+) -> CompletedRun {
+    let (story, request) = (story.clone(), request.clone());
+    let is_traced = request.trace.is_some();
+    let seed = SeedAndSchedule::shared(&story, &request).map_or(request.seed, |start| start.seed);
     let run = move || {
         guard::on_fresh_thread(seed, STACK, move || {
-            perform(&story, &unit, &mode, |config| {
+            perform(&story, &request, &mode, |config| {
                 Sim::with(Seed(seed), Config { witness: listener, ..config })
             })
         })
@@ -95,68 +95,68 @@ pub(crate) fn on_fresh_thread(
 }
 
 /// Makes one run of a search for all orders of events. Returns it with the choices that it had.
-pub(crate) fn explore_once(story: &Story, unit: &Unit, run: Run) -> (RunResult, Run) {
-    let (story, unit) = (story.clone(), unit.clone());
-    guard::on_fresh_thread(unit.seed, STACK, move || {
+pub(crate) fn explore_once(story: &Story, request: &RunRequest, run: Run) -> (RunResult, Run) {
+    let (story, request) = (story.clone(), request.clone());
+    guard::on_fresh_thread(request.seed, STACK, move || {
         let (strategy, followed) = run.follow();
-        let ran = perform(&story, &unit, &ExecutionMode::Tasks, |config| {
-            Sim::scheduled(Seed(unit.seed), config, strategy)
+        let ran = perform(&story, &request, &ExecutionMode::Tasks, |config| {
+            Sim::scheduled(Seed(request.seed), config, strategy)
         });
         (ran.attempt.outcome, followed.run())
     })
 }
 
 /// Runs one seed on the calling thread, on behalf of the `check` function.
-pub(crate) fn for_check(story: &Story, seed: Seed, mode: &ExecutionMode) -> Attempt {
-    let unit = Unit {
+pub(crate) fn for_check(story: &Story, seed: Seed, mode: &ExecutionMode) -> RunAttempt {
+    let request = RunRequest {
         captures_stacks: true,
         runs_in_test: true,
         max_events: Some(u64::MAX),
-        ..Unit::new(story.name(), seed.0, None)
+        ..RunRequest::new(story.name(), seed.0, None)
     };
-    perform(story, &unit, mode, |config| Sim::with(seed, config)).attempt
+    perform(story, &request, mode, |config| Sim::with(seed, config)).attempt
 }
 
 /// Creates the world for a run.
 fn prepare(
     story: &Story,
-    unit: &Unit,
+    request: &RunRequest,
     mode: &ExecutionMode,
     schedule: Schedule,
     new_sim: impl FnOnce(Config) -> Sim,
 ) -> Sim {
     let config = Config {
         schedule,
-        overrides: unit.overrides.clone(),
-        trace: unit.trace.is_some(),
+        overrides: request.overrides.clone(),
+        trace: request.trace.is_some(),
         max_time: Some(story.time_limit()),
-        ends_at: unit.until_ns.map(Duration::from_nanos),
+        ends_at: request.until_ns.map(Duration::from_nanos),
         // A search covers all orders of events, not all random decisions of the code under test.
-        buggify: unit.schedule != Schedule::Asynchronous,
-        max_events: Some(mode.max_events().or(unit.max_events).unwrap_or(MAX_EVENTS)),
+        buggify: request.schedule != Schedule::Asynchronous,
+        max_events: Some(mode.max_events().or(request.max_events).unwrap_or(MAX_EVENTS)),
         epoch: story.start_of_clocks(),
         ..Config::default()
     };
     let mut sim = new_sim(config);
     sim.set_rules(SimulatorRules {
-        forces_ext4: unit.rules.forces_ext4,
-        gets_output_of_own_thread: !unit.runs_in_test,
+        forces_ext4: request.rules.forces_ext4,
+        gets_output_of_own_thread: !request.runs_in_test,
         owns_thread: !story.profile().has_code_in_worker(),
-        ..simulator_rules(unit.rules.format)
+        ..simulator_rules(request.rules.format)
     });
     story.rules.configure(&mut sim);
-    if !backtrace::is_captured(story, unit) {
+    if !backtrace::is_captured(story, request) {
         sim.without_backtraces();
     }
-    if unit.traces_packets {
+    if request.traces_packets {
         sim.trace_packets();
     }
-    unit.follows.as_deref().inspect(|value| sim.trace_bytes(&crate::history::dispute::patterns(value)));
-    unit.timeout.inspect(|timeout| sim.limit_cpu_time(*timeout));
-    unit.loops.iter().for_each(|endless| sim.pause_in(*endless));
+    request.follows.as_deref().inspect(|value| sim.trace_bytes(&crate::history::dispute::patterns(value)));
+    request.timeout.inspect(|timeout| sim.limit_cpu_time(*timeout));
+    request.loops.iter().for_each(|endless| sim.pause_in(*endless));
     sim.output(Output::Labelled);
-    unit.cores.as_deref().inspect(|folder| process::write_cores_to(folder));
-    if let Some((folder, reader)) = unit.coverage.clone().zip(unit.line_reader) {
+    request.cores.as_deref().inspect(|folder| process::write_cores_to(folder));
+    if let Some((folder, reader)) = request.coverage.clone().zip(request.line_reader) {
         source_coverage::folder::record_in(folder, reader);
     }
     sim
@@ -173,29 +173,29 @@ fn choose_history(record: &mut CollectedEvidence, checked: Option<export::Export
 
 fn perform(
     story: &Story,
-    unit: &Unit,
+    request: &RunRequest,
     mode: &ExecutionMode,
     new_sim: impl FnOnce(Config) -> Sim,
-) -> Completed {
+) -> CompletedRun {
     guard::refuse_files();
-    let own = Course::of(story, unit);
-    let start = Course::shared(story, unit);
+    let own = SeedAndSchedule::of(story, request);
+    let start = SeedAndSchedule::shared(story, request);
     let context = RunContext::new(RunSetup {
         random: own.into(),
         shares_start: start.is_some().into(),
         starts: story.starts,
-        options: unit.rules.clone(),
+        options: request.rules.clone(),
         story: story.rules.clone(),
-        has_front_end: story.profile() != Profile::Linked,
-        pass: unit.pass.clone(),
-        role_counts: unit.role_counts.clone().unwrap_or_default(),
-        wants_history: unit.traces_history,
+        has_front_end: story.profile() != StoryKind::Linked,
+        pass: request.pass.clone(),
+        role_counts: request.role_counts.clone().unwrap_or_default(),
+        wants_history: request.traces_history,
     });
     let evidence = &context.evidence;
-    let mut sim = prepare(story, unit, mode, start.unwrap_or(own).schedule, new_sim);
+    let mut sim = prepare(story, request, mode, start.unwrap_or(own).schedule, new_sim);
     let mut stage = None;
     let mut ran = mode.run(&mut sim, |world| {
-        story.run(stage.insert(Stage::new(world, unit.bug.clone(), context.clone())).clone())
+        story.run(stage.insert(Stage::new(world, request.bug.clone(), context.clone())).clone())
     });
     if let Some(stage) = stage {
         stage.context().record_programs(sim.caught_panics());
@@ -208,14 +208,14 @@ fn perform(
     let file_system = sim.file_system_relied_on();
     let profile = story.profile().of_run(!executables.usage.is_empty());
     let exceeded = limits::take_violation(profile, &executables, ran.events, &mut ran.findings);
-    waits::add(&sim, &mut ran, is_stalled, unit.captures_stacks || unit.trace.is_some());
+    waits::add(&sim, &mut ran, is_stalled, request.captures_stacks || request.trace.is_some());
     drop(sim);
     if let Some((verdict, violation)) = exceeded.filter(|_| evidence.ended_by().is_none()) {
         evidence.note_ending(verdict, violation);
     }
     let mut failures = Vec::new();
     let mut check = || failures = self::failures(evidence, &ran.findings);
-    let checked = if unit.traces_history && profile.has_code_in_worker() {
+    let checked = if request.traces_history && profile.has_code_in_worker() {
         export::capture(check)
     } else {
         check();
@@ -224,14 +224,14 @@ fn perform(
     let mut record = evidence.take_collected();
     choose_history(&mut record, checked);
     record.facts.ended_at = ran.now;
-    let extent = extent_of(unit, &ran, evidence);
+    let extent = extent_of(request, &ran, evidence);
     let exercised = exercised::of(&context, &record.facts, &activity);
     let mut conclusion = verdict::conclude(RunRecord {
         extent,
         evidence: std::mem::take(&mut record.facts),
         activity,
         failures,
-        rules: unit.rules.clone(),
+        rules: request.rules.clone(),
         inconclusive: record.inconclusive.take(),
     });
     let tested = &mut conclusion.tested;
@@ -247,31 +247,34 @@ fn perform(
     let history = record.history.take();
     let dispute = record.dispute.take();
     let mut outcome =
-        RunResult { profile, costs, ..result_of(story, unit, &ran, &context, record, conclusion) };
+        RunResult { profile, costs, ..result_of(story, request, &ran, &context, record, conclusion) };
     context.clear();
-    if backtrace::is_captured(story, unit) {
+    if backtrace::is_captured(story, request) {
         backtrace::append(&mut outcome, &ran.findings);
     }
-    trace_end::finish(unit, &mut outcome, ran.trace.as_mut(), dispute, history);
-    Completed {
-        attempt: Attempt { costs: costs::Costs::of(&executables.usage), ..Attempt::new(outcome, mode) },
+    trace_end::finish(request, &mut outcome, ran.trace.as_mut(), dispute, history);
+    CompletedRun {
+        attempt: RunAttempt {
+            costs: costs::CpuCosts::of(&executables.usage),
+            ..RunAttempt::new(outcome, mode)
+        },
         trace: ran.trace,
         endless_loop: executables.endless_loop,
     }
 }
 
-fn extent_of(unit: &Unit, ran: &stormglass_sim::Outcome<()>, evidence: &RunEvidence) -> Extent {
+fn extent_of(request: &RunRequest, ran: &stormglass_sim::Outcome<()>, evidence: &RunEvidence) -> RunExtent {
     match ran.value {
-        Some(()) if evidence.ended_by().is_none() => Extent::Complete,
+        Some(()) if evidence.ended_by().is_none() => RunExtent::Complete,
         // The run was stopped on purpose: at `until_ns`, or by an exhaustive search that had
         // already seen this order of events.
-        None if unit.until_ns.is_some() || unit.schedule == Schedule::Asynchronous => Extent::CutOff,
-        _ => Extent::Aborted,
+        None if request.until_ns.is_some() || request.schedule == Schedule::Asynchronous => RunExtent::CutOff,
+        _ => RunExtent::Aborted,
     }
 }
 
 /// Takes the descriptions of the injected faults out of `record`, for `RunResult::weather`.
-fn take_weather(record: &mut CollectedEvidence, struck: &[Entry]) -> Vec<String> {
+fn take_weather(record: &mut CollectedEvidence, struck: &[LoggedFault]) -> Vec<String> {
     let mut lines = std::mem::take(&mut record.weather);
     let (earlier, latest) = struck.split_at(struck.len().saturating_sub(MAX_LISTED_FAULTS));
     lines.extend((!earlier.is_empty()).then(|| counted(earlier.len() as u64, "earlier fault")));
@@ -287,7 +290,7 @@ fn take_weather(record: &mut CollectedEvidence, struck: &[Entry]) -> Vec<String>
 
 fn result_of<T>(
     story: &Story,
-    unit: &Unit,
+    request: &RunRequest,
     ran: &stormglass_sim::Outcome<T>,
     context: &RunContext,
     mut record: CollectedEvidence,
@@ -297,29 +300,30 @@ fn result_of<T>(
     if verdict.is_failure() {
         tested.exercised.fail();
     }
-    for name in unit.rules.settings.pinned.keys().filter(|name| !context.settings().contains_key(*name)) {
+    for name in request.rules.settings.pinned.keys().filter(|name| !context.settings().contains_key(*name)) {
         tested.notes.insert(format!("--setting had no effect, since the story drew no setting `{name}`"), 1);
     }
     let mut injected = context.faults.take_log();
     injected.close(ran.now);
     let weather = take_weather(&mut record, &injected.entries);
     let longest_faults_ns = injected.longest_faults_ns();
-    let listed = injected.entries.iter().filter(|_| story.profile() == Profile::Cluster || unit.lists_faults);
+    let listed =
+        injected.entries.iter().filter(|_| story.profile() == StoryKind::StoryFile || request.lists_faults);
     let faults = listed.flat_map(|entry| entry.parts.clone()).collect();
     let kept = if verdict == Verdict::Holds { Default::default() } else { injected };
     let mut seen: EventCounts = record.seen;
     for (name, counts) in &ran.properties {
         *seen.entry(name.clone()).or_default() += counts.held;
     }
-    let Course { seed, schedule } = context.setup.random.get();
+    let SeedAndSchedule { seed, schedule } = context.setup.random.get();
     RunResult {
         story: story.name().into(),
         seed,
-        lineage: unit.lineage(),
-        bug: unit.bug.clone(),
+        lineage: request.lineage(),
+        bug: request.bug.clone(),
         schedule,
         has_explicit_schedule: schedule != story.schedule_of(seed),
-        rules: unit.rules.clone(),
+        rules: request.rules.clone(),
         profile: story.profile(),
         verdict,
         failures,
@@ -328,7 +332,7 @@ fn result_of<T>(
         disputed_value: None,
         inconclusive,
         // The world notices the cut-off only at its next event, which is later.
-        at_ns: nanos(ran.now).min(unit.until_ns.unwrap_or(u64::MAX)),
+        at_ns: nanos(ran.now).min(request.until_ns.unwrap_or(u64::MAX)),
         digest: Some(ran.digest),
         events: ran.events,
         costs: PhaseCosts::default(),

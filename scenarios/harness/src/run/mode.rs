@@ -15,9 +15,9 @@ use stormglass_sim::guard::{self, Needs};
 use stormglass_sim::{Sim, World, process};
 use tokio::runtime::Handle;
 
+use super::RunRequest;
 use crate::outcome::{Failure, RunResult, Verdict, Violation, ViolationKind};
-use crate::run::Unit;
-use crate::story::{Story, Threads};
+use crate::story::{Story, ThreadPolicy};
 
 /// Where tasks execute.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +37,7 @@ pub(crate) enum ExecutionMode {
 
 /// The mode of a run in a fork, in the form in which it is sent there.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) enum Fork {
+pub(crate) enum ForkMode {
     Tasks,
     Probe { events: u64, has_runtime: bool },
     Trial,
@@ -84,26 +84,28 @@ impl ExecutionMode {
 }
 
 /// Returns the fork in which a run begins, unless it begins in its worker.
-pub(crate) fn first_fork(story: &Story, unit: &Unit) -> Option<Fork> {
+pub(crate) fn first_fork(story: &Story, request: &RunRequest) -> Option<ForkMode> {
     match story.threads() {
-        Threads::AfterTrial if !unit.rules.switches().tries_without_threads => Some(Fork::Threads),
-        Threads::AfterTrial => Some(Fork::Trial),
-        Threads::AsNeeded | Threads::Never => None,
+        ThreadPolicy::AfterTrial if !request.rules.switches().tries_without_threads => {
+            Some(ForkMode::Threads)
+        }
+        ThreadPolicy::AfterTrial => Some(ForkMode::Trial),
+        ThreadPolicy::AsNeeded | ThreadPolicy::Never => None,
     }
 }
 
 /// The result of one run.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Attempt {
+pub(crate) struct RunAttempt {
     pub(crate) outcome: RunResult,
     /// Whether it has ended by a panic on the thread of the world, which may be that of tokio without a runtime.
     pub(crate) may_need_runtime: bool,
-    pub(crate) costs: super::costs::Costs,
+    pub(crate) costs: super::costs::CpuCosts,
 }
 
-impl Attempt {
+impl RunAttempt {
     /// Adds to an outcome what the run, which has just ended on this thread, has asked for.
-    pub(crate) fn new(outcome: RunResult, mode: &ExecutionMode) -> Attempt {
+    pub(crate) fn new(outcome: RunResult, mode: &ExecutionMode) -> RunAttempt {
         let mut outcome = super::unsupported::explain(outcome);
         let needs = Needs::take();
         let is_refused = outcome.violation_kind() == Some(ViolationKind::Refused);
@@ -121,13 +123,13 @@ impl Attempt {
         }
         // A trial has no other threads, and its code may have replaced the hook that records panics.
         let is_own_panic = needs.has_panicked || matches!(mode, ExecutionMode::Trial);
-        Attempt { may_need_runtime: is_own_panic && is_panic, ..outcome.into() }
+        RunAttempt { may_need_runtime: is_own_panic && is_panic, ..outcome.into() }
     }
 }
 
-impl From<RunResult> for Attempt {
-    fn from(outcome: RunResult) -> Attempt {
-        Attempt { outcome, may_need_runtime: false, costs: Default::default() }
+impl From<RunResult> for RunAttempt {
+    fn from(outcome: RunResult) -> RunAttempt {
+        RunAttempt { outcome, may_need_runtime: false, costs: Default::default() }
     }
 }
 

@@ -10,8 +10,8 @@
 
 use std::collections::BTreeMap;
 
-use super::Unit;
-use crate::outcome::{Baseline, Examination, Identity, Pass, RoleCounts, RunResult};
+use super::RunRequest;
+use crate::outcome::{Baseline, Examination, FailureSignature, RoleCounts, RunPass, RunResult};
 use crate::story::Story;
 
 /// The seed of the rehearsal that all seeds with the same settings share.
@@ -22,7 +22,7 @@ const NO_BASELINE: &str = "some requests fail after the faults, and the rehearsa
 const MAX_CACHED: usize = 1000;
 
 /// Makes one run.
-type Perform<'a> = &'a mut dyn FnMut(&Unit) -> RunResult;
+type PerformRun<'a> = &'a mut dyn FnMut(&RunRequest) -> RunResult;
 
 /// What a rehearsal has shown.
 #[derive(Clone)]
@@ -33,38 +33,45 @@ struct RehearsalResult {
 
 /// The rehearsals that a worker has made, by the JSON of their units.
 #[derive(Default)]
-pub(crate) struct Rehearsals(BTreeMap<String, RehearsalResult>);
+pub(crate) struct RehearsalCache(BTreeMap<String, RehearsalResult>);
 
-impl Rehearsals {
+impl RehearsalCache {
     /// Gives a unit the roles of the rehearsal with which a campaign begins, unless it has them.
-    pub(crate) fn add_role_counts(&mut self, story: &Story, unit: &mut Unit, perform: Perform<'_>) {
-        let is_rehearsal = matches!(unit.pass, Pass::Rehearsal { .. });
+    pub(crate) fn add_role_counts(
+        &mut self,
+        story: &Story,
+        request: &mut RunRequest,
+        perform: PerformRun<'_>,
+    ) {
+        let is_rehearsal = matches!(request.pass, RunPass::Rehearsal { .. });
         if story.needs_role_counts
-            && unit.role_counts.is_none()
-            && unit.rules.switches().uses_rehearsed_roles
+            && request.role_counts.is_none()
+            && request.rules.switches().uses_rehearsed_roles
             && !is_rehearsal
         {
-            let mut shared = rehearsal(unit, &BTreeMap::new(), REHEARSAL_SEED, Pass::REHEARSAL);
-            shared.rules.settings.pinned.clone_from(&unit.rules.settings.pinned);
-            unit.role_counts = Some(self.rehearse(&shared, perform).role_counts);
+            let mut shared = rehearsal(request, &BTreeMap::new(), REHEARSAL_SEED, RunPass::REHEARSAL);
+            shared.rules.settings.pinned.clone_from(&request.rules.settings.pinned);
+            request.role_counts = Some(self.rehearse(&shared, perform).role_counts);
         }
     }
 
     /// Returns the result of a unit.
-    pub(crate) fn run(&mut self, unit: &Unit, perform: Perform<'_>) -> RunResult {
-        if unit.pass != Pass::Only {
-            let run = perform(unit);
-            if unit.pass == Pass::REHEARSAL {
-                self.remember(unit, &run);
+    pub(crate) fn run(&mut self, request: &RunRequest, perform: PerformRun<'_>) -> RunResult {
+        if request.pass != RunPass::Only {
+            let run = perform(request);
+            if request.pass == RunPass::REHEARSAL {
+                self.remember(request, &run);
             }
             return run;
         }
-        let mut first = perform(&Unit { pass: Pass::First, ..unit.clone() });
+        let mut first = perform(&RunRequest { pass: RunPass::First, ..request.clone() });
         let Examination { shortfalls, mut repeated, successes, mut has_redirected, .. } =
             std::mem::take(&mut first.examination);
         // The history is complete before actions are repeated and requests redirected, so these cannot have caused its failures.
         let mut identities = first.failures.iter().map(|failure| &failure.identity);
-        if identities.all(|it| matches!(it, Identity::History { .. } | Identity::Anomaly { .. })) {
+        if identities
+            .all(|it| matches!(it, FailureSignature::History { .. } | FailureSignature::Anomaly { .. }))
+        {
             repeated.clear();
             has_redirected = false;
         }
@@ -75,34 +82,34 @@ impl Rehearsals {
             !(baseline.exceeds(&shortfalls) || has_redirected && baseline.has_failed)
                 && repeated.iter().all(|action| baseline.is_repeatable(action))
         };
-        let shared = rehearsal(unit, &first.settings, REHEARSAL_SEED, Pass::REHEARSAL);
+        let shared = rehearsal(request, &first.settings, REHEARSAL_SEED, RunPass::REHEARSAL);
         if self.rehearse(&shared, perform).baseline.as_ref().is_some_and(confirms) {
             return first;
         }
         // A story may build another system for each seed, and an action may use something up.
         let most = first.tested.actions.values().map(|it| it.ok + it.unknown + 1).max().unwrap_or(0);
-        let thorough = Pass::Rehearsal { repeats: most, operations: successes };
-        let own = rehearsal(unit, &first.settings, unit.seed, thorough);
+        let thorough = RunPass::Rehearsal { repeats: most, operations: successes };
+        let own = rehearsal(request, &first.settings, request.seed, thorough);
         let pass = match self.rehearse(&own, perform).baseline {
             Some(baseline) if confirms(&baseline) => return first,
-            Some(baseline) => Pass::Second(baseline),
-            None => Pass::Only,
+            Some(baseline) => RunPass::Second(baseline),
+            None => RunPass::Only,
         };
-        if unit.shows_logs {
+        if request.shows_logs {
             eprintln!("stormglass: the run starts again, and now waits for all that works without faults");
         }
-        let has_baseline = pass != Pass::Only;
-        let mut second = perform(&Unit { pass, may_branch: false, ..unit.clone() });
+        let has_baseline = pass != RunPass::Only;
+        let mut second = perform(&RunRequest { pass, may_branch: false, ..request.clone() });
         second.tested.notes.extend((!has_baseline).then(|| (NO_BASELINE.to_owned(), 1)));
         second.costs.add(&first.costs);
         RunResult { examination: Examination::default(), ..second }
     }
 
-    fn rehearse(&mut self, unit: &Unit, perform: Perform<'_>) -> RehearsalResult {
-        self.0.get(&key(unit)).cloned().unwrap_or_else(|| self.remember(unit, &perform(unit)))
+    fn rehearse(&mut self, request: &RunRequest, perform: PerformRun<'_>) -> RehearsalResult {
+        self.0.get(&key(request)).cloned().unwrap_or_else(|| self.remember(request, &perform(request)))
     }
 
-    fn remember(&mut self, unit: &Unit, run: &RunResult) -> RehearsalResult {
+    fn remember(&mut self, request: &RunRequest, run: &RunResult) -> RehearsalResult {
         if self.0.len() == MAX_CACHED {
             self.0.clear();
         }
@@ -111,28 +118,33 @@ impl Rehearsals {
         let baseline = run.examination.baseline.clone().map(|baseline| Baseline { has_failed, ..baseline });
         let result =
             RehearsalResult { baseline, role_counts: RoleCounts::of(&run.examination, &run.failures) };
-        self.0.insert(key(unit), result.clone());
+        self.0.insert(key(request), result.clone());
         result
     }
 }
 
-fn key(rehearsal: &Unit) -> String {
+fn key(rehearsal: &RunRequest) -> String {
     serde_json::to_string(rehearsal).expect("a rehearsal has no paths")
 }
 
 /// Returns the rehearsal of the system that a unit tests with these settings.
-fn rehearsal(unit: &Unit, settings: &BTreeMap<String, String>, seed: u64, pass: Pass) -> Unit {
-    let mut rehearsal = Unit {
+fn rehearsal(
+    request: &RunRequest,
+    settings: &BTreeMap<String, String>,
+    seed: u64,
+    pass: RunPass,
+) -> RunRequest {
+    let mut rehearsal = RunRequest {
         pass,
-        command: unit.command.clone(),
-        mutant: unit.mutant,
-        cpu_limit: unit.cpu_limit,
-        timeout: unit.timeout,
-        memory: unit.memory,
-        ..Unit::new(&unit.story, seed, unit.bug.as_deref())
+        command: request.command.clone(),
+        mutant: request.mutant,
+        cpu_limit: request.cpu_limit,
+        timeout: request.timeout,
+        memory: request.memory,
+        ..RunRequest::new(&request.story, seed, request.bug.as_deref())
     };
     rehearsal.rules.settings.recalled.clone_from(settings);
-    rehearsal.rules.format = unit.rules.format;
-    rehearsal.rules.known.clone_from(&unit.rules.known);
+    rehearsal.rules.format = request.rules.format;
+    rehearsal.rules.known.clone_from(&request.rules.known);
     rehearsal
 }

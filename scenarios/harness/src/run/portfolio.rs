@@ -2,7 +2,7 @@
 
 use stormglass_sim::Schedule;
 
-use crate::outcome::Profile;
+use crate::outcome::StoryKind;
 use crate::story::Story;
 
 /// The schedules of the portfolio, with a quarter of the seeds each.
@@ -25,7 +25,7 @@ impl Story {
         match self.own_schedule {
             Some(schedule) => schedule,
             // Under `exec`, only `--max-stall` decides how long a thread may be delayed.
-            None if self.profile() == Profile::Command => Schedule::Random,
+            None if self.profile() == StoryKind::Command => Schedule::Random,
             None => self.schedule(schedule_of(seed)),
         }
     }

@@ -8,8 +8,10 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::chance::Overrides;
 use stormglass_sim::{Schedule, process};
 
-use crate::faults::{Applied, Script};
-use crate::outcome::{Lineage, Pass, Pins, RoleCounts, Rules, RunResult, Verdict, Violation, is_default};
+use crate::faults::{AppliedFault, Script};
+use crate::outcome::{
+    PinnedSettings, RoleCounts, RunOptions, RunOrigin, RunPass, RunResult, Verdict, Violation, is_default,
+};
 use crate::support::fault_table::FaultName;
 use crate::support::inputs::hash_text;
 use crate::support::streams::{RandomStream, of_steps};
@@ -17,20 +19,20 @@ use crate::support::streams::{RandomStream, of_steps};
 /// One run that a worker is to do.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[doc(hidden)]
-pub struct Unit {
+pub struct RunRequest {
     pub story: String,
     pub seed: u64,
     /// The lineage of the finding that it repeats.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub inherited: Lineage,
+    pub inherited: RunOrigin,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bug: Option<String>,
     #[serde(default)]
     pub schedule: Schedule,
     #[serde(default)]
     pub overrides: Overrides,
-    #[serde(default, skip_serializing_if = "Rules::is_default")]
-    pub rules: Rules,
+    #[serde(default, skip_serializing_if = "RunOptions::is_default")]
+    pub rules: RunOptions,
     /// Virtual time, in nanoseconds, at which the run is cut off. What happened until then is checked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until_ns: Option<u64>,
@@ -88,7 +90,7 @@ pub struct Unit {
     pub shows_logs: bool,
     /// How the run relates to the rehearsal of its test.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub pass: Pass,
+    pub pass: RunPass,
     /// The roles in that rehearsal. If they are not known yet, the worker rehearses first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role_counts: Option<RoleCounts>,
@@ -113,29 +115,29 @@ pub struct Unit {
     pub tag: usize,
 }
 
-impl Unit {
+impl RunRequest {
     #[doc(hidden)]
-    pub fn new(story: &str, seed: u64, bug: Option<&str>) -> Unit {
-        Unit { story: story.into(), seed, bug: bug.map(str::to_owned), ..Unit::default() }
+    pub fn new(story: &str, seed: u64, bug: Option<&str>) -> RunRequest {
+        RunRequest { story: story.into(), seed, bug: bug.map(str::to_owned), ..RunRequest::default() }
     }
 
     /// Returns the unit of a run that had no overrides.
-    pub(crate) fn of(run: &RunResult) -> Unit {
-        Unit {
+    pub(crate) fn of(run: &RunResult) -> RunRequest {
+        RunRequest {
             schedule: run.schedule,
             rules: run.rules.clone(),
             role_counts: run.known_role_counts(),
-            ..Unit::new(&run.story, run.seed, run.bug.as_deref())
+            ..RunRequest::new(&run.story, run.seed, run.bug.as_deref())
         }
     }
 
     /// Returns the unit with another schedule.
-    pub(crate) fn under(self, schedule: Schedule) -> Unit {
-        Unit { schedule, ..self }
+    pub(crate) fn under(self, schedule: Schedule) -> RunRequest {
+        RunRequest { schedule, ..self }
     }
 
     /// Returns the unit that repeats a run of this one from the scripts that it has recorded, if there are any.
-    pub(crate) fn with_scripts(mut self, scripts: &[Script]) -> Unit {
+    pub(crate) fn with_scripts(mut self, scripts: &[Script]) -> RunRequest {
         // A redraw counts the decisions before it, of which a script makes fewer.
         if !scripts.is_empty() && self.overrides.redraws.is_empty() {
             self.restore_steps();
@@ -146,7 +148,7 @@ impl Unit {
     }
 
     /// Returns the unit that gives its settings these values, wherever they are in their lists.
-    pub(crate) fn with_settings(mut self, values: BTreeMap<String, String>) -> Unit {
+    pub(crate) fn with_settings(mut self, values: BTreeMap<String, String>) -> RunRequest {
         // A redraw counts the decisions before it, so these must stay.
         if !self.overrides.redraws.is_empty() {
             self.rules.settings.kept.extend(values);
@@ -163,7 +165,7 @@ impl Unit {
     }
 
     /// Returns the unit with faults like these in place of those of its strategy.
-    pub(crate) fn with_steps(mut self, steps: Vec<Applied>) -> Unit {
+    pub(crate) fn with_steps(mut self, steps: Vec<AppliedFault>) -> RunRequest {
         self.restore_steps();
         self.rules.steps = Some(steps);
         self
@@ -178,10 +180,10 @@ impl Unit {
         }
     }
 
-    pub(crate) fn lineage(&self) -> Lineage {
+    pub(crate) fn lineage(&self) -> RunOrigin {
         let is_altered =
             !self.overrides.is_empty() || self.until_ns.is_some() || self.rules.stretch.is_some();
-        if self.inherited == Lineage::Seed && is_altered { Lineage::Altered } else { self.inherited }
+        if self.inherited == RunOrigin::Seed && is_altered { RunOrigin::Altered } else { self.inherited }
     }
 
     /// Returns whether story, seed, bug and schedule determine the run.
@@ -207,7 +209,7 @@ impl Unit {
         if !self.rules.settings.pinned.is_empty() {
             name.push_str(&format!(
                 "-{:.6}",
-                hash_text(Pins::arguments(&self.rules.settings.pinned).as_bytes())
+                hash_text(PinnedSettings::arguments(&self.rules.settings.pinned).as_bytes())
             ));
         }
         name

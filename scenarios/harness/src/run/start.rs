@@ -10,29 +10,29 @@ use stormglass_sim::chance::Ratio;
 use stormglass_sim::process::branch::reseed;
 use stormglass_sim::{Schedule, Seed, World, guard};
 
-use super::Unit;
+use super::RunRequest;
 use crate::story::Story;
-pub(super) use crate::story::context::Course;
 use crate::story::context::RunContext;
+pub(super) use crate::story::context::SeedAndSchedule;
 
-impl Course {
-    pub(super) fn of(story: &Story, unit: &Unit) -> Course {
-        Course { seed: unit.seed, schedule: story.schedule(unit.schedule) }
+impl SeedAndSchedule {
+    pub(super) fn of(story: &Story, request: &RunRequest) -> SeedAndSchedule {
+        SeedAndSchedule { seed: request.seed, schedule: story.schedule(request.schedule) }
     }
 
     /// Returns the course of a run's start; `None` if it shares none.
-    pub(super) fn shared(story: &Story, unit: &Unit) -> Option<Course> {
+    pub(super) fn shared(story: &Story, request: &RunRequest) -> Option<SeedAndSchedule> {
         let mut starts = story.starts.filter(|starts| starts.seeds > 1)?;
-        if !unit.rules.switches().interleaves_starts {
+        if !request.rules.switches().interleaves_starts {
             starts.interleaved = 1;
         }
-        let schedule = match unit.schedule {
-            _ if !unit.rules.switches().shares_starts => return None,
+        let schedule = match request.schedule {
+            _ if !request.rules.switches().shares_starts => return None,
             Schedule::Asynchronous => return None,
             Schedule::Fifo => Schedule::Fifo,
             _ => Schedule::default(),
         };
-        Some(Course { seed: starts.start_of(unit.seed), schedule })
+        Some(SeedAndSchedule { seed: starts.start_of(request.seed), schedule })
     }
 }
 

@@ -4,7 +4,7 @@ use serde::Serialize;
 use serde_json::json;
 use stormglass_checker::export::Export;
 
-use super::Unit;
+use super::RunRequest;
 use crate::history::dispute::Dispute;
 use crate::outcome::{RunResult, Violation};
 use crate::workloads::checking::HistoryNote;
@@ -20,7 +20,7 @@ struct OrderLine {
 }
 
 pub(super) fn finish(
-    unit: &Unit,
+    request: &RunRequest,
     outcome: &mut RunResult,
     trace: Option<&mut Vec<u8>>,
     dispute: Option<Dispute>,
@@ -31,7 +31,7 @@ pub(super) fn finish(
         outcome.failures.len() > 1 && !outcome.violation().is_some_and(Violation::is_of_history);
     outcome.disputed_value = dispute.as_ref().and_then(Dispute::searchable_value);
     let Some(trace) = trace else { return };
-    let is_searched = unit.follows.is_some() && unit.follows == outcome.disputed_value;
+    let is_searched = request.follows.is_some() && request.follows == outcome.disputed_value;
     let dispute = dispute.map(|dispute| Dispute { is_secondary, is_searched, ..dispute });
     let order = dispute.map(|dispute| {
         json!(OrderLine { at: outcome.at_ns, node: "world", event: "order", cause: 0, dispute })

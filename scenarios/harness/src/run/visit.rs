@@ -9,42 +9,46 @@ use stormglass_sim::process::debugger::{Observer, observe_with};
 use stormglass_sim::{Seed, Sim, World, guard};
 
 use super::mode::ExecutionMode;
-use super::passes::Rehearsals;
-use super::start::Course;
-use super::{Completed, STACK, Unit, perform};
-use crate::outcome::{Pass, RunResult};
+use super::passes::RehearsalCache;
+use super::start::SeedAndSchedule;
+use super::{CompletedRun, RunRequest, STACK, perform};
+use crate::outcome::{RunPass, RunResult};
 use crate::story::Story;
 
 /// Runs a unit until a time, or to its end, and then runs `visitor`.
 pub(crate) fn visit(
     story: &Story,
-    mut unit: Unit,
+    mut request: RunRequest,
     time: Duration,
     visitor: impl AsyncFnOnce(World) + Clone + Send + 'static,
 ) -> RunResult {
     // The run of a finding ends as it did in its worker.
-    if unit.role_counts.is_some() {
-        unit.pass = Pass::First;
+    if request.role_counts.is_some() {
+        request.pass = RunPass::First;
     }
-    past_loops(story, &mut unit, move |sim| sim.visit_at(time, visitor))
+    past_loops(story, &mut request, move |sim| sim.visit_at(time, visitor))
 }
 
 /// Repeats a run until the unit knows all its endless loops.
-fn past_loops(story: &Story, unit: &mut Unit, prepare: impl FnOnce(&mut Sim) + Clone + Send) -> RunResult {
+fn past_loops(
+    story: &Story,
+    request: &mut RunRequest,
+    prepare: impl FnOnce(&mut Sim) + Clone + Send,
+) -> RunResult {
     loop {
-        let ran = once(story, unit, prepare.clone());
-        match ran.retry_with(&unit.loops) {
-            Some(loops) => unit.loops = loops,
+        let ran = once(story, request, prepare.clone());
+        match ran.retry_with(&request.loops) {
+            Some(loops) => request.loops = loops,
             None => return ran.attempt.outcome,
         }
     }
 }
 
-fn once(story: &Story, unit: &Unit, prepare: impl FnOnce(&mut Sim) + Send) -> Completed {
-    let seed = Course::shared(story, unit).map_or(unit.seed, |start| start.seed);
-    let (story, unit) = (story.clone(), unit.clone());
+fn once(story: &Story, request: &RunRequest, prepare: impl FnOnce(&mut Sim) + Send) -> CompletedRun {
+    let seed = SeedAndSchedule::shared(story, request).map_or(request.seed, |start| start.seed);
+    let (story, request) = (story.clone(), request.clone());
     guard::on_fresh_thread(seed, STACK, move || {
-        perform(&story, &unit, &ExecutionMode::Tasks, |config| {
+        perform(&story, &request, &ExecutionMode::Tasks, |config| {
             let mut sim = Sim::with(Seed(seed), config);
             prepare(&mut sim);
             sim
@@ -57,7 +61,7 @@ fn once(story: &Story, unit: &Unit, prepare: impl FnOnce(&mut Sim) + Send) -> Co
 pub struct DebugRequest<'a> {
     pub run: ObservedRun,
     /// Returns the story for a rehearsal of the run.
-    pub story_of: &'a dyn Fn(&Unit) -> Option<Story>,
+    pub story_of: &'a dyn Fn(&RunRequest) -> Option<Story>,
     pub node: Option<String>,
     pub at: Duration,
     pub process: Option<String>,
@@ -71,34 +75,38 @@ pub struct DebugRequest<'a> {
 #[derive(Clone)]
 pub struct ObservedRun {
     pub(crate) story: Story,
-    pub(crate) unit: Unit,
+    pub(crate) request: RunRequest,
 }
 
 impl ObservedRun {
     /// Makes all the attempts and passes that a worker would, each with a new observer, and becomes the last of them.
     pub fn settle(
         &mut self,
-        story_of: &dyn Fn(&Unit) -> Option<Story>,
+        story_of: &dyn Fn(&RunRequest) -> Option<Story>,
         new_observer: &(dyn Fn() -> Box<dyn Observer> + Sync),
     ) -> RunResult {
-        let mut unit = self.unit.clone();
-        let mut perform = |unit: &Unit| {
-            if let Pass::Rehearsal { .. } = unit.pass {
-                return past_loops(story_of(unit).as_ref().unwrap_or(&self.story), &mut unit.clone(), |_| {});
+        let mut request = self.request.clone();
+        let mut perform = |request: &RunRequest| {
+            if let RunPass::Rehearsal { .. } = request.pass {
+                return past_loops(
+                    story_of(request).as_ref().unwrap_or(&self.story),
+                    &mut request.clone(),
+                    |_| {},
+                );
             }
-            self.unit = unit.clone();
-            past_loops(&self.story, &mut self.unit, |_| observe_with(new_observer()))
+            self.request = request.clone();
+            past_loops(&self.story, &mut self.request, |_| observe_with(new_observer()))
         };
-        let mut rehearsals = Rehearsals::default();
-        rehearsals.add_role_counts(&self.story, &mut unit, &mut perform);
-        let outcome = rehearsals.run(&unit, &mut perform);
+        let mut rehearsals = RehearsalCache::default();
+        rehearsals.add_role_counts(&self.story, &mut request, &mut perform);
+        let outcome = rehearsals.run(&request, &mut perform);
         // Breakpoints and steps take any amount of CPU time.
-        self.unit.timeout = None;
+        self.request.timeout = None;
         outcome
     }
 
     /// Makes the run once more.
     pub fn repeat(&self, observer: impl Observer + Send + 'static) -> RunResult {
-        once(&self.story, &self.unit, |_| observe_with(Box::new(observer))).attempt.outcome
+        once(&self.story, &self.request, |_| observe_with(Box::new(observer))).attempt.outcome
     }
 }

@@ -7,14 +7,14 @@ use super::Story;
 use crate::support::versions::Edition;
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Rules {
+pub(crate) struct StoryRules {
     pub(crate) edition: Edition,
     /// Whether the story is a `#[story]` or runs under `check`.
     pub(crate) is_test: bool,
     pub(crate) supervised_panics: Vec<&'static str>,
 }
 
-impl Rules {
+impl StoryRules {
     /// Returns whether the harness waits for native nodes and records their state. This is off for
     /// a plain `Story` in edition 1, which manages its own nodes and would only be slowed down.
     pub(crate) fn covers_native_nodes(&self) -> bool {

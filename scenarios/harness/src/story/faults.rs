@@ -7,7 +7,7 @@ use futures::FutureExt;
 use stormglass_sim::NodeId;
 
 use super::stage::Stage;
-use crate::faults::actions::{Action, Outcome, Perform};
+use crate::faults::actions::{Action, ActionEnd, PerformAction};
 use crate::weather::{Strike, Weather};
 
 impl Stage {
@@ -44,9 +44,9 @@ impl Stage {
     /// Adds a command for [`Kind::Commands`](crate::weather::Kind::Commands). It gets a server that is up, and starts its
     /// work without waiting for it. An [action](crate::cluster::Cluster::action) of a cluster test is awaited.
     pub fn add_command(&self, name: &str, command: impl Fn(NodeId) + 'static) {
-        let perform: Perform = Rc::new(move |server, _| {
+        let perform: PerformAction = Rc::new(move |server, _| {
             command(server);
-            Box::pin(ready(Outcome::Unknown))
+            Box::pin(ready(ActionEnd::Unknown))
         });
         let action = Action { may_remove_members: true, ..Action::new(Vec::new(), perform) };
         self.context.faults.add_action(name, action);

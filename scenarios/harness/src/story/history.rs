@@ -18,8 +18,8 @@ use stormglass_sim::{World, guard, trace};
 
 use crate::history::decision::linearizability;
 use crate::history::dispute::Dispute;
-use crate::history::{CheckRules, Conclusion, Level, Producer, Recorder};
-use crate::outcome::verdict::Answers;
+use crate::history::{CheckRules, CheckVerdict, Level, Producer, Recorder};
+use crate::outcome::verdict::AnswerSummary;
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::units::span;
 
@@ -33,9 +33,9 @@ const BUDGET_ADVICE: &str = "\nto shorten the search, partition the model: imple
 
 /// A history that is being recorded. Clones record into the same one, also in processes. Created by
 /// [`Stage::history`](crate::Stage::history).
-pub struct History<M: Model>(Arc<Mutex<Shared<M>>>);
+pub struct History<M: Model>(Arc<Mutex<HistoryState<M>>>);
 
-struct Shared<M: Model> {
+struct HistoryState<M: Model> {
     model: M,
     recorder: Recorder<Operation<M::Input, M::Output>>,
     /// Whether a read was answered after a fault, or after a storm.
@@ -44,7 +44,7 @@ struct Shared<M: Model> {
     budget: Option<u64>,
 }
 
-impl<M: Model> Shared<M> {
+impl<M: Model> HistoryState<M> {
     fn timestamp(&mut self) -> u64 {
         self.recorder.timestamp(World::of_this_thread().now())
     }
@@ -63,7 +63,7 @@ pub struct Call(pub(crate) usize);
 
 impl<M: Model> History<M> {
     pub(crate) fn new(model: M) -> Self {
-        History(Arc::new(Mutex::new(Shared {
+        History(Arc::new(Mutex::new(HistoryState {
             model,
             recorder: Recorder::default(),
             has_read_after_fault: false,
@@ -76,7 +76,7 @@ impl<M: Model> History<M> {
     }
 
     /// Calls `f` as code of the simulator, so that a thread is neither preempted nor crashed while it has the lock.
-    fn with<R>(&self, f: impl FnOnce(&mut Shared<M>) -> R) -> R {
+    fn with<R>(&self, f: impl FnOnce(&mut HistoryState<M>) -> R) -> R {
         guard::unguarded(|| f(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner)))
     }
 
@@ -128,7 +128,7 @@ impl<M: Model> History<M> {
     /// Returns the present time of the history, for [`backdate`](History::backdate).
     #[doc(hidden)]
     pub fn timestamp(&self) -> u64 {
-        self.with(Shared::timestamp)
+        self.with(HistoryState::timestamp)
     }
 
     /// Moves a call that was recorded late to an earlier time.
@@ -171,9 +171,9 @@ impl<M: Model> History<M> {
     }
 
     /// Summarizes the answered operations as evidence, without distinguishing the phases of the run.
-    pub(crate) fn answers(&self) -> Answers {
-        self.with(|Shared { model, recorder, .. }| {
-            let mut answers = Answers::default();
+    pub(crate) fn answers(&self) -> AnswerSummary {
+        self.with(|HistoryState { model, recorder, .. }| {
+            let mut answers = AnswerSummary::default();
             let mut unread = BTreeMap::<Option<&str>, u64>::new();
             for operation in recorder.operations.iter() {
                 let input = &operation.input;
@@ -190,7 +190,7 @@ impl<M: Model> History<M> {
                     unread.remove(&model.key(input));
                 }
             }
-            Answers { unread_writes: unread.values().sum(), ..answers }
+            AnswerSummary { unread_writes: unread.values().sum(), ..answers }
         })
     }
 
@@ -198,7 +198,7 @@ impl<M: Model> History<M> {
     /// trying: the time from `start` to their last call of that kind.
     pub(crate) fn outage_since(&self, start: Duration) -> Option<Duration> {
         let start = nanos(start);
-        self.with(|Shared { model, recorder, .. }| {
+        self.with(|HistoryState { model, recorder, .. }| {
             let outage = |of_reads: bool| {
                 let operations =
                     || recorder.operations.iter().filter(|it| model.read_only(&it.input, None) == of_reads);
@@ -221,16 +221,16 @@ impl<M: Model> History<M> {
     /// Checks whether the history is linearizable. `keep` gets what is wrong with it. Reads from
     /// the time `final_from` on show the final state.
     pub(crate) fn check(&self, final_from: Option<u64>, keep: impl FnOnce(Dispute)) -> Vec<Failure> {
-        let decision = self.with(|Shared { model, recorder, budget: states, .. }| {
+        let decision = self.with(|HistoryState { model, recorder, budget: states, .. }| {
             recorder.operations.retain(|operation| operation.call != WITHDRAWN);
             let budget = states.map_or_else(Budget::default, |states| Budget { states, ..Budget::default() });
             let mut decision = linearizability(model, &recorder.operations, &recorder.clients, budget);
-            if let (Conclusion::Undecided(why), Some(_)) = (&mut decision.conclusion, states) {
+            if let (CheckVerdict::Undecided(why), Some(_)) = (&mut decision.conclusion, states) {
                 why.push_str(BUDGET_ADVICE);
             }
             decision
         });
-        if let Conclusion::Violated(witness) = &decision.conclusion {
+        if let CheckVerdict::Violated(witness) = &decision.conclusion {
             keep(Dispute::new(&decision.entries, decision.contradiction.clone().described_by(witness)));
         }
         decision.failures(&CheckRules::new(Producer::RustTest, None, Level::Linearizable), final_from)
@@ -238,7 +238,7 @@ impl<M: Model> History<M> {
 
     /// Describes the latest operation of a client, with its answer if it has one.
     pub(crate) fn describe_latest(&self, client: &str) -> Option<String> {
-        self.with(|Shared { model, recorder, .. }| {
+        self.with(|HistoryState { model, recorder, .. }| {
             let number = recorder.clients.find(client)?;
             let latest = recorder.operations.iter().rfind(|operation| operation.client == number)?;
             Some(model.describe(&latest.input, latest.output()).to_string())

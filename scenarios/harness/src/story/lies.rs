@@ -35,7 +35,7 @@ enum Lie {
 
 /// How Byzantine nodes treat one receiver.
 #[derive(Clone, Debug)]
-struct Habit {
+struct LiePolicy {
     /// The share of messages that are lies.
     rate: Ratio,
     /// The kinds of lies.
@@ -44,46 +44,49 @@ struct Habit {
 
 /// The Byzantine nodes of one run. Clones share their state.
 #[derive(Clone)]
-pub struct Lies(Rc<Plan>);
+pub struct Lies(Rc<LiePlan>);
 
-struct Plan {
+struct LiePlan {
     stage: Stage,
     liars: Vec<String>,
     /// The habit towards each candidate node, by name, and that towards all others.
-    habits: BTreeMap<String, Habit>,
-    others: Habit,
+    policies: BTreeMap<String, LiePolicy>,
+    others: LiePolicy,
 }
 
 impl Lies {
     /// Draws which `count` of these nodes lie, and how often they lie to whom. The nodes need not exist yet.
     pub fn draw(stage: &Stage, nodes: &[String], count: usize) -> Lies {
-        Lies::drawn(stage, nodes, count, Habit::draw)
+        Lies::drawn(stage, nodes, count, LiePolicy::draw)
     }
 
     /// Like [`draw`](Lies::draw), for nodes that falsify messages, but never withhold or replay any.
     pub fn draw_false(stage: &Stage, nodes: &[String], count: usize) -> Lies {
-        Lies::drawn(stage, nodes, count, |stream| Habit { lies: vec![Lie::Falsify], ..Habit::draw(stream) })
+        Lies::drawn(stage, nodes, count, |stream| LiePolicy {
+            lies: vec![Lie::Falsify],
+            ..LiePolicy::draw(stream)
+        })
     }
 
-    fn drawn(stage: &Stage, nodes: &[String], count: usize, draw: fn(Stream) -> Habit) -> Lies {
+    fn drawn(stage: &Stage, nodes: &[String], count: usize, draw: fn(Stream) -> LiePolicy) -> Lies {
         let stream = |name: &str| stage.world().stream(&RandomStream::Weather(name).to_string());
         let mut liars = nodes.to_vec();
         stream("lies").shuffle(&mut liars);
         liars.truncate(count);
-        let habit = |receiver: &String| (receiver.clone(), draw(stream(&format!("lies/{receiver}"))));
-        let habits: BTreeMap<_, _> =
-            nodes.iter().filter(|node| !liars.contains(node)).map(habit).collect_by_insert();
+        let policy = |receiver: &String| (receiver.clone(), draw(stream(&format!("lies/{receiver}"))));
+        let policies: BTreeMap<_, _> =
+            nodes.iter().filter(|node| !liars.contains(node)).map(policy).collect_by_insert();
         let others = draw(stream("lies"));
         if !liars.is_empty() {
             stage.context().evidence.add_weather(format!("Byzantine nodes: {}", liars.join(", ")));
-            let towards = habits.iter().map(|(receiver, habit)| (receiver.as_str(), habit));
-            for (receiver, habit) in towards.chain([("others", &others)]) {
-                if habit.rate != Ratio::ZERO {
-                    stage.context().evidence.add_weather(format!("lies to {receiver}: {habit}"));
+            let towards = policies.iter().map(|(receiver, policy)| (receiver.as_str(), policy));
+            for (receiver, policy) in towards.chain([("others", &others)]) {
+                if policy.rate != Ratio::ZERO {
+                    stage.context().evidence.add_weather(format!("lies to {receiver}: {policy}"));
                 }
             }
         }
-        Lies(Rc::new(Plan { stage: stage.clone(), liars, habits, others }))
+        Lies(Rc::new(LiePlan { stage: stage.clone(), liars, policies, others }))
     }
 
     /// Returns whether a node lies.
@@ -107,9 +110,9 @@ impl Lies {
     }
 }
 
-impl Habit {
+impl LiePolicy {
     /// Draws whether a receiver is lied to never, always or sometimes.
-    fn draw(stream: Stream) -> Habit {
+    fn draw(stream: Stream) -> LiePolicy {
         let rate = match stream.below(4) {
             0 => Ratio::ZERO,
             1 => Ratio::percent(100),
@@ -118,7 +121,7 @@ impl Habit {
         let kinds = 1 + stream.below(7);
         let all = [(1, Lie::Withhold), (2, Lie::Repeat), (4, Lie::Falsify)];
         let lies = all.into_iter().filter(|(bit, _)| kinds & bit != 0).map(|(_, lie)| lie).collect();
-        Habit { rate, lies }
+        LiePolicy { rate, lies }
     }
 }
 
@@ -136,17 +139,17 @@ type Falsify<M> = Box<dyn Fn(&str, &M, u64) -> Option<(M, String)>>;
 impl<M: Clone + fmt::Display> Liar<M> {
     /// Returns what the node sends to a receiver in place of this message.
     pub fn send(&self, to: &str, message: M) -> Vec<M> {
-        let Plan { stage, liars, habits, others } = &*self.lies.0;
-        let habit = habits.get(to).unwrap_or(others);
+        let LiePlan { stage, liars, policies, others } = &*self.lies.0;
+        let policy = policies.get(to).unwrap_or(others);
         let stream = RandomStream::Lie { from: &self.node, to }.to_string();
-        let drawn = if habit.rate == Ratio::ZERO || liars.iter().any(|liar| liar == to) {
+        let drawn = if policy.rate == Ratio::ZERO || liars.iter().any(|liar| liar == to) {
             None
         } else {
-            stage.world().stream(&stream).rarely_below(habit.rate, WAYS)
+            stage.world().stream(&stream).rarely_below(policy.rate, WAYS)
         };
-        let kinds = habit.lies.len() as u64;
+        let kinds = policy.lies.len() as u64;
         let lie = drawn
-            .and_then(|drawn| self.lie(habit.lies[(drawn % kinds) as usize], drawn / kinds, to, &message));
+            .and_then(|drawn| self.lie(policy.lies[(drawn % kinds) as usize], drawn / kinds, to, &message));
         let mut sent = self.sent.borrow_mut();
         if sent.len() == KEPT {
             sent.pop_front();
@@ -176,7 +179,7 @@ impl<M: Clone + fmt::Display> Liar<M> {
     }
 }
 
-impl fmt::Display for Habit {
+impl fmt::Display for LiePolicy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kinds = self.lies.iter().map(|lie| match lie {
             Lie::Withhold => "kept back",

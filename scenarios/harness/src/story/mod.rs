@@ -20,12 +20,12 @@ use std::time::Duration;
 use futures::future::LocalBoxFuture;
 use stormglass_sim::{Config, Schedule, guard};
 
-use self::edition::Rules;
+use self::edition::StoryRules;
 use self::stage::Stage;
 use self::starts::SharedStarts;
-use crate::outcome::Profile;
+use crate::outcome::StoryKind;
 
-type Run = Arc<dyn Fn(Stage) -> LocalBoxFuture<'static, ()> + Send + Sync>;
+type StoryFunction = Arc<dyn Fn(Stage) -> LocalBoxFuture<'static, ()> + Send + Sync>;
 
 /// A test scenario: a claim about a system, and the function that tests it.
 ///
@@ -53,23 +53,23 @@ pub struct Story {
     /// Whether preempted threads may stall for long.
     has_stalls: bool,
     epoch: Duration,
-    threads: Threads,
+    threads: ThreadPolicy,
     /// The maximum CPU time for a run, unless `--cpu-limit` overrides it.
     pub(crate) timeout: Option<Duration>,
     /// How seeds are grouped to share a startup phase, or `None` if the story's runs cannot
     /// continue from a snapshot.
     pub(crate) starts: Option<SharedStarts>,
     pub(crate) needs_role_counts: bool,
-    profile: Profile,
-    pub(crate) rules: Rules,
+    profile: StoryKind,
+    pub(crate) rules: StoryRules,
     /// The Rust path of the story's function.
     pub(crate) function_path: &'static str,
-    pub(crate) run: Run,
+    pub(crate) run: StoryFunction,
 }
 
 /// When the tasks of a story run in a fork, on threads of their own, where they may block and call tokio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Threads {
+pub(crate) enum ThreadPolicy {
     /// If a first attempt without them fails for that reason.
     AsNeeded,
     /// If a trial without them, which also has a fork, does anything that works differently with them.
@@ -92,7 +92,12 @@ impl Story {
     }
 
     /// The non-generic body of [`new`](Story::new), so that it is compiled once.
-    fn boxed(name: &'static str, claim: &'static str, function_path: &'static str, run: Run) -> Story {
+    fn boxed(
+        name: &'static str,
+        claim: &'static str,
+        function_path: &'static str,
+        run: StoryFunction,
+    ) -> Story {
         let is_valid = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_' || c == '/';
         assert!(
             !name.is_empty() && name.chars().all(is_valid),
@@ -114,12 +119,12 @@ impl Story {
             own_schedule: None,
             has_stalls: true,
             epoch: Config::default().epoch,
-            threads: Threads::AsNeeded,
+            threads: ThreadPolicy::AsNeeded,
             timeout: None,
             starts: None,
             needs_role_counts: false,
-            profile: Profile::Linked,
-            rules: Rules::default(),
+            profile: StoryKind::Linked,
+            rules: StoryRules::default(),
             function_path,
             run,
         }
@@ -190,8 +195,8 @@ impl Story {
         Story { needs_role_counts, ..self }
     }
 
-    pub(crate) fn with_threads(self, threads: Threads) -> Story {
-        Story { threads: if guard::COVERED { threads } else { Threads::Never }, ..self }
+    pub(crate) fn with_threads(self, threads: ThreadPolicy) -> Story {
+        Story { threads: if guard::COVERED { threads } else { ThreadPolicy::Never }, ..self }
     }
 
     /// Declares that the story measures time from its first step. It then runs only under fair schedules. A
@@ -245,11 +250,11 @@ impl Story {
 
     /// Sets the kind of story, such as a story file or a `stormglass exec` command.
     #[doc(hidden)]
-    pub fn with_profile(self, profile: Profile) -> Story {
+    pub fn with_profile(self, profile: StoryKind) -> Story {
         Story { profile, ..self }
     }
 
-    pub(crate) fn profile(&self) -> Profile {
+    pub(crate) fn profile(&self) -> StoryKind {
         self.profile
     }
 
@@ -267,7 +272,7 @@ impl Story {
         }
     }
 
-    pub(crate) fn threads(&self) -> Threads {
+    pub(crate) fn threads(&self) -> ThreadPolicy {
         self.threads
     }
 

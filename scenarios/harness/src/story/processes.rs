@@ -3,7 +3,9 @@
 use stormglass_sim::NodeId;
 
 use super::stage::Stage;
-use crate::outcome::verdict::{self, Child, ChildRecord, End, Expectation, Hang, Process, Subject, Touch};
+use crate::outcome::verdict::{
+    self, ChildExit, ChildRecord, Expectation, Hang, PriorFault, Process, ProcessEnd, ProcessKind,
+};
 
 /// A handle for recording the starts and exits of one process. Clones update the same record.
 #[derive(Clone)]
@@ -48,10 +50,10 @@ impl ProcessLog {
     }
 
     /// Records that the process has exited, and ends the run if that exit counts as a failure.
-    pub fn ended(&self, end: End) {
+    pub fn ended(&self, end: ProcessEnd) {
         self.observe();
         let now = self.stage.world().now();
-        let node = self.change(|process| process.node.filter(|_| process.subject == Subject::Node));
+        let node = self.change(|process| process.node.filter(|_| process.subject == ProcessKind::Node));
         let had_port = node.is_some_and(|node| !self.stage.world().was_stopped_without_port(node));
         let had_listening_peers = had_port && self.are_peers_listening();
         let ignored_stop = node.is_some_and(|node| self.stage.context.faults.take_ignored_stop(node));
@@ -91,8 +93,8 @@ impl ProcessLog {
     }
 
     /// Records that a descendant of the process has failed.
-    pub fn child_ended(&self, child: Child) {
-        let record = ChildRecord { child, at: self.stage.world().now(), touch: self.touch() };
+    pub fn child_ended(&self, child: ChildExit) {
+        let record = ChildRecord { child, at: self.stage.world().now(), prior_fault: self.prior_fault() };
         self.change(|process| process.current_start(record.at).children.push(record));
     }
 
@@ -120,17 +122,17 @@ impl ProcessLog {
     }
 
     /// Returns the fault that could explain an exit now.
-    fn touch(&self) -> Option<Touch> {
+    fn prior_fault(&self) -> Option<PriorFault> {
         match self.change(|process| process.node) {
-            Some(node) if self.stage.is_damaged(node) => Some(Touch::Damage),
-            Some(node) if self.stage.world().had_disk_fault(node) => Some(Touch::DiskError),
-            Some(node) if self.stage.context().faults.is_leaving(node) => Some(Touch::Removal),
+            Some(node) if self.stage.is_damaged(node) => Some(PriorFault::Damage),
+            Some(node) if self.stage.world().had_disk_fault(node) => Some(PriorFault::DiskError),
+            Some(node) if self.stage.context().faults.is_leaving(node) => Some(PriorFault::Removal),
             _ => self
                 .stage
                 .context()
                 .faults
                 .actions(|actions| actions.may_have_removed_member)
-                .then_some(Touch::Command),
+                .then_some(PriorFault::Command),
         }
     }
 
@@ -138,13 +140,13 @@ impl ProcessLog {
     fn observe(&self) {
         let (world, node) = (self.stage.world(), self.change(|process| process.node));
         let now = world.now();
-        let touch = self.touch();
+        let prior_fault = self.prior_fault();
         self.change(|process| {
-            let is_main = process.subject == Subject::Node;
+            let is_main = process.subject == ProcessKind::Node;
             let start = process.current_start(now);
             start.lasted = now - start.at;
             start.has_listened = is_main && node.is_some_and(|node| world.has_listened(node));
-            start.touch = touch;
+            start.prior_fault = prior_fault;
         });
     }
 

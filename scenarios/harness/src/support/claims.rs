@@ -12,30 +12,30 @@ use super::os::FileId;
 const MAX_LINKS: u32 = 40;
 
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Role {
+pub(crate) enum FileRole {
     Input,
     Output(FileKind),
 }
 
 #[derive(PartialEq)]
-struct Claim {
+struct PathClaim {
     path: PathBuf,
-    identity: Identity,
-    role: Role,
+    identity: PathIdentity,
+    role: FileRole,
 }
 
 /// What a path refers to, however it is spelled.
 #[derive(PartialEq)]
-enum Identity {
+enum PathIdentity {
     Existing(FileId),
     New(PathBuf),
     /// A pipe, a device or a folder. Writing to it replaces nothing.
     Special,
 }
 
-fn claims() -> MutexGuard<'static, Vec<Claim>> {
+fn claims() -> MutexGuard<'static, Vec<PathClaim>> {
     #[expect(clippy::disallowed_types, reason = "commands run outside every world")]
-    static CLAIMS: std::sync::Mutex<Vec<Claim>> = std::sync::Mutex::new(Vec::new());
+    static CLAIMS: std::sync::Mutex<Vec<PathClaim>> = std::sync::Mutex::new(Vec::new());
     CLAIMS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -64,29 +64,29 @@ pub(crate) fn resolve(path: &Path) -> PathBuf {
 
 /// Registers a file as an input or an output of this command. Fails if it is already registered
 /// with another role, or if an output would overwrite a file of another kind.
-pub(crate) fn claim(path: &Path, role: Role) -> io::Result<()> {
+pub(crate) fn claim(path: &Path, role: FileRole) -> io::Result<()> {
     let resolved = resolve(path);
     let identity = match path.metadata().or_else(|_| resolved.metadata()) {
         Ok(found) if found.is_file() => {
-            Identity::Existing(FileId::of_path(path).or_else(|_| FileId::of_path(&resolved))?)
+            PathIdentity::Existing(FileId::of_path(path).or_else(|_| FileId::of_path(&resolved))?)
         }
-        Ok(_) => Identity::Special,
-        Err(_) if role == Role::Input => return Ok(()),
-        Err(_) => Identity::New(resolved.clone()),
+        Ok(_) => PathIdentity::Special,
+        Err(_) if role == FileRole::Input => return Ok(()),
+        Err(_) => PathIdentity::New(resolved.clone()),
     };
     let mut claims = claims();
     let conflict = claims.iter().find(|other| other.identity == identity && other.role != role);
-    if let Some(other) = conflict.filter(|_| identity != Identity::Special) {
-        return Err(io::Error::other(if [role, other.role].contains(&Role::Input) {
+    if let Some(other) = conflict.filter(|_| identity != PathIdentity::Special) {
+        return Err(io::Error::other(if [role, other.role].contains(&FileRole::Input) {
             "the file is both an input and an output of this command, so it is not replaced; choose another path for the output"
         } else {
             "two outputs cannot go to the same file"
         }));
     }
-    if let Role::Output(kind) = role {
+    if let FileRole::Output(kind) = role {
         kind.check_replaceable(&resolved)?;
     }
-    let claim = Claim { path: path.to_owned(), identity, role };
+    let claim = PathClaim { path: path.to_owned(), identity, role };
     if !claims.contains(&claim) {
         claims.push(claim);
     }
@@ -95,7 +95,7 @@ pub(crate) fn claim(path: &Path, role: Role) -> io::Result<()> {
 
 /// Returns whether this path, with exactly this spelling, was registered as an output by `claim`.
 pub(crate) fn is_claimed_output(path: &Path) -> bool {
-    claims().iter().any(|claim| claim.path == path && claim.role != Role::Input)
+    claims().iter().any(|claim| claim.path == path && claim.role != FileRole::Input)
 }
 
 /// Fails for a symbolic link. A folder of findings may come from someone else, so links are only

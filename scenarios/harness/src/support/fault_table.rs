@@ -91,7 +91,7 @@ pub(crate) enum Occurs {
     /// Each disk operation has some probability of getting the fault.
     DiskRate,
     /// The fault recurs periodically, independently of other kinds.
-    Rhythm,
+    Periodic,
     /// The fault occurs only as part of an episode (a group of related faults), so enabling it
     /// forces the fault plan to use episodes.
     Episode,
@@ -107,31 +107,37 @@ pub(crate) struct FaultName {
     pub(crate) noun: &'static str,
 }
 
-struct Row {
+struct FaultRow {
     kind: Kind,
     name: FaultName,
     impact: Impact,
     occurs: Occurs,
 }
 
-const fn row(kind: Kind, stream: &'static str, noun: &'static str, impact: Impact, occurs: Occurs) -> Row {
-    Row { kind, name: FaultName { stream, noun }, impact, occurs }
+const fn row(
+    kind: Kind,
+    stream: &'static str,
+    noun: &'static str,
+    impact: Impact,
+    occurs: Occurs,
+) -> FaultRow {
+    FaultRow { kind, name: FaultName { stream, noun }, impact, occurs }
 }
 
-const fn rate(kind: Kind) -> Row {
+const fn rate(kind: Kind) -> FaultRow {
     row(kind, "", "fault", Impact::Mild, Occurs::Rate)
 }
 
 /// The properties of each fault kind. The rows must be in the same order as the variants of `Kind`.
-const TABLE: &[Row] = {
+const TABLE: &[FaultRow] = {
     use {Impact::*, Kind::*, Occurs::*};
     &[
         rate(Links),
-        row(Partitions, "partitions", "partition", Mild, Rhythm),
-        row(Crashes, "crashes", "crash", Restart, Rhythm),
-        row(PowerLosses, "power", "power loss", Restart, Rhythm),
-        row(Pauses, "pauses", "pause", Outage, Rhythm),
-        row(Clocks, "clocks", "wrong clock", Mild, Rhythm),
+        row(Partitions, "partitions", "partition", Mild, Periodic),
+        row(Crashes, "crashes", "crash", Restart, Periodic),
+        row(PowerLosses, "power", "power loss", Restart, Periodic),
+        row(Pauses, "pauses", "pause", Outage, Periodic),
+        row(Clocks, "clocks", "wrong clock", Mild, Periodic),
         rate(Disks),
         row(SyncErrors, "failing-disks", "failing disk", Outage, DiskRate),
         row(ReadErrors, "failing-disks", "failing disk", Outage, DiskRate),
@@ -164,7 +170,7 @@ const _: () = {
 };
 
 impl Kind {
-    fn row(self) -> &'static Row {
+    fn row(self) -> &'static FaultRow {
         &TABLE[self as usize]
     }
 

@@ -9,7 +9,8 @@
 
 use std::ffi::c_int;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicI32, AtomicU64, Ordering::SeqCst};
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicI32, AtomicU64};
 
 use super::wall::Stopwatch;
 
@@ -33,10 +34,10 @@ static CLOCK: OnceLock<Stopwatch> = OnceLock::new();
 
 /// Restores the earlier handlers when it is dropped.
 #[must_use = "signals are only caught while it exists"]
-pub(crate) struct Guard(Vec<libc::sighandler_t>);
+pub(crate) struct SignalGuard(Vec<libc::sighandler_t>);
 
 /// Catches the signals, except those that the process was told to ignore, as by `nohup`.
-pub(crate) fn catch() -> Guard {
+pub(crate) fn catch() -> SignalGuard {
     CLOCK.get_or_init(Stopwatch::start);
     let install = |&signal: &c_int| {
         // SAFETY: `handle` only uses atomics, the monotonic clock and other async-signal-safe functions.
@@ -48,10 +49,10 @@ pub(crate) fn catch() -> Guard {
             earlier
         }
     };
-    Guard(SIGNALS.iter().map(install).collect())
+    SignalGuard(SIGNALS.iter().map(install).collect())
 }
 
-impl Drop for Guard {
+impl Drop for SignalGuard {
     fn drop(&mut self) {
         for (signal, earlier) in SIGNALS.iter().zip(&self.0) {
             // SAFETY: this was the signal's handler before.

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 #[doc(hidden)]
-pub enum Level {
+pub enum LogLevel {
     Debug,
     Info,
     Warning,
@@ -14,14 +14,14 @@ pub enum Level {
     Fatal,
 }
 
-impl Level {
-    pub(crate) fn named(word: &str) -> Option<Level> {
+impl LogLevel {
+    pub(crate) fn named(word: &str) -> Option<LogLevel> {
         Some(match &*word.trim_matches(|c: char| !c.is_alphanumeric()).to_ascii_lowercase() {
-            "trace" | "trc" | "debug" | "dbg" | "d" => Level::Debug,
-            "info" | "inf" | "notice" | "note" | "log" | "i" => Level::Info,
-            "warning" | "warn" | "wrn" | "w" => Level::Warning,
-            "error" | "err" | "severe" | "e" => Level::Error,
-            "fatal" | "ftl" | "panic" | "critical" | "crit" | "f" | "c" => Level::Fatal,
+            "trace" | "trc" | "debug" | "dbg" | "d" => LogLevel::Debug,
+            "info" | "inf" | "notice" | "note" | "log" | "i" => LogLevel::Info,
+            "warning" | "warn" | "wrn" | "w" => LogLevel::Warning,
+            "error" | "err" | "severe" | "e" => LogLevel::Error,
+            "fatal" | "ftl" | "panic" | "critical" | "crit" | "f" | "c" => LogLevel::Fatal,
             _ => return None,
         })
     }
@@ -29,8 +29,8 @@ impl Level {
 
 #[derive(Debug, PartialEq)]
 #[doc(hidden)]
-pub struct Line {
-    pub level: Option<Level>,
+pub struct LogLine {
+    pub level: Option<LogLevel>,
     /// The line without its date, process and level.
     pub message: String,
 }
@@ -40,7 +40,7 @@ const PREFIX: usize = 6;
 
 const MONTHS: &str = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec";
 
-impl Line {
+impl LogLine {
     /// Returns whether a line of a standard stream is a message of an Antithesis SDK, which is not meant for people.
     pub fn is_sdk_message(line: &[u8]) -> bool {
         line.trim_ascii_start()
@@ -49,41 +49,41 @@ impl Line {
     }
 
     /// Parses a log line into its level and message. A line in an unknown format has no level.
-    pub fn parse(text: &str) -> Line {
-        let plain = || Line { level: None, message: text.trim().to_owned() };
+    pub fn parse(text: &str) -> LogLine {
+        let plain = || LogLine { level: None, message: text.trim().to_owned() };
         json(text).or_else(|| logfmt(text)).or_else(|| prefixed(text)).unwrap_or_else(plain)
     }
 }
 
-fn json(text: &str) -> Option<Line> {
+fn json(text: &str) -> Option<LogLine> {
     let fields: Map<String, Value> = serde_json::from_str(text).ok()?;
     let field = |names: &[&str]| names.iter().find_map(|name| fields.get(*name)?.as_str());
     let mut message = field(&["msg", "message", "@message"])?.to_owned();
     message.extend(field(&["error", "err"]).map(|error| format!(": {error}")));
-    Some(Line { level: field(&["level", "@level", "severity", "s"]).and_then(Level::named), message })
+    Some(LogLine { level: field(&["level", "@level", "severity", "s"]).and_then(LogLevel::named), message })
 }
 
-fn logfmt(text: &str) -> Option<Line> {
+fn logfmt(text: &str) -> Option<LogLine> {
     let level = text.split(' ').take(PREFIX).find_map(|word| word.strip_prefix("level="))?;
-    Some(Line { level: Level::named(level), message: text.split_once(" msg=")?.1.to_owned() })
+    Some(LogLine { level: LogLevel::named(level), message: text.split_once(" msg=")?.1.to_owned() })
 }
 
 /// Reads a level that follows only numbers, a date and words in brackets.
-fn prefixed(text: &str) -> Option<Line> {
+fn prefixed(text: &str) -> Option<LogLine> {
     let mut rest = text.trim();
     for place in 0..=PREFIX {
         let (word, after) = rest.split_once(char::is_whitespace)?;
         let level = match word {
             // Redis's marks.
-            "*" if place > 0 => Some(Level::Info),
-            "#" if place > 0 => Some(Level::Warning),
+            "*" if place > 0 => Some(LogLevel::Info),
+            "#" if place > 0 => Some(LogLevel::Warning),
             _ if place == 0 && word.len() == 1 => None,
-            _ => Level::named(word),
+            _ => LogLevel::named(word),
         };
         if level.is_some() {
             // Without a date before it, the word belongs to the sentence: "panic: …".
             let message = if place == 0 { rest } else { after.trim_start_matches([' ', '|']) };
-            return Some(Line { level, message: message.to_owned() });
+            return Some(LogLine { level, message: message.to_owned() });
         }
         let is_word = word.chars().all(char::is_alphabetic);
         if is_word && word != "UTC" && word != "GMT" && !MONTHS.split(' ').any(|month| month == word) {
@@ -110,12 +110,12 @@ mod tests {
             "ts=2020-01-01T00:00:03Z level=warn msg=no: leader",
         ] {
             assert_eq!(
-                Line::parse(text),
-                Line { level: Some(Level::Warning), message: "no: leader".into() },
+                LogLine::parse(text),
+                LogLine { level: Some(LogLevel::Warning), message: "no: leader".into() },
                 "{text}"
             );
         }
-        assert_eq!(Line::parse("I saw no error here").level, None);
-        assert_eq!(Line::parse("panic: lost").level, Some(Level::Fatal));
+        assert_eq!(LogLine::parse("I saw no error here").level, None);
+        assert_eq!(LogLine::parse("panic: lost").level, Some(LogLevel::Fatal));
     }
 }

@@ -14,11 +14,11 @@ const MAX_ERRORS: usize = 50;
 /// it only in numbers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Errors(BTreeMap<String, BTreeMap<String, u64>>);
+pub struct ErrorCounts(BTreeMap<String, BTreeMap<String, u64>>);
 
 /// One error of a subject.
 #[derive(Clone, Copy)]
-pub struct Quote<'a> {
+pub struct QuotedError<'a> {
     /// The operation, action or command.
     pub subject: &'a str,
     /// What the system has answered.
@@ -27,9 +27,9 @@ pub struct Quote<'a> {
     pub count: u64,
 }
 
-impl Quote<'_> {
+impl QuotedError<'_> {
     /// Returns whether the texts differ only in numbers.
-    pub(crate) fn is_like(self, other: Quote<'_>) -> bool {
+    pub(crate) fn is_like(self, other: QuotedError<'_>) -> bool {
         words(self.text).eq(words(other.text))
     }
 }
@@ -46,13 +46,13 @@ pub(crate) fn excerpt(text: &str) -> String {
     line
 }
 
-impl Errors {
+impl ErrorCounts {
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Counts an error.
-    pub fn add(&mut self, Quote { subject, text, mut count }: Quote<'_>) {
+    pub fn add(&mut self, QuotedError { subject, text, mut count }: QuotedError<'_>) {
         let errors = self.0.entry(subject.to_owned()).or_default();
         if let Some(known) = errors.get_mut(text) {
             return *known += count;
@@ -69,18 +69,18 @@ impl Errors {
         errors.insert(text, count);
     }
 
-    pub(crate) fn all(&self) -> impl Iterator<Item = Quote<'_>> {
+    pub(crate) fn all(&self) -> impl Iterator<Item = QuotedError<'_>> {
         self.0.iter().flat_map(|(subject, errors)| {
-            errors.iter().map(|(text, count)| Quote { subject, text, count: *count })
+            errors.iter().map(|(text, count)| QuotedError { subject, text, count: *count })
         })
     }
 
-    pub(crate) fn commonest_of(&self, subject: &str) -> Option<Quote<'_>> {
+    pub(crate) fn commonest_of(&self, subject: &str) -> Option<QuotedError<'_>> {
         self.all().filter(|it| it.subject == subject).max_by_key(|it| it.count)
     }
 
     /// Returns the commonest error of each subject.
-    pub(crate) fn commonest(&self) -> impl Iterator<Item = Quote<'_>> {
+    pub(crate) fn commonest(&self) -> impl Iterator<Item = QuotedError<'_>> {
         self.0.keys().filter_map(|subject| self.commonest_of(subject))
     }
 }
@@ -92,9 +92,9 @@ mod tests {
     #[test]
     fn errors_that_differ_in_numbers_are_counted_together_in_any_order() {
         let texts = ["no key 7", "timeout", "no key 12", "timeout", "no key\n3"];
-        let [mut forward, mut backward] = [Errors::default(), Errors::default()];
-        texts.iter().for_each(|text| forward.add(Quote { subject: "get", text, count: 1 }));
-        texts.iter().rev().for_each(|text| backward.add(Quote { subject: "get", text, count: 1 }));
+        let [mut forward, mut backward] = [ErrorCounts::default(), ErrorCounts::default()];
+        texts.iter().for_each(|text| forward.add(QuotedError { subject: "get", text, count: 1 }));
+        texts.iter().rev().for_each(|text| backward.add(QuotedError { subject: "get", text, count: 1 }));
         assert_eq!(forward, backward);
         let commonest = forward.commonest_of("get").unwrap();
         assert_eq!((commonest.text, commonest.count), ("no key 12", 3));

@@ -5,9 +5,9 @@ use std::time::Duration;
 /// A SplitMix64 generator. Each operation or fault draws its details from a separate generator, so
 /// that `shrink` can remove one without changing the others.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Dice(pub u64);
+pub struct SmallRng(pub u64);
 
-impl Dice {
+impl SmallRng {
     /// Draws a number in `0..limit`. Returns 0 if `limit` is 0.
     pub fn below(&mut self, limit: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);

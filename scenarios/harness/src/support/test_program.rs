@@ -37,7 +37,7 @@ pub struct TestProgram {
 }
 
 /// A target of a package, as cargo names it.
-pub(crate) struct Target {
+pub(crate) struct CargoTarget {
     pub(crate) kind: &'static str,
     pub(crate) name: &'static str,
 }
@@ -58,14 +58,14 @@ impl TestProgram {
         self.path.split_once("::").map_or(self.path, |(_, test)| test)
     }
 
-    pub(crate) fn target(&self) -> Target {
+    pub(crate) fn target(&self) -> CargoTarget {
         let of_crate = self.path.split("::").next().unwrap_or(self.path);
         // The name of a crate has underscores where that of its file has hyphens.
         let of_file = self.file.split(['/', '\\', '.']).rfind(|part| part.replace('-', "_") == of_crate);
         match self.binary {
-            _ if self.is_integration => Target { kind: "test", name: of_file.unwrap_or(of_crate) },
-            Some(name) => Target { kind: "bin", name },
-            None => Target { kind: "lib", name: of_crate },
+            _ if self.is_integration => CargoTarget { kind: "test", name: of_file.unwrap_or(of_crate) },
+            Some(name) => CargoTarget { kind: "bin", name },
+            None => CargoTarget { kind: "lib", name: of_crate },
         }
     }
 
@@ -76,8 +76,8 @@ impl TestProgram {
         let package = package.map_or_else(String::new, |name| format!(" -p {name}"));
         let release = if cfg!(debug_assertions) { "" } else { " --release" };
         match self.target() {
-            Target { kind: "lib", .. } => format!("{CARGO} test{release}{package} --lib"),
-            Target { kind, name } => format!("{CARGO} test{release}{package} --{kind} {name}"),
+            CargoTarget { kind: "lib", .. } => format!("{CARGO} test{release}{package} --lib"),
+            CargoTarget { kind, name } => format!("{CARGO} test{release}{package} --{kind} {name}"),
         }
     }
 

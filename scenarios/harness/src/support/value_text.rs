@@ -19,31 +19,32 @@ const ITEMS: usize = 7;
 const RUN: usize = 24;
 
 #[derive(PartialEq)]
-enum Part<'a> {
+enum TextPart<'a> {
     Text(&'a str),
     /// With its quotes.
     Quoted(&'a str),
-    Group(Group<'a>),
+    Group(BracketGroup<'a>),
 }
 
 /// Brackets, with the name before them and the items that commas separate in them.
 #[derive(PartialEq)]
-struct Group<'a> {
+struct BracketGroup<'a> {
     name: &'a str,
     open: char,
-    items: Vec<Vec<Part<'a>>>,
+    items: Vec<Vec<TextPart<'a>>>,
 }
 
 /// Shortens the values in a sentence. Of two large values of one type, the parts that differ remain.
 pub(crate) fn sentence(text: &str) -> String {
     let parts = parts(&mut &*text, None, 0);
-    let groups: Vec<&Group<'_>> = parts.iter().filter_map(Part::group).collect();
-    let shown = |part: &Part<'_>| {
-        let Some(group) = part.group() else { return Style::WHOLE.part(part, None, 0) };
-        let is_rival =
-            |other: &&&Group<'_>| **other != group && (other.name, other.open) == (group.name, group.open);
+    let groups: Vec<&BracketGroup<'_>> = parts.iter().filter_map(TextPart::group).collect();
+    let shown = |part: &TextPart<'_>| {
+        let Some(group) = part.group() else { return ValueStyle::WHOLE.part(part, None, 0) };
+        let is_rival = |other: &&&BracketGroup<'_>| {
+            **other != group && (other.name, other.open) == (group.name, group.open)
+        };
         let rival = groups.iter().find(is_rival).copied();
-        let shown = |depth, rival| Style { depth, form: Form::Debug }.group(group, rival, 0);
+        let shown = |depth, rival| ValueStyle { depth, form: ValueForm::Debug }.group(group, rival, 0);
         let fitting = |text: &String| text.chars().count() <= ROOM;
         match rival {
             Some(_) => Some(shown(DEEPEST, None))
@@ -64,11 +65,12 @@ pub(crate) fn sentence(text: &str) -> String {
 pub(crate) fn payload(text: &str, most: usize) -> String {
     let parts = parts(&mut &*text, None, 0);
     let shown = |(depth, form)| {
-        parts.iter().map(|part| Style { depth, form }.part(part, None, 0)).collect::<String>()
+        parts.iter().map(|part| ValueStyle { depth, form }.part(part, None, 0)).collect::<String>()
     };
-    let styles = [(DEEPEST, Form::Payload), (DEEPEST, Form::BarePayload), (4, Form::BarePayload)];
+    let styles =
+        [(DEEPEST, ValueForm::Payload), (DEEPEST, ValueForm::BarePayload), (4, ValueForm::BarePayload)];
     let fitting = styles.into_iter().map(shown).find(|text| text.chars().count() <= most);
-    fitting.unwrap_or_else(|| cut(&shown((3, Form::BarePayload)), most))
+    fitting.unwrap_or_else(|| cut(&shown((3, ValueForm::BarePayload)), most))
 }
 
 /// Replaces each long run of one character by its beginning and its length.
@@ -88,7 +90,7 @@ pub(crate) fn without_runs(text: &str) -> String {
 }
 
 /// Reads parts up to a comma or the closing bracket, which remain in `rest`; without a bracket, all.
-fn parts<'a>(rest: &mut &'a str, close: Option<char>, depth: usize) -> Vec<Part<'a>> {
+fn parts<'a>(rest: &mut &'a str, close: Option<char>, depth: usize) -> Vec<TextPart<'a>> {
     let mut parts = Vec::new();
     let ends = |c: char| close.is_some_and(|close| c == close || c == ',');
     while let Some(at) = rest.find(|c| c == '"' || ends(c) || depth < DEEPEST && "([{".contains(c)) {
@@ -96,7 +98,7 @@ fn parts<'a>(rest: &mut &'a str, close: Option<char>, depth: usize) -> Vec<Part<
         let mark = char::from(from.as_bytes()[0]);
         let name = if "({".contains(mark) { type_name(before, mark) } else { "" };
         parts.extend(
-            Some(&before[..before.len() - name.len()]).filter(|text| !text.is_empty()).map(Part::Text),
+            Some(&before[..before.len() - name.len()]).filter(|text| !text.is_empty()).map(TextPart::Text),
         );
         if ends(mark) {
             *rest = from;
@@ -110,19 +112,19 @@ fn parts<'a>(rest: &mut &'a str, close: Option<char>, depth: usize) -> Vec<Part<
                 c == '"' && !was_escaped
             };
             let end = from.find(is_end).map_or(from.len(), |end| end + 1);
-            parts.push(Part::Quoted(&from[..end]));
+            parts.push(TextPart::Quoted(&from[..end]));
             *rest = &from[end..];
             continue;
         }
         *rest = &from[1..];
         parts.push(group(rest, name.trim_end(), mark, depth));
     }
-    parts.extend(Some(std::mem::take(rest)).filter(|text| !text.is_empty()).map(Part::Text));
+    parts.extend(Some(std::mem::take(rest)).filter(|text| !text.is_empty()).map(TextPart::Text));
     parts
 }
 
 /// Reads the items of a group and its closing bracket.
-fn group<'a>(rest: &mut &'a str, name: &'a str, open: char, depth: usize) -> Part<'a> {
+fn group<'a>(rest: &mut &'a str, name: &'a str, open: char, depth: usize) -> TextPart<'a> {
     let mut items = Vec::new();
     loop {
         *rest = rest.trim_start();
@@ -133,12 +135,12 @@ fn group<'a>(rest: &mut &'a str, name: &'a str, open: char, depth: usize) -> Par
             break;
         }
     }
-    let group = Group { name, open, items };
+    let group = BracketGroup { name, open, items };
     match &group.items[..] {
-        [item] if name == "Some" && matches!(item[..], [Part::Group(_)]) => {
+        [item] if name == "Some" && matches!(item[..], [TextPart::Group(_)]) => {
             group.items.into_iter().flatten().next().expect("it has one part")
         }
-        _ => Part::Group(group),
+        _ => TextPart::Group(group),
     }
 }
 
@@ -157,21 +159,21 @@ fn type_name(text: &str, open: char) -> &str {
     if name.starts_with(|c: char| c.is_ascii_uppercase()) { name } else { "" }
 }
 
-impl Part<'_> {
-    fn group(&self) -> Option<&Group<'_>> {
-        if let Part::Group(group) = self { Some(group) } else { None }
+impl TextPart<'_> {
+    fn group(&self) -> Option<&BracketGroup<'_>> {
+        if let TextPart::Group(group) = self { Some(group) } else { None }
     }
 }
 
 #[derive(Clone, Copy)]
-struct Style {
+struct ValueStyle {
     /// The number of levels of brackets that are shown.
     depth: usize,
-    form: Form,
+    form: ValueForm,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Form {
+enum ValueForm {
     Debug,
     /// That of calls in a trace, `key "x", owner {number 7}`. A long list of small numbers is one of bytes.
     Payload,
@@ -179,13 +181,13 @@ enum Form {
     BarePayload,
 }
 
-impl Style {
-    const WHOLE: Style = Style { depth: DEEPEST, form: Form::Debug };
+impl ValueStyle {
+    const WHOLE: ValueStyle = ValueStyle { depth: DEEPEST, form: ValueForm::Debug };
 
-    fn part(self, part: &Part<'_>, rival: Option<&Part<'_>>, level: usize) -> String {
+    fn part(self, part: &TextPart<'_>, rival: Option<&TextPart<'_>>, level: usize) -> String {
         match part {
-            Part::Text(text) => words(&without_runs(text)),
-            Part::Quoted(text) => {
+            TextPart::Text(text) => words(&without_runs(text)),
+            TextPart::Quoted(text) => {
                 let text: Vec<char> = without_runs(text).chars().collect();
                 match text.len().checked_sub(STRING / 2) {
                     Some(tail) if text.len() > STRING => {
@@ -194,12 +196,12 @@ impl Style {
                     _ => text.iter().collect(),
                 }
             }
-            Part::Group(group) => self.group(group, rival.and_then(Part::group), level),
+            TextPart::Group(group) => self.group(group, rival.and_then(TextPart::group), level),
         }
     }
 
-    fn group(self, group: &Group<'_>, rival: Option<&Group<'_>>, level: usize) -> String {
-        let Group { name, open, items } = group;
+    fn group(self, group: &BracketGroup<'_>, rival: Option<&BracketGroup<'_>>, level: usize) -> String {
+        let BracketGroup { name, open, items } = group;
         if let Some(bytes) = self.bytes(group) {
             return cut(&without_runs(&text::preview(&bytes)), STRING);
         }
@@ -208,16 +210,16 @@ impl Style {
         }
         let is_record = *open == '{' && !name.is_empty();
         let is_transparent = items.len() == 1
-            && (*name == "Some" || self.form != Form::Debug && *open == '{' && name.is_empty());
+            && (*name == "Some" || self.form != ValueForm::Debug && *open == '{' && name.is_empty());
         let below = level + usize::from(!is_transparent);
-        let item = |(index, item): (usize, &Vec<Part<'_>>)| {
+        let item = |(index, item): (usize, &Vec<TextPart<'_>>)| {
             let other = rival.and_then(|rival| rival.items.get(index));
             if below > self.depth && !is_small(group) || other == Some(item) {
                 return "…".to_owned();
             }
             let part = |(index, part)| self.part(part, other.and_then(|other| other.get(index)), below);
             let text: String = item.iter().enumerate().map(part).collect();
-            if self.form == Form::BarePayload && *open == '{' && name.is_empty() {
+            if self.form == ValueForm::BarePayload && *open == '{' && name.is_empty() {
                 return bare(&text).to_owned();
             }
             if is_record { text.trim_end().replacen(": ", " ", 1) } else { text.trim_end().to_owned() }
@@ -225,7 +227,7 @@ impl Style {
         let mut shown: Vec<String> = items.iter().enumerate().map(item).collect();
         shown.dedup_by(|one, other| one == other && one == "…");
         let is_long = shown.len() > ITEMS && shown.iter().map(String::len).sum::<usize>() > STRING / 2;
-        if *open != '(' && !is_record && is_long && (*open == '[' || self.form == Form::Debug) {
+        if *open != '(' && !is_record && is_long && (*open == '[' || self.form == ValueForm::Debug) {
             let left_out = shown.len() - 5;
             shown.splice(2..2 + left_out, [format!("… {left_out} more")]);
         }
@@ -233,18 +235,18 @@ impl Style {
         match () {
             () if is_transparent => shown,
             // The name of the field says enough.
-            () if is_record && level > 0 && self.form == Form::Debug => format!("({shown})"),
+            () if is_record && level > 0 && self.form == ValueForm::Debug => format!("({shown})"),
             () if is_record => format!("{name} ({shown})"),
             () => format!("{name}{open}{shown}{}", closing(*open)),
         }
     }
 
-    fn bytes(self, group: &Group<'_>) -> Option<Vec<u8>> {
+    fn bytes(self, group: &BracketGroup<'_>) -> Option<Vec<u8>> {
         // The last item may be cut off.
         let (_, items) =
-            group.items.split_last().filter(|_| self.form != Form::Debug && group.items.len() > 12)?;
-        let byte = |item: &Vec<Part<'_>>| {
-            if let [Part::Text(text)] = item[..] { text.parse::<u8>().ok() } else { None }
+            group.items.split_last().filter(|_| self.form != ValueForm::Debug && group.items.len() > 12)?;
+        let byte = |item: &Vec<TextPart<'_>>| {
+            if let [TextPart::Text(text)] = item[..] { text.parse::<u8>().ok() } else { None }
         };
         let mut bytes: Vec<u8> = items.iter().map(byte).collect::<Option<_>>()?;
         bytes.extend(group.items.last().and_then(byte));
@@ -255,15 +257,17 @@ impl Style {
 }
 
 /// Returns whether a group has only a few short words.
-fn is_small(group: &Group<'_>) -> bool {
+fn is_small(group: &BracketGroup<'_>) -> bool {
     group.items.len() <= 2
-        && group.items.iter().all(|item| matches!(item[..], [Part::Text(text)] if text.len() <= 6))
+        && group.items.iter().all(|item| matches!(item[..], [TextPart::Text(text)] if text.len() <= 6))
 }
 
 /// Returns the duration that a payload has as `{secs 1, nanos 0}`.
-fn duration(group: &Group<'_>) -> Option<Duration> {
+fn duration(group: &BracketGroup<'_>) -> Option<Duration> {
     let [seconds, nanos] = &group.items[..] else { return None };
-    let ([Part::Text(seconds)], [Part::Text(nanos)]) = (&seconds[..], &nanos[..]) else { return None };
+    let ([TextPart::Text(seconds)], [TextPart::Text(nanos)]) = (&seconds[..], &nanos[..]) else {
+        return None;
+    };
     Duration::from_secs(seconds.strip_prefix("secs ")?.parse().ok()?)
         .checked_add(Duration::from_nanos(nanos.strip_prefix("nanos ")?.parse().ok()?))
 }

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use anstream::adapter::strip_str;
 
-use crate::campaign::{CampaignResult, Known, Plan, StoryTally, Timer, Times};
+use crate::campaign::{CampaignPlan, CampaignResult, KnownFailures, StoryTally, TimeSpent, Timer};
 use crate::outcome::{RunResult, Verdict};
-use crate::report::{Detail, Overview, notes};
+use crate::report::{Overview, SummaryDetail, notes};
 use crate::story::Story;
 use crate::support::terminal::printable;
 
@@ -36,8 +36,8 @@ pub(super) fn fails_test(outcome: &RunResult) -> bool {
 }
 
 /// Returns the result of a test's runs, and prints its warnings.
-pub(super) fn conclude(tally: StoryTally, known: &Known) -> CampaignResult {
-    let mut result = CampaignResult::new(Plan::default(), vec![tally], 0).accepting(known);
+pub(super) fn conclude(tally: StoryTally, known: &KnownFailures) -> CampaignResult {
+    let mut result = CampaignResult::new(CampaignPlan::default(), vec![tally], 0).accepting(known);
     if result.verdict.is_failure() {
         // The test has stopped at its first failure, so it says nothing of what it has not seen.
         result.unseen_known.clear();
@@ -67,11 +67,11 @@ pub(super) fn why_undecided(result: &CampaignResult) -> Option<String> {
 /// Prints the summary of a campaign, which the test runner shows on failure and on request.
 pub(super) fn print_summary(result: &CampaignResult, story: &Story, took: Duration) {
     let mut overview = Overview::new(result, std::slice::from_ref(story), None);
-    overview.timer = Some(Timer::start_at(Times { real: took, ..Times::default() }));
+    overview.timer = Some(Timer::start_at(TimeSpent { real: took, ..TimeSpent::default() }));
     overview.rehearse = None;
     // A test shrinks its failure itself.
     overview.stories[0].failures.iter_mut().for_each(|failure| failure.next = None);
-    print!("{}", strip_str(&(overview.summary(Detail::default()) + &overview.ending())));
+    print!("{}", strip_str(&(overview.summary(SummaryDetail::default()) + &overview.ending())));
 }
 
 pub(super) fn show_line(line: &str) {

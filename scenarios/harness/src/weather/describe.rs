@@ -7,7 +7,7 @@ use stormglass_sim::CrashPoint;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::net::{Latency, LinkConfig};
 
-use super::{Clocks, FaultPlan, Kind, PointCrashes, Rhythm, Shape, disk_fault};
+use super::{ClockFaults, FaultPlan, Kind, PartitionShape, PeriodicFault, PointCrashes, disk_fault};
 use crate::support::units::{plural, span};
 
 impl FaultPlan {
@@ -15,20 +15,22 @@ impl FaultPlan {
     pub fn lines(&self) -> Vec<String> {
         let mut lines = vec![format!("storm of {}", span(self.lasts))];
         if let Some(link) = &self.rates.link {
-            lines.push(format!("links: {}", Link(link)));
+            lines.push(format!("links: {}", LinkText(link)));
         }
-        for rhythm in &self.rhythms {
-            let mut line = format!("{}: {rhythm}", plural(rhythm.kind.name().noun));
-            if rhythm.kind == Kind::Partitions {
-                let shapes = if self.shapes.is_empty() { &[Shape::IsolateOne] } else { &self.shapes[..] };
-                line += &format!(": {}", Vec::from_iter(shapes.iter().map(Shape::to_string)).join(", "));
+        for periodic in &self.periodic_faults {
+            let mut line = format!("{}: {periodic}", plural(periodic.kind.name().noun));
+            if periodic.kind == Kind::Partitions {
+                let shapes =
+                    if self.shapes.is_empty() { &[PartitionShape::IsolateOne] } else { &self.shapes[..] };
+                line +=
+                    &format!(": {}", Vec::from_iter(shapes.iter().map(PartitionShape::to_string)).join(", "));
             }
             lines.push(line);
         }
-        if let Some(Clocks { rhythm, jump, drift, freezes }) = &self.clocks {
+        if let Some(ClockFaults { periodic, jump, drift, freezes }) = &self.clocks {
             let jump = span(Duration::from_nanos(jump.unsigned_abs()));
             let freezes = if *freezes { ", freezes" } else { "" };
-            lines.push(format!("clocks: {rhythm}: jumps up to {jump}, drift up to {drift} ppm{freezes}"));
+            lines.push(format!("clocks: {periodic}: jumps up to {jump}, drift up to {drift} ppm{freezes}"));
         }
         for crashes @ PointCrashes { point, lasts, power, prefers_rare_from, .. } in &self.rates.crash_points
         {
@@ -48,15 +50,15 @@ impl FaultPlan {
     }
 }
 
-impl fmt::Display for Rhythm {
+impl fmt::Display for PeriodicFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "every {} for {}", span(self.every), span(self.lasts))
     }
 }
 
-struct Link<'a>(&'a LinkConfig);
+struct LinkText<'a>(&'a LinkConfig);
 
-impl fmt::Display for Link<'_> {
+impl fmt::Display for LinkText<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0.latency {
             Latency::Constant(delay) => write!(f, "{} each", span(delay))?,

@@ -6,13 +6,13 @@ use stormglass_sim::chance::{Ratio, Stream};
 use stormglass_sim::net::{Latency, LinkConfig};
 use stormglass_sim::{CrashPoint, World};
 
-use super::rates::{DiskRate, PointCrashes, Rates};
-use super::{Kind, Shape, Weather};
+use super::rates::{DiskRate, FaultRates, PointCrashes};
+use super::{Kind, PartitionShape, Weather};
 use crate::support::streams::RandomStream;
 
 /// The mean interval between two faults of one kind, and their mean duration.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Rhythm {
+pub(crate) struct PeriodicFault {
     pub(crate) kind: Kind,
     pub(crate) every: Duration,
     pub(crate) lasts: Duration,
@@ -23,17 +23,17 @@ pub(crate) struct Rhythm {
 #[derive(Clone, Debug, PartialEq)]
 pub struct FaultPlan {
     pub(crate) lasts: Duration,
-    pub(crate) rates: Rates,
+    pub(crate) rates: FaultRates,
     /// The rhythms of partitions and outages.
-    pub(crate) rhythms: Vec<Rhythm>,
-    pub(crate) shapes: Vec<Shape>,
-    pub(crate) clocks: Option<Clocks>,
+    pub(crate) periodic_faults: Vec<PeriodicFault>,
+    pub(crate) shapes: Vec<PartitionShape>,
+    pub(crate) clocks: Option<ClockFaults>,
 }
 
 /// The clock faults of one seed.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Clocks {
-    pub(crate) rhythm: Rhythm,
+pub(crate) struct ClockFaults {
+    pub(crate) periodic: PeriodicFault,
     /// The longest jump, in nanoseconds.
     pub(crate) jump: i64,
     /// The greatest drift, in parts per million.
@@ -43,14 +43,20 @@ pub(crate) struct Clocks {
 
 impl FaultPlan {
     pub(crate) fn calm(lasts: Duration) -> FaultPlan {
-        FaultPlan { lasts, rates: Rates::default(), rhythms: Vec::new(), shapes: Vec::new(), clocks: None }
+        FaultPlan {
+            lasts,
+            rates: FaultRates::default(),
+            periodic_faults: Vec::new(),
+            shapes: Vec::new(),
+            clocks: None,
+        }
     }
 
     /// Draws the rhythms and rates of a plan from the streams `weather/…` of the world. A storm may replace the rhythms by episodes.
     pub fn draw(weather: &Weather, world: World) -> FaultPlan {
         let lasts =
             draw_duration(RandomStream::Weather("length").open(world), weather.lasts.0, weather.lasts.1);
-        let (kinds, mut plan) = (Kinds::draw(weather, world), FaultPlan::calm(lasts));
+        let (kinds, mut plan) = (EnabledKinds::draw(weather, world), FaultPlan::calm(lasts));
         for kind in [Kind::Partitions, Kind::Clocks, Kind::Crashes, Kind::PowerLosses, Kind::Pauses] {
             let stream = RandomStream::Kind(kind.name()).open(world);
             if !(weather.has(kind) && (weather.every_kind || stream.chance(kinds.probability))) {
@@ -63,11 +69,14 @@ impl FaultPlan {
             });
             let every =
                 draw_duration(stream, Duration::from_millis(50), lasts.max(Duration::from_millis(51)));
-            let rhythm =
-                Rhythm { kind, every, lasts: draw_duration(stream, Duration::from_millis(10), longest) };
+            let periodic = PeriodicFault {
+                kind,
+                every,
+                lasts: draw_duration(stream, Duration::from_millis(10), longest),
+            };
             if kind == Kind::Clocks {
-                plan.clocks = Some(Clocks {
-                    rhythm,
+                plan.clocks = Some(ClockFaults {
+                    periodic,
                     jump: stream.log_uniform(1e6, 6e10) as i64,
                     drift: stream.log_uniform(1.0, 1e5) as i64,
                     freezes: stream.chance(Ratio::percent(25)) && weather.freezes,
@@ -75,9 +84,9 @@ impl FaultPlan {
                 continue;
             }
             if kind == Kind::Partitions {
-                plan.shapes = Shape::ALL.into_iter().filter(|_| stream.below(2) == 0).collect();
+                plan.shapes = PartitionShape::ALL.into_iter().filter(|_| stream.below(2) == 0).collect();
             }
-            plan.rhythms.push(rhythm);
+            plan.periodic_faults.push(periodic);
         }
         plan.rates.link = weather.has(Kind::Links).then(|| draw_link(&kinds));
         plan.rates.disks = draw_disks(&kinds, weather);
@@ -89,10 +98,11 @@ impl FaultPlan {
 
     /// Returns whether the storm may pass without a fault.
     pub(crate) fn is_mild(&self) -> bool {
-        let mut rhythms = self.rhythms.iter().copied().chain(self.clocks.map(|clocks| clocks.rhythm));
+        let mut periodic_faults =
+            self.periodic_faults.iter().copied().chain(self.clocks.map(|clocks| clocks.periodic));
         let is_reliable = |link: &LinkConfig| [link.loss, link.duplicate, link.reorder] == [Ratio::ZERO; 3];
         // An interval is at most 2.1 times its mean.
-        rhythms.all(|rhythm| rhythm.every.mul_f64(2.1) >= self.lasts)
+        periodic_faults.all(|periodic| periodic.every.mul_f64(2.1) >= self.lasts)
             && self.rates.link.as_ref().is_none_or(is_reliable)
             && self.rates.disks.is_empty()
             && self.rates.crash_points.is_empty()
@@ -101,7 +111,7 @@ impl FaultPlan {
     /// Gives a mild plan all the rates that the weather allows.
     pub(crate) fn ensure_fault(&mut self, weather: &Weather, world: World) {
         if self.is_mild() {
-            let all = Kinds { world, probability: Ratio::ONE };
+            let all = EnabledKinds { world, probability: Ratio::ONE };
             self.rates.link = weather.has(Kind::Links).then(|| draw_link(&all));
             if weather.has(Kind::CrashPoints) {
                 self.rates.crash_points = draw_crash_points(&all, false);
@@ -111,13 +121,13 @@ impl FaultPlan {
 
     /// Leaves partitions and outages to another planner. Errors of all disks at once would hide what those of one disk do.
     pub(crate) fn leave_room(&mut self, keeps_disks: bool) {
-        self.rhythms.clear();
+        self.periodic_faults.clear();
         self.rates.disks.retain(|_| keeps_disks);
     }
 }
 
 /// Draws disk faults after which synced data is still there: operations that fail or are slow.
-fn draw_disks(kinds: &Kinds, weather: &Weather) -> Vec<DiskRate> {
+fn draw_disks(kinds: &EnabledKinds, weather: &Weather) -> Vec<DiskRate> {
     let draw = |name, kind| {
         let stream = kinds.exists(RandomStream::Weather(name), weather.has(kind))?;
         Some(DiskRate { kind, rate: Ratio::from_f64(stream.log_uniform(0.002, 0.2)) })
@@ -131,7 +141,7 @@ fn draw_disks(kinds: &Kinds, weather: &Weather) -> Vec<DiskRate> {
     drawn.into_iter().flatten().collect()
 }
 
-fn draw_crash_points(kinds: &Kinds, power: bool) -> Vec<PointCrashes> {
+fn draw_crash_points(kinds: &EnabledKinds, power: bool) -> Vec<PointCrashes> {
     let drawn = [CrashPoint::Synced, CrashPoint::Replying].map(|point| {
         let stream = kinds.exists(RandomStream::Kind(point.into()), true)?;
         Some(PointCrashes {
@@ -146,20 +156,20 @@ fn draw_crash_points(kinds: &Kinds, power: bool) -> Vec<PointCrashes> {
 }
 
 /// Decides which kinds of faults exist in a run (Groce et al., "Swarm Testing", ISSTA 2012).
-struct Kinds {
+struct EnabledKinds {
     world: World,
     probability: Ratio,
 }
 
-impl Kinds {
+impl EnabledKinds {
     /// In half of the seeds each kind exists with a probability of one half. With a dozen kinds hardly any of
     /// these seeds has only one or two. So the other half of the seeds has about two kinds, however many
     /// there are.
-    fn draw(weather: &Weather, world: World) -> Kinds {
+    fn draw(weather: &Weather, world: World) -> EnabledKinds {
         let few = RandomStream::Weather("few").open(world).chance(Ratio::percent(50));
         let probability =
             if few { Ratio::new(2, weather.optional_kinds().max(4)) } else { Ratio::percent(50) };
-        Kinds { world, probability }
+        EnabledKinds { world, probability }
     }
 
     /// Returns the stream of a kind of fault if it exists in this run.
@@ -182,7 +192,7 @@ pub(crate) fn about(stream: Stream, mean: Duration) -> Duration {
     mean.mul_f64(0.1) + Duration::from_nanos(stream.below(2 * mean.as_nanos().clamp(1, 1 << 62) as u64))
 }
 
-fn draw_link(kinds: &Kinds) -> LinkConfig {
+fn draw_link(kinds: &EnabledKinds) -> LinkConfig {
     let rate = |name: &str, max: f64| {
         let stream = kinds.exists(RandomStream::Weather(name), true);
         stream.map_or(Ratio::ZERO, |stream| Ratio::from_f64(stream.log_uniform(0.001, max)))
@@ -226,7 +236,10 @@ mod tests {
             let links =
                 [link.loss, link.duplicate, link.reorder].iter().filter(|rate| **rate != Ratio::ZERO).count();
             count.set(
-                links + plan.rhythms.len() + plan.rates.disks.len() + usize::from(plan.clocks.is_some()),
+                links
+                    + plan.periodic_faults.len()
+                    + plan.rates.disks.len()
+                    + usize::from(plan.clocks.is_some()),
             );
         });
         drawn.get()

@@ -17,14 +17,14 @@ use std::time::Duration;
 pub use crate::support::fault_table::Kind;
 use crate::support::fault_table::Occurs;
 pub use fault_plan::FaultPlan;
-pub(crate) use fault_plan::{Clocks, Rhythm, about, draw_duration};
-pub(crate) use partition::{Cut, Shape};
+pub(crate) use fault_plan::{ClockFaults, PeriodicFault, about, draw_duration};
+pub(crate) use partition::{NetworkCut, PartitionShape};
 pub use profile::Profile;
-pub(crate) use rates::{PointCrashes, Rates, disk_fault};
+pub(crate) use rates::{FaultRates, PointCrashes, disk_fault};
 pub use strike::{Setting, Strike, Target};
 
 #[doc(hidden)]
-pub use crate::support::rng::Dice;
+pub use crate::support::rng::SmallRng;
 
 /// See [`FaultPlan`].
 #[deprecated(since = "0.2.0", note = "renamed to `FaultPlan`")]
@@ -225,7 +225,7 @@ impl Weather {
     /// Returns the number of kinds of faults of which a seed has some and others not.
     pub(crate) fn optional_kinds(&self) -> u64 {
         let count = |occurs| Kind::that(occurs).filter(|kind| self.has(*kind)).count() as u64;
-        let recurring = if self.every_kind { 0 } else { count(Occurs::Rhythm) };
+        let recurring = if self.every_kind { 0 } else { count(Occurs::Periodic) };
         recurring
             + 3 * u64::from(self.has(Kind::Links))
             + count(Occurs::DiskRate)

@@ -9,7 +9,7 @@ use stormglass_sim::{NodeId, World};
 /// The shape of a partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Shape {
+pub(crate) enum PartitionShape {
     /// The targets are isolated together.
     #[default]
     IsolateOne,
@@ -23,50 +23,59 @@ pub(crate) enum Shape {
     OneWay,
 }
 
-impl Shape {
-    pub(crate) const ALL: [Shape; 5] =
-        [Shape::IsolateOne, Shape::Halves, Shape::Bridge, Shape::Ring, Shape::OneWay];
+impl PartitionShape {
+    pub(crate) const ALL: [PartitionShape; 5] = [
+        PartitionShape::IsolateOne,
+        PartitionShape::Halves,
+        PartitionShape::Bridge,
+        PartitionShape::Ring,
+        PartitionShape::OneWay,
+    ];
 
     /// Returns the links to cut between the targets and other nodes. If there are too few for the shape, the targets are
     /// isolated. `is_outward` decides the direction of `OneWay`.
-    pub(crate) fn cuts(self, targets: &[NodeId], others: &[NodeId], is_outward: bool) -> Vec<Cut> {
+    pub(crate) fn cuts(self, targets: &[NodeId], others: &[NodeId], is_outward: bool) -> Vec<NetworkCut> {
         let others = Vec::from_iter(others.iter().copied().filter(|it| !targets.contains(it)));
         let mut nodes = [targets, &others].concat();
         let half = nodes.len() / 2;
         match (self, &mut nodes[..]) {
             _ if targets.is_empty() || others.is_empty() => Vec::new(),
-            (Shape::Halves, nodes) => vec![Cut::both(&nodes[..half], &nodes[half..])],
-            (Shape::Bridge, nodes) if nodes.len() > 2 => {
+            (PartitionShape::Halves, nodes) => vec![NetworkCut::both(&nodes[..half], &nodes[half..])],
+            (PartitionShape::Bridge, nodes) if nodes.len() > 2 => {
                 // The first of the others is the bridge.
                 nodes.swap(0, targets.len());
                 let (left, right) = nodes[1..].split_at(half);
-                vec![Cut::both(left, right)]
+                vec![NetworkCut::both(left, right)]
             }
-            (Shape::Ring, nodes) if nodes.len() > 3 => {
+            (PartitionShape::Ring, nodes) if nodes.len() > 3 => {
                 let apart = |i: usize, j: usize| j >= i + 2 && !(i == 0 && j == nodes.len() - 1);
                 let pairs = (0..nodes.len()).flat_map(|i| (0..nodes.len()).map(move |j| (i, j)));
                 pairs
                     .filter(|(i, j)| apart(*i, *j))
-                    .map(|(i, j)| Cut::both(&[nodes[i]], &[nodes[j]]))
+                    .map(|(i, j)| NetworkCut::both(&[nodes[i]], &[nodes[j]]))
                     .collect()
             }
-            (Shape::OneWay, _) if is_outward => vec![Cut { one_way: true, ..Cut::both(targets, &others) }],
-            (Shape::OneWay, _) => vec![Cut { one_way: true, ..Cut::both(&others, targets) }],
-            _ => vec![Cut::both(targets, &others)],
+            (PartitionShape::OneWay, _) if is_outward => {
+                vec![NetworkCut { one_way: true, ..NetworkCut::both(targets, &others) }]
+            }
+            (PartitionShape::OneWay, _) => {
+                vec![NetworkCut { one_way: true, ..NetworkCut::both(&others, targets) }]
+            }
+            _ => vec![NetworkCut::both(targets, &others)],
         }
     }
 }
 
 /// Two groups without links between them, or without those from the first to the second.
-pub(crate) struct Cut {
+pub(crate) struct NetworkCut {
     pub(crate) from: Vec<NodeId>,
     pub(crate) to: Vec<NodeId>,
     pub(crate) one_way: bool,
 }
 
-impl Cut {
-    pub(crate) fn both(from: &[NodeId], to: &[NodeId]) -> Cut {
-        Cut { from: from.to_vec(), to: to.to_vec(), one_way: false }
+impl NetworkCut {
+    pub(crate) fn both(from: &[NodeId], to: &[NodeId]) -> NetworkCut {
+        NetworkCut { from: from.to_vec(), to: to.to_vec(), one_way: false }
     }
 
     /// Puts another node into one of the groups.
@@ -92,14 +101,14 @@ impl Cut {
     }
 }
 
-impl fmt::Display for Shape {
+impl fmt::Display for PartitionShape {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Shape::IsolateOne => "one node isolated",
-            Shape::Halves => "halves",
-            Shape::Bridge => "bridge",
-            Shape::Ring => "ring",
-            Shape::OneWay => "one way",
+            PartitionShape::IsolateOne => "one node isolated",
+            PartitionShape::Halves => "halves",
+            PartitionShape::Bridge => "bridge",
+            PartitionShape::Ring => "ring",
+            PartitionShape::OneWay => "one way",
         })
     }
 }

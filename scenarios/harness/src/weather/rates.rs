@@ -11,7 +11,7 @@ use stormglass_sim::net::LinkConfig;
 use super::{Kind, Weather};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Rates {
+pub(crate) struct FaultRates {
     pub(crate) link: Option<LinkConfig>,
     pub(crate) disks: Vec<DiskRate>,
     pub(crate) crash_points: Vec<PointCrashes>,
@@ -44,7 +44,7 @@ impl PointCrashes {
     }
 }
 
-impl Rates {
+impl FaultRates {
     /// Removes the faults that a weather does not have.
     pub(crate) fn restrict(&mut self, weather: &Weather) {
         self.link.take_if(|_| !weather.has(Kind::Links));

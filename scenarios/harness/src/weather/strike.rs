@@ -9,7 +9,7 @@ use stormglass_sim::chance::Ratio;
 use stormglass_sim::time::ClockFault;
 
 use super::Kind;
-use super::partition::Shape;
+use super::partition::PartitionShape;
 
 /// The node that a fault strikes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +43,7 @@ pub struct Strike {
     /// The text of a log line that must be printed first, and the time from that line to the fault.
     pub(crate) line: Option<String>,
     pub(crate) delay: Duration,
-    pub(crate) shape: Shape,
+    pub(crate) shape: PartitionShape,
     pub(crate) variant: Option<u64>,
     pub(crate) setting: Option<Setting>,
 }
@@ -115,7 +115,7 @@ impl Strike {
 
     /// Makes a partition block only the messages that the targets send.
     pub fn one_way(self) -> Strike {
-        Strike { shape: Shape::OneWay, ..self }
+        Strike { shape: PartitionShape::OneWay, ..self }
     }
 
     /// Fixes the details that the seed would draw, such as the bit that flips.

@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-pub use super::shape::{Bias, Keys, Mix, Op, Shape};
+pub use super::shape::{Bias, GeneratorConfig, KeySpread, Op, OpMix};
 use super::values::{Values, distinctive};
-use crate::recovery::{Nature, OperationKind, Task};
-use crate::support::rng::Dice;
+use crate::recovery::{OpCategory, OperationKind, ProbeOp};
+use crate::support::rng::SmallRng;
 
 /// The exclusive upper bound on register values in `lin-kv`.
 const VALUES: u64 = 5;
@@ -34,28 +34,28 @@ const OPENING_READS: u64 = 3;
 
 /// A key in use, and how much it has been used.
 #[derive(Clone, Copy)]
-struct Slot {
+struct ActiveKey {
     key: u64,
     used: u64,
     /// The value that a register would have if all operations so far had succeeded in order.
     expected: Option<u64>,
 }
 
-impl Slot {
-    fn new(key: u64) -> Slot {
-        Slot { key, used: 0, expected: None }
+impl ActiveKey {
+    fn new(key: u64) -> ActiveKey {
+        ActiveKey { key, used: 0, expected: None }
     }
 }
 
 pub struct Generator {
-    settings: Shape,
+    settings: GeneratorConfig,
     pub bias: Bias,
     pub values: Values,
     /// The number of values that were written so far.
     serial: u64,
     /// The keys currently in use. In register workloads, each group of clients has `LIVE_REGISTERS`
     /// consecutive slots to itself.
-    slots: Vec<Slot>,
+    slots: Vec<ActiveKey>,
     next_key: u64,
     next_element: u64,
     /// The number of operations so far. It also serves as a unique value to write.
@@ -68,17 +68,17 @@ pub struct Generator {
     /// which is never overwritten.
     next_single_write: u64,
     /// The register of the latest probe that could write any key.
-    probed: Slot,
+    probed: ActiveKey,
 }
 
 impl Generator {
-    pub fn new(settings: Shape) -> Generator {
+    pub fn new(settings: GeneratorConfig) -> Generator {
         let groups = settings.clients.div_ceil(2 * settings.nodes);
         let keys =
             if settings.mix.has_registers() { (groups * LIVE_REGISTERS) as u64 } else { settings.key_count };
         Generator {
             settings,
-            slots: (0..keys).map(Slot::new).collect(),
+            slots: (0..keys).map(ActiveKey::new).collect(),
             bias: Bias::default(),
             values: Values::Small,
             serial: 0,
@@ -88,66 +88,66 @@ impl Generator {
             written: BTreeSet::new(),
             register_writes: 0,
             next_single_write: 1,
-            probed: Slot::new(0),
+            probed: ActiveKey::new(0),
         }
     }
 
     pub fn next(&mut self, worker: usize, random: u64) -> Op {
-        let dice = &mut Dice(random);
+        let rng = &mut SmallRng(random);
         self.operations += 1;
         match self.settings.mix {
-            Mix::Echo => Op::Echo(format!("Please echo {}", dice.below(128))),
-            Mix::UniqueIds => Op::Generate,
-            Mix::Registers | Mix::CasRegisters => self.register(worker, dice),
-            Mix::ListAppend => self.transaction("append", dice),
-            Mix::RwRegister => self.transaction("w", dice),
-            Mix::Kafka => self.kafka(dice),
-            Mix::OnlyAdds => Op::AddElement(self.value(self.operations)),
-            Mix::Bank if self.operations <= OPENING_READS => Op::Read,
+            OpMix::Echo => Op::Echo(format!("Please echo {}", rng.below(128))),
+            OpMix::UniqueIds => Op::Generate,
+            OpMix::Registers | OpMix::CasRegisters => self.register(worker, rng),
+            OpMix::ListAppend => self.transaction("append", rng),
+            OpMix::RwRegister => self.transaction("w", rng),
+            OpMix::Kafka => self.kafka(rng),
+            OpMix::OnlyAdds => Op::AddElement(self.value(self.operations)),
+            OpMix::Bank if self.operations <= OPENING_READS => Op::Read,
             // Maelstrom draws the deltas of pn-counter, and drops the negative ones.
-            Mix::GCounter if !self.biased_read(dice).unwrap_or_else(|| dice.below(3) != 0) => {
-                Op::AddDelta(dice.below(5) as i64)
+            OpMix::GCounter if !self.biased_read(rng).unwrap_or_else(|| rng.below(3) != 0) => {
+                Op::AddDelta(rng.below(5) as i64)
             }
-            Mix::GCounter => Op::Read,
-            _ if self.reads(dice) => Op::Read,
-            Mix::PnCounter => Op::AddDelta(dice.below(10) as i64 - 5),
-            Mix::Broadcast => Op::Broadcast(self.element()),
-            Mix::Set => Op::AddElement(self.element()),
-            Mix::Bank => {
-                let from = dice.below(ACCOUNTS);
-                let to = (from + 1 + dice.below(ACCOUNTS - 1)) % ACCOUNTS;
-                Op::Transfer { from, to, amount: 1 + dice.below(5) }
+            OpMix::GCounter => Op::Read,
+            _ if self.reads(rng) => Op::Read,
+            OpMix::PnCounter => Op::AddDelta(rng.below(10) as i64 - 5),
+            OpMix::Broadcast => Op::Broadcast(self.element()),
+            OpMix::Set => Op::AddElement(self.element()),
+            OpMix::Bank => {
+                let from = rng.below(ACCOUNTS);
+                let to = (from + 1 + rng.below(ACCOUNTS - 1)) % ACCOUNTS;
+                Op::Transfer { from, to, amount: 1 + rng.below(5) }
             }
         }
     }
 
     /// Returns the operation that a probe of the recovery asks for, unless it names a key that was not generated.
-    pub fn probe(&mut self, task: &Task, random: u64) -> Option<Op> {
+    pub fn probe(&mut self, task: &ProbeOp, random: u64) -> Option<Op> {
         match task {
-            Task::Read => self.final_reads(1).into_iter().next(),
-            Task::Write => {
+            ProbeOp::Read => self.final_reads(1).into_iter().next(),
+            ProbeOp::Write => {
                 let write = self.write(None, random);
                 if let Op::Write { key, value } = write {
-                    self.probed = Slot { expected: Some(value), ..Slot::new(key) };
+                    self.probed = ActiveKey { expected: Some(value), ..ActiveKey::new(key) };
                 }
                 Some(write)
             }
-            Task::Operation(name) => {
+            ProbeOp::Operation(name) => {
                 self.kinds().iter().find(|kind| kind.name == *name)?;
                 let (key, from) = (self.probed.key, self.probed.expected?);
                 let to = self.value(random % VALUES);
                 self.probed.expected = Some(to);
                 Some(Op::Cas { key, from, to })
             }
-            Task::WriteKey(account) if self.settings.mix == Mix::Bank => {
+            ProbeOp::WriteKey(account) if self.settings.mix == OpMix::Bank => {
                 let own = account.parse().ok().filter(|it| *it < ACCOUNTS)?;
                 let other = (own + 1 + random / 2 % (ACCOUNTS - 1)) % ACCOUNTS;
                 // Either account may be empty.
                 let [from, to] = if random.is_multiple_of(2) { [own, other] } else { [other, own] };
                 Some(Op::Transfer { from, to, amount: 1 })
             }
-            Task::WriteKey(_) if !self.settings.mix.has_keys() => Some(self.write(None, random)),
-            Task::WriteKey(key) => {
+            ProbeOp::WriteKey(_) if !self.settings.mix.has_keys() => Some(self.write(None, random)),
+            ProbeOp::WriteKey(key) => {
                 // Rust tests call the key 7 `k7`.
                 let key = key.trim_start_matches('k').parse().ok().filter(|key| *key < self.next_key)?;
                 Some(self.write(Some(key), random))
@@ -155,10 +155,12 @@ impl Generator {
         }
     }
 
-    /// Returns the kinds of operations besides those that `Task::Read` and `Task::Write` give.
+    /// Returns the kinds of operations besides those that `ProbeOp::Read` and `ProbeOp::Write` give.
     pub fn kinds(&self) -> Vec<OperationKind> {
-        let has_cas = self.settings.mix == Mix::CasRegisters;
-        Vec::from_iter(has_cas.then(|| OperationKind { name: "cas".to_owned(), nature: Nature::BuiltIn }))
+        let has_cas = self.settings.mix == OpMix::CasRegisters;
+        Vec::from_iter(
+            has_cas.then(|| OperationKind { name: "cas".to_owned(), category: OpCategory::BuiltIn }),
+        )
     }
 
     /// Returns a write of a new value to the key of the latest probe that could write any key.
@@ -172,7 +174,7 @@ impl Generator {
         if !self.settings.mix.has_keys() {
             let usual = std::mem::replace(
                 &mut self.bias,
-                Bias { read_percent: Some(0), keys: Keys::Few, ..Bias::default() },
+                Bias { read_percent: Some(0), keys: KeySpread::Few, ..Bias::default() },
             );
             let op = self.next(0, random);
             self.bias = usual;
@@ -183,15 +185,15 @@ impl Generator {
         self.written.insert(key);
         self.operations += 1;
         let value = self.value(match self.settings.mix {
-            Mix::CasRegisters => random % VALUES,
-            Mix::Registers => self.operations,
+            OpMix::CasRegisters => random % VALUES,
+            OpMix::Registers => self.operations,
             // Transactions and logs number the writes of each key.
             _ => self.settings.max_writes_per_key + self.operations,
         });
         match self.settings.mix {
-            Mix::ListAppend => Op::Txn(json!([["append", key, value]])),
-            Mix::RwRegister => Op::Txn(json!([["w", key, value]])),
-            Mix::Kafka => Op::Send { key: key.to_string(), message: value },
+            OpMix::ListAppend => Op::Txn(json!([["append", key, value]])),
+            OpMix::RwRegister => Op::Txn(json!([["w", key, value]])),
+            OpMix::Kafka => Op::Send { key: key.to_string(), message: value },
             _ => Op::Write { key, value },
         }
     }
@@ -215,17 +217,22 @@ impl Generator {
             keys.push(0);
         }
         match self.settings.mix {
-            Mix::Registers | Mix::CasRegisters => keys.into_iter().map(|key| Op::Get { key }).collect(),
-            Mix::ListAppend | Mix::RwRegister => {
+            OpMix::Registers | OpMix::CasRegisters => keys.into_iter().map(|key| Op::Get { key }).collect(),
+            OpMix::ListAppend | OpMix::RwRegister => {
                 let read = |keys: &[u64]| Op::Txn(keys.iter().map(|key| json!(["r", key, null])).collect());
                 keys.chunks(txn_length).map(read).collect()
             }
-            Mix::Bank | Mix::Broadcast | Mix::GCounter | Mix::OnlyAdds | Mix::PnCounter | Mix::Set => {
+            OpMix::Bank
+            | OpMix::Broadcast
+            | OpMix::GCounter
+            | OpMix::OnlyAdds
+            | OpMix::PnCounter
+            | OpMix::Set => {
                 vec![Op::Read]
             }
-            Mix::Echo => vec![Op::Echo("the last one".to_owned())],
-            Mix::UniqueIds => vec![Op::Generate],
-            Mix::Kafka => Vec::new(),
+            OpMix::Echo => vec![Op::Echo("the last one".to_owned())],
+            OpMix::UniqueIds => vec![Op::Generate],
+            OpMix::Kafka => Vec::new(),
         }
     }
 
@@ -233,7 +240,7 @@ impl Generator {
     /// At first every third write gets such a key. Later fewer do, so that a long run does not have
     /// too many keys to read back at its end.
     fn single_write_key(&mut self) -> Option<u64> {
-        if self.bias.keys == Keys::One {
+        if self.bias.keys == KeySpread::One {
             return None;
         }
         self.register_writes += 1;
@@ -259,10 +266,10 @@ impl Generator {
 
     /// Counts one use of the key in `slots[slot]`, and returns a copy of that slot. If the key has
     /// reached its usage limit, it is first replaced by a fresh key.
-    fn take(&mut self, slot: usize, limit: u64) -> Slot {
-        let limit = if self.bias.keys == Keys::Many { limit.isqrt() } else { limit };
+    fn take(&mut self, slot: usize, limit: u64) -> ActiveKey {
+        let limit = if self.bias.keys == KeySpread::Many { limit.isqrt() } else { limit };
         if self.slots[slot].used >= limit {
-            self.slots[slot] = Slot::new(self.next_key);
+            self.slots[slot] = ActiveKey::new(self.next_key);
             self.next_key += 1;
         }
         self.slots[slot].used += 1;
@@ -271,31 +278,31 @@ impl Generator {
 
     /// Draws an operation on a register. Each client group has two clients per node. One of the two
     /// only reads, so that reads continue while writes hang.
-    fn register(&mut self, worker: usize, dice: &mut Dice) -> Op {
+    fn register(&mut self, worker: usize, rng: &mut SmallRng) -> Op {
         let nodes = self.settings.nodes;
         let group = worker / (2 * nodes);
-        let slot = group * LIVE_REGISTERS + self.one_of(LIVE_REGISTERS, dice);
-        let Slot { key, expected, .. } = self.take(slot, REGISTER_WEIGHT);
+        let slot = group * LIVE_REGISTERS + self.one_of(LIVE_REGISTERS, rng);
+        let ActiveKey { key, expected, .. } = self.take(slot, REGISTER_WEIGHT);
         let is_whole = (group + 1) * 2 * nodes <= self.settings.clients;
-        let reads = if is_whole { worker % (2 * nodes) < nodes } else { self.reads(dice) };
+        let reads = if is_whole { worker % (2 * nodes) < nodes } else { self.reads(rng) };
         if reads {
             return Op::Get { key };
         }
-        let has_cas = self.settings.mix == Mix::CasRegisters;
-        let value = self.value(if has_cas { dice.below(VALUES) } else { self.operations });
+        let has_cas = self.settings.mix == OpMix::CasRegisters;
+        let value = self.value(if has_cas { rng.below(VALUES) } else { self.operations });
         if let Some(key) = self.single_write_key() {
             return Op::Write { key, value };
         }
         self.written.insert(key);
         // Choose the value to compare with, or `None` for a plain write. Prefer the register's
         // likely current value, so that some compare-and-sets succeed even in a short run.
-        let from = match dice.below(4) {
+        let from = match rng.below(4) {
             _ if !has_cas => None,
             0 => None,
             1 if self.values == Values::Distinctive => {
-                Some(distinctive(self.serial.saturating_sub(1 + dice.below(VALUES)).max(1)))
+                Some(distinctive(self.serial.saturating_sub(1 + rng.below(VALUES)).max(1)))
             }
-            1 => Some(dice.below(VALUES)),
+            1 => Some(rng.below(VALUES)),
             _ => expected,
         };
         if from.is_none() || from == expected {
@@ -304,65 +311,65 @@ impl Generator {
         from.map_or(Op::Write { key, value }, |from| Op::Cas { key, from, to: value })
     }
 
-    fn slot(&self, dice: &mut Dice) -> usize {
-        self.one_of(self.slots.len(), dice)
+    fn slot(&self, rng: &mut SmallRng) -> usize {
+        self.one_of(self.slots.len(), rng)
     }
 
-    fn one_of(&self, slots: usize, dice: &mut Dice) -> usize {
-        if matches!(self.bias.keys, Keys::Hot | Keys::One) { slots - 1 } else { dice.skewed(slots) }
+    fn one_of(&self, slots: usize, rng: &mut SmallRng) -> usize {
+        if matches!(self.bias.keys, KeySpread::Hot | KeySpread::One) { slots - 1 } else { rng.skewed(slots) }
     }
 
     /// Randomly decides whether an operation is read-only, according to `bias.read_percent`.
     /// Returns `None` if that is not set.
-    fn biased_read(&self, dice: &mut Dice) -> Option<bool> {
-        self.bias.read_percent.map(|percent| dice.percent(percent))
+    fn biased_read(&self, rng: &mut SmallRng) -> Option<bool> {
+        self.bias.read_percent.map(|percent| rng.percent(percent))
     }
 
-    fn reads(&self, dice: &mut Dice) -> bool {
-        self.biased_read(dice).unwrap_or_else(|| dice.below(2) == 0)
+    fn reads(&self, rng: &mut SmallRng) -> bool {
+        self.biased_read(rng).unwrap_or_else(|| rng.below(2) == 0)
     }
 
-    fn transaction(&mut self, write: &str, dice: &mut Dice) -> Op {
-        let length = 1 + dice.below(self.settings.max_txn_length);
-        let is_read_only = self.biased_read(dice);
+    fn transaction(&mut self, write: &str, rng: &mut SmallRng) -> Op {
+        let length = 1 + rng.below(self.settings.max_txn_length);
+        let is_read_only = self.biased_read(rng);
         let step = |index| {
-            let slot = self.slot(dice);
+            let slot = self.slot(rng);
             let reads = match is_read_only {
                 Some(true) => true,
                 Some(false) if index + 1 == length => false,
-                _ => dice.below(2) == 0,
+                _ => rng.below(2) == 0,
             };
             if reads {
                 return json!(["r", self.slots[slot].key, Value::Null]);
             }
-            if self.settings.mix == Mix::RwRegister
+            if self.settings.mix == OpMix::RwRegister
                 && let Some(key) = self.single_write_key()
             {
                 return json!([write, key, self.value(1)]);
             }
-            let Slot { key, used, .. } = self.take(slot, self.settings.max_writes_per_key);
+            let ActiveKey { key, used, .. } = self.take(slot, self.settings.max_writes_per_key);
             self.written.insert(key);
             json!([write, key, self.value(used)])
         };
         Op::Txn((0..length).map(step).collect())
     }
 
-    fn kafka(&mut self, dice: &mut Dice) -> Op {
-        match dice.below(256) {
+    fn kafka(&mut self, rng: &mut SmallRng) -> Op {
+        match rng.below(256) {
             0 => Op::Crash,
-            1..32 => Op::Assign(self.assignment(dice).iter().map(u64::to_string).collect()),
+            1..32 => Op::Assign(self.assignment(rng).iter().map(u64::to_string).collect()),
             32..144 => Op::Poll,
-            _ => self.send(dice),
+            _ => self.send(rng),
         }
     }
 
     /// Draws the logs that a client polls.
-    pub(super) fn assignment(&self, dice: &mut Dice) -> BTreeSet<u64> {
-        (0..4).map(|_| self.slots[self.slot(dice)].key).collect()
+    pub(super) fn assignment(&self, rng: &mut SmallRng) -> BTreeSet<u64> {
+        (0..4).map(|_| self.slots[self.slot(rng)].key).collect()
     }
 
-    pub(super) fn send(&mut self, dice: &mut Dice) -> Op {
-        let Slot { key, used, .. } = self.take(self.slot(dice), self.settings.max_writes_per_key);
+    pub(super) fn send(&mut self, rng: &mut SmallRng) -> Op {
+        let ActiveKey { key, used, .. } = self.take(self.slot(rng), self.settings.max_writes_per_key);
         Op::Send { key: key.to_string(), message: self.value(used) }
     }
 }

@@ -6,8 +6,8 @@ use stormglass_checker::workloads::Operation;
 use stormglass_checker::{Model, Returned};
 
 use super::codec::Codec;
-use super::generator::{Mix, Op};
-use super::{Encoded, Plain};
+use super::generator::{Op, OpMix};
+use super::{BasicGenerator, MappedGenerator};
 use crate::history::access::{canonical, is_refusal};
 
 pub(crate) type KvOperation = stormglass_checker::Operation<kv::Input, kv::Output>;
@@ -45,8 +45,8 @@ impl KvOp {
     }
 }
 
-pub(crate) fn generator() -> Encoded<Op, KvOp> {
-    Encoded::new(Plain::new(Mix::Registers), |op| match op {
+pub(crate) fn generator() -> MappedGenerator<Op, KvOp> {
+    MappedGenerator::new(BasicGenerator::new(OpMix::Registers), |op| match op {
         Op::Get { key } => KvOp::Get { key: format!("k{key}") },
         Op::Write { key, value } => KvOp::Put { key: format!("k{key}"), value: value.to_string() },
         other => unreachable!("registers have no {other:?}"),

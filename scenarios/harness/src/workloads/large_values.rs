@@ -3,7 +3,7 @@
 //! A large value is `NUMBER.LENGTH.` and that many letters, which follow from the number. Its short form has `…` for
 //! the letters. Appended text follows either form.
 
-use crate::support::rng::Dice;
+use crate::support::rng::SmallRng;
 
 /// The letters of a value number from `MIN_LENGTH` to below `MIN_LENGTH << OCTAVES`.
 const MIN_LENGTH: u64 = 256;
@@ -13,17 +13,17 @@ const OCTAVES: u64 = 8;
 const SHOWN: usize = 40;
 
 /// Draws a large value that begins with `number`.
-pub(super) fn draw(number: u64, dice: &mut Dice) -> String {
-    let least = MIN_LENGTH << dice.below(OCTAVES);
-    let length = (least + dice.below(least)) as usize;
+pub(super) fn draw(number: u64, rng: &mut SmallRng) -> String {
+    let least = MIN_LENGTH << rng.below(OCTAVES);
+    let length = (least + rng.below(least)) as usize;
     format!("{number}.{length}.{}", letters(number, length))
 }
 
 /// Returns letters that do not compress to less than half.
 fn letters(number: u64, length: usize) -> String {
-    let (mut dice, mut bytes) = (Dice(number), Vec::with_capacity(length + 8));
+    let (mut rng, mut bytes) = (SmallRng(number), Vec::with_capacity(length + 8));
     while bytes.len() < length {
-        let word = (dice.below(u64::MAX) & u64::from_le_bytes([15; 8])) + u64::from_le_bytes([b'a'; 8]);
+        let word = (rng.below(u64::MAX) & u64::from_le_bytes([15; 8])) + u64::from_le_bytes([b'a'; 8]);
         bytes.extend_from_slice(&word.to_le_bytes());
     }
     bytes.truncate(length);
@@ -51,7 +51,7 @@ mod tests {
 
     #[test]
     fn only_an_intact_value_has_its_short_form() {
-        let value = draw(7, &mut Dice(1));
+        let value = draw(7, &mut SmallRng(1));
         let short = abbreviate(&value);
         assert!(short.len() < 20);
         assert_eq!(abbreviate(&format!("{value}-8")), format!("{short}-8"));

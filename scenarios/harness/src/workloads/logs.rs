@@ -10,12 +10,12 @@ use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
 
 use super::codec::Codec;
-use super::generator::{Bias, Generator, Mix, Op, Shape};
+use super::generator::{Bias, Generator, GeneratorConfig, Op, OpMix};
 use super::values::Values;
 use super::{Generate, number};
 use crate::history::line::has_output;
-use crate::recovery::Task;
-use crate::support::rng::Dice;
+use crate::recovery::ProbeOp;
+use crate::support::rng::SmallRng;
 
 /// An operation of [`Workload::logs`](crate::cluster::Workload::logs).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -46,7 +46,7 @@ pub struct Message {
 }
 
 /// The generator of a run.
-pub struct Logs {
+pub struct LogGenerator {
     generator: Generator,
     /// For each log to which a send was generated, the offsets that were acknowledged.
     acknowledged: BTreeMap<u64, BTreeSet<u64>>,
@@ -66,12 +66,12 @@ impl Consumer {
     }
 }
 
-impl Logs {
+impl LogGenerator {
     /// Creates the generator for logs that are empty.
-    pub fn new(values: Values) -> Logs {
-        let mut generator = Generator::new(Shape::for_adapters(Mix::Kafka));
+    pub fn new(values: Values) -> LogGenerator {
+        let mut generator = Generator::new(GeneratorConfig::for_adapters(OpMix::Kafka));
         generator.values = values;
-        Logs {
+        LogGenerator {
             generator,
             acknowledged: std::iter::once((0, BTreeSet::new())).collect_by_insert(),
             consumers: BTreeMap::new(),
@@ -86,26 +86,26 @@ impl Logs {
     }
 }
 
-impl Generate<LogOp, Vec<Message>> for Logs {
+impl Generate<LogOp, Vec<Message>> for LogGenerator {
     fn next(&mut self, client: &str, random: u64, bias: Bias) -> LogOp {
         self.generator.bias = bias;
-        let dice = &mut Dice(random);
-        if !dice.percent(bias.read_percent.unwrap_or(50)) {
-            let send = self.generator.send(dice);
+        let rng = &mut SmallRng(random);
+        if !rng.percent(bias.read_percent.unwrap_or(50)) {
+            let send = self.generator.send(rng);
             return self.send(send);
         }
         let consumer = self.consumers.entry(client.to_owned()).or_default();
-        if consumer.assigned.is_empty() || dice.percent(20) {
-            consumer.assigned = Vec::from_iter(self.generator.assignment(dice));
+        if consumer.assigned.is_empty() || rng.percent(20) {
+            consumer.assigned = Vec::from_iter(self.generator.assignment(rng));
             consumer.polled.retain(|key, _| consumer.assigned.contains(key));
         }
-        let key = dice.pick(&consumer.assigned).expect("an assignment has a key");
+        let key = rng.pick(&consumer.assigned).expect("an assignment has a key");
         LogOp::Poll { key, offset: consumer.position(key) }
     }
 
-    fn probe(&mut self, task: &Task, random: u64) -> Option<LogOp> {
+    fn probe(&mut self, task: &ProbeOp, random: u64) -> Option<LogOp> {
         match task {
-            Task::Read => Some(LogOp::Poll { key: 0, offset: 0 }),
+            ProbeOp::Read => Some(LogOp::Poll { key: 0, offset: 0 }),
             _ => self.generator.probe(task, random).map(|send| self.send(send)),
         }
     }

@@ -17,7 +17,7 @@ pub mod values;
 
 use self::generator::Bias;
 use self::values::Values;
-use crate::recovery::{OperationKind, Task};
+use crate::recovery::{OperationKind, ProbeOp};
 
 /// A generator of operations, which all clients of a run share.
 pub trait Generate<Op, Reply> {
@@ -27,9 +27,9 @@ pub trait Generate<Op, Reply> {
     fn set_values(&mut self, _: Values) {}
 
     /// Returns the operation that a probe of the recovery asks for, if the workload has one.
-    fn probe(&mut self, task: &Task, random: u64) -> Option<Op>;
+    fn probe(&mut self, task: &ProbeOp, random: u64) -> Option<Op>;
 
-    /// Returns the kinds of operations besides those that `Task::Read` and `Task::Write` give.
+    /// Returns the kinds of operations besides those that `ProbeOp::Read` and `ProbeOp::Write` give.
     fn kinds(&self) -> Vec<OperationKind> {
         Vec::new()
     }
@@ -53,21 +53,21 @@ pub trait Generate<Op, Reply> {
 }
 
 /// A generator that needs no replies, with its operations in the form of a front end.
-pub struct Encoded<Drawn, Op> {
+pub struct MappedGenerator<Drawn, Op> {
     generator: Box<dyn Generate<Drawn, ()> + Send>,
     encode: Box<dyn Fn(Drawn) -> Op + Send>,
 }
 
-impl<Drawn, Op> Encoded<Drawn, Op> {
+impl<Drawn, Op> MappedGenerator<Drawn, Op> {
     pub fn new(
         generator: impl Generate<Drawn, ()> + Send + 'static,
         encode: impl Fn(Drawn) -> Op + Send + 'static,
     ) -> Self {
-        Encoded { generator: Box::new(generator), encode: Box::new(encode) }
+        MappedGenerator { generator: Box::new(generator), encode: Box::new(encode) }
     }
 }
 
-impl<Drawn, Op, Reply> Generate<Op, Reply> for Encoded<Drawn, Op> {
+impl<Drawn, Op, Reply> Generate<Op, Reply> for MappedGenerator<Drawn, Op> {
     fn next(&mut self, client: &str, random: u64, bias: Bias) -> Op {
         (self.encode)(self.generator.next(client, random, bias))
     }
@@ -76,7 +76,7 @@ impl<Drawn, Op, Reply> Generate<Op, Reply> for Encoded<Drawn, Op> {
         self.generator.set_values(values);
     }
 
-    fn probe(&mut self, task: &Task, random: u64) -> Option<Op> {
+    fn probe(&mut self, task: &ProbeOp, random: u64) -> Option<Op> {
         self.generator.probe(task, random).map(&self.encode)
     }
 
@@ -99,22 +99,22 @@ fn number(value: u64) -> stormglass_checker::format::edn::Value {
 }
 
 /// The operations of a workload, for clients that all draw from one group of keys.
-pub struct Plain {
+pub struct BasicGenerator {
     generator: generator::Generator,
     /// The most keys that one transaction of the final reads has.
     pub final_txn_length: usize,
 }
 
-impl Plain {
-    pub fn new(mix: generator::Mix) -> Plain {
-        Plain {
-            generator: generator::Generator::new(generator::Shape::for_adapters(mix)),
+impl BasicGenerator {
+    pub fn new(mix: generator::OpMix) -> BasicGenerator {
+        BasicGenerator {
+            generator: generator::Generator::new(generator::GeneratorConfig::for_adapters(mix)),
             final_txn_length: 4,
         }
     }
 }
 
-impl Generate<generator::Op, ()> for Plain {
+impl Generate<generator::Op, ()> for BasicGenerator {
     fn next(&mut self, _: &str, random: u64, bias: Bias) -> generator::Op {
         self.generator.bias = bias;
         self.generator.next(0, random)
@@ -124,7 +124,7 @@ impl Generate<generator::Op, ()> for Plain {
         self.generator.values = values;
     }
 
-    fn probe(&mut self, task: &Task, random: u64) -> Option<generator::Op> {
+    fn probe(&mut self, task: &ProbeOp, random: u64) -> Option<generator::Op> {
         self.generator.probe(task, random)
     }
 

@@ -42,7 +42,7 @@ pub enum Op {
 
 /// Which operations are drawn.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Mix {
+pub enum OpMix {
     Bank,
     Broadcast,
     /// Reads, writes and compare-and-sets on registers, with values from a small range.
@@ -61,24 +61,24 @@ pub enum Mix {
     UniqueIds,
 }
 
-impl Mix {
+impl OpMix {
     pub fn has_keys(self) -> bool {
-        self.has_registers() || matches!(self, Mix::ListAppend | Mix::RwRegister | Mix::Kafka)
+        self.has_registers() || matches!(self, OpMix::ListAppend | OpMix::RwRegister | OpMix::Kafka)
     }
 
     /// Returns whether the workload writes data that the final reads must return.
     pub fn has_state(self) -> bool {
-        !matches!(self, Mix::Echo | Mix::UniqueIds)
+        !matches!(self, OpMix::Echo | OpMix::UniqueIds)
     }
 
     pub(super) fn has_registers(self) -> bool {
-        matches!(self, Mix::Registers | Mix::CasRegisters)
+        matches!(self, OpMix::Registers | OpMix::CasRegisters)
     }
 }
 
 /// The settings of a generator, with Maelstrom's names.
-pub struct Shape {
-    pub mix: Mix,
+pub struct GeneratorConfig {
+    pub mix: OpMix,
     pub nodes: usize,
     pub clients: usize,
     pub key_count: u64,
@@ -86,16 +86,16 @@ pub struct Shape {
     pub max_writes_per_key: u64,
 }
 
-impl Shape {
+impl GeneratorConfig {
     /// Returns the settings for the clients of a cluster test, which all draw from one group of keys.
-    pub fn for_adapters(mix: Mix) -> Shape {
-        Shape { mix, nodes: 1, clients: 1, key_count: 4, max_txn_length: 4, max_writes_per_key: 16 }
+    pub fn for_adapters(mix: OpMix) -> GeneratorConfig {
+        GeneratorConfig { mix, nodes: 1, clients: 1, key_count: 4, max_txn_length: 4, max_writes_per_key: 16 }
     }
 }
 
 /// How operations are spread over keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Keys {
+pub enum KeySpread {
     #[default]
     Few,
     /// Operations compete for one key at a time, apart from the writes that go to a fresh key.
@@ -111,7 +111,7 @@ pub enum Keys {
 pub struct Bias {
     /// The percentage of operations that are read-only, or `None` for the workload's default.
     pub read_percent: Option<u64>,
-    pub keys: Keys,
+    pub keys: KeySpread,
     /// Whether to send the operation to the server that answered the previous one. Sprints set this, because switching to
     /// a paused or partitioned server would block the client until its timeout.
     pub keeps_server: bool,

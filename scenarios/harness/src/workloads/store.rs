@@ -11,12 +11,12 @@ use stormglass_sim::World;
 
 use super::Generate;
 use super::codec::Codec;
-use super::generator::{Bias, Generator, Mix, Op, Shape};
+use super::generator::{Bias, Generator, GeneratorConfig, Op, OpMix};
 use super::kv::{for_model, request};
 use super::large_values::{self, abbreviate};
 use super::values::Values;
-use crate::recovery::{Nature, OperationKind, Task};
-use crate::support::rng::Dice;
+use crate::recovery::{OpCategory, OperationKind, ProbeOp};
+use crate::support::rng::SmallRng;
 
 /// The most keys that a scan covers on each side of a key in use.
 const SCAN_RADIUS: u64 = 6;
@@ -144,28 +144,28 @@ impl From<Vec<(String, String)>> for StoreReply {
 }
 
 /// Turns some of the reads and writes of registers into the other operations.
-pub struct Store {
+pub struct StoreGenerator {
     registers: Generator,
     supported: Vec<Feature>,
     /// Those that this run draws.
     features: Vec<Feature>,
     has_chosen_features: bool,
     /// The value that each key would have if all operations so far had succeeded in order.
-    expected: BTreeMap<u64, Expected>,
+    expected: BTreeMap<u64, ExpectedValue>,
 }
 
 #[derive(Default)]
-struct Expected {
+struct ExpectedValue {
     current: Option<String>,
     previous: Option<String>,
 }
 
-impl Store {
+impl StoreGenerator {
     /// Creates the generator of a simulated run.
-    pub fn new(features: Vec<Feature>, values: Values) -> Store {
-        let mut registers = Generator::new(Shape::for_adapters(Mix::Registers));
+    pub fn new(features: Vec<Feature>, values: Values) -> StoreGenerator {
+        let mut registers = Generator::new(GeneratorConfig::for_adapters(OpMix::Registers));
         registers.values = values;
-        Store {
+        StoreGenerator {
             registers,
             supported: features.clone(),
             features,
@@ -175,8 +175,8 @@ impl Store {
     }
 
     /// Makes it use all its features, as it must outside of a simulated world.
-    pub fn with_all_features(self) -> Store {
-        Store { has_chosen_features: true, ..self }
+    pub fn with_all_features(self) -> StoreGenerator {
+        StoreGenerator { has_chosen_features: true, ..self }
     }
 
     /// Leaves out some features in each seed, because one can hide the bugs of another, as a clear hides a lost write.
@@ -188,25 +188,25 @@ impl Store {
         }
     }
 
-    fn draws(&self, feature: Feature, percent: u64, dice: &mut Dice) -> bool {
-        dice.percent(percent) && self.features.contains(&feature)
+    fn draws(&self, feature: Feature, percent: u64, rng: &mut SmallRng) -> bool {
+        rng.percent(percent) && self.features.contains(&feature)
     }
 
-    fn write(&self, key: u64, number: u64, dice: &mut Dice) -> StoreOp<u64> {
-        let is_large = self.draws(Feature::LargeValues, 25, dice);
-        let value = if is_large { large_values::draw(number, dice) } else { number.to_string() };
+    fn write(&self, key: u64, number: u64, rng: &mut SmallRng) -> StoreOp<u64> {
+        let is_large = self.draws(Feature::LargeValues, 25, rng);
+        let value = if is_large { large_values::draw(number, rng) } else { number.to_string() };
         // The first write of a key may be its only one, which has to store something.
         let Some(expected) = self.expected.get(&key) else { return StoreOp::Put { key, value } };
-        if self.draws(Feature::Clear, 5, dice) {
+        if self.draws(Feature::Clear, 5, rng) {
             StoreOp::Clear
-        } else if let Some(key) = self.old_key_to_delete(dice) {
+        } else if let Some(key) = self.old_key_to_delete(rng) {
             StoreOp::Delete { key }
-        } else if self.draws(Feature::Delete, 20, dice) {
+        } else if self.draws(Feature::Delete, 20, rng) {
             StoreOp::Delete { key }
-        } else if self.draws(Feature::Append, 40, dice) {
+        } else if self.draws(Feature::Append, 40, rng) {
             StoreOp::Append { key, value: format!("-{number}") }
-        } else if self.draws(Feature::Cas, 50, dice) {
-            let from = if dice.percent(70) { &expected.current } else { &expected.previous };
+        } else if self.draws(Feature::Cas, 50, rng) {
+            let from = if rng.percent(70) { &expected.current } else { &expected.previous };
             StoreOp::Cas { key, from: from.clone(), value }
         } else {
             StoreOp::Put { key, value }
@@ -215,11 +215,11 @@ impl Store {
 
     /// Sometimes picks a key that may have been written long ago, to test deletes of compacted data. It picks only even
     /// keys, so that the final reads of the odd ones can still reveal lost writes.
-    fn old_key_to_delete(&self, dice: &mut Dice) -> Option<u64> {
-        if !self.features.contains(&Feature::Delete) || !dice.percent(8) {
+    fn old_key_to_delete(&self, rng: &mut SmallRng) -> Option<u64> {
+        if !self.features.contains(&Feature::Delete) || !rng.percent(8) {
             return None;
         }
-        let key = dice.below(self.expected.last_key_value()?.0 + 1) & !1;
+        let key = rng.below(self.expected.last_key_value()?.0 + 1) & !1;
         self.expected.get(&key)?.current.as_ref().map(|_| key)
     }
 
@@ -255,26 +255,26 @@ impl Store {
     }
 }
 
-impl Generate<StoreOp<u64>, ()> for Store {
+impl Generate<StoreOp<u64>, ()> for StoreGenerator {
     fn next(&mut self, _: &str, random: u64, bias: Bias) -> StoreOp<u64> {
         self.choose_features();
         self.registers.bias = bias;
-        let dice = &mut Dice(random.rotate_left(32));
+        let rng = &mut SmallRng(random.rotate_left(32));
         let op = match self.registers.next(0, random) {
-            Op::Get { key } if self.draws(Feature::Scan, 25, dice) => StoreOp::Scan {
-                from: key.saturating_sub(dice.below(SCAN_RADIUS)),
-                to: key + 1 + dice.below(SCAN_RADIUS),
+            Op::Get { key } if self.draws(Feature::Scan, 25, rng) => StoreOp::Scan {
+                from: key.saturating_sub(rng.below(SCAN_RADIUS)),
+                to: key + 1 + rng.below(SCAN_RADIUS),
             },
-            Op::Write { key, value } => self.write(key, value, dice),
+            Op::Write { key, value } => self.write(key, value, rng),
             other => plain(other),
         };
         self.expect(&op);
         op
     }
 
-    fn probe(&mut self, task: &Task, random: u64) -> Option<StoreOp<u64>> {
+    fn probe(&mut self, task: &ProbeOp, random: u64) -> Option<StoreOp<u64>> {
         let op = match task {
-            Task::Operation(name) => self.of_kind(name, random),
+            ProbeOp::Operation(name) => self.of_kind(name, random),
             _ => self.registers.probe(task, random).map(plain),
         };
         op.inspect(|op| self.expect(op))
@@ -284,7 +284,7 @@ impl Generate<StoreOp<u64>, ()> for Store {
         use Feature::*;
         let kind = |feature| OperationKind {
             name: format!("{feature:?}").to_lowercase(),
-            nature: if feature == Clear { Nature::ErasesAll } else { Nature::BuiltIn },
+            category: if feature == Clear { OpCategory::ErasesAll } else { OpCategory::BuiltIn },
         };
         [Cas, Append, Scan, Delete, Clear]
             .into_iter()

@@ -38,18 +38,18 @@ fn scramble(number: u64, factor: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::super::generator::{Generator, Mix, Op, Shape};
+    use super::super::generator::{Generator, GeneratorConfig, Op, OpMix};
     use super::*;
-    use crate::recovery::Task;
+    use crate::recovery::ProbeOp;
 
     #[test]
     fn every_write_gets_the_next_distinctive_value() {
-        use Mix::*;
+        use OpMix::*;
         for mix in [Broadcast, CasRegisters, Kafka, ListAppend, OnlyAdds, Registers, RwRegister, Set] {
-            let mut generator = Generator::new(Shape::for_adapters(mix));
+            let mut generator = Generator::new(GeneratorConfig::for_adapters(mix));
             generator.values = Values::Distinctive;
             let mut ops = Vec::from_iter((0..500).map(|random| generator.next(0, random)));
-            ops.extend(generator.probe(&Task::Write, 0));
+            ops.extend(generator.probe(&ProbeOp::Write, 0));
             let written = Vec::from_iter(ops.into_iter().flat_map(|op| match op {
                 Op::Broadcast(value) | Op::AddElement(value) | Op::Write { value, .. } => vec![value],
                 Op::Cas { to: value, .. } | Op::Send { message: value, .. } => vec![value],

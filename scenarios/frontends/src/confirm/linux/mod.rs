@@ -26,9 +26,8 @@ use std::sync::{Arc, OnceLock};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use stormglass_harness::internal::RunResult;
 use stormglass_harness::internal::confirm::own_command;
-use stormglass_harness::internal::{CommandError, CommandResult, Unit};
+use stormglass_harness::internal::{CommandError, CommandResult, RunRequest, RunResult};
 use stormglass_sim::task;
 
 use super::{Request, refusal};
@@ -80,8 +79,8 @@ pub(crate) fn serve() -> CommandResult {
 }
 
 fn supervise(Request { run, memory }: Request) -> Result<RunResult, String> {
-    let unit = Unit { memory: Some(memory), ..run.unit.clone() };
-    let story = story_file::story_of(&unit)?;
+    let request = RunRequest { memory: Some(memory), ..run.request.clone() };
+    let story = story_file::story_of(&request)?;
     sandbox::protect_host().map_err(|error| error.to_string())?;
     let error = Arc::new(OnceLock::new());
     let slot = error.clone();

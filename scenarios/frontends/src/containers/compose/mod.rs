@@ -21,7 +21,7 @@ use stormglass_sim::inputs;
 
 use crate::base::Selection;
 use dotenv::DotEnv;
-use obstacles::{Mistake, Remedy};
+use obstacles::{ComposeError, Remedy};
 pub(super) use service::Service;
 pub(crate) use survey::survey;
 pub(super) use volumes::{Volume, VolumeKind};
@@ -34,7 +34,7 @@ const MAX_SERVICES: usize = 200;
 const MAX_PASSES: usize = 50;
 
 /// The result of parsing a Compose file: the project, or all errors in the file, sorted by line.
-type Parsed = std::result::Result<Project, Vec<Mistake>>;
+type Parsed = std::result::Result<Project, Vec<ComposeError>>;
 
 #[derive(Serialize)]
 pub(super) struct Project {
@@ -162,7 +162,7 @@ impl Project {
             let mut own = Vec::new();
             let mut service = Service::read(node, &context, &mut own);
             mistakes.extend(
-                own.into_iter().map(|mistake| Mistake { service: Some(node.key.clone()), ..mistake }),
+                own.into_iter().map(|mistake| ComposeError { service: Some(node.key.clone()), ..mistake }),
             );
             service.depends_on.retain(|other, _| !selection.exclude.contains(other));
             service.image.get_or_insert_with(|| format!("{name}-{}", node.key));
@@ -220,7 +220,7 @@ fn drop_unused(
     services: &mut Node,
     lookup: text::Lookup<'_>,
     wanted: &[String],
-    mistakes: &mut Vec<Mistake>,
+    mistakes: &mut Vec<ComposeError>,
 ) -> Result<()> {
     let enabled = lookup("COMPOSE_PROFILES").unwrap_or_default();
     let is_enabled = |profile: &String| enabled.split(',').any(|it| it.trim() == profile || it == "*");
@@ -269,7 +269,7 @@ impl Context<'_> {
         path
     }
 
-    fn subnets(&self, mistakes: &mut Vec<Mistake>) -> BTreeMap<String, Ipv4Addr> {
+    fn subnets(&self, mistakes: &mut Vec<ComposeError>) -> BTreeMap<String, Ipv4Addr> {
         let mut subnets = BTreeMap::new();
         let mut add = |network: &Node| {
             network.only(&[

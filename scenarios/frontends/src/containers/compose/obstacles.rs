@@ -6,7 +6,7 @@ use crate::base::toml_list;
 
 /// An error in a Compose file, with its location and a suggested remedy.
 #[derive(Debug)]
-pub(super) struct Mistake {
+pub(super) struct ComposeError {
     pub(super) line: usize,
     /// The path of the setting, in the syntax of the story's `ignore` key. The path is empty if the
     /// mistake concerns the whole file.
@@ -60,19 +60,19 @@ impl Remedy {
     }
 }
 
-impl From<Mistake> for Vec<Mistake> {
-    fn from(mistake: Mistake) -> Vec<Mistake> {
+impl From<ComposeError> for Vec<ComposeError> {
+    fn from(mistake: ComposeError) -> Vec<ComposeError> {
         vec![mistake]
     }
 }
 
-impl Mistake {
-    pub(super) fn in_line(line: usize, text: impl Into<String>) -> Mistake {
-        Mistake { line, path: String::new(), service: None, text: text.into(), remedy: Remedy::Correct }
+impl ComposeError {
+    pub(super) fn in_line(line: usize, text: impl Into<String>) -> ComposeError {
+        ComposeError { line, path: String::new(), service: None, text: text.into(), remedy: Remedy::Correct }
     }
 
-    pub(super) fn with(self, remedy: Remedy) -> Mistake {
-        Mistake { remedy, ..self }
+    pub(super) fn with(self, remedy: Remedy) -> ComposeError {
+        ComposeError { remedy, ..self }
     }
 
     fn advice(&self) -> String {
@@ -97,7 +97,7 @@ impl Mistake {
 }
 
 /// Lists the mistakes with their remedies, followed by the line to add to the story file.
-pub(super) fn report(file: &Path, mistakes: &[Mistake]) -> String {
+pub(super) fn report(file: &Path, mistakes: &[ComposeError]) -> String {
     let mut lines = Vec::new();
     for mistake in mistakes {
         let service = mistake.service.as_ref().map(|name| format!("service `{name}`: ")).unwrap_or_default();

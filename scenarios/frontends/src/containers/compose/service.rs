@@ -10,11 +10,11 @@ use stormglass_harness::internal::recording;
 use stormglass_sim::inputs;
 use stormglass_sim::process::container::Limit;
 
-use super::obstacles::{Mistake, Remedy};
+use super::obstacles::{ComposeError, Remedy};
 use super::text::split_words;
 use super::yaml::{Node, Result};
 use super::{Context, Volume, read_variables};
-use crate::base::{Milestone, Policy};
+use crate::base::{DependsOn, Policy};
 
 /// The keys that change nothing in a world. The manual lists them.
 pub(super) const NO_EFFECT: [&str; 26] = [
@@ -119,7 +119,7 @@ pub(crate) struct Network {
 
 #[derive(Serialize)]
 pub(crate) struct Dependency {
-    pub(crate) condition: Milestone,
+    pub(crate) condition: DependsOn,
     pub(crate) required: bool,
 }
 
@@ -132,7 +132,7 @@ pub(crate) struct Healthcheck {
 impl Service {
     /// Parses a service definition. Continues after an invalid setting, and adds each error to
     /// `mistakes`.
-    pub(super) fn read(node: &Node, context: &Context<'_>, mistakes: &mut Vec<Mistake>) -> Service {
+    pub(super) fn read(node: &Node, context: &Context<'_>, mistakes: &mut Vec<ComposeError>) -> Service {
         let mut service = Service { line: node.line, ..Service::default() };
         mistakes.extend(host_name(&node.key, node).err());
         // The keys are sorted, so `environment` overrides `env_file`.
@@ -154,7 +154,7 @@ impl Service {
         } else {
             return service;
         };
-        mistakes.push(Mistake { text: text.to_owned(), ..node.mistake("") });
+        mistakes.push(ComposeError { text: text.to_owned(), ..node.mistake("") });
         service
     }
 
@@ -260,7 +260,7 @@ impl Service {
         self.links.insert(host_name(alias, node)?, other.to_owned());
         self.depends_on
             .entry(other.to_owned())
-            .or_insert(Dependency { condition: Milestone::Started, required: true });
+            .or_insert(Dependency { condition: DependsOn::Started, required: true });
         Ok(())
     }
 
@@ -280,9 +280,9 @@ impl Service {
         let given = node.only(&["condition", "required", "restart"])?.get("condition");
         let known = ["service_started", "service_healthy", "service_completed_successfully"];
         let condition = match given.map(|it| it.one_of(&known)).transpose()? {
-            None | Some("service_started") => Milestone::Started,
-            Some("service_healthy") => Milestone::Healthy,
-            Some(_) => Milestone::Completed,
+            None | Some("service_started") => DependsOn::Started,
+            Some("service_healthy") => DependsOn::Healthy,
+            Some(_) => DependsOn::Completed,
         };
         let required = node.get("required").map_or(Ok(true), Node::flag)?;
         self.depends_on.insert(node.key.clone(), Dependency { condition, required });

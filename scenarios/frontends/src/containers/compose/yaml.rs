@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use yaml_rust2::parser::{Event, Parser};
 use yaml_rust2::scanner::TScalarStyle;
 
-use super::obstacles::{Mistake, Remedy};
+use super::obstacles::{ComposeError, Remedy};
 
 const MAX_DEPTH: usize = 64;
 /// The maximum number of characters of a YAML node's path that are copied into its children's
@@ -17,7 +17,7 @@ const MAX_COPIED: usize = 32 << 20;
 /// About the most bytes that [`parse`] reads in its further attempts.
 const MAX_PARSED_AGAIN: usize = 2 << 20;
 
-pub(super) type Result<T> = std::result::Result<T, Mistake>;
+pub(super) type Result<T> = std::result::Result<T, ComposeError>;
 pub(super) type Map = BTreeMap<String, Node>;
 
 #[derive(Clone)]
@@ -40,14 +40,14 @@ pub(super) enum Value {
 }
 
 impl Node {
-    pub(super) fn mistake(&self, why: impl std::fmt::Display) -> Mistake {
+    pub(super) fn mistake(&self, why: impl std::fmt::Display) -> ComposeError {
         let text = if self.key.is_empty() { why.to_string() } else { format!("`{}`: {why}", self.key) };
-        Mistake { path: self.path.clone(), ..Mistake::in_line(self.line, text) }
+        ComposeError { path: self.path.clone(), ..ComposeError::in_line(self.line, text) }
     }
 
     pub(super) fn unsupported<T>(&self) -> Result<T> {
         let text = format!("the key `{}` is not supported", self.key);
-        Err(Mistake { text, ..self.mistake("") }.with(Remedy::for_key(&self.key)))
+        Err(ComposeError { text, ..self.mistake("") }.with(Remedy::for_key(&self.key)))
     }
 
     /// Assigns a path to each descendant of this node. A list item is named by its text if
@@ -156,7 +156,7 @@ impl Node {
     }
 
     /// Returns a mistake for each setting whose key is not in `keys`.
-    pub(super) fn unsupported_keys(&self, keys: &[&str]) -> Result<Vec<Mistake>> {
+    pub(super) fn unsupported_keys(&self, keys: &[&str]) -> Result<Vec<ComposeError>> {
         let others = self.settings()?.into_iter().filter(|it| !keys.contains(&it.key.as_str()));
         Ok(others.filter_map(|it| it.unsupported::<()>().err()).collect())
     }
@@ -204,7 +204,7 @@ impl Node {
     pub(super) fn replace_texts(
         &mut self,
         new: &dyn Fn(&str) -> std::result::Result<String, String>,
-        mistakes: &mut Vec<Mistake>,
+        mistakes: &mut Vec<ComposeError>,
     ) {
         match &mut self.value {
             Value::Null => {}
@@ -265,7 +265,7 @@ impl Reader<'_> {
                 Ok((Event::StreamStart | Event::DocumentStart | Event::DocumentEnd, _)) => {}
                 Ok(next) => break next,
                 Err(error) => {
-                    return Err(Mistake::in_line(error.marker().line(), error.info()));
+                    return Err(ComposeError::in_line(error.marker().line(), error.info()));
                 }
             }
         };
@@ -336,7 +336,7 @@ pub(super) fn parse(text: &str) -> Result<Node> {
     let mut result = parse_strictly(text);
     let mut last_indented = 0;
     for _ in 0..MAX_PARSED_AGAIN / (text.len() + 4096) {
-        let Err(Mistake { line, text, .. }) = &result else { break };
+        let Err(ComposeError { line, text, .. }) = &result else { break };
         last_indented = match text.as_str() {
             // This names the line of the opening quote.
             "invalid indentation in quoted scalar" => last_indented.max(*line) + 1,
@@ -352,7 +352,7 @@ pub(super) fn parse(text: &str) -> Result<Node> {
 
 fn parse_strictly(text: &str) -> Result<Node> {
     let mut reader = Reader { parser: Parser::new_from_str(text), anchors: BTreeMap::new(), copied: 0 };
-    let document = reader.next("", 0)?.ok_or(Mistake::in_line(1, "it is empty"))?;
+    let document = reader.next("", 0)?.ok_or(ComposeError::in_line(1, "it is empty"))?;
     while let Some(other) = reader.next("", 0)? {
         if !other.is_null() {
             return Err(other.mistake("a second document is not supported"));

@@ -62,13 +62,13 @@ enum Kind {
 
 /// What an image may still add.
 #[derive(Clone, Copy)]
-pub(super) struct Room {
+pub(super) struct SizeBudget {
     bytes: u64,
     entries: u64,
 }
 
-impl Room {
-    pub(super) const ALL: Room = Room { bytes: MAX_BYTES, entries: MAX_ENTRIES };
+impl SizeBudget {
+    pub(super) const ALL: SizeBudget = SizeBudget { bytes: MAX_BYTES, entries: MAX_ENTRIES };
 
     fn take(&mut self, kind: &Kind) -> io::Result<()> {
         let size = if let Kind::File(size) = kind { *size } else { 0 };
@@ -76,7 +76,7 @@ impl Room {
             let limit = format!("{} GiB and {MAX_ENTRIES} entries", MAX_BYTES >> 30);
             return Err(io::Error::other(format!("the image is larger than the limit of {limit}")));
         }
-        *self = Room { bytes: self.bytes - size, entries: self.entries - 1 };
+        *self = SizeBudget { bytes: self.bytes - size, entries: self.entries - 1 };
         Ok(())
     }
 }
@@ -104,7 +104,7 @@ pub(super) fn inner_path(path: &[u8]) -> io::Result<String> {
 
 impl Layer {
     /// Returns its folder in the cache. What it unpacks for that is taken from `room`.
-    pub(super) fn provide(&self, store: &Store, room: &mut Room) -> io::Result<PathBuf> {
+    pub(super) fn provide(&self, store: &Store, room: &mut SizeBudget) -> io::Result<PathBuf> {
         let (name, mut is_verified) = (digits(&self.diff_id)?, false);
         let folder = cache::provide(&format!("layers-{FORMAT}"), name, |folder| {
             is_verified = true;
@@ -134,7 +134,7 @@ impl Layer {
     }
 }
 
-fn unpack(archive: &mut dyn Read, folder: &Path, room: &mut Room) -> io::Result<()> {
+fn unpack(archive: &mut dyn Read, folder: &Path, room: &mut SizeBudget) -> io::Result<()> {
     fs::create_dir(folder)?;
     let mut entries = Vec::new();
     for member in tar::Archive::new(archive).entries()? {
@@ -226,7 +226,7 @@ impl Entry {
 
 impl List {
     /// Lays the entries over a tree. `folder` has their contents.
-    pub(super) fn apply(&self, folder: &str, root: &mut Tree, room: &mut Room) -> io::Result<()> {
+    pub(super) fn apply(&self, folder: &str, root: &mut Tree, room: &mut SizeBudget) -> io::Result<()> {
         if self.format != FORMAT {
             return Err(io::Error::other(format!(
                 "format {}, this version reads format {FORMAT}",
@@ -280,7 +280,7 @@ mod tests {
         let list: List =
             serde_json::from_str(&format!(r#"{{"format":1,"entries":[{}]}}"#, entries.join(","))).unwrap();
         let mut root = Tree::default();
-        list.apply("/cache", &mut root, &mut { Room::ALL }).unwrap();
+        list.apply("/cache", &mut root, &mut { SizeBudget::ALL }).unwrap();
         assert!(
             matches!(&root.find("l").unwrap().content, Content::File { size: 3, stored } if stored == "/cache/1")
         );

@@ -18,7 +18,7 @@ use stormglass_sim::inputs;
 use stormglass_sim::process::container::{Content, Tree};
 
 pub(super) use engine::Origin;
-use layer::{LIST, List, Room};
+use layer::{LIST, List, SizeBudget};
 use manifest::Manifest;
 use store::Store;
 
@@ -71,7 +71,7 @@ impl Image {
             Ok(serde_json::to_string(&unpack(reference, folder, origin)?)?)
         })?;
         let Unpacked { digests, config, layers } = serde_json::from_str(&recorded)?;
-        let (mut root, mut room) = (Tree::default(), Room::ALL);
+        let (mut root, mut room) = (Tree::default(), SizeBudget::ALL);
         for folder in layers {
             let list = inputs::read(Path::new(&folder).join(LIST))
                 .and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
@@ -110,7 +110,7 @@ fn unpack(reference: &str, folder: &Path, origin: Origin) -> io::Result<Unpacked
         Some("oci" | "oci-archive") => Manifest::of_layout(&store, tag)?,
         _ => Manifest::of_docker(&store, tag)?,
     };
-    let (mut layers, mut room) = (Vec::new(), Room::ALL);
+    let (mut layers, mut room) = (Vec::new(), SizeBudget::ALL);
     for layer in &manifest.layers {
         let folder = layer
             .provide(&store, &mut room)

@@ -6,11 +6,11 @@ mod worker;
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 use stormglass_checker::workloads;
+use stormglass_harness::internal::history::BuiltIn;
+use stormglass_harness::internal::workloads::generator::{Generator, GeneratorConfig, Op, OpMix};
 
 use super::settings::Settings;
 use crate::workloads::Generated;
-use stormglass_harness::internal::history::BuiltIn;
-use stormglass_harness::internal::workloads::generator::{Generator, Mix, Op, Shape};
 pub(super) use worker::Worker;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
@@ -48,7 +48,7 @@ impl Workload {
         self.checked_as().name()
     }
 
-    fn mix(self) -> Mix {
+    fn mix(self) -> OpMix {
         Generated::of(BuiltIn::Workload(self.checked_as())).expect("each workload has a record").mix
     }
 
@@ -87,7 +87,7 @@ pub(crate) fn has_workload(checker: BuiltIn) -> bool {
 /// Creates the generator of a test.
 pub(super) fn generator(settings: &Settings) -> Generator {
     let Settings { clients, key_count, max_txn_length, max_writes_per_key, .. } = *settings;
-    Generator::new(Shape {
+    Generator::new(GeneratorConfig {
         mix: settings.workload.mix(),
         nodes: settings.nodes.len(),
         clients,

@@ -8,9 +8,9 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::{Operation, Outcome};
-use stormglass_harness::internal::cluster::{Exchange, Quote};
+use stormglass_harness::internal::cluster::{QuotedError, RehearsalStep};
 use stormglass_harness::internal::history::attempt_of;
-use stormglass_harness::internal::recovery::{Access, Attempt, Ending};
+use stormglass_harness::internal::recovery::{Attempt, DataAccess, OpEnding};
 use stormglass_sim::time::sleep;
 
 use super::{Op, Workload};
@@ -118,14 +118,14 @@ impl Worker {
     }
 
     /// Performs an operation that only the recovery rule sees.
-    pub(in crate::maelstrom) async fn probe(&self, op: &Op) -> Exchange {
+    pub(in crate::maelstrom) async fn probe(&self, op: &Op) -> RehearsalStep {
         let result = self.attempt(op).await;
         let ok = result.as_ref().err().is_none_or(Failure::is_about_data);
         let answer = result.map_or_else(
             |failure| failure.text(),
             |value| value.map(|it| it.to_string()).unwrap_or_default(),
         );
-        Exchange { request: call_of(op, 0).f, answer, ok }
+        RehearsalStep { request: call_of(op, 0).f, answer, ok }
     }
 
     /// Executes an operation, and adds its outcome to the recovery rule.
@@ -135,15 +135,15 @@ impl Worker {
         let access = match op {
             // These may end without any request.
             Op::Crash | Op::Assign(_) | Op::Poll => return result,
-            Op::Send { key, .. } => Access::Write(vec![key.clone()]),
+            Op::Send { key, .. } => DataAccess::Write(vec![key.clone()]),
             _ => attempt_of(&call_of(op, 0), called_at).access,
         };
         let ending = match &result {
-            Ok(_) => Ending::Answered,
-            Err(failure) if failure.is_about_data() && access == Access::Read => Ending::Answered,
-            Err(failure) if failure.is_about_data() => Ending::Declined,
-            Err(failure) if failure.is_definite() => Ending::Failed,
-            Err(_) => Ending::Unknown,
+            Ok(_) => OpEnding::Answered,
+            Err(failure) if failure.is_about_data() && access == DataAccess::Read => OpEnding::Answered,
+            Err(failure) if failure.is_about_data() => OpEnding::Declined,
+            Err(failure) if failure.is_definite() => OpEnding::Failed,
+            Err(_) => OpEnding::Unknown,
         };
         let error = result.as_ref().err().filter(|_| !ending.is_answer()).map(Failure::text);
         let attempt =
@@ -153,7 +153,7 @@ impl Worker {
         attempt
             .error
             .iter()
-            .for_each(|text| journal.errors.add(Quote { subject: &attempt.name, text, count: 1 }));
+            .for_each(|text| journal.errors.add(QuotedError { subject: &attempt.name, text, count: 1 }));
         let mut availability = journal.availability.borrow_mut();
         availability.add_operation(&self.node, &attempt);
         availability.add_request(&self.node, &attempt, !matches!(result, Err(Failure::Timeout)));

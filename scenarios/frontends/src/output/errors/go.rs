@@ -1,6 +1,6 @@
 //! Reads Go's panics and the reports of its race detector.
 
-use stormglass_harness::internal::Origin;
+use stormglass_harness::internal::ErrorOrigin;
 
 use super::MAX_ORIGINS;
 use crate::output::text::{contains_any, indentation, is_listed, starts_with_any};
@@ -104,9 +104,9 @@ impl Panic {
     }
 
     /// Returns where the panic was raised or, after a timeout of `go test`, where each test waits.
-    pub(super) fn origins(&self) -> Vec<Origin> {
+    pub(super) fn origins(&self) -> Vec<ErrorOrigin> {
         let stacks = || self.kept.iter().chain([&self.current]);
-        let at = |frames| Origin { frames, ..Origin::of(&self.message) };
+        let at = |frames| ErrorOrigin { frames, ..ErrorOrigin::of(&self.message) };
         let is_hang = contains_any(&self.message, &["test timed out after", "all goroutines are asleep"]);
         if !is_hang || !stacks().any(Stack::is_running_test) {
             return vec![at(Vec::from_iter(stacks().find_map(Stack::function)))];
@@ -124,7 +124,7 @@ impl Panic {
 /// The data races of a program. The detector lets it continue, and fails it at the end.
 #[derive(Default)]
 pub(in crate::output) struct Races {
-    pub(in crate::output) found: Vec<Origin>,
+    pub(in crate::output) found: Vec<ErrorOrigin>,
     /// Whether the detector has printed its count, as it does if the program succeeds otherwise.
     pub(super) are_only_failure: bool,
     /// The stacks of the report that is being read. The first two are those of the accesses.
@@ -144,7 +144,7 @@ impl Races {
             let mut frames = Vec::from_iter(stacks.iter().take(2).filter_map(Stack::function));
             frames.sort();
             frames.dedup();
-            let race = Origin { frames, ..Origin::of("data race") };
+            let race = ErrorOrigin { frames, ..ErrorOrigin::of("data race") };
             if !self.found.contains(&race) && self.found.len() < MAX_ORIGINS {
                 self.found.push(race);
             }

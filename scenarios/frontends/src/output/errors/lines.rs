@@ -9,7 +9,7 @@ use crate::output::text::{contains_any, is_listed, starts_with_any, words};
 const ERROR_WORDS: [&str; 6] = ["error", "fail", "fatal", "panic", "assert", "exception"];
 
 /// A line that has only these words announces an exit without giving a reason.
-const FAREWELL_WORDS: &str = "abort aborted aborting after an application attempts bye cleaning closing code \
+const EXIT_NOTICE_WORDS: &str = "abort aborted aborting after an application attempts bye cleaning closing code \
     command core done down due dumped error errors exception exit exited exiting fail failed fatal giving goodbye \
     main now occurred process program retries root server shutdown shutting startup status stopped stopping target \
     targets terminated terminating test tests the to unexpected unhandled up with worker";
@@ -67,7 +67,7 @@ impl Line {
     pub(super) fn may_be_reason(&self) -> bool {
         !starts_with_any(&self.text, &CONTINUATIONS)
             && !starts_with_any(&self.text, &["DEBUG:", "INFO:", "WARNING:"])
-            && self.error().is_some_and(|message| !is_farewell(&message))
+            && self.error().is_some_and(|message| !is_exit_notice(&message))
     }
 }
 
@@ -76,8 +76,8 @@ pub(in crate::output) fn names_obstacle(text: &str) -> bool {
     words(text).any(|word| is_listed(word, "already cannot corrupt could deadlock denied exists invalid locked missing refused refusing stale unable"))
 }
 
-pub(in crate::output) fn is_farewell(message: &str) -> bool {
-    starts_with_any(message, &WRAPPERS) || words(message).all(|word| is_listed(word, FAREWELL_WORDS))
+pub(in crate::output) fn is_exit_notice(message: &str) -> bool {
+    starts_with_any(message, &WRAPPERS) || words(message).all(|word| is_listed(word, EXIT_NOTICE_WORDS))
 }
 
 pub(in crate::output) fn mentions_retry(text: &str) -> bool {

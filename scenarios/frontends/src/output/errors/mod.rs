@@ -7,17 +7,16 @@ mod rust;
 mod stack_trace;
 pub(super) mod uncaught;
 
-pub(super) use go::Races;
-pub(super) use lines::{is_farewell, mentions_retry, names_obstacle};
-pub(super) use python::Traceback;
-pub(super) use stack_trace::StackTrace;
-
-use stormglass_harness::internal::Origin;
+use stormglass_harness::internal::ErrorOrigin;
 use stormglass_sim::process::Stream;
 
 use self::lines::Line;
 use super::released::fatal_message;
 use super::text::{contains_any, indentation, starts_with_any};
+pub(super) use go::Races;
+pub(super) use lines::{is_exit_notice, mentions_retry, names_obstacle};
+pub(super) use python::Traceback;
+pub(super) use stack_trace::StackTrace;
 
 /// A program that prints more unrelated lines than this after an error has survived it.
 const SURVIVED_AFTER: usize = 20;
@@ -108,7 +107,7 @@ impl Errors {
             let mut trace = StackTrace::new(&self.previous);
             trace.read(line);
             Format::Message(trace)
-        } else if causes.read(line) && !is_farewell(&self.previous) {
+        } else if causes.read(line) && !is_exit_notice(&self.previous) {
             Format::Message(StackTrace::new(&self.previous))
         } else {
             return false;
@@ -122,7 +121,7 @@ impl Errors {
     }
 
     /// Returns the root causes of the latest report, whatever has followed it.
-    pub(super) fn causes(&self) -> Vec<Origin> {
+    pub(super) fn causes(&self) -> Vec<ErrorOrigin> {
         self.report.as_ref().map(Report::origins).unwrap_or_default()
     }
 
@@ -137,37 +136,37 @@ impl Errors {
     }
 
     /// Removes and returns the data races that Go's detector has reported.
-    pub(super) fn take_races(&mut self) -> Vec<Origin> {
+    pub(super) fn take_races(&mut self) -> Vec<ErrorOrigin> {
         std::mem::take(&mut self.races.found)
     }
 
     /// Returns the reasons for an exit at this point. If there is none, see `last_line`.
-    pub(super) fn reasons(&self) -> Vec<Origin> {
+    pub(super) fn reasons(&self) -> Vec<ErrorOrigin> {
         let races = &self.races.found;
         if !races.is_empty() && self.races.are_only_failure {
             return races.clone();
         }
         let mut reasons = self.unsurvived();
         if !races.is_empty() && reasons.is_empty() {
-            reasons.extend(self.last_line().filter(|it| !is_farewell(it)).map(Origin::of));
+            reasons.extend(self.last_line().filter(|it| !is_exit_notice(it)).map(ErrorOrigin::of));
         }
         reasons.extend_from_slice(races);
         reasons
     }
 
     /// Returns the causes of the latest report, or the error message that has superseded it.
-    fn unsurvived(&self) -> Vec<Origin> {
+    fn unsurvived(&self) -> Vec<ErrorOrigin> {
         let Some(report) = self.report.as_ref().filter(|_| self.later.len() <= SURVIVED_AFTER) else {
             return Vec::new();
         };
         let mut origins = report.origins();
-        let sequel = self.later.iter().rfind(|line| line.may_be_reason());
-        let Some(sequel) = sequel.filter(|_| !report.ends_program()) else { return origins };
-        let message = sequel.error().unwrap_or_default();
+        let later_line = self.later.iter().rfind(|line| line.may_be_reason());
+        let Some(later_line) = later_line.filter(|_| !report.ends_program()) else { return origins };
+        let message = later_line.error().unwrap_or_default();
         let was_retried =
             mentions_retry(&report.heading) || self.later.iter().any(|it| mentions_retry(&it.text));
-        if was_retried || sequel.has_error_level() {
-            return vec![Origin::of(message)];
+        if was_retried || later_line.has_error_level() {
+            return vec![ErrorOrigin::of(message)];
         }
         // The line may be the real reason, a remark on the exception, or the rest of its message.
         // Dropping either of the two could merge different bugs.
@@ -180,7 +179,7 @@ impl Errors {
 
     /// Like `reasons`, but returns only errors that cannot be mistaken for the noise with which test
     /// runners and their wrappers end.
-    pub(super) fn clear_reasons(&self) -> Vec<Origin> {
+    pub(super) fn clear_reasons(&self) -> Vec<ErrorOrigin> {
         let mut reasons = self.unsurvived();
         reasons.retain(|origin| {
             let Some(report) = &self.report else { return false };
@@ -190,7 +189,7 @@ impl Errors {
                 && !contains_any(message, &["CalledProcessError", "Error: Command failed"])
         });
         if reasons.is_empty() && starts_with_any(&self.previous, &["error: ", "Error: "]) {
-            reasons.extend((!is_farewell(&self.previous)).then(|| Origin::of(&self.previous)));
+            reasons.extend((!is_exit_notice(&self.previous)).then(|| ErrorOrigin::of(&self.previous)));
         }
         reasons
     }
@@ -203,7 +202,7 @@ impl Errors {
 
     /// Returns the message of the latest error, even if the program has survived it.
     pub(super) fn latest(&self) -> Option<String> {
-        let first = |origins: Vec<Origin>| origins.into_iter().next()?.message;
+        let first = |origins: Vec<ErrorOrigin>| origins.into_iter().next()?.message;
         let is_fatal = self.report.as_ref().is_some_and(Report::ends_program);
         first(self.unsurvived())
             .filter(|_| is_fatal)
@@ -241,7 +240,7 @@ impl Report {
         self.is_fatal || matches!(&self.format, Format::Rust(panics) if panics.has_main())
     }
 
-    fn origins(&self) -> Vec<Origin> {
+    fn origins(&self) -> Vec<ErrorOrigin> {
         let mut origins = match &self.format {
             Format::Python(traceback) => traceback.origins(),
             Format::Rust(panics) => panics.origins(),

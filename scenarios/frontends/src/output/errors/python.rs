@@ -1,6 +1,6 @@
 //! Reads Python tracebacks, including chained exceptions and exception groups.
 
-use stormglass_harness::internal::Origin;
+use stormglass_harness::internal::ErrorOrigin;
 
 use super::MAX_ORIGINS;
 use crate::output::text::{contains_any, indentation, starts_with_any};
@@ -144,7 +144,7 @@ impl Traceback {
     }
 
     /// Returns one origin for each root cause. Those of assertions have a `statement`.
-    pub(in crate::output) fn origins(&self) -> Vec<Origin> {
+    pub(in crate::output) fn origins(&self) -> Vec<ErrorOrigin> {
         let mut whole = self.clone();
         whole.set_depth(0);
         whole.outermost.roots().into_iter().map(Exception::into_origin).collect()
@@ -219,11 +219,11 @@ impl Exception {
             .unwrap_or_else(|| format!("after an exception{place}: {}", self.message.unwrap_or_default()))
     }
 
-    fn into_origin(mut self) -> Origin {
+    fn into_origin(mut self) -> ErrorOrigin {
         let message = self.message.as_deref().unwrap_or_default();
         let is_assertion = starts_with_any(message, &["AssertionError", "assert ", "Failed: "]);
         self.statements.reverse();
-        Origin {
+        ErrorOrigin {
             last_line: None,
             superseded: None,
             statement: (is_assertion && !self.statements.is_empty()).then(|| self.statements.join(" < ")),

@@ -1,6 +1,6 @@
 //! Reads Rust's panics, and the lists of causes that anyhow and eyre print.
 
-use stormglass_harness::internal::Origin;
+use stormglass_harness::internal::ErrorOrigin;
 
 use super::MAX_ORIGINS;
 use crate::output::text::{
@@ -77,7 +77,7 @@ impl Panics {
     }
 
     /// Returns the first panic, and that of the main thread unless it follows from the first.
-    pub(super) fn origins(&self) -> Vec<Origin> {
+    pub(super) fn origins(&self) -> Vec<ErrorOrigin> {
         let is_independent = |it: &&Panic| it.is_main && !contains_any(&it.message, &CONSEQUENCES);
         self.all[..1].iter().chain(self.all[1..].iter().filter(is_independent)).map(Panic::origin).collect()
     }
@@ -108,14 +108,17 @@ impl Panic {
         }
     }
 
-    fn origin(&self) -> Origin {
+    fn origin(&self) -> ErrorOrigin {
         let is_generic = starts_with_any(&self.message, &GENERIC_PREFIXES)
             || GENERIC_ENDINGS.iter().any(|ending| self.message.ends_with(ending));
         let place =
             if is_generic { file_and_column(&self.location) } else { file_name(&self.location).to_owned() };
         let function =
             self.own_function.clone().filter(|_| is_generic || contains_any(&self.location, &LIBRARIES));
-        Origin { frames: [place].into_iter().chain(function).collect(), ..Origin::of(&self.message) }
+        ErrorOrigin {
+            frames: [place].into_iter().chain(function).collect(),
+            ..ErrorOrigin::of(&self.message)
+        }
     }
 }
 
@@ -156,7 +159,7 @@ impl Causes {
     }
 
     /// Makes the root cause the message. The messages around it stand in for the missing stack.
-    pub(super) fn apply(&self, origin: &mut Origin) {
+    pub(super) fn apply(&self, origin: &mut ErrorOrigin) {
         if let Some((root, wrappers)) = self.messages.split_last() {
             let outermost = origin.message.replace(root.clone());
             origin.context =

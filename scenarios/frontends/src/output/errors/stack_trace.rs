@@ -1,6 +1,6 @@
 //! Reads the stack traces of Java and JavaScript, including causes and the members of an `AggregateError`.
 
-use stormglass_harness::internal::Origin;
+use stormglass_harness::internal::ErrorOrigin;
 
 use super::MAX_ORIGINS;
 use crate::output::text::{contains_any, file_name, indentation, is_number, starts_with_any};
@@ -150,7 +150,7 @@ impl StackTrace {
     }
 
     /// Returns one origin for each exception that has no cause.
-    pub(in crate::output) fn origins(&self) -> Vec<Origin> {
+    pub(in crate::output) fn origins(&self) -> Vec<ErrorOrigin> {
         let all = &self.exceptions;
         let origin = |root: &Exception| {
             let outwards = || std::iter::successors(Some(root), |it| Some(&all[it.parent?]));
@@ -159,7 +159,7 @@ impl StackTrace {
             };
             let frame =
                 outwards().find_map(own).or_else(|| outwards().find_map(|it| it.innermost_function.clone()));
-            Origin { frames: Vec::from_iter(frame), ..Origin::of(&root.message) }
+            ErrorOrigin { frames: Vec::from_iter(frame), ..ErrorOrigin::of(&root.message) }
         };
         let is_root = |index: &usize| all.iter().all(|it| it.parent != Some(*index));
         (0..all.len()).filter(is_root).map(|index| origin(&all[index])).collect()

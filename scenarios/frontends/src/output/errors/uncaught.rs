@@ -1,6 +1,6 @@
 //! Finds the exceptions that end a thread or a task, while their process keeps running.
 
-use stormglass_harness::internal::Origin;
+use stormglass_harness::internal::ErrorOrigin;
 use stormglass_sim::process::Stream;
 
 use super::{Errors, Format};
@@ -34,7 +34,7 @@ const GENERIC_NAMES: [&str; 6] =
 const FETCH_ERRORS: [&str; 2] = ["TypeError: fetch failed", "TypeError: terminated"];
 
 /// Returns whether a program's last error is one that no unavailable dependency justifies.
-pub(crate) fn is_programming_error(origin: &Origin) -> bool {
+pub(crate) fn is_programming_error(origin: &ErrorOrigin) -> bool {
     let message = origin.message.as_deref().unwrap_or_default();
     let class = message.split([':', ' ']).next().and_then(|name| name.rsplit('.').next());
     PROGRAMMING_ERRORS.split(' ').any(|name| Some(name) == class) && !FETCH_ERRORS.contains(&message)
@@ -130,10 +130,10 @@ impl Uncaught {
         self.plain.is_some()
     }
 
-    pub(crate) fn origin(&self) -> Origin {
+    pub(crate) fn origin(&self) -> ErrorOrigin {
         self.plain
             .as_ref()
-            .map(Origin::of)
+            .map(ErrorOrigin::of)
             .or_else(|| self.errors.causes().into_iter().next())
             .unwrap_or_default()
     }
@@ -188,11 +188,11 @@ mod tests {
         for message in
             ["TypeError: x is null", "java.lang.NullPointerException", "runtime error: index out of range"]
         {
-            assert!(is_programming_error(&Origin::of(message)), "{message}");
+            assert!(is_programming_error(&ErrorOrigin::of(message)), "{message}");
         }
         for message in ["TypeError: fetch failed", "Error: connect ECONNREFUSED", "DuplicateKeyError: 3", ""]
         {
-            assert!(!is_programming_error(&Origin::of(message)), "{message}");
+            assert!(!is_programming_error(&ErrorOrigin::of(message)), "{message}");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Scans a program's output for the reason why it exited: a panic, an exception or its last error
 //! message.
 
-use stormglass_harness::internal::{LogLevel, LogLine, Origin};
+use stormglass_harness::internal::{ErrorOrigin, LogLevel, LogLine};
 use stormglass_sim::process::Stream;
 
 /// If a program prints more than this many unrelated lines after an error, that error is not
@@ -40,7 +40,7 @@ enum Expected {
 #[derive(Default)]
 pub(super) struct LastError {
     /// The message and code location of the most recent fatal error, such as a panic.
-    report: Origin,
+    report: ErrorOrigin,
     expected: Expected,
     /// The number of unrelated lines printed since `report`.
     age: usize,
@@ -78,8 +78,11 @@ impl LastError {
     }
 
     fn begin(&mut self, message: Option<String>, expected: Expected) {
-        *self =
-            LastError { report: Origin { message, ..Origin::default() }, expected, ..LastError::default() };
+        *self = LastError {
+            report: ErrorOrigin { message, ..ErrorOrigin::default() },
+            expected,
+            ..LastError::default()
+        };
     }
 
     /// Adds a line to the current error report. Returns false if the line does not belong to the
@@ -124,7 +127,7 @@ impl LastError {
 
     /// Returns the most recent fatal error, unless the program printed more than `SURVIVED_AFTER`
     /// unrelated lines after it.
-    pub(super) fn report(&self) -> Option<Origin> {
+    pub(super) fn report(&self) -> Option<ErrorOrigin> {
         (self.report.message.is_some() && self.age <= SURVIVED_AFTER).then(|| self.report.clone())
     }
 

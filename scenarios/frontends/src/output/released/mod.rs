@@ -7,14 +7,14 @@ mod failed_tests;
 mod last_error;
 mod test_reports;
 
+use std::collections::BTreeMap;
+
+use stormglass_harness::internal::ErrorOrigin;
+use stormglass_sim::process::Stream;
+
 pub(super) use failed_tests::name_in;
 pub(super) use last_error::fatal_message;
 pub(super) use test_reports::{after_place, between_rulers};
-
-use std::collections::BTreeMap;
-
-use stormglass_harness::internal::Origin;
-use stormglass_sim::process::Stream;
 
 /// The failed tests and the last error of one execution of a program.
 #[derive(Default)]
@@ -40,7 +40,7 @@ impl ReleasedReader {
     }
 
     /// Returns the origin of a deliberate exit. `crash` has the stack of an abort, if there was one.
-    pub(super) fn origin(&self, crash: Origin) -> Origin {
-        self.error.report().unwrap_or_else(|| Origin { message: self.error.last_line(), ..crash })
+    pub(super) fn origin(&self, crash: ErrorOrigin) -> ErrorOrigin {
+        self.error.report().unwrap_or_else(|| ErrorOrigin { message: self.error.last_line(), ..crash })
     }
 }

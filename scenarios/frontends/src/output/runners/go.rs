@@ -1,6 +1,6 @@
 //! Reads the failures that Go's test programs and `go test` report.
 
-use stormglass_harness::internal::Origin;
+use stormglass_harness::internal::ErrorOrigin;
 use stormglass_sim::process::Stream;
 
 use super::{MAX_FAILURES, Results, Runner, test, without_long_numbers};
@@ -37,7 +37,7 @@ struct Test {
     errors: Vec<Message>,
     last: Option<Message>,
     /// Its panic and its data races.
-    crashes: Vec<Origin>,
+    crashes: Vec<ErrorOrigin>,
 }
 
 struct Message {
@@ -59,7 +59,7 @@ impl Runner for GoTest {
             self.tests.retain(|test| test.name != name || test.failed_at.is_some());
         } else if line.starts_with("FAIL\t") {
             if line.ends_with(" failed]") {
-                results.abort(vec![Origin::of(line.replace('\t', " "))]);
+                results.abort(vec![ErrorOrigin::of(line.replace('\t', " "))]);
             } else if !self.is_complete && !self.has_failed() {
                 results.abort(self.reasons());
             }
@@ -97,7 +97,7 @@ impl Runner for GoTest {
             }
         }
         for failed in &tests {
-            let messages = failed.errors.iter().chain(&failed.last).map(|it| Origin::of(&it.text));
+            let messages = failed.errors.iter().chain(&failed.last).map(|it| ErrorOrigin::of(&it.text));
             let causes = Vec::from_iter(messages.chain(failed.crashes.iter().cloned()));
             if !causes.is_empty() || !tests.iter().any(|other| failed.is_parent_of(&other.name)) {
                 let (top, subtest) = failed.name.split_at(failed.name.find('/').unwrap_or(failed.name.len()));
@@ -114,7 +114,7 @@ impl GoTest {
         self.tests.iter().any(|test| test.failed_at.is_some())
     }
 
-    fn reasons(&self) -> Vec<Origin> {
+    fn reasons(&self) -> Vec<ErrorOrigin> {
         self.errors.iter().flat_map(Errors::clear_reasons).collect()
     }
 

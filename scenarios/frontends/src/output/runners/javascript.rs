@@ -1,6 +1,6 @@
 //! Reads the failures that Jest and Mocha report, and the errors of all JavaScript test runners.
 
-use stormglass_harness::internal::{FailedTest, Origin};
+use stormglass_harness::internal::{ErrorOrigin, FailedTest};
 
 use super::{Results, Runner, summary, test, without_long_numbers};
 use crate::output::errors::StackTrace;
@@ -78,7 +78,7 @@ impl Runner for Jest {
             self.finish(results);
             self.current = name_in(line).map(|former| Failure::new(name, [former]));
         } else if line.starts_with("Jest: ") && line.contains("threshold") {
-            results.abort(vec![Origin::of(line)]);
+            results.abort(vec![ErrorOrigin::of(line)]);
         } else if indentation(line) == 0 {
             self.finish(results);
         } else if let Some(failure) = &mut self.current {

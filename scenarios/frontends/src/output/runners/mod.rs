@@ -12,7 +12,7 @@ mod summary;
 
 use std::collections::BTreeMap;
 
-use stormglass_harness::internal::{FailedTest, Origin, TestReport};
+use stormglass_harness::internal::{ErrorOrigin, FailedTest, TestReport};
 use stormglass_sim::process::Stream;
 
 use super::errors::Errors;
@@ -87,7 +87,7 @@ impl Runners {
         let mut results = self.results;
         for name in names {
             if !results.report.failures.iter().any(|test| test.former_names.contains(name)) {
-                let cause = assertions.get(name).map(|text| Origin::of(headline(text)));
+                let cause = assertions.get(name).map(|text| ErrorOrigin::of(headline(text)));
                 results.add(
                     FailedTest { has_exact_name: false, ..test(name, [&**name]) },
                     Vec::from_iter(cause),
@@ -116,15 +116,20 @@ impl Runners {
 
 impl Results {
     /// Records a failed test, with one failure for each of its causes.
-    fn add(&mut self, test: FailedTest, causes: Vec<Origin>) {
+    fn add(&mut self, test: FailedTest, causes: Vec<ErrorOrigin>) {
         self.add_with(test, causes, |cause| cause);
     }
 
     /// Like `add`, but `reduce` selects the parts of each cause that identify it.
-    fn add_with(&mut self, test: FailedTest, mut causes: Vec<Origin>, reduce: impl Fn(Origin) -> Origin) {
+    fn add_with(
+        &mut self,
+        test: FailedTest,
+        mut causes: Vec<ErrorOrigin>,
+        reduce: impl Fn(ErrorOrigin) -> ErrorOrigin,
+    ) {
         self.named += 1;
         if causes.is_empty() {
-            causes.push(Origin::default());
+            causes.push(ErrorOrigin::default());
         }
         for cause in causes {
             if self.report.failures.len() == MAX_FAILURES {
@@ -140,7 +145,7 @@ impl Results {
     }
 
     /// Records that a runner has failed outside its tests, for these reasons or for an unknown one.
-    fn abort(&mut self, reasons: Vec<Origin>) {
+    fn abort(&mut self, reasons: Vec<ErrorOrigin>) {
         self.report.is_cut_short |= reasons.is_empty();
         self.report.other_errors.extend(reasons);
         self.report.other_errors.truncate(MAX_FAILURES);

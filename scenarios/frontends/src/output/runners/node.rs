@@ -1,6 +1,6 @@
 //! Reads the failures that `node --test` reports, in the formats TAP and spec.
 
-use stormglass_harness::internal::Origin;
+use stormglass_harness::internal::ErrorOrigin;
 use stormglass_sim::process::Stream;
 
 use super::javascript::{Failure, MAX_DEPTH, SEPARATOR};
@@ -11,7 +11,7 @@ use crate::output::text::{indentation, starts_with_any};
 
 /// Reports a failure. If a whole file has failed, Node says only "test failed", and `printed` has the
 /// errors that the file printed before.
-fn report(failure: Failure, printed: Vec<Origin>, results: &mut Results) {
+fn report(failure: Failure, printed: Vec<ErrorOrigin>, results: &mut Results) {
     let is_of_file =
         failure.trace.as_ref().is_some_and(|it| it.message().trim_matches('\'') == "test failed");
     if is_of_file && !printed.is_empty() {
@@ -56,7 +56,7 @@ impl Runner for Tap {
         } else if line.starts_with("1..") || line.starts_with("# fail ") {
             *self = Tap::default();
         } else if line.starts_with("Bail out!") {
-            results.abort(vec![Origin::of(line)]);
+            results.abort(vec![ErrorOrigin::of(line)]);
         } else if let Some(comment) = line.strip_prefix("# ") {
             self.printed.read(Stream::Stdout, comment);
         } else if text.starts_with("not ok ")
@@ -126,7 +126,7 @@ struct Entry {
     /// The name and the duration, which are the same in the tree and in the list.
     title: String,
     failure: Failure,
-    printed: Vec<Origin>,
+    printed: Vec<ErrorOrigin>,
     has_subtests: bool,
 }
 

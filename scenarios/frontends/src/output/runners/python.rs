@@ -1,6 +1,6 @@
 //! Reads the failures that pytest and unittest report.
 
-use stormglass_harness::internal::Origin;
+use stormglass_harness::internal::ErrorOrigin;
 
 use super::{MAX_FAILURES, Results, Runner, headline, summary, test};
 use crate::output::errors::Traceback;
@@ -9,7 +9,7 @@ use crate::output::text::{contains_any, starts_with_any, words};
 
 /// Drops the generated part of an assertion's message if its source line is known. That part
 /// consists of values, and even its wording depends on them.
-fn without_generated_text(mut cause: Origin) -> Origin {
+fn without_generated_text(mut cause: ErrorOrigin) -> ErrorOrigin {
     let (Some(statement), Some(message)) = (&cause.statement, &cause.message) else { return cause };
     let text = message.trim_start_matches("AssertionError").trim_start_matches(": ");
     let own_text = match statement.contains(".assert") {
@@ -61,7 +61,7 @@ impl Runner for Pytest {
             _ if summary::is_of_pytest(line) => self.finish(results),
             Some("PASSES" | "XFAILURES" | "XPASSES" | "warnings summary") => self.part = Some(Part::Other),
             _ if line.starts_with('!') && contains_any(line, &["Exit: ", "KeyboardInterrupt"]) => {
-                results.abort(vec![Origin::of(line.trim_matches(['!', ' ']))]);
+                results.abort(vec![ErrorOrigin::of(line.trim_matches(['!', ' ']))]);
             }
             _ if line.starts_with("INTERNALERROR>") => results.abort(Vec::new()),
             _ if self.part == Some(Part::List) => self.read_list(line, results),
@@ -110,7 +110,7 @@ impl Pytest {
         let causes = match self.sections.iter().position(is_own) {
             Some(index) => self.sections.remove(index).traceback.origins(),
             None if kind == "ERROR" => {
-                Vec::from_iter(end.map(|at| Origin::of(headline(&entry[at + " - ".len()..]))))
+                Vec::from_iter(end.map(|at| ErrorOrigin::of(headline(&entry[at + " - ".len()..]))))
             }
             // `released` reads the formats that have no sections.
             None => return,

@@ -1,6 +1,6 @@
 //! Parses the reports of ASan, LSan, MSan, TSan, UBSan and Go's race detector.
 
-use stormglass_harness::internal::Origin;
+use stormglass_harness::internal::ErrorOrigin;
 
 use crate::output::errors::Races;
 use crate::output::text::{contains_any, file_and_column, file_name, is_number};
@@ -124,7 +124,7 @@ impl Report {
     }
 
     /// Returns the kind and the frames, which identify the report.
-    pub(super) fn origin(&self) -> Origin {
+    pub(super) fn origin(&self) -> ErrorOrigin {
         let frames = match &self.body {
             Body::Stacks { stacks, .. } if self.detector == "ThreadSanitizer" && stacks.len() > 1 => {
                 // The order of the two accesses depends on the schedule.
@@ -141,14 +141,14 @@ impl Report {
             Body::Line { place, function: None } => vec![file_and_column(place)],
             Body::Go(races) => races.found.first().map(|it| it.frames.clone()).unwrap_or_default(),
         };
-        Origin { frames, ..Origin::of(&self.kind) }
+        ErrorOrigin { frames, ..ErrorOrigin::of(&self.kind) }
     }
 
     /// Returns the origin that an exit or a failed test has if this report is its reason.
-    pub(super) fn origin_of_exit(&self) -> Origin {
+    pub(super) fn origin_of_exit(&self) -> ErrorOrigin {
         match &self.body {
-            Body::Stacks { summary: Some(summary), .. } => Origin::of(summary),
-            Body::Stacks { .. } | Body::Line { .. } => Origin::of(&self.lines[0]),
+            Body::Stacks { summary: Some(summary), .. } => ErrorOrigin::of(summary),
+            Body::Stacks { .. } | Body::Line { .. } => ErrorOrigin::of(&self.lines[0]),
             Body::Go(_) => self.origin(),
         }
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use gimli::{AttributeValue, DebugInfoOffset};
-use stormglass_harness::internal::coverage::{Function, Statement};
+use stormglass_harness::internal::coverage::{SourceFunction, Statement};
 
 use super::{Reader, Rows, Slice, Unit};
 
@@ -67,7 +67,7 @@ impl Functions {
         Ok(calls)
     }
 
-    pub(super) fn finish(self, reader: &Reader<'_>) -> Vec<Function> {
+    pub(super) fn finish(self, reader: &Reader<'_>) -> Vec<SourceFunction> {
         let entered = self.0.into_iter().filter(|(_, code)| !code.entries.is_empty());
         entered.filter_map(|(origin, code)| reader.function(origin, code)).collect()
     }
@@ -118,7 +118,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Describes a function, if its source file is covered.
-    fn function(&self, origin: DebugInfoOffset, code: Code) -> Option<Function> {
+    fn function(&self, origin: DebugInfoOffset, code: Code) -> Option<SourceFunction> {
         let chain = std::iter::successors(self.locate(origin), |Located { unit, entry }| {
             let names = [gimli::DW_AT_abstract_origin, gimli::DW_AT_specification];
             self.locate(names.into_iter().find_map(|name| unit.reference(entry, name))?)
@@ -147,7 +147,7 @@ impl<'a> Reader<'a> {
         let name = self.dwarf.attr_string(&unit.dwarf, name).ok()?.to_string_lossy();
         // A short name of C, such as `f`, would be demangled as a type.
         let name = if name.starts_with('_') { addr2line::demangle_auto(name, None) } else { name };
-        Some(Function {
+        Some(SourceFunction {
             name: name.into_owned(),
             file,
             line,

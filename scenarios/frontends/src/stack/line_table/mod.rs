@@ -11,7 +11,7 @@ use std::path::PathBuf;
 
 use gimli::{Dwarf, DwarfSections, EndianSlice, LittleEndian, SectionId};
 use object::{Object, ObjectSection, ObjectSegment, ReadCache, SectionKind};
-use stormglass_harness::internal::coverage::{LineTable, Statement, Uncovered};
+use stormglass_harness::internal::coverage::{LineTable, NoCoverage, Statement};
 use stormglass_harness::internal::os;
 
 use super::is_runtime_library;
@@ -51,15 +51,15 @@ struct Rows {
 }
 
 /// Reads the table of the program with this name, or of a library.
-pub(crate) fn read(file: &File, program: Option<&str>) -> Result<LineTable, Uncovered> {
+pub(crate) fn read(file: &File, program: Option<&str>) -> Result<LineTable, NoCoverage> {
     let path = os::shared_path(file).and_then(fs::read_link).unwrap_or_default();
     if program.is_some_and(sources::is_interpreter)
         || is_runtime_library(&path.file_name().unwrap_or_default().to_string_lossy())
     {
-        return Err(Uncovered::Interpreter);
+        return Err(NoCoverage::Interpreter);
     }
     let data = ReadCache::new(file);
-    let elf = Elf::parse(&data).or(Err(Uncovered::NoLineTables))?;
+    let elf = Elf::parse(&data).or(Err(NoCoverage::NoLineTables))?;
     let is_unused = |id| matches!(id, SectionId::DebugLoc | SectionId::DebugLocLists);
     let Ok(sections) =
         DwarfSections::load(|id| Ok::<_, Infallible>((!is_unused(id)).then(|| section(&elf, id.name()))));
@@ -72,14 +72,14 @@ pub(crate) fn read(file: &File, program: Option<&str>) -> Result<LineTable, Unco
     });
     let mut reader = Reader { dwarf, texts: texts.collect(), units: Vec::new(), paths: Vec::new() };
     let table =
-        reader.table().map_err(|error| Uncovered::Error(format!("its DWARF cannot be read: {error}")))?;
+        reader.table().map_err(|error| NoCoverage::Error(format!("its DWARF cannot be read: {error}")))?;
     if reader.units.is_empty() && elf.section_by_name(".debug_line").is_some() {
-        return Err(Uncovered::Error(
+        return Err(NoCoverage::Error(
             "its DWARF is incomplete, or compressed with another method than zlib".into(),
         ));
     }
     if table.statements.is_empty() {
-        return Err(Uncovered::NoLineTables);
+        return Err(NoCoverage::NoLineTables);
     }
     let ends = elf.segments().map(|it| it.file_range()).map(|(start, length)| start.saturating_add(length));
     Ok(LineTable { loaded_length: ends.max().unwrap_or(0).saturating_add(PAGE), ..table })

@@ -5,7 +5,7 @@ use std::path::Path;
 use stormglass_sim::process::Program;
 
 use super::{Command, Member};
-use crate::base::{Base, Milestone};
+use crate::base::{Base, DependsOn};
 use crate::story_file::placeholders::Host;
 use crate::story_file::schema::{Condition, File, Group};
 
@@ -71,7 +71,7 @@ impl Member {
     }
 
     /// Returns what another must have reached before its own first start.
-    pub(in crate::story_file) fn need_of(&self, other: &Member) -> Option<Milestone> {
+    pub(in crate::story_file) fn need_of(&self, other: &Member) -> Option<DependsOn> {
         self.base.as_ref()?.needs.get(&other.host.group).copied()
     }
 }

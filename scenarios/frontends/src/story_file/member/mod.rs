@@ -25,7 +25,7 @@ use self::files::{Copied, Mode, copy};
 use self::readable::Readable;
 use super::failover::FailoverTable;
 use super::placeholders::{Host, fill};
-use super::schema::{Condition, File, Group, Mistake, Phase, Words};
+use super::schema::{Condition, File, Group, Phase, StoryFileError, Words};
 use super::settings::{Settings, Values, all_fillings};
 use crate::base::Base;
 
@@ -131,18 +131,18 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn fill<T>(&self, text: &str, place: &Spanned<T>) -> Result<String, Mistake> {
+    fn fill<T>(&self, text: &str, place: &Spanned<T>) -> Result<String, StoryFileError> {
         if text.contains('\0') {
-            return Err(Mistake::at(
+            return Err(StoryFileError::at(
                 place,
                 "arguments, environment variables and paths cannot have a zero byte",
             ));
         }
-        fill(text, self.host, self.nodes).map_err(|why| Mistake::at(place, why))
+        fill(text, self.host, self.nodes).map_err(|why| StoryFileError::at(place, why))
     }
 
-    fn command(&mut self, key: &str, words: &Words) -> Result<Command, Mistake> {
-        let wrong = |why| Mistake::at(words, why);
+    fn command(&mut self, key: &str, words: &Words) -> Result<Command, StoryFileError> {
+        let wrong = |why| StoryFileError::at(words, why);
         let mut filled = words.get_ref().iter().map(|word| self.fill(word, words));
         let name = filled.next().ok_or_else(|| {
             wrong(format!("`{key}` needs a program: {key} = [\"program\", \"argument\"]"))
@@ -165,7 +165,7 @@ impl Reader<'_> {
         Ok(Command { name, executable, arguments })
     }
 
-    fn optional(&mut self, key: &str, words: Option<&Words>) -> Result<Option<Command>, Mistake> {
+    fn optional(&mut self, key: &str, words: Option<&Words>) -> Result<Option<Command>, StoryFileError> {
         words.map(|words| self.command(key, words)).transpose()
     }
 
@@ -173,10 +173,12 @@ impl Reader<'_> {
         &mut self,
         key: &str,
         given: Option<&Spanned<Condition>>,
-    ) -> Result<Option<Condition<Command>>, Mistake> {
+    ) -> Result<Option<Condition<Command>>, StoryFileError> {
         let Some(given) = given else { return Ok(None) };
         Ok(Some(match given.get_ref() {
-            Condition::Port(0) => return Err(Mistake::at(given, "a port is a number from 1 to 65535")),
+            Condition::Port(0) => {
+                return Err(StoryFileError::at(given, "a port is a number from 1 to 65535"));
+            }
             Condition::Port(port) => Condition::Port(*port),
             Condition::Text(text) => Condition::Text(self.fill(text, given)?),
             Condition::Command(words) => {
@@ -185,7 +187,7 @@ impl Reader<'_> {
         }))
     }
 
-    fn failover(&mut self, table: &FailoverTable) -> Result<Failover, Mistake> {
+    fn failover(&mut self, table: &FailoverTable) -> Result<Failover, StoryFileError> {
         Ok(Failover {
             name: table.name.get_ref().clone(),
             promote: self.optional("promote", table.promote.as_ref())?,
@@ -193,7 +195,7 @@ impl Reader<'_> {
         })
     }
 
-    fn membership(&mut self, group: &Group) -> Result<Option<Membership>, Mistake> {
+    fn membership(&mut self, group: &Group) -> Result<Option<Membership>, StoryFileError> {
         let Some(table) = &group.membership else { return Ok(None) };
         Ok(Some(Membership {
             rules: table.rules(),
@@ -203,13 +205,13 @@ impl Reader<'_> {
         }))
     }
 
-    fn node(&self, given: &Spanned<String>) -> Result<usize, Mistake> {
+    fn node(&self, given: &Spanned<String>) -> Result<usize, StoryFileError> {
         let name = self.fill(given.get_ref(), given)?;
         let position = self.nodes.iter().position(|node| node.name == name);
         if position.is_some_and(|at| self.nodes[at].is_spare) {
-            return Err(Mistake::at(given, format!("`on`: {name} is a spare, which may never start")));
+            return Err(StoryFileError::at(given, format!("`on`: {name} is a spare, which may never start")));
         }
-        position.ok_or_else(|| Mistake::at(given, format!("`on`: no node is called `{name}`")))
+        position.ok_or_else(|| StoryFileError::at(given, format!("`on`: no node is called `{name}`")))
     }
 }
 
@@ -220,9 +222,11 @@ impl Member {
         host: Host,
         nodes: &[Host],
         folder: &Path,
-    ) -> Result<Member, Mistake> {
-        let settings =
-            file.drawn.with_placeholders_of(&host, nodes).map_err(|why| Mistake::at(&group.name, why))?;
+    ) -> Result<Member, StoryFileError> {
+        let settings = file
+            .drawn
+            .with_placeholders_of(&host, nodes)
+            .map_err(|why| StoryFileError::at(&group.name, why))?;
         let mut reader =
             Reader { host: &host, nodes, folder, base: None, settings: &settings, files: BTreeMap::new() };
         let on = group.on.as_ref().map(|name| reader.node(name)).transpose()?;
@@ -232,7 +236,7 @@ impl Member {
             let [source, target] =
                 [reader.fill(given.get_ref(), given)?, reader.fill(target, given)?].map(PathBuf::from);
             let copied = copy(folder, &source, &on_node(reader.base, &target), &mut reader.files, 0);
-            modes.extend(copied.map_err(|why| Mistake::at(given, why))?);
+            modes.extend(copied.map_err(|why| StoryFileError::at(given, why))?);
         }
         let none = Default::default();
         let first = if host.index == 1 { &group.first } else { &none };
@@ -242,13 +246,14 @@ impl Member {
             environment.insert(variable.clone(), reader.fill(value.get_ref(), value)?);
         }
         let run = first.run.as_ref().or(group.run.as_ref()).or(group.adapter.as_ref());
-        let size = |given: &Spanned<String>| bytes(given.get_ref()).map_err(|why| Mistake::at(given, why));
+        let size =
+            |given: &Spanned<String>| bytes(given.get_ref()).map_err(|why| StoryFileError::at(given, why));
         let base = reader.base.cloned();
         let run = reader.optional("run", run)?.or_else(|| Command::in_image(&group.bases.first()?.command));
         let commands = group.commands.iter().map(|(name, it)| Ok((name.clone(), reader.command(name, it)?)));
         let mut member = Member {
-            commands: commands.collect::<Result<_, Mistake>>()?,
-            run: run.ok_or_else(|| Mistake::at(&group.name, "missing key `run`"))?,
+            commands: commands.collect::<Result<_, StoryFileError>>()?,
+            run: run.ok_or_else(|| StoryFileError::at(&group.name, "missing key `run`"))?,
             setup: reader.optional("setup", first.setup.as_ref().or(group.setup.as_ref()))?,
             started: reader.optional("started", first.started.as_ref().or(group.started.as_ref()))?,
             upgrade: reader.optional("upgrade", group.upgrade.as_ref())?,
@@ -285,7 +290,7 @@ impl Member {
             host,
         };
         if let Some(base) = base {
-            member.inherit(base, group, folder).map_err(|why| Mistake::at(&group.name, why))?;
+            member.inherit(base, group, folder).map_err(|why| StoryFileError::at(&group.name, why))?;
         }
         member.detect_announcement();
         member.ready = member.ready.take().or_else(|| member.healthcheck());
@@ -364,21 +369,25 @@ pub(super) fn value<T: Copy>(key: &Option<Spanned<T>>) -> Option<T> {
     key.as_ref().map(|given| *given.get_ref())
 }
 
-fn validate_variable(name: &str, value: &Spanned<String>) -> Result<(), Mistake> {
+fn validate_variable(name: &str, value: &Spanned<String>) -> Result<(), StoryFileError> {
     match name.is_empty() || name.contains(['=', '\0']) {
-        true => Err(Mistake::at(value, format!("`{name}` cannot be the name of an environment variable"))),
+        true => {
+            Err(StoryFileError::at(value, format!("`{name}` cannot be the name of an environment variable")))
+        }
         false => Ok(()),
     }
 }
 
-fn names_of_commands(names: &[Spanned<String>], group: &Group) -> Result<Vec<String>, Mistake> {
+fn names_of_commands(names: &[Spanned<String>], group: &Group) -> Result<Vec<String>, StoryFileError> {
     match names.iter().find(|name| !group.commands.contains_key(name.get_ref())) {
-        Some(name) => Err(Mistake::at(name, format!("`{}` is none of its `commands`", name.get_ref()))),
+        Some(name) => {
+            Err(StoryFileError::at(name, format!("`{}` is none of its `commands`", name.get_ref())))
+        }
         None => Ok(names.iter().map(|name| name.get_ref().clone()).collect()),
     }
 }
 
-fn user(given: &Spanned<toml::Value>) -> Result<u32, Mistake> {
+fn user(given: &Spanned<toml::Value>) -> Result<u32, StoryFileError> {
     let number = match given.get_ref() {
         toml::Value::String(name) if name == "root" => Some(0),
         toml::Value::String(digits) => digits.parse().ok(),
@@ -386,7 +395,7 @@ fn user(given: &Spanned<toml::Value>) -> Result<u32, Mistake> {
     };
     number
         .filter(|number| *number != u32::MAX)
-        .ok_or_else(|| Mistake::at(given, "`user` is a number, such as 999, or \"root\""))
+        .ok_or_else(|| StoryFileError::at(given, "`user` is a number, such as 999, or \"root\""))
 }
 
 /// Returns what may be paths in some arguments, as in `client.py`, `--config=db.conf` and `sh -c "python3 client.py"`.

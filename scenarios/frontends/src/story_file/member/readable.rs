@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use stormglass_sim::inputs;
 use toml::Spanned;
 
-use super::{Command, Mistake, Reader, find_program};
+use super::{Command, Reader, StoryFileError, find_program};
 
 /// What a member may use of the host, besides the system and the installations of its commands.
 #[derive(Default)]
@@ -27,11 +27,11 @@ impl Readable {
 }
 
 impl Reader<'_> {
-    pub(super) fn readable(&self, entries: &[Spanned<String>]) -> Result<Readable, Mistake> {
+    pub(super) fn readable(&self, entries: &[Spanned<String>]) -> Result<Readable, StoryFileError> {
         let mut readable = Readable::default();
         for given in entries {
             let name = self.fill(given.get_ref(), given)?;
-            let wrong = |why: String| Mistake::at(given, format!("`readable`: {name}: {why}"));
+            let wrong = |why: String| StoryFileError::at(given, format!("`readable`: {name}: {why}"));
             let Some(program) = name.strip_prefix("$PATH/").filter(|_| self.base.is_none()) else {
                 let path = inputs::canonicalize(self.folder.join(&name));
                 readable.paths.push(path.map_err(|error| wrong(error.to_string()))?);

@@ -7,13 +7,13 @@ use stormglass_check::CheckSpec;
 use stormglass_check::printed::Fields;
 use stormglass_harness::cluster::{LogOp, StoreOp};
 use stormglass_harness::internal::history::line;
-use stormglass_harness::internal::recovery::Task;
-use stormglass_harness::internal::workloads::generator::{Bias, Mix, Op};
+use stormglass_harness::internal::recovery::ProbeOp;
+use stormglass_harness::internal::workloads::generator::{Bias, Op, OpMix};
 use stormglass_harness::internal::workloads::large_values::abbreviate;
-use stormglass_harness::internal::workloads::logs::{Logs, messages};
-use stormglass_harness::internal::workloads::store::Store;
+use stormglass_harness::internal::workloads::logs::{LogGenerator, messages};
+use stormglass_harness::internal::workloads::store::StoreGenerator;
 use stormglass_harness::internal::workloads::values::Values;
-use stormglass_harness::internal::workloads::{Encoded, Generate, Plain};
+use stormglass_harness::internal::workloads::{BasicGenerator, Generate, MappedGenerator};
 
 use super::weights::Weights;
 use crate::workloads::{Generated, Verbs, WORKLOADS};
@@ -43,15 +43,18 @@ pub(crate) fn generator(
     let Generated { mix, verbs, .. } = *workload_of(check)?;
     let values = weights.values.unwrap_or(Values::Distinctive);
     Ok(if let Some(features) = &weights.supports {
-        let store = Store::new(features.clone(), values);
-        Box::new(Encoded::new(if is_simulated { store } else { store.with_all_features() }, encode_store))
-    } else if mix == Mix::Kafka {
-        Box::new(JsonLogs(Logs::new(values)))
+        let store = StoreGenerator::new(features.clone(), values);
+        Box::new(MappedGenerator::new(
+            if is_simulated { store } else { store.with_all_features() },
+            encode_store,
+        ))
+    } else if mix == OpMix::Kafka {
+        Box::new(JsonLogs(LogGenerator::new(values)))
     } else {
-        let mut plain = Plain::new(mix);
+        let mut plain = BasicGenerator::new(mix);
         plain.final_txn_length = FINAL_TXN_LENGTH;
         plain.set_values(weights.values.unwrap_or(Values::Small));
-        Box::new(Encoded::new(plain, move |op| encode(op, verbs)))
+        Box::new(MappedGenerator::new(plain, move |op| encode(op, verbs)))
     })
 }
 
@@ -83,14 +86,14 @@ fn fields_of(request: &Value) -> Fields {
     fields
 }
 
-struct JsonLogs(Logs);
+struct JsonLogs(LogGenerator);
 
 impl Generate<Value, Fields> for JsonLogs {
     fn next(&mut self, client: &str, random: u64, bias: Bias) -> Value {
         encode_log(self.0.next(client, random, bias))
     }
 
-    fn probe(&mut self, task: &Task, random: u64) -> Option<Value> {
+    fn probe(&mut self, task: &ProbeOp, random: u64) -> Option<Value> {
         self.0.probe(task, random).map(encode_log)
     }
 

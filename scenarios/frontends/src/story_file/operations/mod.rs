@@ -23,8 +23,8 @@ use stormglass_check::CheckSpec;
 use stormglass_check::printed::{
     Decoder, Described, Fields, Line, Role, error_text, looks_like_answer, with_answer,
 };
-use stormglass_harness::internal::cluster::{CatchUp, Meter, Purpose};
-use stormglass_harness::internal::history::{Checker, Conclusion, OpenCall, RunHistory};
+use stormglass_harness::internal::cluster::{CatchUp, OpMeter, Purpose};
+use stormglass_harness::internal::history::{CheckVerdict, Checker, OpenCall, RunHistory};
 use stormglass_harness::internal::recovery::Attempt;
 use stormglass_harness::internal::workloads::store::rare_operations;
 use stormglass_harness::internal::{Failure, printable};
@@ -51,7 +51,7 @@ pub(super) struct Log {
     stage: Stage,
     pub(super) history: Rc<RunHistory>,
     decoder: Decoder,
-    pub(super) meter: Rc<Meter>,
+    pub(super) meter: Rc<OpMeter>,
     clients: RefCell<BTreeMap<String, Client>>,
     catch_up: CatchUp,
 }
@@ -74,10 +74,16 @@ pub(super) struct Open {
 }
 
 impl Log {
-    pub(super) fn new(stage: &Stage, check: &'static CheckSpec, weights: &Weights, meter: Rc<Meter>) -> Log {
+    pub(super) fn new(
+        stage: &Stage,
+        check: &'static CheckSpec,
+        weights: &Weights,
+        meter: Rc<OpMeter>,
+    ) -> Log {
         let checker: Checker = Box::new(|rules, operations, clients| {
-            let broken =
-                |why: String| Conclusion::Failed(Failure::new(Verdict::Broken, invalid(&why)).into()).into();
+            let broken = |why: String| {
+                CheckVerdict::Failed(Failure::new(Verdict::Broken, invalid(&why)).into()).into()
+            };
             guard::suspend(|| check.decide(rules, operations, clients)).unwrap_or_else(broken)
         });
         let decoder = Decoder::new(check);

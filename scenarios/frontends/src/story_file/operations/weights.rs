@@ -1,14 +1,14 @@
 //! Parses the `[workload]` table, which sets how often reads, writes and custom operations occur.
 
+use stormglass_check::CheckSpec;
 use stormglass_harness::cluster::Feature;
 use stormglass_harness::internal::history::{BuiltIn, ModelName};
 use stormglass_harness::internal::workloads::values::Values;
-use stormglass_harness::weather::Dice;
+use stormglass_harness::weather::SmallRng;
 use toml::Spanned;
 
 use super::workload_of;
-use crate::story_file::schema::{File, Mistake, forbid};
-use stormglass_check::CheckSpec;
+use crate::story_file::schema::{File, StoryFileError, forbid};
 
 /// The default for both the read weight and the write weight.
 const DEFAULT_WEIGHT: u32 = 10;
@@ -19,7 +19,7 @@ pub(crate) struct Weights {
     pub(crate) read_percent: Option<u64>,
     /// The combined weight of generated reads and writes, relative to the custom ones in `own`.
     generated: u64,
-    own: Vec<Own>,
+    own: Vec<CustomOp>,
     /// Whether the rate and mix of operations are constant, instead of varying by seed and phase.
     pub(crate) is_steady: bool,
     pub(crate) values: Option<Values>,
@@ -27,13 +27,16 @@ pub(crate) struct Weights {
 }
 
 /// A custom operation that the story defines. Adapters perform it, but the history omits it.
-struct Own {
+struct CustomOp {
     name: String,
     weight: u64,
 }
 
 impl Weights {
-    pub(in crate::story_file) fn new(file: &File, check: Option<&CheckSpec>) -> Result<Weights, Mistake> {
+    pub(in crate::story_file) fn new(
+        file: &File,
+        check: Option<&CheckSpec>,
+    ) -> Result<Weights, StoryFileError> {
         let has_adapter = file.client.iter().any(|client| client.adapter.is_some());
         forbid(
             file.workload.as_ref().filter(|_| !has_adapter),
@@ -50,7 +53,7 @@ impl Weights {
                 || serde_json::from_value(name.into()).is_ok_and(|feature| supports.contains(&feature))
         };
         if let Some((name, weight)) = table.operations.iter().find(|(name, _)| is_generated(name)) {
-            return Err(Mistake::at(
+            return Err(StoryFileError::at(
                 weight,
                 format!("`{name}` is a generated operation; `reads` and `writes` set the weights of those"),
             ));
@@ -60,7 +63,7 @@ impl Weights {
         let own = table
             .operations
             .iter()
-            .map(|(name, weight)| Own { name: name.clone(), weight: (*weight.get_ref()).into() });
+            .map(|(name, weight)| CustomOp { name: name.clone(), weight: (*weight.get_ref()).into() });
         Ok(Weights {
             read_percent: (table.reads.is_some() || table.writes.is_some())
                 .then(|| 100 * reads / (reads + writes)),
@@ -76,7 +79,7 @@ impl Weights {
     /// a generated operation should run instead.
     pub(crate) fn draw_own(&self, random: u64) -> Option<&str> {
         let total = self.generated + self.own.iter().map(|own| own.weight).sum::<u64>();
-        let mut position = Dice(!random).below(total);
+        let mut position = SmallRng(!random).below(total);
         for own in &self.own {
             match position.checked_sub(own.weight) {
                 Some(rest) => position = rest,
@@ -97,9 +100,9 @@ fn supported(
     given: &Spanned<Vec<Feature>>,
     file: &File,
     check: Option<&CheckSpec>,
-) -> Result<Vec<Feature>, Mistake> {
+) -> Result<Vec<Feature>, StoryFileError> {
     if check.and_then(CheckSpec::built_in) != Some(BuiltIn::Model(ModelName::Kv)) {
-        return Err(Mistake::at(given, "`supports` needs model = \"kv\" in [check]"));
+        return Err(StoryFileError::at(given, "`supports` needs model = \"kv\" in [check]"));
     }
     let level = file.check.as_ref().and_then(|table| table.get_ref().get("level"));
     let has_operations = given.get_ref().iter().any(|feature| *feature != Feature::LargeValues);

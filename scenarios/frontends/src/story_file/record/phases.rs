@@ -9,8 +9,8 @@ use std::time::Duration;
 use stormglass_check::Deadline;
 use stormglass_check::recording::Phase;
 use stormglass_harness::internal::cluster::RESTART;
-use stormglass_harness::internal::recovery::{Next, Probe, Probes, Scope, Task};
-use stormglass_harness::internal::workloads::generator::Mix;
+use stormglass_harness::internal::recovery::{Probe, ProbeOp, ProbeRounds, ProbeScope, ProbeStep};
+use stormglass_harness::internal::workloads::generator::OpMix;
 use stormglass_harness::internal::{Progress, Stopwatch};
 
 use super::adapter::Adapter;
@@ -69,7 +69,7 @@ impl Phases<'_> {
         self.execute(&Job::Work(Deadline::after(session.times.time)), |_| true);
         self.pause();
         // A probe that overwrites a key would hide the loss of its value.
-        if matches!(session.plan.mix, Mix::Registers | Mix::CasRegisters | Mix::RwRegister) {
+        if matches!(session.plan.mix, OpMix::Registers | OpMix::CasRegisters | OpMix::RwRegister) {
             self.read_back()?;
         }
         session.state().journal.begin(Phase::Recovered)?;
@@ -104,7 +104,7 @@ impl Phases<'_> {
         let startup = Deadline::after(session.times.final_timeout.max(MIN_STARTUP));
         // Nothing is written until a read has shown that there is no data to overwrite.
         loop {
-            self.execute(&Job::Probe(Task::Read), |_| true);
+            self.execute(&Job::Probe(ProbeOp::Read), |_| true);
             if session.state().answered > 0 {
                 break;
             }
@@ -136,16 +136,18 @@ impl Phases<'_> {
         let is_responsive =
             |index: usize| !session.state().timed_out.contains(&session.plan.adapters[index].name);
         let before = unanswered();
-        let Scope { kinds, is_read_only, .. } = session.state().journal.recording.availability.scope.clone();
+        let ProbeScope { kinds, is_read_only, .. } =
+            session.state().journal.recording.availability.scope.clone();
         // Only a second success of each shows that several servers work at the same time.
-        for task in [Task::Write, Task::Write, Task::Read] {
-            if task == Task::Read || !is_read_only {
+        for task in [ProbeOp::Write, ProbeOp::Write, ProbeOp::Read] {
+            if task == ProbeOp::Read || !is_read_only {
                 self.execute(&Job::Probe(task), is_responsive);
             }
         }
         // These work on the key of the latest write, so the adapters take turns.
         for index in (0..self.workers.len()).filter(|index| !is_read_only && is_responsive(*index)) {
-            for task in kinds.iter().flat_map(|kind| [Task::Write, Task::Operation(kind.name.clone())]) {
+            for task in kinds.iter().flat_map(|kind| [ProbeOp::Write, ProbeOp::Operation(kind.name.clone())])
+            {
                 self.execute(&Job::Probe(task), |other| other == index);
             }
         }
@@ -159,17 +161,17 @@ impl Phases<'_> {
         let clock = Stopwatch::start();
         let timeout = session.times.final_timeout;
         let mut probes =
-            Probes::new(&session.state().journal.recording.availability, Duration::ZERO, timeout);
+            ProbeRounds::new(&session.state().journal.recording.availability, Duration::ZERO, timeout);
         let has_outage =
             || session.state().journal.recording.availability.outages().iter().any(|it| it.prevents_pass);
         while !session.has_ended() {
             let next = probes.next(&session.state().journal.recording.availability, clock.elapsed());
             match next {
-                Some(Next::Probe(Probe { client, task, .. })) => {
+                Some(ProbeStep::Probe(Probe { client, task, .. })) => {
                     let chosen = targets.iter().position(|it| it.client == client);
                     self.execute(&Job::Probe(task), |index| Some(index) == chosen);
                 }
-                Some(Next::Pause(pause)) if clock.elapsed() < timeout || !has_outage() => sleep(pause),
+                Some(ProbeStep::Pause(pause)) if clock.elapsed() < timeout || !has_outage() => sleep(pause),
                 _ => return,
             }
         }

@@ -10,16 +10,16 @@ use stormglass_checker::workloads::Workload;
 use stormglass_harness::cluster::Feature;
 use stormglass_harness::internal::cluster::Pace;
 use stormglass_harness::internal::history::{BuiltIn, CheckRules, Producer};
+use stormglass_harness::internal::workloads::generator::OpMix;
 
 use super::adapter::Launch;
 use super::addresses::{Address, Rewriter};
 use crate::story_file::member::{find_program, pace};
 use crate::story_file::operations::weights::Weights;
 use crate::story_file::placeholders::{Host, fill};
-use crate::story_file::schema::{self, File, Group, Mistake, Words, forbid};
+use crate::story_file::schema::{self, File, Group, StoryFileError, Words, forbid};
 use crate::story_file::setup::{self, hosts};
 use crate::workloads::Generated;
-use stormglass_harness::internal::workloads::generator::Mix;
 
 /// The default pause between two operations of an adapter. It is shorter than in a simulated run,
 /// because real operations are cheap, and cannot be timed to coincide with the faults.
@@ -30,7 +30,7 @@ pub(super) struct Plan {
     pub(super) setup: Setup,
     pub(super) check: &'static CheckSpec,
     pub(super) rules: CheckRules,
-    pub(super) mix: Mix,
+    pub(super) mix: OpMix,
     pub(super) weights: Weights,
     /// Notes on the parts of the workload that are left out.
     pub(super) omissions: Vec<String>,
@@ -41,7 +41,7 @@ impl Plan {
         let text = std::fs::read(name).map_err(|error| format!("{name}: {error}"))?;
         let path = std::fs::canonicalize(name).map_err(|error| format!("{name}: {error}"))?;
         let folder = path.parent().unwrap_or(Path::new("/"));
-        let located = |mistake: Mistake| mistake.message(name, &text);
+        let located = |mistake: StoryFileError| mistake.message(name, &text);
         let file = schema::parse(name, &text)?;
         file.node.iter().chain(&file.client).try_for_each(setup::validate).map_err(located)?;
         let nodes = nodes(&file, addresses)?;
@@ -53,7 +53,7 @@ impl Plan {
                 let rewriter = Rewriter { nodes: &nodes, addresses, targets: BTreeSet::new() };
                 adapters.push(
                     launch(group, words, &host, folder, rewriter)
-                        .map_err(|why| located(Mistake::at(words, why)))?,
+                        .map_err(|why| located(StoryFileError::at(words, why)))?,
                 );
             }
         }
@@ -62,7 +62,7 @@ impl Plan {
         let workload =
             check.built_in().and_then(Generated::of).expect("a story with an adapter has a workload");
         // Transfers need funded accounts, and the only read of a queue empties it.
-        if workload.mix == Mix::Bank || workload.checker == BuiltIn::Workload(Workload::TotalQueue) {
+        if workload.mix == OpMix::Bank || workload.checker == BuiltIn::Workload(Workload::TotalQueue) {
             return Err(format!(
                 "{name}: `record` does not run {}, which could change existing data",
                 workload.checker.name()
@@ -137,7 +137,7 @@ fn target(file: &File, addresses: &[Address], launch: &Launch) -> Target {
     }
 }
 
-fn validate(group: &Group) -> Result<(), Mistake> {
+fn validate(group: &Group) -> Result<(), StoryFileError> {
     setup::validate_client(group)?;
     forbid(
         group.on.as_ref().or(group.image.as_ref()),

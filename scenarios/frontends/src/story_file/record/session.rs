@@ -17,7 +17,7 @@ use stormglass_check::recording::{End, Note, Setup};
 use stormglass_checker::workloads::Operation;
 use stormglass_harness::internal::cluster::{FINAL_TIMEOUT, RESTART, RETRY};
 use stormglass_harness::internal::history::DueWrites;
-use stormglass_harness::internal::recovery::Task;
+use stormglass_harness::internal::recovery::ProbeOp;
 
 use super::adapter::{Adapter, Launch, Reply};
 use super::journal::{Journal, Open};
@@ -36,7 +36,7 @@ const MIN_TRIES: usize = 3;
 
 #[derive(Clone)]
 pub(super) enum Job {
-    Probe(Task),
+    Probe(ProbeOp),
     Work(Deadline),
     /// The final reads, with the writes for which a lagging replica is given time.
     ReadBack(Option<Arc<DueWrites>>),

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 use stormglass_check::printed::Fields;
-use stormglass_harness::internal::recovery::{Nature, Task};
-use stormglass_harness::internal::workloads::generator::{Bias, Mix};
-use stormglass_harness::weather::Dice;
+use stormglass_harness::internal::recovery::{OpCategory, ProbeOp};
+use stormglass_harness::internal::workloads::generator::{Bias, OpMix};
+use stormglass_harness::weather::SmallRng;
 
 use super::plan::Plan;
 use crate::story_file::operations::{Generator, generator};
@@ -17,7 +17,7 @@ const SMALL_SET: u64 = 100;
 
 pub(super) struct Workload {
     generator: Generator,
-    dice: Dice,
+    rng: SmallRng,
     bias: Bias,
     first_key: u64,
     /// The number of elements so far, if a read returns all of them.
@@ -28,10 +28,10 @@ impl Workload {
     pub(super) fn new(plan: &Plan, first_key: u64) -> Result<Workload, String> {
         Ok(Workload {
             generator: generator(plan.check, &plan.weights, false)?,
-            dice: Dice(first_key),
+            rng: SmallRng(first_key),
             bias: Bias { read_percent: plan.weights.read_percent, ..Bias::default() },
             first_key,
-            elements: matches!(plan.mix, Mix::Set | Mix::Broadcast).then_some(0),
+            elements: matches!(plan.mix, OpMix::Set | OpMix::Broadcast).then_some(0),
         })
     }
 
@@ -40,21 +40,21 @@ impl Workload {
         self.generator
             .kinds()
             .into_iter()
-            .filter(|kind| kind.nature == Nature::BuiltIn)
+            .filter(|kind| kind.category == OpCategory::BuiltIn)
             .map(|kind| kind.name)
             .collect()
     }
 
     pub(super) fn pause(&mut self, mean: Duration) -> Duration {
-        mean.mul_f64(0.1 + self.dice.below(1_800_000) as f64 / 1e6)
+        mean.mul_f64(0.1 + self.rng.below(1_800_000) as f64 / 1e6)
     }
 
     /// Returns the next operation, or `None` for a read that is skipped.
     pub(super) fn draw(&mut self, client: &str) -> Option<Value> {
-        let operation = self.generator.next(client, self.dice.below(u64::MAX), self.bias);
+        let operation = self.generator.next(client, self.rng.below(u64::MAX), self.bias);
         match &mut self.elements {
             Some(elements) if operation.get("value").is_some() => *elements += 1,
-            Some(elements) if self.dice.below(*elements + 1) > SMALL_SET => return None,
+            Some(elements) if self.rng.below(*elements + 1) > SMALL_SET => return None,
             _ => {}
         }
         Some(self.shifted(operation))
@@ -64,14 +64,14 @@ impl Workload {
         self.generator.note_unknown();
     }
 
-    pub(super) fn probe(&mut self, task: Task) -> Option<Value> {
+    pub(super) fn probe(&mut self, task: ProbeOp) -> Option<Value> {
         let task = match task {
-            Task::WriteKey(key) => {
-                Task::WriteKey(key.parse::<u64>().ok()?.checked_sub(self.first_key)?.to_string())
+            ProbeOp::WriteKey(key) => {
+                ProbeOp::WriteKey(key.parse::<u64>().ok()?.checked_sub(self.first_key)?.to_string())
             }
             task => task,
         };
-        self.generator.probe(&task, self.dice.below(u64::MAX)).map(|operation| self.shifted(operation))
+        self.generator.probe(&task, self.rng.below(u64::MAX)).map(|operation| self.shifted(operation))
     }
 
     pub(super) fn final_reads(&self) -> Vec<Value> {

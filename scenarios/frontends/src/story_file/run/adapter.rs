@@ -9,9 +9,11 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use stormglass_check::printed::{Line, Role, error_text};
-use stormglass_harness::internal::cluster::{self, Driver, Ending, Exchange, Keep, Pace, Purpose};
-use stormglass_harness::internal::recovery::{Access, Attempt, Nature, OperationKind, Probe, Task};
-use stormglass_harness::internal::verdict::{End, Expectation, Process, ProcessLog, Subject};
+use stormglass_harness::internal::cluster::{self, Driver, OpEnding, Pace, ProbeLog, Purpose, RehearsalStep};
+use stormglass_harness::internal::recovery::{
+    Attempt, DataAccess, OpCategory, OperationKind, Probe, ProbeOp,
+};
+use stormglass_harness::internal::verdict::{Expectation, Process, ProcessEnd, ProcessKind, ProcessLog};
 use stormglass_harness::internal::workloads::generator::Bias;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{Exit, Job, Program, Stream};
@@ -47,7 +49,7 @@ impl Workload {
             .setup
             .weights
             .own_names()
-            .map(|name| OperationKind { name: name.into(), nature: Nature::BuiltIn });
+            .map(|name| OperationKind { name: name.into(), category: OpCategory::BuiltIn });
         self.generator.borrow().kinds().into_iter().chain(own).collect()
     }
 }
@@ -104,21 +106,27 @@ impl cluster::Adapter for Adapter {
         self.workload.generator.borrow().final_reads().into_iter().map(final_read).collect()
     }
 
-    async fn perform(&mut self, operation: &Operation, limit: Duration) -> Ending {
+    async fn perform(&mut self, operation: &Operation, limit: Duration) -> OpEnding {
         let performed = match operation {
             Operation::Generated(operation) => {
                 self.perform_generated(operation, None, Purpose::Workload, limit).await
             }
             Operation::Own(name) => self.perform_own(name, limit).await,
         };
-        let Some(Performed { attempt, .. }) = performed else { return Ending::Failed };
+        let Some(Performed { attempt, .. }) = performed else { return OpEnding::Failed };
         self.count(&attempt);
         attempt.ending
     }
 
-    async fn probe(&mut self, probe: &Probe, random: u64, keep: Keep, limit: Duration) -> Option<Exchange> {
+    async fn probe(
+        &mut self,
+        probe: &Probe,
+        random: u64,
+        keep: ProbeLog,
+        limit: Duration,
+    ) -> Option<RehearsalStep> {
         let run = self.run.clone();
-        let is_asked = |name: &&str| matches!(&probe.task, Task::Operation(asked) if asked == name);
+        let is_asked = |name: &&str| matches!(&probe.task, ProbeOp::Operation(asked) if asked == name);
         let own = run.setup.weights.own_names().find(is_asked);
         let operation = match own {
             Some(name) => json!({"op": name}),
@@ -126,7 +134,7 @@ impl cluster::Adapter for Adapter {
         };
         let server = run.setup.nodes.iter().position(|node| Some(&node.host.name) == probe.server.as_ref());
         let directed = server.filter(|_| servers_of(&run, self.member).len() > 1);
-        let purpose = Purpose::Probe(if directed.is_some() { Keep::InTrace } else { keep });
+        let purpose = Purpose::Probe(if directed.is_some() { ProbeLog::InTrace } else { keep });
         let Performed { attempt, line } = match own {
             Some(name) => self.perform_own(name, limit).await?,
             None => self.perform_generated(&operation, directed, purpose, limit).await?,
@@ -135,7 +143,7 @@ impl cluster::Adapter for Adapter {
             Some(server) => self.log().meter.add_request(self.host, server, &attempt),
             None => self.count(&attempt),
         }
-        run.stage.context().is_rehearsal().then(|| Exchange {
+        run.stage.context().is_rehearsal().then(|| RehearsalStep {
             request: operation.to_string(),
             answer: line.as_deref().map(text_of).or(attempt.error).unwrap_or_default(),
             ok: attempt.ending.is_answer(),
@@ -204,7 +212,7 @@ impl Adapter {
                 }
             });
         let process =
-            Process::new(&member.host.name, &member.host.group, Subject::Client, Expectation::Workload);
+            Process::new(&member.host.name, &member.host.group, ProcessKind::Client, Expectation::Workload);
         let log = ProcessLog::new(&run.stage, process);
         server.inspect(|server| log.runs_on(*server));
         let program = output::on_end(program, &log.clone(), move |end| {
@@ -221,7 +229,7 @@ impl Adapter {
                     last_line.unwrap_or_default()
                 )));
                 startup.count(&end);
-                log.ended(End { is_supervised: true, ..end });
+                log.ended(ProcessEnd { is_supervised: true, ..end });
             }
         });
         let job = server.map(|server| run.world.run_on(server, program.clone()));
@@ -312,10 +320,10 @@ impl Adapter {
             None => Some(self.why_silent()),
         };
         self.workload.own.borrow_mut().extend(error.is_none().then_some((name, true)));
-        let ending = if error.is_none() { Ending::Answered } else { Ending::Unknown };
+        let ending = if error.is_none() { OpEnding::Answered } else { OpEnding::Unknown };
         let attempt = Attempt {
             name: name.into(),
-            access: Access::Read,
+            access: DataAccess::Read,
             during: called_at..world.now(),
             ending,
             error,

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use stormglass_harness::internal::UNTESTED;
-use stormglass_harness::internal::verdict::End;
+use stormglass_harness::internal::verdict::ProcessEnd;
 use stormglass_harness::{Verdict, Violation};
 use stormglass_sim::NodeId;
 
@@ -36,7 +36,7 @@ impl Startup {
     }
 
     /// Counts an exit, unless a server may have caused it: many adapters simply end at an error.
-    pub(super) fn count(&self, end: &End) {
+    pub(super) fn count(&self, end: &ProcessEnd) {
         let (world, name) = (self.run.world, &self.member.host.name);
         let has_tried = |host| {
             world.failed_attempt(host).is_some()

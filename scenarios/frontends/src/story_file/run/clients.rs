@@ -6,8 +6,10 @@ use std::rc::Rc;
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use stormglass_check::printed::{Line, Role};
-use stormglass_harness::internal::cluster::{self, Work};
-use stormglass_harness::internal::verdict::{End, Expectation, Gap, Process, ProcessLog, Subject};
+use stormglass_harness::internal::cluster::{self, OpSource};
+use stormglass_harness::internal::verdict::{
+    Expectation, MissingEvidence, Process, ProcessEnd, ProcessKind, ProcessLog,
+};
 use stormglass_sim::process::{Exit, Job, Program, Stream};
 use stormglass_sim::{World, task};
 
@@ -23,7 +25,7 @@ use crate::story_file::schema::Phase;
 #[derive(Clone)]
 pub(super) struct Client {
     pub(super) member: &'static Member,
-    pub(super) started: cluster::Client,
+    pub(super) started: cluster::StartedClient,
     /// Whether the client was stopped because its node went down.
     pub(super) was_stopped: Rc<Cell<bool>>,
     /// The handle to the client's process if it runs on a server's node, or else `None`.
@@ -41,11 +43,11 @@ impl Client {
             (run.world, member.on.map(|at| nodes[at].id), Rc::new(Cell::new(false)));
         let client = |host, end: LocalBoxFuture<'static, ()>| Client {
             member,
-            started: cluster::Client {
+            started: cluster::StartedClient {
                 name: member.host.name.clone(),
                 host,
                 is_guest: server.is_some(),
-                work: if member.adapter.is_some() { Work::Generated } else { Work::Own },
+                work: if member.adapter.is_some() { OpSource::Generated } else { OpSource::Own },
                 end: end.shared(),
             },
             was_stopped: was_stopped.clone(),
@@ -66,7 +68,7 @@ impl Client {
         };
         let log = ProcessLog::new(
             &run.stage,
-            Process::new(&member.host.name, &member.host.group, Subject::Client, expectation),
+            Process::new(&member.host.name, &member.host.group, ProcessKind::Client, expectation),
         );
         server.inspect(|server| log.runs_on(*server));
         let input = member
@@ -76,7 +78,10 @@ impl Client {
         if let Some(source) =
             member.stdin_from.clone().filter(|_| input.iter().flatten().all(u8::is_ascii_whitespace))
         {
-            run.stage.context().evidence.add_gap(Gap::EmptyInput { name: member.host.group.clone(), source });
+            run.stage
+                .context()
+                .evidence
+                .add_gap(MissingEvidence::EmptyInput { name: member.host.group.clone(), source });
         }
         let (run, stopped) = (run.clone(), was_stopped.clone());
         let program = output::on_end(program, &log.clone(), move |mut end| {
@@ -85,7 +90,7 @@ impl Client {
             }
             run.diagnosis.identify_stop(&mut end);
             stopped.set(end.exit == Exit::Stopped);
-            log.ended(End { output: end.output + run.output.advice(), ..end });
+            log.ended(ProcessEnd { output: end.output + run.output.advice(), ..end });
         });
         let client = match server {
             Some(server) => {
@@ -158,12 +163,15 @@ fn notice_skip(run: &Run, member: &'static Member, program: Program) -> Program 
     program.on_line(move |_, line| {
         if let Some(reason) = line.strip_prefix(b"1..0 # SKIP") {
             let reason = format!("{:.300}", output::shown(reason.trim_ascii()));
-            stage.context().evidence.add_gap(Gap::ClientSkipped { name: member.host.group.clone(), reason });
+            stage
+                .context()
+                .evidence
+                .add_gap(MissingEvidence::ClientSkipped { name: member.host.group.clone(), reason });
         }
     })
 }
 
 /// Returns what the phases need to know about these clients.
-pub(super) fn started(clients: &[Client]) -> Vec<cluster::Client> {
+pub(super) fn started(clients: &[Client]) -> Vec<cluster::StartedClient> {
     clients.iter().map(|client| client.started.clone()).collect()
 }

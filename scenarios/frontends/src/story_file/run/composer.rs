@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::FutureExt;
-use stormglass_harness::internal::verdict::{Expectation, Gap, Process, ProcessLog, Subject};
+use stormglass_harness::internal::verdict::{Expectation, MissingEvidence, Process, ProcessKind, ProcessLog};
 use stormglass_sim::process::{Exit, Job};
 use stormglass_sim::task;
 use stormglass_sim::time::{sleep, timeout};
@@ -131,7 +131,7 @@ impl Composer {
         let stage = self.run.stage.clone();
         let log = ProcessLog::new(
             &stage,
-            Process::new(&name, &command.name, Subject::Client, Expectation::Workload),
+            Process::new(&name, &command.name, ProcessKind::Client, Expectation::Workload),
         );
         log.runs_on(node.id);
         let was_interrupted = self.was_interrupted.clone();
@@ -234,7 +234,7 @@ impl Composer {
         if has_finally && !self.was_interrupted.get() {
             self.run_alone(Prefix::Finally).await;
         } else if has_finally && self.template.with(&[Prefix::Eventually]).is_empty() {
-            self.run.stage.context().evidence.add_gap(Gap::FinallySkipped);
+            self.run.stage.context().evidence.add_gap(MissingEvidence::FinallySkipped);
         } else {
             self.run_alone(Prefix::Eventually).await;
         }
@@ -259,6 +259,6 @@ impl Composer {
 
     fn skip(&self, command: &str) {
         let check = format!("the test command {command}");
-        self.run.stage.context().evidence.add_gap(Gap::CheckSkipped { check });
+        self.run.stage.context().evidence.add_gap(MissingEvidence::CheckSkipped { check });
     }
 }

@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use stormglass_harness::cluster::PartialOutages;
-use stormglass_harness::internal::cluster::Keep;
-use stormglass_harness::internal::recovery::{Depth, Participant, Scope};
+use stormglass_harness::internal::cluster::ProbeLog;
+use stormglass_harness::internal::recovery::{Participant, ProbeDepth, ProbeScope};
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{Job, Stream};
 use stormglass_sim::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -45,23 +45,23 @@ fn are_alike(run: &Run, one: usize, other: usize) -> bool {
 }
 
 /// Returns the adapters, and the servers that they can be made to ask.
-pub(super) fn scope<'a>(run: &Run, adapters: impl Iterator<Item = &'a Member>, keep: Keep) -> Scope {
+pub(super) fn scope<'a>(run: &Run, adapters: impl Iterator<Item = &'a Member>, keep: ProbeLog) -> ProbeScope {
     let name = |at: &usize| run.setup.nodes[*at].host.name.clone();
     // A write to the wrong shard is only harmless if no read follows.
-    let may_write = keep == Keep::InTrace && run.setup.strictness.policy() != PartialOutages::Warn;
-    let mut scope = Scope::default();
+    let may_write = keep == ProbeLog::InTrace && run.setup.strictness.policy() != PartialOutages::Warn;
+    let mut scope = ProbeScope::default();
     for adapter in adapters {
         let (client, used) = (&adapter.host.name, servers_of(run, adapter));
         let servers = if used.is_empty() { vec![client.clone()] } else { used.iter().map(name).collect() };
         scope.clients.push(Participant { servers, ..Participant::new(client, client) });
         for server in &used {
             let depth = match used.iter().filter(|other| are_alike(run, *server, **other)).count() {
-                _ if used.len() == 1 => Depth::Replies,
+                _ if used.len() == 1 => ProbeDepth::Replies,
                 1 => continue,
                 // A shard may treat a request for the key of another as a bug.
                 _ if run.setup.replicas.are_ruled_out => continue,
-                _ if may_write => Depth::Writes,
-                _ => Depth::Reads,
+                _ if may_write => ProbeDepth::Writes,
+                _ => ProbeDepth::Reads,
             };
             if scope.servers.iter().all(|known| known.name != name(server)) {
                 scope.servers.push(Participant { depth, ..Participant::new(&name(server), client) });

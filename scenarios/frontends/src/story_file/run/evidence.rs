@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use stormglass_harness::internal::verdict::Gap;
+use stormglass_harness::internal::verdict::MissingEvidence;
 
 use super::Run;
 use super::clients::Client;
@@ -10,9 +10,9 @@ use super::nodes::Node;
 use crate::story_file::schema;
 
 impl Run {
-    /// Returns `Gap::Unreachable` if the clients should have reached a server over the network, but
+    /// Returns `MissingEvidence::Unreachable` if the clients should have reached a server over the network, but
     /// none of them did.
-    fn unreachable(&self, nodes: &[Rc<Node>]) -> Option<Gap> {
+    fn unreachable(&self, nodes: &[Rc<Node>]) -> Option<MissingEvidence> {
         let clients = Vec::from_iter(self.setup.clients.iter().filter(|it| it.phase != schema::Phase::Setup));
         let hosts = Vec::from_iter(clients.iter().filter_map(|client| self.world.id(&client.host.name)));
         // Skip this check if a client runs on a server's node, where it may use loopback or files.
@@ -29,16 +29,17 @@ impl Run {
             }
             None => return None,
         };
-        Some(Gap::Unreachable { attempt })
+        Some(MissingEvidence::Unreachable { attempt })
     }
 
     pub(super) fn record_end(&self, nodes: &[Rc<Node>], clients: &[Client]) {
         let commands = Vec::from_iter(nodes.iter().flat_map(|node| node.commands.take()));
         let failed = commands.iter().find(|(name, _)| !commands.contains(&(name, true)));
-        let mut gaps = Vec::from_iter(failed.map(|(name, _)| Gap::CommandFailed { name: (*name).into() }));
+        let mut gaps =
+            Vec::from_iter(failed.map(|(name, _)| MissingEvidence::CommandFailed { name: (*name).into() }));
         let were_stopped = !clients.is_empty() && clients.iter().all(|client| client.was_stopped.get());
         if were_stopped && self.log.is_none() && self.clients_of(schema::Phase::Final).is_empty() {
-            gaps.push(Gap::ClientsStopped);
+            gaps.push(MissingEvidence::ClientsStopped);
         }
         nodes.iter().take(1).flat_map(|node| node.monitors.iter()).for_each(|monitor| monitor.finish());
         gaps.extend(self.unreachable(nodes));

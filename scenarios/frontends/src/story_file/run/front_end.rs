@@ -5,8 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, join_all};
-use stormglass_harness::internal::cluster::{FrontEnd, Keep};
-use stormglass_harness::internal::recovery::Scope;
+use stormglass_harness::internal::cluster::{ClusterFrontEnd, ProbeLog};
+use stormglass_harness::internal::recovery::ProbeScope;
 use stormglass_harness::weather::{DEFAULT_STORM, Kind};
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
@@ -33,7 +33,7 @@ pub(super) struct Started {
     pub(super) overtime: Cell<Duration>,
 }
 
-impl FrontEnd for Started {
+impl ClusterFrontEnd for Started {
     fn inject_faults(&self) -> LocalBoxFuture<'_, ()> {
         match &self.run.setup.storm {
             Some(storm) => Box::pin(self.storm(storm)),
@@ -46,11 +46,11 @@ impl FrontEnd for Started {
         storm.flat_map(|storm| &storm.nodes).map(|at| self.nodes[*at].id).collect()
     }
 
-    fn scope(&self, keep: Keep) -> Scope {
+    fn scope(&self, keep: ProbeLog) -> ProbeScope {
         let adapters =
             self.clients.iter().map(|client| client.member).filter(|member| member.adapter.is_some());
         let kinds = self.workload.iter().flat_map(|workload| workload.kinds(&self.run)).collect();
-        Scope { kinds, ..directed::scope(&self.run, adapters, keep) }
+        ProbeScope { kinds, ..directed::scope(&self.run, adapters, keep) }
     }
 
     fn has_final_phase(&self) -> bool {

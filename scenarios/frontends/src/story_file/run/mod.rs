@@ -28,8 +28,10 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use stormglass_harness::internal::cluster::{Cast, Meter, Phases, Plan, Server, SprintLimits, Weights};
-use stormglass_harness::internal::{Profile, Unit};
+use stormglass_harness::internal::cluster::{
+    OpMeter, OpWeights, Participants, PhasePlan, Phases, Server, SprintLimits,
+};
+use stormglass_harness::internal::{RunRequest, StoryKind};
 use stormglass_harness::weather::{DEFAULT_STORM, Kind};
 use stormglass_harness::{Stage, Story};
 use stormglass_sim::World;
@@ -70,17 +72,17 @@ struct Run {
 }
 
 /// Creates the story of a file, with the options of a unit.
-pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
+pub(super) fn story(setup: &'static Setup, request: &RunRequest) -> Story {
     let claim = match setup.check {
         Some(_) => "no node fails, every client exits with 0, and their history passes its check",
         None => "no node fails, and every client exits with 0",
     };
-    let Unit { shows_logs, memory, .. } = *unit;
+    let RunRequest { shows_logs, memory, .. } = *request;
     let run = move |stage: Stage| {
         let setup =
             setup.variants().find(|it| it.settings.fit(&stage)).expect("the file was read with all sizes");
         stage.world().set_file_system(setup.file_system);
-        let meter = Rc::new(Meter::new(&stage, setup.strictness.policy()));
+        let meter = Rc::new(OpMeter::new(&stage, setup.strictness.policy()));
         let log =
             setup.check.as_ref().map(|check| Rc::new(Log::new(&stage, check, &setup.weights, meter.clone())));
         let output = Rc::new(Output::new(&setup.nodes));
@@ -115,7 +117,7 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
     let limit = 2 * storm + 12 * setup.deadline + recoveries + Duration::from_secs(3600);
     let story = Story::new("file", claim, run)
         .named(&setup.name)
-        .with_profile(Profile::Cluster)
+        .with_profile(StoryKind::StoryFile)
         .needs_role_counts(most_nodes > 1 && setup.clients.iter().any(|client| client.adapter.is_some()))
         .limit(limit)
         .timeout(setup.timeout);
@@ -123,16 +125,16 @@ pub(super) fn story(setup: &'static Setup, unit: &Unit) -> Story {
     if setup.storm.is_some() && setup.progress.is_none() { story } else { story.requires_fair_schedule() }
 }
 
-fn plan(setup: &Setup) -> Plan {
+fn plan(setup: &Setup) -> PhasePlan {
     let storm = setup.storm.as_ref();
-    Plan {
+    PhasePlan {
         storm: storm.map_or(DEFAULT_STORM, |storm| storm.after + storm.lasts),
         expects_faults: storm.is_some_and(|storm| !storm.kinds.is_empty()),
         recovery: storm.map_or(RECOVERY, |storm| storm.recovery),
         deadline: setup.deadline,
         progress: setup.progress,
         strictness: setup.strictness,
-        weights: Weights { read_percent: setup.weights.read_percent, is_steady: setup.weights.is_steady },
+        weights: OpWeights { read_percent: setup.weights.read_percent, is_steady: setup.weights.is_steady },
         sprints: Some(SprintLimits::DEFAULT),
         reads_once_per_server: false,
     }
@@ -172,7 +174,7 @@ impl Run {
         let has_endless_work =
             workload.is_some() || composer.is_some() || clients.iter().any(|it| it.member.is_workload);
         let driver = workload.as_ref().map(|workload| workload.driver.clone());
-        let cast = Cast { servers, clients: clients::started(&clients), driver };
+        let participants = Participants { servers, clients: clients::started(&clients), driver };
         let started = Started {
             run: self.clone(),
             nodes,
@@ -182,7 +184,7 @@ impl Run {
             has_endless_work,
             overtime: Cell::default(),
         };
-        self.phases.run(&cast, &started).await;
+        self.phases.run(&participants, &started).await;
     }
 
     fn clients_of(&self, phase: Phase) -> Vec<&'static Member> {

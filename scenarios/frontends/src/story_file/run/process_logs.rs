@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use stormglass_harness::internal::verdict::{Expectation, Process, ProcessLog, Subject};
+use stormglass_harness::internal::verdict::{Expectation, Process, ProcessKind, ProcessLog};
 
 use super::Run;
 use crate::story_file::member::Member;
@@ -34,9 +34,9 @@ impl Logs {
             _ => Expectation::Unknown,
         };
         Logs {
-            main: add(Subject::Node, expectation),
-            setup: member.setup.as_ref().map(|_| add(Subject::Setup, Expectation::Job)),
-            started: member.started.as_ref().map(|_| add(Subject::Started, Expectation::Companion)),
+            main: add(ProcessKind::Node, expectation),
+            setup: member.setup.as_ref().map(|_| add(ProcessKind::Setup, Expectation::Job)),
+            started: member.started.as_ref().map(|_| add(ProcessKind::Started, Expectation::Companion)),
             is_started_running: Cell::default(),
         }
     }

@@ -9,7 +9,7 @@ use stormglass_sim::time::sleep;
 
 use super::Run;
 use super::nodes::{Node, POLL};
-use crate::base::{Milestone, Policy};
+use crate::base::{DependsOn, Policy};
 use crate::story_file::member::Member;
 
 /// Docker doubles the pause before each restart, and begins again after a start that has lasted.
@@ -36,7 +36,7 @@ impl Run {
     /// Returns whether another service depends on the successful completion of this one.
     pub(super) fn awaits_completion_of(&self, member: &Member) -> bool {
         let mut others = self.setup.nodes.iter().chain(&self.setup.clients);
-        others.any(|other| other.need_of(member) == Some(Milestone::Completed))
+        others.any(|other| other.need_of(member) == Some(DependsOn::Completed))
     }
 }
 
@@ -46,9 +46,9 @@ impl Node {
         let world = self.run.world;
         let is_awaited = |other: &&Rc<Node>| match self.member.need_of(other.member) {
             None => false,
-            Some(Milestone::Started) => world.starts(other.id) == 0,
-            Some(Milestone::Healthy) => !other.service.was_ready.get(),
-            Some(Milestone::Completed) => !other.service.is_done.get(),
+            Some(DependsOn::Started) => world.starts(other.id) == 0,
+            Some(DependsOn::Healthy) => !other.service.was_ready.get(),
+            Some(DependsOn::Completed) => !other.service.is_done.get(),
         };
         while let Some(other) = all.iter().find(is_awaited) {
             self.service.awaited.set(Some(other.name()));

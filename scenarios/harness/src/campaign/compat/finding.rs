@@ -8,7 +8,7 @@ use stormglass_sim::Schedule;
 use stormglass_sim::chance::Overrides;
 
 use super::Outcome;
-use crate::campaign::{self, Unit, build, write_atomically};
+use crate::campaign::{self, RunRequest, build, write_atomically};
 use crate::outcome::is_default;
 use crate::support::versions::{FINDING_FORMAT, original_format};
 
@@ -69,8 +69,8 @@ impl Finding {
     /// name. The hash is of the overrides and of the cut-off time, if the run has any, since they make it
     /// another run of the seed.
     pub fn file_name(&self) -> String {
-        let unit = Unit::new(&self.story, self.seed, self.bug.as_deref()).under(self.schedule);
-        campaign::file_name(&unit, &self.overrides, self.until_ns)
+        let request = RunRequest::new(&self.story, self.seed, self.bug.as_deref()).under(self.schedule);
+        campaign::file_name(&request, &self.overrides, self.until_ns)
     }
 
     /// Writes the finding into `folder`, which is created if it does not exist.
@@ -86,14 +86,15 @@ impl Finding {
     }
 }
 
-impl campaign::Finding {
-    /// Makes `unit` behave like the version that first saved this run.
-    pub(crate) fn apply_format(&self, unit: &mut Unit) {
+impl campaign::SavedRun {
+    /// Makes `request` behave like the version that first saved this run.
+    pub(crate) fn apply_format(&self, request: &mut RunRequest) {
         // Format 6 has no scripts, but the faults that took effect.
         if let Some(run) = self.expected.as_ref().filter(|it| it.scripts.is_empty() && !it.steps.is_empty()) {
-            *unit = unit.clone().with_steps(run.steps.clone());
+            *request = request.clone().with_steps(run.steps.clone());
         }
-        unit.rules.format = original_format(self.format, |name| unit.overrides.calm_streams.remove(name));
+        request.rules.format =
+            original_format(self.format, |name| request.overrides.calm_streams.remove(name));
     }
 }
 
@@ -122,7 +123,7 @@ mod tests {
         finding.format = 5;
         finding.overrides.calm("before format 5");
         finding.overrides.calm("interleaved starts");
-        let unit = campaign::Finding::load(&finding.save(folder.path()).unwrap()).unwrap().unit();
-        assert_eq!((unit.rules.format, unit.overrides), (3, Overrides::default()));
+        let request = campaign::SavedRun::load(&finding.save(folder.path()).unwrap()).unwrap().request();
+        assert_eq!((request.rules.format, request.overrides), (3, Overrides::default()));
     }
 }

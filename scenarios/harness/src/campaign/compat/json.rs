@@ -7,38 +7,38 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use stormglass_sim::Schedule;
 
-use crate::faults::{Applied, Injected, Script};
+use crate::faults::{AppliedFault, InjectedFault, Script};
 use crate::outcome::{
-    Clue, EventCounts, Examination, Failure, Gap, Identified, Identity, Lineage, PhaseCosts, Profile,
-    RoleCounts, Rules, RunResult, Tested, Verdict, Violation, hex, is_default,
+    Clue, EventCounts, Examination, Failure, FailureSignature, MissingEvidence, PhaseCosts, RoleCounts,
+    RunOptions, RunOrigin, RunResult, SignaturePair, StoryKind, Tested, Verdict, Violation, hex, is_default,
 };
 
 #[derive(Serialize, Deserialize)]
-struct Json {
+struct ResultJson {
     story: String,
     seed: u64,
     #[serde(default, skip_serializing_if = "is_default")]
-    lineage: Lineage,
+    lineage: RunOrigin,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     bug: Option<String>,
     #[serde(default, skip_serializing_if = "is_default")]
     schedule: Schedule,
     #[serde(default, skip_serializing_if = "is_default")]
     explicit_schedule: bool,
-    #[serde(default, skip_serializing_if = "Rules::is_default")]
-    rules: Rules,
+    #[serde(default, skip_serializing_if = "RunOptions::is_default")]
+    rules: RunOptions,
     verdict: Verdict,
     /// The violation of the first failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     fall: Option<Violation>,
     /// The identities of `fall`, unless its claim identifies it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    identities: Vec<Identity>,
+    identities: Vec<FailureSignature>,
     /// Left out if the fields above describe the only failure in full.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     failures: Vec<JsonFailure>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    gaps: Vec<Gap>,
+    gaps: Vec<MissingEvidence>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     clues: Vec<Clue>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -59,13 +59,13 @@ struct Json {
     #[serde(default, skip_serializing_if = "Tested::is_empty")]
     tested: Tested,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    profile: Option<Profile>,
+    profile: Option<StoryKind>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    faults: Vec<Injected>,
+    faults: Vec<InjectedFault>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     longest_faults_ns: BTreeMap<String, u64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    steps: Vec<Applied>,
+    steps: Vec<AppliedFault>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     scripts: Vec<Script>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -91,19 +91,19 @@ struct JsonFailure {
     violation: Option<Violation>,
     /// Left out if the claim identifies the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    identity: Option<Identity>,
+    identity: Option<FailureSignature>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    former: Option<Identity>,
+    former: Option<FailureSignature>,
 }
 
-fn is_specific(identity: &Identity) -> bool {
-    !matches!(identity, Identity::Check { .. })
+fn is_specific(identity: &FailureSignature) -> bool {
+    !matches!(identity, FailureSignature::Check { .. })
 }
 
 /// The failures of a run that has only one violation, as every run had up to format 5.
-fn failures_of(verdict: Verdict, fall: Violation, identities: Vec<Identity>) -> Vec<Failure> {
+fn failures_of(verdict: Verdict, fall: Violation, identities: Vec<FailureSignature>) -> Vec<Failure> {
     Failure::new(verdict, fall)
-        .split(identities.into_iter().map(|identity| Identified { identity, former: None }))
+        .split(identities.into_iter().map(|identity| SignaturePair { identity, former: None }))
 }
 
 impl JsonFailure {
@@ -111,7 +111,7 @@ impl JsonFailure {
         Failure { verdict, violation, identity, mut former }: Failure,
         fall: Option<&Violation>,
     ) -> JsonFailure {
-        if let Some(Identity::Check { violation, .. }) = &mut former {
+        if let Some(FailureSignature::Check { violation, .. }) = &mut former {
             violation.witness.clear();
         }
         JsonFailure {
@@ -138,12 +138,12 @@ impl Serialize for RunResult {
         {
             run.failures.clear();
         }
-        Json {
+        ResultJson {
             fall: self.violation().cloned(),
             identities,
             failures: run.failures.into_iter().map(|it| JsonFailure::new(it, self.violation())).collect(),
             excuse: run.inconclusive,
-            profile: Some(run.profile).filter(|it| *it != Profile::Linked),
+            profile: Some(run.profile).filter(|it| *it != StoryKind::Linked),
             story: run.story,
             seed: run.seed,
             lineage: run.lineage,
@@ -178,7 +178,7 @@ impl Serialize for RunResult {
 
 impl<'de> Deserialize<'de> for RunResult {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<RunResult, D::Error> {
-        let json = Json::deserialize(from)?;
+        let json = ResultJson::deserialize(from)?;
         let failures = match json.fall {
             None if json.verdict.is_failure() || !json.failures.is_empty() => {
                 return Err(D::Error::missing_field("fall"));
@@ -190,7 +190,7 @@ impl<'de> Deserialize<'de> for RunResult {
         Ok(RunResult {
             failures,
             inconclusive: json.excuse,
-            profile: json.profile.unwrap_or_else(|| Profile::of_stored_name(&json.story)),
+            profile: json.profile.unwrap_or_else(|| StoryKind::of_stored_name(&json.story)),
             story: json.story,
             seed: json.seed,
             lineage: json.lineage,
@@ -230,7 +230,7 @@ mod tests {
     use crate::campaign::compat::Outcome;
 
     fn result() -> RunResult {
-        let anomaly = |class: &str| Identity::Anomaly { class: class.into() };
+        let anomaly = |class: &str| FailureSignature::Anomaly { class: class.into() };
         let history = Failure::new(Verdict::Safety, Violation::new("history", "c", "w"));
         let mut run =
             RunResult::lost("kv/x", u64::MAX, Some("b"), Verdict::Safety, history.violation.clone());
@@ -243,8 +243,8 @@ mod tests {
         run.tested.restarts = 2;
         RunResult {
             digest: Some(u64::MAX - 1),
-            gaps: vec![Gap::NoRead],
-            profile: Profile::Executables,
+            gaps: vec![MissingEvidence::NoRead],
+            profile: StoryKind::Executables,
             ..run
         }
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
 use super::seen;
-use crate::outcome::{Rules, RunResult, Tested, Verdict, Violation, ViolationKind, hex, is_default};
+use crate::outcome::{RunOptions, RunResult, Tested, Verdict, Violation, ViolationKind, hex, is_default};
 
 /// The outcome of one run, as in the output of `--json` and in findings.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -56,9 +56,9 @@ pub struct Outcome {
 /// The options of a run for which [`Outcome`] has no field.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Options {
+struct ExtraOptions {
     explicit_schedule: bool,
-    rules: Rules,
+    rules: RunOptions,
 }
 
 impl Outcome {
@@ -128,7 +128,7 @@ impl Outcome {
             self.verdict,
             Violation::new("", "", ""),
         );
-        let Options { explicit_schedule, rules } = seen::others(&self.seen);
+        let ExtraOptions { explicit_schedule, rules } = seen::others(&self.seen);
         RunResult {
             schedule: self.schedule,
             // A program may have set the schedule itself.

@@ -16,7 +16,7 @@ const TESTED: &str = "stormglass/tested/";
 const OTHERS: &str = "stormglass/others/";
 
 #[derive(Serialize, Deserialize)]
-struct Keys {
+struct ExtraKeys {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     seen: EventCounts,
     #[serde(default, skip_serializing_if = "Tested::is_empty")]
@@ -43,11 +43,11 @@ pub(super) fn others<T: DeserializeOwned + Default>(events: &EventCounts) -> T {
 pub(super) fn serialize<S: Serializer>(events: &EventCounts, to: S) -> Result<S::Ok, S::Error> {
     let mut seen = events.clone();
     seen.retain(|key, _| !key.starts_with(TESTED) && !key.starts_with(OTHERS));
-    Keys { seen, tested: tested(events), others: others(events) }.serialize(to)
+    ExtraKeys { seen, tested: tested(events), others: others(events) }.serialize(to)
 }
 
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<EventCounts, D::Error> {
-    let Keys { mut seen, tested, mut others } = Keys::deserialize(from)?;
+    let ExtraKeys { mut seen, tested, mut others } = ExtraKeys::deserialize(from)?;
     tested.for_each(|group, name, count| {
         seen.extend((count > 0).then(|| (format!("{TESTED}{group}/{name}"), count)))
     });

@@ -16,7 +16,7 @@ const FORMAT: u32 = 1;
 
 /// The mutants of a program.
 #[derive(Deserialize)]
-pub(crate) struct Catalogue {
+pub(crate) struct MutantList {
     format: u32,
     pub(crate) mutants: Vec<Mutant>,
     /// The number of changes that do not compile.
@@ -47,12 +47,12 @@ pub(crate) struct Mutant {
     pub(crate) accepted: Option<String>,
 }
 
-impl Catalogue {
-    pub(crate) fn load(path: &Path) -> Result<Catalogue, CommandError> {
+impl MutantList {
+    pub(crate) fn load(path: &Path) -> Result<MutantList, CommandError> {
         let error =
             |error: &dyn std::fmt::Display| CommandError::Internal(format!("{}: {error}", path.display()));
         let text = fs::read(path).map_err(|cause| error(&cause))?;
-        let catalogue: Catalogue = from_bytes(&text).map_err(|cause| error(&cause))?;
+        let catalogue: MutantList = from_bytes(&text).map_err(|cause| error(&cause))?;
         if catalogue.format != FORMAT {
             return Err(CommandError::usage(
                 "`stormglass-mutants` is of another version than this program; install it again",

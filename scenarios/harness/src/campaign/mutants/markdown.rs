@@ -5,18 +5,18 @@ use std::fmt::Write;
 
 use stormglass_checker::Sort;
 
-use super::report::{Counts, Report};
-use super::{Answer, Mutant, Tried};
+use super::report::{MutantCounts, MutantReport};
+use super::{Mutant, MutantResult, TestedMutant};
 
 /// Returns a page: a table by part of the code, the mutants that were not noticed, and the checks that noticed the others.
-pub(crate) fn markdown(report: &Report) -> String {
+pub(crate) fn markdown(report: &MutantReport) -> String {
     let mut text = format!("# Mutants\n\n{}.\n\n", report.summary());
     text.push_str("| code | mutants | noticed | not noticed | never reached | accepted |\n| --- | ---: | ---: | ---: | ---: | ---: |\n");
-    let mut parts: BTreeMap<&str, Vec<&Tried>> = BTreeMap::new();
+    let mut parts: BTreeMap<&str, Vec<&TestedMutant>> = BTreeMap::new();
     report.mutants.iter().for_each(|tried| parts.entry(tried.mutant.part()).or_default().push(tried));
     for (part, mutants) in parts {
         let count = mutants.len();
-        let Counts { noticed, unnoticed, unreached, accepted } = Counts::of(mutants);
+        let MutantCounts { noticed, unnoticed, unreached, accepted } = MutantCounts::of(mutants);
         _ = writeln!(text, "| {part} | {count} | {noticed} | {unnoticed} | {unreached} | {accepted} |");
     }
     let survivors = report.survivors();
@@ -38,7 +38,7 @@ pub(crate) fn markdown(report: &Report) -> String {
     }
     let mut checks: BTreeMap<String, usize> = BTreeMap::new();
     for tried in &report.mutants {
-        if let Answer::Noticed { check, .. } = &tried.answer {
+        if let MutantResult::Noticed { check, .. } = &tried.answer {
             *checks.entry(check.replace('|', "\\|")).or_default() += 1;
         }
     }

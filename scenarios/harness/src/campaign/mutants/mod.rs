@@ -15,10 +15,10 @@ mod saved;
 mod survey;
 mod trial;
 
-pub(crate) use self::saved::Answer;
-pub(crate) use catalogue::{CATALOGUE, Catalogue, Mutant};
+pub(crate) use self::saved::MutantResult;
+pub(crate) use catalogue::{CATALOGUE, Mutant, MutantList};
 pub(crate) use markdown::markdown;
-pub(crate) use report::{Report, text};
-pub(crate) use saved::Saved;
-pub(crate) use survey::{Run, survey};
-pub(crate) use trial::{Tried, trials};
+pub(crate) use report::{MutantReport, text};
+pub(crate) use saved::SavedResults;
+pub(crate) use survey::{SurveyRun, survey};
+pub(crate) use trial::{TestedMutant, trials};

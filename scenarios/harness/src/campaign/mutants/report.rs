@@ -6,12 +6,12 @@ use owo_colors::OwoColorize;
 use serde::{Deserialize, Serialize};
 use stormglass_checker::Sort;
 
-use super::{Answer, Mutant, Tried};
+use super::{Mutant, MutantResult, TestedMutant};
 use crate::campaign::Schedules;
 
 /// The result of the command, as `--json` writes it.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Report {
+pub(crate) struct MutantReport {
     pub(crate) format: u32,
     /// The version of Stormglass and a hash of the program.
     pub(crate) stormglass: String,
@@ -26,27 +26,27 @@ pub(crate) struct Report {
     pub(crate) unchanged: usize,
     /// The number of mutants that the stories reach, and that are not in the sample.
     pub(crate) untried: usize,
-    pub(crate) mutants: Vec<Tried>,
+    pub(crate) mutants: Vec<TestedMutant>,
 }
 
 /// The number of mutants with each result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Counts {
+pub(super) struct MutantCounts {
     pub(super) noticed: usize,
     pub(super) unnoticed: usize,
     pub(super) unreached: usize,
     pub(super) accepted: usize,
 }
 
-impl Counts {
-    pub(super) fn of<'a>(mutants: impl IntoIterator<Item = &'a Tried>) -> Counts {
-        let mut counts = Counts::default();
+impl MutantCounts {
+    pub(super) fn of<'a>(mutants: impl IntoIterator<Item = &'a TestedMutant>) -> MutantCounts {
+        let mut counts = MutantCounts::default();
         for tried in mutants {
             match tried.answer {
-                Answer::Noticed { .. } => counts.noticed += 1,
-                Answer::Unnoticed { .. } => counts.unnoticed += 1,
-                Answer::Unreached => counts.unreached += 1,
-                Answer::Accepted => counts.accepted += 1,
+                MutantResult::Noticed { .. } => counts.noticed += 1,
+                MutantResult::Unnoticed { .. } => counts.unnoticed += 1,
+                MutantResult::Unreached => counts.unreached += 1,
+                MutantResult::Accepted => counts.accepted += 1,
             }
         }
         counts
@@ -62,7 +62,7 @@ pub(super) struct Survivor<'a> {
     undecided: usize,
 }
 
-impl Report {
+impl MutantReport {
     /// Returns whether a mutant was reached and not noticed.
     pub(crate) fn has_survivors(&self) -> bool {
         !self.survivors().is_empty()
@@ -72,7 +72,7 @@ impl Report {
     /// changed no run is perhaps no mistake at all.
     pub(super) fn survivors(&self) -> Vec<Survivor<'_>> {
         let survivor = self.mutants.iter().filter_map(|tried| match &tried.answer {
-            Answer::Unnoticed { stories, runs, changed, undecided } => Some(Survivor {
+            MutantResult::Unnoticed { stories, runs, changed, undecided } => Some(Survivor {
                 mutant: &tried.mutant,
                 stories,
                 runs: *runs,
@@ -90,12 +90,12 @@ impl Report {
     /// Returns the unreached parts of the code and functions, each with its number of mutants.
     pub(super) fn unreached(&self) -> Vec<(String, usize)> {
         let mut reached: BTreeSet<&str> = BTreeSet::new();
-        let all = || self.mutants.iter().filter(|tried| tried.answer == Answer::Unreached);
+        let all = || self.mutants.iter().filter(|tried| tried.answer == MutantResult::Unreached);
         reached.extend(
-            self.mutants.iter().filter(|it| it.answer != Answer::Unreached).map(|it| it.mutant.part()),
+            self.mutants.iter().filter(|it| it.answer != MutantResult::Unreached).map(|it| it.mutant.part()),
         );
         let mut found: Vec<((&str, &str), String, usize)> = Vec::new();
-        for Tried { mutant, .. } in all() {
+        for TestedMutant { mutant, .. } in all() {
             let Mutant { file, function, line, .. } = mutant;
             let is_whole = !reached.contains(mutant.part());
             let key = if is_whole { (mutant.part(), "") } else { (file.as_str(), function.as_str()) };
@@ -110,7 +110,7 @@ impl Report {
 
     /// Returns the last line: the number of mutants with each result.
     pub(super) fn summary(&self) -> String {
-        let Counts { noticed, unnoticed, unreached, accepted } = Counts::of(&self.mutants);
+        let MutantCounts { noticed, unnoticed, unreached, accepted } = MutantCounts::of(&self.mutants);
         let parts = [
             (noticed, "noticed"),
             (unnoticed, "not noticed"),
@@ -167,7 +167,7 @@ fn part(file: &str) -> &str {
 }
 
 /// Returns the result as text: the mutants that were not noticed with their lines, then the unreached functions.
-pub(crate) fn text(report: &Report) -> String {
+pub(crate) fn text(report: &MutantReport) -> String {
     let mut text = String::new();
     for survivor in report.survivors() {
         let Mutant { number, file, line, function, operator, removed, added, .. } = survivor.mutant;
@@ -179,7 +179,9 @@ pub(crate) fn text(report: &Report) -> String {
         added.iter().for_each(|line| text.push_str(&format!("  {}\n", format!("+ {line}").green())));
         text.push_str(&format!("  {}\n\n", survivor.evidence()));
     }
-    if let [Tried { mutant, answer: Answer::Noticed { story, seed, check, .. } }] = &report.mutants[..] {
+    if let [TestedMutant { mutant, answer: MutantResult::Noticed { story, seed, check, .. } }] =
+        &report.mutants[..]
+    {
         text.push_str(&format!(
             "{}:{}  noticed by {story}, seed {seed}: {check}\n",
             mutant.file, mutant.line
@@ -198,7 +200,7 @@ pub(super) mod tests {
 
     use super::*;
 
-    pub(crate) fn report() -> Report {
+    pub(crate) fn report() -> MutantReport {
         let mutant = |number, function: &str| Mutant {
             number,
             file: "src/lib.rs".into(),
@@ -210,22 +212,31 @@ pub(super) mod tests {
             subcrate: None,
             accepted: None,
         };
-        let survived =
-            |runs, changed| Answer::Unnoticed { stories: vec!["kv/a".into()], runs, changed, undecided: 0 };
+        let survived = |runs, changed| MutantResult::Unnoticed {
+            stories: vec!["kv/a".into()],
+            runs,
+            changed,
+            undecided: 0,
+        };
         let check = "linearizable: | ".to_owned();
-        let noticed =
-            Answer::Noticed { story: "kv/a".into(), seed: 3, schedule: Default::default(), check, runs: 2 };
+        let noticed = MutantResult::Noticed {
+            story: "kv/a".into(),
+            seed: 3,
+            schedule: Default::default(),
+            check,
+            runs: 2,
+        };
         let answers = [
             survived(10, 0),
             survived(10, 9),
             noticed,
-            Answer::Unreached,
-            Answer::Unreached,
-            Answer::Accepted,
+            MutantResult::Unreached,
+            MutantResult::Unreached,
+            MutantResult::Accepted,
         ];
         let mutants =
-            (1..).zip(answers).map(|(number, answer)| Tried { mutant: mutant(number, "put"), answer });
-        Report {
+            (1..).zip(answers).map(|(number, answer)| TestedMutant { mutant: mutant(number, "put"), answer });
+        MutantReport {
             format: 1,
             stormglass: "0".into(),
             stories: vec!["kv/a".into()],
@@ -254,7 +265,7 @@ pub(super) mod tests {
     #[test]
     fn a_report_is_read_back_from_json() {
         let json = serde_json::to_string(&report()).unwrap();
-        let again: Report = serde_json::from_str(&json).unwrap();
+        let again: MutantReport = serde_json::from_str(&json).unwrap();
         assert_eq!(again.mutants, report().mutants);
     }
 }

@@ -14,27 +14,27 @@ use crate::support::claims::refuse_link;
 use crate::support::error::CommandError;
 
 /// A file with one line per result.
-pub(crate) struct Saved {
+pub(crate) struct SavedResults {
     path: PathBuf,
     file: File,
-    answers: BTreeMap<u32, Answer>,
+    answers: BTreeMap<u32, MutantResult>,
 }
 
-impl Saved {
+impl SavedResults {
     /// Opens the file of this program and this search, which `what` describes.
-    pub(crate) fn open(folder: &Path, what: &str) -> Result<Saved, CommandError> {
+    pub(crate) fn open(folder: &Path, what: &str) -> Result<SavedResults, CommandError> {
         let path = folder.join(format!("mutants-{:013x}.state", seed_of(&format!("{} {what}", build()))));
         let error = |error| CommandError::Internal(format!("{}: {error}", path.display()));
         fs::create_dir_all(folder).map_err(error)?;
         refuse_link(&path).map_err(error)?;
         let text = fs::read_to_string(&path).unwrap_or_default();
         // The last line is incomplete if the command was killed while it wrote.
-        let answers: BTreeMap<u32, Answer> =
+        let answers: BTreeMap<u32, MutantResult> =
             text.lines().map_while(|line| serde_json::from_str(line).ok()).collect_by_insert();
         let whole: usize = text.split_inclusive('\n').take(answers.len()).map(str::len).sum();
         let file = OpenOptions::new().create(true).append(true).open(&path).map_err(error)?;
         file.set_len(whole as u64).map_err(error)?;
-        Ok(Saved { path, file, answers })
+        Ok(SavedResults { path, file, answers })
     }
 
     /// Returns the number of answers that an earlier command has left.
@@ -42,11 +42,11 @@ impl Saved {
         self.answers.len()
     }
 
-    pub(super) fn answer(&self, mutant: u32) -> Option<Answer> {
+    pub(super) fn answer(&self, mutant: u32) -> Option<MutantResult> {
         self.answers.get(&mutant).cloned()
     }
 
-    pub(super) fn add(&mut self, mutant: u32, answer: &Answer) -> Result<(), CommandError> {
+    pub(super) fn add(&mut self, mutant: u32, answer: &MutantResult) -> Result<(), CommandError> {
         let mut line = serde_json::to_vec(&(mutant, answer))?;
         line.push(b'\n');
         self.file
@@ -66,7 +66,7 @@ impl Saved {
 /// The result of testing a mutant.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "result", rename_all = "snake_case")]
-pub(crate) enum Answer {
+pub(crate) enum MutantResult {
     /// A run failed.
     Noticed {
         story: String,
@@ -100,16 +100,19 @@ mod tests {
     #[test]
     fn answers_survive_an_interruption() {
         let folder = tempfile::tempdir().unwrap();
-        let mut saved = Saved::open(folder.path(), "a").unwrap();
-        saved.add(7, &Answer::Unreached).unwrap();
-        saved.add(9, &Answer::Accepted).unwrap();
+        let mut saved = SavedResults::open(folder.path(), "a").unwrap();
+        saved.add(7, &MutantResult::Unreached).unwrap();
+        saved.add(9, &MutantResult::Accepted).unwrap();
         saved.file.write_all(b"[10,{\"resu").unwrap();
-        let mut saved = Saved::open(folder.path(), "a").unwrap();
-        assert_eq!((saved.count(), saved.answer(9), saved.answer(10)), (2, Some(Answer::Accepted), None));
-        saved.add(10, &Answer::Accepted).unwrap();
-        assert_eq!(Saved::open(folder.path(), "a").unwrap().count(), 3);
-        assert_eq!(Saved::open(folder.path(), "b").unwrap().count(), 0);
+        let mut saved = SavedResults::open(folder.path(), "a").unwrap();
+        assert_eq!(
+            (saved.count(), saved.answer(9), saved.answer(10)),
+            (2, Some(MutantResult::Accepted), None)
+        );
+        saved.add(10, &MutantResult::Accepted).unwrap();
+        assert_eq!(SavedResults::open(folder.path(), "a").unwrap().count(), 3);
+        assert_eq!(SavedResults::open(folder.path(), "b").unwrap().count(), 0);
         saved.remove().unwrap();
-        assert_eq!(Saved::open(folder.path(), "a").unwrap().count(), 0);
+        assert_eq!(SavedResults::open(folder.path(), "a").unwrap().count(), 0);
     }
 }

@@ -5,13 +5,13 @@ use std::path::Path;
 
 use stormglass_sim::Schedule;
 
-use crate::campaign::{Pool, Unit};
+use crate::campaign::{Pool, RunRequest};
 use crate::support::error::CommandError;
 use crate::support::json::from_bytes;
 
 /// A run without a mutant.
 #[derive(Clone, Debug)]
-pub(crate) struct Run {
+pub(crate) struct SurveyRun {
     pub(crate) story: String,
     pub(crate) seed: u64,
     pub(crate) schedule: Schedule,
@@ -27,37 +27,41 @@ pub(crate) struct Run {
 ///
 /// # Errors
 /// If a run fails: then a failure would say nothing about a mutant.
-pub(crate) fn survey(pool: &mut Pool, units: Vec<Unit>, step: &dyn Fn()) -> Result<Vec<Run>, CommandError> {
+pub(crate) fn survey(
+    pool: &mut Pool,
+    requests: Vec<RunRequest>,
+    step: &dyn Fn(),
+) -> Result<Vec<SurveyRun>, CommandError> {
     let folder = tempfile::tempdir()?;
-    let (runs, failed) = (RefCell::new(vec![None; units.len()]), RefCell::new(None));
-    let mut units = units.into_iter().enumerate().map(|(tag, unit)| {
+    let (runs, failed) = (RefCell::new(vec![None; requests.len()]), RefCell::new(None));
+    let mut requests = requests.into_iter().enumerate().map(|(tag, request)| {
         let reached = Some(folder.path().join(tag.to_string()));
-        Unit { tag, reached, ..unit }
+        RunRequest { tag, reached, ..request }
     });
-    let mut next = || if failed.borrow().is_none() { units.next() } else { None };
-    pool.drive(&mut next, &mut |unit, outcome| {
+    let mut next = || if failed.borrow().is_none() { requests.next() } else { None };
+    pool.drive(&mut next, &mut |request, outcome| {
         step();
         if outcome.verdict.is_failure() {
             let claim = outcome.violation().map_or("", |violation| violation.claim.as_str());
             failed.borrow_mut().get_or_insert(CommandError::usage(format!(
                 "{} fails without any mutant ({claim}); fix this first: `replay {}`",
-                unit.story,
+                request.story,
                 outcome.reference()
             )));
             return;
         }
-        match unit.reached.as_deref().map(read) {
+        match request.reached.as_deref().map(read) {
             Some(Ok((cpu_ms, reached))) => {
-                let run = Run {
+                let run = SurveyRun {
                     story: outcome.story,
                     seed: outcome.seed,
-                    schedule: unit.schedule,
+                    schedule: request.schedule,
                     events: outcome.events,
                     cpu_ms,
                     digest: outcome.digest,
                     reached,
                 };
-                runs.borrow_mut()[unit.tag] = Some(run);
+                runs.borrow_mut()[request.tag] = Some(run);
             }
             Some(Err(error)) => _ = failed.borrow_mut().get_or_insert(error),
             None => {}

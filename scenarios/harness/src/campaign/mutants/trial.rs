@@ -6,23 +6,23 @@ use std::collections::{BTreeMap, VecDeque};
 use serde::{Deserialize, Serialize};
 use stormglass_checker::Sort;
 
-use super::saved::Answer;
-use super::{Mutant, Run, Saved};
-use crate::campaign::{Pool, Unit};
+use super::saved::MutantResult;
+use super::{Mutant, SavedResults, SurveyRun};
+use crate::campaign::{Pool, RunRequest};
 use crate::outcome::{RunResult, Verdict};
 use crate::support::error::CommandError;
 
 /// A mutant with its result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Tried {
+pub(crate) struct TestedMutant {
     #[serde(flatten)]
     pub(crate) mutant: Mutant,
     #[serde(flatten)]
-    pub(crate) answer: Answer,
+    pub(crate) answer: MutantResult,
 }
 
 /// The runs of one mutant.
-struct Trial {
+struct MutantTrial {
     /// Its index among all mutants.
     mutant: usize,
     /// The runs to repeat, by their index, and how many of them are done.
@@ -36,22 +36,24 @@ struct Trial {
 pub(crate) fn trials(
     pool: &mut Pool,
     mutants: Vec<Mutant>,
-    runs: &[Run],
+    runs: &[SurveyRun],
     most: usize,
-    saved: &mut Saved,
+    saved: &mut SavedResults,
     step: &dyn Fn(usize),
-) -> Result<Vec<Tried>, CommandError> {
+) -> Result<Vec<TestedMutant>, CommandError> {
     let saved_answer = |mutant: &Mutant| saved.answer(mutant.number).filter(|_| mutant.accepted.is_none());
-    let mut answers: Vec<Option<Answer>> = mutants.iter().map(saved_answer).collect();
+    let mut answers: Vec<Option<MutantResult>> = mutants.iter().map(saved_answer).collect();
     let mut trials = Vec::new();
     for (index, mutant) in
         mutants.iter().enumerate().filter(|(index, _)| answers[*index].is_none()).collect::<Vec<_>>()
     {
         let plan = if mutant.accepted.is_some() { Vec::new() } else { plan(runs, mutant.number, most) };
         match (&mutant.accepted, plan.is_empty()) {
-            (Some(_), _) => answers[index] = Some(Answer::Accepted),
-            (None, true) => answers[index] = Some(Answer::Unreached),
-            (None, false) => trials.push(Trial { mutant: index, plan, done: 0, changed: 0, undecided: 0 }),
+            (Some(_), _) => answers[index] = Some(MutantResult::Accepted),
+            (None, true) => answers[index] = Some(MutantResult::Unreached),
+            (None, false) => {
+                trials.push(MutantTrial { mutant: index, plan, done: 0, changed: 0, undecided: 0 })
+            }
         }
     }
     step(mutants.len() - trials.len());
@@ -64,20 +66,20 @@ pub(crate) fn trials(
         let tag = waiting.borrow_mut().pop_front()?;
         let trial = &trials.borrow()[tag];
         let run = &runs[trial.plan[trial.done]];
-        let unit = Unit::new(&run.story, run.seed, None).under(run.schedule);
-        Some(Unit {
+        let request = RunRequest::new(&run.story, run.seed, None).under(run.schedule);
+        Some(RunRequest {
             tag,
             mutant: Some(mutants[trial.mutant].number),
             max_events: Some(event_limit(run)),
             cpu_limit: Some(cpu_limit(run)),
-            ..unit
+            ..request
         })
     };
-    pool.drive(&mut next, &mut |unit, outcome| {
-        let trial = &mut trials.borrow_mut()[unit.tag];
+    pool.drive(&mut next, &mut |request, outcome| {
+        let trial = &mut trials.borrow_mut()[request.tag];
         match trial.answer(runs, outcome) {
             // Stay with the same mutant, so that an interruption loses few.
-            None => waiting.borrow_mut().push_front(unit.tag),
+            None => waiting.borrow_mut().push_front(request.tag),
             Some(answer) => {
                 if let Err(error) = saved.add(mutants[trial.mutant].number, &answer) {
                     failed.borrow_mut().get_or_insert(error);
@@ -91,16 +93,16 @@ pub(crate) fn trials(
         return Err(error);
     }
     let tried = mutants.into_iter().zip(answers);
-    Ok(tried.filter_map(|(mutant, answer)| Some(Tried { mutant, answer: answer? })).collect())
+    Ok(tried.filter_map(|(mutant, answer)| Some(TestedMutant { mutant, answer: answer? })).collect())
 }
 
-impl Trial {
+impl MutantTrial {
     /// Records the outcome of the latest run. Returns the result once it is known.
-    fn answer(&mut self, runs: &[Run], outcome: RunResult) -> Option<Answer> {
+    fn answer(&mut self, runs: &[SurveyRun], outcome: RunResult) -> Option<MutantResult> {
         let run = &runs[self.plan[self.done]];
         self.done += 1;
         if matches!(outcome.verdict, Verdict::Safety | Verdict::Liveness) {
-            return Some(Answer::Noticed {
+            return Some(MutantResult::Noticed {
                 check: outcome.violation().map(|it| it.portable_signature()).unwrap_or_default(),
                 story: outcome.story,
                 seed: outcome.seed,
@@ -118,13 +120,18 @@ impl Trial {
         let mut stories: Vec<String> = self.plan.iter().map(|run| runs[*run].story.clone()).collect();
         stories.sort();
         stories.dedup();
-        Some(Answer::Unnoticed { stories, runs: self.done, changed: self.changed, undecided: self.undecided })
+        Some(MutantResult::Unnoticed {
+            stories,
+            runs: self.done,
+            changed: self.changed,
+            undecided: self.undecided,
+        })
     }
 }
 
 /// Returns up to `most` runs that reach a mutant, round-robin over the stories and fastest first: another
 /// story finds more than another seed.
-fn plan(runs: &[Run], mutant: u32, most: usize) -> Vec<usize> {
+fn plan(runs: &[SurveyRun], mutant: u32, most: usize) -> Vec<usize> {
     let mut seeds: BTreeMap<&str, usize> = BTreeMap::new();
     let reaching = runs.iter().enumerate().filter(|(_, run)| run.reached.binary_search(&mutant).is_ok());
     let mut plan: Vec<(usize, u64, usize)> = reaching
@@ -139,12 +146,12 @@ fn plan(runs: &[Run], mutant: u32, most: usize) -> Vec<usize> {
 }
 
 /// Returns the number of events after which a run with a mutant counts as endless.
-fn event_limit(run: &Run) -> u64 {
+fn event_limit(run: &SurveyRun) -> u64 {
     20 * run.events + 100_000
 }
 
 /// Returns the CPU time, in seconds, after which a run with a mutant counts as hanging.
-fn cpu_limit(run: &Run) -> u64 {
+fn cpu_limit(run: &SurveyRun) -> u64 {
     (20 * run.cpu_ms).div_ceil(1000).max(2)
 }
 
@@ -152,16 +159,24 @@ fn cpu_limit(run: &Run) -> u64 {
 mod tests {
     use super::*;
 
-    fn run(story: &str, seed: u64, events: u64, reached: &[u32]) -> Run {
+    fn run(story: &str, seed: u64, events: u64, reached: &[u32]) -> SurveyRun {
         let (story, reached) = (story.to_owned(), reached.to_vec());
-        Run { story, seed, schedule: Schedule::default(), events, cpu_ms: 1, digest: Some(seed), reached }
+        SurveyRun {
+            story,
+            seed,
+            schedule: Schedule::default(),
+            events,
+            cpu_ms: 1,
+            digest: Some(seed),
+            reached,
+        }
     }
 
     #[test]
     fn each_story_runs_once_before_another_seed() {
         let slow = (0..3).map(|seed| run("kv/slow", seed, 100, &[1, 2]));
         let quick = (0..9).map(|seed| run("kv/quick", seed, 30, &[2, 3]));
-        let runs: Vec<Run> = slow.chain(quick).collect();
+        let runs: Vec<SurveyRun> = slow.chain(quick).collect();
         assert_eq!(plan(&runs, 2, 6), [3, 0, 4, 1, 5, 2]);
         assert_eq!((plan(&runs, 1, 6), plan(&runs, 4, 6)), (vec![0, 1, 2], vec![]));
     }

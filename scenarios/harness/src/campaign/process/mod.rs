@@ -11,12 +11,12 @@ use std::time::Duration;
 
 use stormglass_sim::guard;
 
-use super::exit_status::{self, Cause, Hang};
+use super::exit_status::{self, ExitCause, HangLimit};
 use super::limits::Limits;
 use super::protocol::{self, COSTS, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
 use crate::outcome::{RunResult, Verdict};
-use crate::run::Unit;
-use crate::run::costs::Costs;
+use crate::run::RunRequest;
+use crate::run::costs::CpuCosts;
 use crate::support::wall::Stopwatch;
 
 /// The number of lines of a worker's stderr that are kept for the witness of a run that ends its process.
@@ -36,7 +36,7 @@ const REAL_TIME_FACTOR: u32 = 10;
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What came through a worker's pipes, with the worker's id.
-pub(super) enum Event {
+pub(super) enum WorkerEvent {
     /// A line of its stdout.
     Stdout(u64, String),
     /// A line of its stderr.
@@ -47,36 +47,36 @@ pub(super) enum Event {
     StderrClosed(u64),
 }
 
-impl Event {
+impl WorkerEvent {
     pub(super) fn worker(&self) -> u64 {
         match self {
-            Event::Stdout(id, _)
-            | Event::Stderr(id, _)
-            | Event::StdoutClosed(id)
-            | Event::StderrClosed(id) => *id,
+            WorkerEvent::Stdout(id, _)
+            | WorkerEvent::Stderr(id, _)
+            | WorkerEvent::StdoutClosed(id)
+            | WorkerEvent::StderrClosed(id) => *id,
         }
     }
 
     /// Returns the output of the code under test, which may precede a protocol message on the same line.
     pub(super) fn output(&self) -> Option<&str> {
-        let (Event::Stdout(_, line) | Event::Stderr(_, line)) = self else { return None };
+        let (WorkerEvent::Stdout(_, line) | WorkerEvent::Stderr(_, line)) = self else { return None };
         let own = [MARK, RUN_BEGINS].iter().filter_map(|mark| line.find(mark)).min();
         if own == Some(0) { None } else { Some(&line[..own.unwrap_or(line.len())]) }
     }
 }
 
 /// A running worker process and the units that it holds.
-pub(super) struct Worker {
+pub(super) struct WorkerProcess {
     child: Child,
     stdin: Option<ChildStdin>,
     /// The units without an answer, oldest first. The first one is in progress.
-    units: VecDeque<Unit>,
+    requests: VecDeque<RunRequest>,
     /// The number of answers.
     answered: u64,
     /// Real time since the first unit began, without the time in which the parent was stopped.
     waited: Duration,
     ready: bool,
-    hung: Option<Hang>,
+    hung: Option<HangLimit>,
     /// The maximum CPU time for the current run.
     timeout: Duration,
     limits: Limits,
@@ -91,21 +91,21 @@ pub(super) struct Worker {
     /// The sum of the CPU time of all runs, in seconds.
     cpu_seconds: Rc<Cell<f64>>,
     /// What the executables of its runs have cost. With any, it may hold snapshots.
-    pub(super) costs: Costs,
+    pub(super) costs: CpuCosts,
 }
 
 /// What a dead worker leaves: the unit in progress with the cause of death, and the units not yet started.
-type Remains = (Option<(Unit, Cause)>, VecDeque<Unit>);
+type UnfinishedRuns = (Option<(RunRequest, ExitCause)>, VecDeque<RunRequest>);
 
-impl Worker {
+impl WorkerProcess {
     /// Starts a program as a worker.
     pub(super) fn start(
         id: u64,
         program: &Path,
         limits: Limits,
-        events: &Sender<Event>,
+        events: &Sender<WorkerEvent>,
         cpu_seconds: Rc<Cell<f64>>,
-    ) -> io::Result<Worker> {
+    ) -> io::Result<WorkerProcess> {
         let mut command = protocol::command(program, limits);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = if limits.any_addresses {
@@ -116,13 +116,13 @@ impl Worker {
         };
         let stdin = child.stdin.take();
         if let (Some(out), Some(err)) = (child.stdout.take(), child.stderr.take()) {
-            read_lines(id, out, events.clone(), Event::Stdout, Event::StdoutClosed)?;
-            read_lines(id, err, events.clone(), Event::Stderr, Event::StderrClosed)?;
+            read_lines(id, out, events.clone(), WorkerEvent::Stdout, WorkerEvent::StdoutClosed)?;
+            read_lines(id, err, events.clone(), WorkerEvent::Stderr, WorkerEvent::StderrClosed)?;
         }
-        Ok(Worker {
+        Ok(WorkerProcess {
             child,
             stdin,
-            units: VecDeque::new(),
+            requests: VecDeque::new(),
             answered: 0,
             waited: Duration::ZERO,
             ready: false,
@@ -134,17 +134,17 @@ impl Worker {
             output: VecDeque::new(),
             begun: 0,
             cpu_seconds,
-            costs: Costs::default(),
+            costs: CpuCosts::default(),
         })
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.units.is_empty()
+        self.requests.is_empty()
     }
 
     /// Returns the number of units without an answer.
-    pub(super) fn units(&self) -> usize {
-        self.units.len()
+    pub(super) fn requests(&self) -> usize {
+        self.requests.len()
     }
 
     /// Closes its stdin, which ends it.
@@ -157,18 +157,18 @@ impl Worker {
         self.stderr_closed && self.stdout_closed.is_some()
     }
 
-    pub(super) fn accepts_units(&self) -> bool {
+    pub(super) fn accepts_requests(&self) -> bool {
         self.stdout_closed.is_none() && self.hung.is_none()
     }
 
-    /// Sends a unit. If that fails, the process is ending, and [`finish`](Worker::finish) returns the unit.
-    pub(super) fn give(&mut self, unit: Unit) -> io::Result<()> {
-        if self.units.is_empty() {
+    /// Sends a unit. If that fails, the process is ending, and [`finish`](WorkerProcess::finish) returns the unit.
+    pub(super) fn give(&mut self, request: RunRequest) -> io::Result<()> {
+        if self.requests.is_empty() {
             self.waited = Duration::ZERO;
         }
-        let describe = |error| io::Error::other(format!("{}:{}: {error}", unit.story, unit.seed));
-        let line = serde_json::to_string(&unit).map_err(describe)?;
-        self.units.push_back(unit);
+        let describe = |error| io::Error::other(format!("{}:{}: {error}", request.story, request.seed));
+        let line = serde_json::to_string(&request).map_err(describe)?;
+        self.requests.push_back(request);
         if let Some(stdin) = &mut self.stdin
             && writeln!(stdin, "{line}").and_then(|()| stdin.flush()).is_err()
         {
@@ -178,24 +178,24 @@ impl Worker {
     }
 
     /// Handles an event of this worker. Returns a unit and its outcome if the event is an answer.
-    pub(super) fn handle(&mut self, event: Event) -> io::Result<Option<(Unit, RunResult)>> {
+    pub(super) fn handle(&mut self, event: WorkerEvent) -> io::Result<Option<(RunRequest, RunResult)>> {
         match event {
-            Event::StdoutClosed(_) => self.stdout_closed = Some(Stopwatch::start()),
-            Event::StderrClosed(_) => self.stderr_closed = true,
+            WorkerEvent::StdoutClosed(_) => self.stdout_closed = Some(Stopwatch::start()),
+            WorkerEvent::StderrClosed(_) => self.stderr_closed = true,
             // The worker marks the beginning of each run on stderr, since an answer on stdout may arrive
             // later than the output of the next run.
-            Event::Stderr(_, line) if line.ends_with(RUN_BEGINS) => {
+            WorkerEvent::Stderr(_, line) if line.ends_with(RUN_BEGINS) => {
                 self.begun += 1;
                 self.output.clear();
             }
-            Event::Stderr(_, line) => {
+            WorkerEvent::Stderr(_, line) => {
                 if self.output.len() == OUTPUT_LINES {
                     self.output.pop_front();
                 }
                 self.output.push_back(line);
             }
             // The code under test may print: only what follows the mark is an answer.
-            Event::Stdout(_, line) => {
+            WorkerEvent::Stdout(_, line) => {
                 if let Some(at) = line.find(MARK) {
                     return self.receive(&line[at + MARK.len()..]);
                 }
@@ -204,7 +204,7 @@ impl Worker {
         Ok(None)
     }
 
-    fn receive(&mut self, message: &str) -> io::Result<Option<(Unit, RunResult)>> {
+    fn receive(&mut self, message: &str) -> io::Result<Option<(RunRequest, RunResult)>> {
         if message == READY {
             (self.ready, self.waited) = (true, Duration::ZERO);
             return Ok(None);
@@ -219,8 +219,8 @@ impl Worker {
         }
         if let Some(nth) = message.strip_prefix(HUNG) {
             // The run may have been answered since.
-            if nth.parse() == Ok(self.answered) && !self.units.is_empty() {
-                self.kill(Hang::Cpu(self.timeout));
+            if nth.parse() == Ok(self.answered) && !self.requests.is_empty() {
+                self.kill(HangLimit::Cpu(self.timeout));
             }
             return Ok(None);
         }
@@ -232,7 +232,7 @@ impl Worker {
         (self.waited, self.hung) = (Duration::ZERO, None);
         self.timeout = self.limits.timeout();
         self.answered += 1;
-        Ok(self.units.pop_front().map(|unit| (unit, outcome)))
+        Ok(self.requests.pop_front().map(|request| (request, outcome)))
     }
 
     /// Counts the CPU time of a run.
@@ -245,12 +245,12 @@ impl Worker {
     pub(super) fn check_time(&mut self, passed: Duration) {
         self.waited += passed;
         let limit = if self.ready { self.timeout.saturating_mul(REAL_TIME_FACTOR) } else { START_TIMEOUT };
-        if !self.units.is_empty() && self.accepts_units() && self.waited > limit {
-            self.kill(Hang::RealTime(limit));
+        if !self.requests.is_empty() && self.accepts_requests() && self.waited > limit {
+            self.kill(HangLimit::RealTime(limit));
         }
     }
 
-    fn kill(&mut self, reason: Hang) {
+    fn kill(&mut self, reason: HangLimit) {
         self.hung = Some(reason);
         // An error means that it has ended by itself.
         let _ = self.child.kill();
@@ -263,7 +263,7 @@ impl Worker {
 
     /// Reaps the process. Returns the unit in progress with the cause of death, and the units not yet
     /// started. `is_retry` says that the unit in progress has already lost a worker.
-    pub(super) fn finish(mut self, is_retry: bool) -> io::Result<Remains> {
+    pub(super) fn finish(mut self, is_retry: bool) -> io::Result<UnfinishedRuns> {
         drop(self.stdin.take());
         let (status, ended_itself) = self.wait()?;
         // If a run closed its stderr, the output that is left is of an earlier run.
@@ -277,11 +277,11 @@ impl Worker {
                 "a worker process ended before it was ready ({status}): {output}"
             )));
         }
-        let mut units = std::mem::take(&mut self.units);
-        let lost = units.pop_front().map(|unit| {
+        let mut requests = std::mem::take(&mut self.requests);
+        let lost = requests.pop_front().map(|request| {
             let (verdict, violation) = match self.hung {
                 Some(hang) => (Verdict::Liveness, exit_status::hung(hang, &output)),
-                None if from_outside => return (unit, Cause::Outside(status)),
+                None if from_outside => return (request, ExitCause::Outside(status)),
                 None if exit_status::is_blocked(status, &output) => {
                     (Verdict::Liveness, exit_status::blocked(&output))
                 }
@@ -290,10 +290,10 @@ impl Worker {
             // A dead worker cannot report the run's CPU time. Count the elapsed real time instead,
             // so that a campaign with a CPU budget still ends.
             self.charge(self.waited.as_secs_f64());
-            let outcome = exit_status::outcome(&unit, verdict, violation, &output);
-            (unit, Cause::Run(Box::new(outcome)))
+            let outcome = exit_status::outcome(&request, verdict, violation, &output);
+            (request, ExitCause::Run(Box::new(outcome)))
         });
-        Ok((lost, units))
+        Ok((lost, requests))
     }
 
     /// Waits for the end of the process, and kills it after a while. Returns whether it ended itself. A
@@ -311,7 +311,7 @@ impl Worker {
     }
 }
 
-impl Drop for Worker {
+impl Drop for WorkerProcess {
     fn drop(&mut self) {
         drop(self.stdin.take());
         // It writes its coverage, and waits for its own processes, whose CPU time would otherwise count for no parent.
@@ -325,9 +325,9 @@ impl Drop for Worker {
 fn read_lines(
     id: u64,
     pipe: impl Read + Send + 'static,
-    events: Sender<Event>,
-    on_line: fn(u64, String) -> Event,
-    on_end: fn(u64) -> Event,
+    events: Sender<WorkerEvent>,
+    on_line: fn(u64, String) -> WorkerEvent,
+    on_end: fn(u64) -> WorkerEvent,
 ) -> io::Result<()> {
     std::thread::Builder::new().name(format!("pipe {id}")).spawn(move || {
         let mut pipe = BufReader::new(pipe);

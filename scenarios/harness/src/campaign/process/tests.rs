@@ -6,13 +6,13 @@ use super::*;
 use crate::outcome::Violation;
 
 /// Returns the witness of the second of two runs, after these events and the end of the process.
-fn witness(events: Vec<Event>) -> String {
+fn witness(events: Vec<WorkerEvent>) -> String {
     let child = Command::new("sh").args(["-c", "exit 3"]).spawn().unwrap();
-    let mut worker = Worker {
+    let mut worker = WorkerProcess {
         costs: Default::default(),
         child,
         stdin: None,
-        units: [1, 2].map(|seed| Unit::new("some/story", seed, None)).into(),
+        requests: [1, 2].map(|seed| RunRequest::new("some/story", seed, None)).into(),
         answered: 0,
         waited: Duration::ZERO,
         ready: true,
@@ -28,7 +28,7 @@ fn witness(events: Vec<Event>) -> String {
     for event in events {
         worker.handle(event).unwrap();
     }
-    let Some((_, Cause::Run(outcome))) = worker.finish(false).unwrap().0 else {
+    let Some((_, ExitCause::Run(outcome))) = worker.finish(false).unwrap().0 else {
         panic!("a run was in progress")
     };
     outcome.violation().unwrap().witness.clone()
@@ -37,10 +37,10 @@ fn witness(events: Vec<Event>) -> String {
 #[test]
 fn the_last_output_is_of_the_run_that_ended_the_process() {
     let answer = || {
-        let holds = Unit::new("some/story", 1, None).lost(Verdict::Holds, Violation::new("", "", ""));
-        Event::Stdout(0, format!("{MARK}{}", serde_json::to_string(&(0.1, holds)).unwrap()))
+        let holds = RunRequest::new("some/story", 1, None).lost(Verdict::Holds, Violation::new("", "", ""));
+        WorkerEvent::Stdout(0, format!("{MARK}{}", serde_json::to_string(&(0.1, holds)).unwrap()))
     };
-    let error = |text: &str| Event::Stderr(0, text.into());
+    let error = |text: &str| WorkerEvent::Stderr(0, text.into());
     let begins = || error(&format!("half a line, {RUN_BEGINS}"));
     let answer_first = witness(vec![begins(), error("first run"), answer(), begins(), error("second run")]);
     assert!(answer_first.ends_with("its last output: second run"), "{answer_first}");
@@ -58,10 +58,10 @@ fn the_last_output_is_of_the_run_that_ended_the_process() {
 
 #[test]
 fn output_does_not_include_messages_to_the_parent() {
-    let output = |text: &str| Event::Stdout(0, text.into()).output().map(str::to_owned);
+    let output = |text: &str| WorkerEvent::Stdout(0, text.into()).output().map(str::to_owned);
     assert_eq!(output("some words"), Some("some words".into()));
     assert_eq!(output(&format!("half a line, {MARK}ready")), Some("half a line, ".into()));
     assert_eq!(output(&format!("half a line, {RUN_BEGINS}")), Some("half a line, ".into()));
     assert_eq!((output(&format!("{MARK}ready")), output(RUN_BEGINS)), (None, None));
-    assert_eq!(Event::StderrClosed(0).output(), None);
+    assert_eq!(WorkerEvent::StderrClosed(0).output(), None);
 }

@@ -9,9 +9,9 @@ use serde_json::Value;
 use stormglass_sim::property::stated;
 
 use super::format::{FORMAT, ensure_known, first_format};
-use super::{Known, Plan, Shard, StoryTally, build};
+use super::{CampaignPlan, KnownFailures, Shard, StoryTally, build};
 use crate::outcome::{Verdict, is_default};
-use crate::run::source_coverage::{self, Coverage};
+use crate::run::source_coverage::{self, SourceCoverage};
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::json::from_bytes;
@@ -23,7 +23,7 @@ pub(crate) struct CampaignResult {
     #[serde(default = "first_format")]
     pub(crate) format: u32,
     #[serde(flatten)]
-    pub(crate) plan: Plan,
+    pub(crate) plan: CampaignPlan,
     pub(crate) verdict: Verdict,
     /// The total CPU time of all runs, in milliseconds. If a run's process died, its real time is
     /// counted instead. Unlike the other fields, this value is not reproducible.
@@ -59,12 +59,12 @@ pub(crate) struct CampaignResult {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) corpus_skipped: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) coverage: Option<Coverage>,
+    pub(crate) coverage: Option<SourceCoverage>,
 }
 
 impl CampaignResult {
     /// Determines the warnings and the verdict.
-    pub(crate) fn new(plan: Plan, mut stories: Vec<StoryTally>, cpu_ms: u64) -> CampaignResult {
+    pub(crate) fn new(plan: CampaignPlan, mut stories: Vec<StoryTally>, cpu_ms: u64) -> CampaignResult {
         stories.iter_mut().for_each(|tally| tally.add_warnings(plan.bug.is_some()));
         // Warn only for a whole campaign, since another shard may reach the missed assertions.
         if plan.is_whole() {
@@ -97,7 +97,7 @@ impl CampaignResult {
 
     /// Marks the failures listed in `known` as accepted, replacing earlier marks, and recomputes
     /// the verdict.
-    pub(crate) fn accepting(mut self, known: &Known) -> CampaignResult {
+    pub(crate) fn accepting(mut self, known: &KnownFailures) -> CampaignResult {
         self.stories.iter_mut().for_each(|tally| tally.accept(known));
         let CampaignResult { plan, stories, verdict, .. } =
             CampaignResult::new(self.plan, self.stories, self.cpu_ms);
@@ -185,12 +185,12 @@ impl CampaignResult {
     /// Returns the content of its file.
     pub(crate) fn text(&self) -> Result<Vec<u8>, CommandError> {
         #[derive(Serialize)]
-        struct Stored<'a> {
+        struct ResultFile<'a> {
             #[serde(flatten)]
             result: &'a CampaignResult,
-            never_tested: Vec<never_tested::Item>,
+            never_tested: Vec<never_tested::UntestedItem>,
         }
-        let stored = Stored { result: self, never_tested: self.never_tested() };
+        let stored = ResultFile { result: self, never_tested: self.never_tested() };
         Ok(crate::support::json::pretty(&stored)?.into_bytes())
     }
 
@@ -224,7 +224,7 @@ mod tests {
             }
             tally
         });
-        let plan = Plan {
+        let plan = CampaignPlan {
             stormglass: build().into(),
             programs: None,
             variables: None,
@@ -236,7 +236,7 @@ mod tests {
             shard,
             bug: None,
             schedule: Schedules::Portfolio,
-            ..Plan::default()
+            ..CampaignPlan::default()
         };
         CampaignResult::new(plan, tallies.collect(), 0)
     }

@@ -7,7 +7,7 @@ use serde::Serialize;
 use stormglass_checker::Sort;
 
 use crate::campaign::{CampaignResult, StoryTally};
-use crate::run::source_coverage::Coverage;
+use crate::run::source_coverage::SourceCoverage;
 use crate::support::units::counted;
 
 /// The number of functions in the list, and the most characters of each name.
@@ -16,7 +16,7 @@ const MAX_NAME: usize = 200;
 
 #[derive(Clone, Copy, Serialize)]
 #[serde(into = "&str")]
-enum Kind {
+enum UntestedKind {
     Setting,
     Fault,
     Action,
@@ -25,45 +25,45 @@ enum Kind {
     Function,
 }
 
-impl From<Kind> for &str {
-    fn from(kind: Kind) -> &'static str {
+impl From<UntestedKind> for &str {
+    fn from(kind: UntestedKind) -> &'static str {
         match kind {
-            Kind::Setting => "setting",
-            Kind::Fault => "fault",
-            Kind::Action => "action",
-            Kind::Operation => "operation",
-            Kind::Assertion => "assertion",
-            Kind::Function => "function",
+            UntestedKind::Setting => "setting",
+            UntestedKind::Fault => "fault",
+            UntestedKind::Action => "action",
+            UntestedKind::Operation => "operation",
+            UntestedKind::Assertion => "assertion",
+            UntestedKind::Function => "function",
         }
     }
 }
 
 /// Something that no run has tested.
 #[derive(Serialize)]
-pub(crate) struct Item {
-    kind: Kind,
+pub(crate) struct UntestedItem {
+    kind: UntestedKind,
     name: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     story: Option<String>,
     /// The file, line and size of a function.
     #[serde(flatten)]
-    source: Option<Source>,
+    source: Option<SourceRange>,
 }
 
 #[derive(Serialize)]
-struct Source {
+struct SourceRange {
     file: String,
     line: u32,
     lines: u32,
 }
 
-impl Item {
+impl UntestedItem {
     pub(crate) fn title(&self) -> String {
         format!("{} {}", <&str>::from(self.kind), self.name)
     }
 }
 
-impl fmt::Display for Item {
+impl fmt::Display for UntestedItem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.title())?;
         self.story.iter().try_for_each(|story| write!(f, " ({story})"))?;
@@ -74,10 +74,10 @@ impl fmt::Display for Item {
 }
 
 impl CampaignResult {
-    pub(crate) fn never_tested(&self) -> Vec<Item> {
+    pub(crate) fn never_tested(&self) -> Vec<UntestedItem> {
         let of_stories = self.stories.iter().filter(|tally| tally.runs > 0).flat_map(of_story);
-        let unreached = self.unreached.iter().map(|name| Item {
-            kind: Kind::Assertion,
+        let unreached = self.unreached.iter().map(|name| UntestedItem {
+            kind: UntestedKind::Assertion,
             name: name.clone(),
             story: None,
             source: None,
@@ -86,19 +86,19 @@ impl CampaignResult {
     }
 }
 
-fn of_story(tally: &StoryTally) -> Vec<Item> {
-    let item = |kind, name| Item { kind, name, story: Some(tally.story.clone()), source: None };
+fn of_story(tally: &StoryTally) -> Vec<UntestedItem> {
+    let item = |kind, name| UntestedItem { kind, name, story: Some(tally.story.clone()), source: None };
     let exercised = &tally.tested.exercised;
     let mut items = Vec::new();
     for (name, values) in &exercised.settings {
         let unused = values.iter().filter(|(_, counts)| counts.runs == 0);
-        items.extend(unused.map(|(value, _)| item(Kind::Setting, format!("{name} = {value}"))));
+        items.extend(unused.map(|(value, _)| item(UntestedKind::Setting, format!("{name} = {value}"))));
     }
     for (kind, counts) in [
-        (Kind::Fault, &exercised.faults),
-        (Kind::Action, &exercised.actions),
-        (Kind::Operation, &exercised.operations),
-        (Kind::Assertion, &tally.seen),
+        (UntestedKind::Fault, &exercised.faults),
+        (UntestedKind::Action, &exercised.actions),
+        (UntestedKind::Operation, &exercised.operations),
+        (UntestedKind::Assertion, &tally.seen),
     ] {
         // The events in `missed` repeat what the list has as actions and operations.
         let unused =
@@ -108,17 +108,17 @@ fn of_story(tally: &StoryTally) -> Vec<Item> {
     items
 }
 
-fn largest_functions(coverage: &Coverage) -> Vec<Item> {
+fn largest_functions(coverage: &SourceCoverage) -> Vec<UntestedItem> {
     let all = coverage
         .files
         .iter()
         .flat_map(|(path, file)| file.functions.iter().map(move |(name, it)| (path, name, it)));
     let mut missed = Vec::from_iter(all.filter(|(.., function)| !function.ran));
     missed.order_by_key(|(.., function)| Reverse(function.lines));
-    Vec::from_iter(missed.into_iter().take(MAX_FUNCTIONS).map(|(path, name, function)| Item {
-        kind: Kind::Function,
+    Vec::from_iter(missed.into_iter().take(MAX_FUNCTIONS).map(|(path, name, function)| UntestedItem {
+        kind: UntestedKind::Function,
         name: format!("{name:.MAX_NAME$}"),
         story: None,
-        source: Some(Source { file: path.clone(), line: function.line, lines: function.lines }),
+        source: Some(SourceRange { file: path.clone(), line: function.line, lines: function.lines }),
     }))
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
 use super::{StoryTally, add, read_counts};
-use crate::campaign::{Known, Rate, Unit};
+use crate::campaign::{FailureRate, KnownFailures, RunRequest};
 use crate::outcome::{Failure, RunResult};
 
 /// The number of seeds that are listed for one failure.
@@ -21,7 +21,7 @@ const FILES_PER_FAILURE: usize = 3;
 
 /// One distinct failure, with statistics about all runs that failed with the same identity.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Group {
+pub(crate) struct FailureGroup {
     pub(crate) count: u64,
     /// The number of runs with this failure, per schedule.
     #[serde(deserialize_with = "read_counts")]
@@ -34,13 +34,13 @@ pub(crate) struct Group {
     /// The run with the lowest seed.
     pub(crate) first: RunResult,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) findings: Vec<Sample>,
+    pub(crate) findings: Vec<SavedSample>,
 }
 
 /// A failing run that was saved as a finding. The derived order puts the run that is easiest to
 /// debug first: fewest other failures, then fewest faults, then fewest events.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Sample {
+pub(crate) struct SavedSample {
     /// The number of other distinct failures that occurred in the same run.
     others: usize,
     faults: u64,
@@ -52,7 +52,7 @@ pub(crate) struct Sample {
 
 /// What a run added to a tally.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Counted {
+pub(crate) struct TallyUpdate {
     /// Whether the run has a failure that no earlier run had.
     pub(crate) is_new: bool,
     /// Whether the run must be saved as a finding.
@@ -70,11 +70,11 @@ pub(crate) struct FailureReport<'a> {
     pub(crate) kept: Vec<&'a str>,
     /// The statistics of the campaign's runs with this failure, or `None` if only findings from the
     /// corpus had it.
-    pub(crate) runs: Option<&'a Group>,
+    pub(crate) runs: Option<&'a FailureGroup>,
     /// The reason that the file of known failures gives for accepting this failure.
     pub(crate) known: Option<&'a String>,
     /// The rate that this file states.
-    pub(crate) known_rate: Option<Rate>,
+    pub(crate) known_rate: Option<FailureRate>,
     /// Why the failure is not accepted although that file lists it.
     pub(crate) rejection: Option<Rejection>,
 }
@@ -83,13 +83,13 @@ pub(crate) struct FailureReport<'a> {
 #[derive(Clone, Copy)]
 pub(crate) enum Rejection {
     /// It is clearly more frequent than this rate of its entry.
-    AboveRate(Rate),
+    AboveRate(FailureRate),
     /// The corpus has a finding of it, which marks it as fixed.
     Regression,
 }
 
-impl Group {
-    pub(super) fn merge(&mut self, other: &Group) {
+impl FailureGroup {
+    pub(super) fn merge(&mut self, other: &FailureGroup) {
         self.count += other.count;
         add(&mut self.schedules, &other.schedules);
         add(&mut self.strategies, &other.strategies);
@@ -111,19 +111,19 @@ impl Group {
 
 impl StoryTally {
     /// Adds a run to the statistics of each distinct failure that occurred in it.
-    pub(super) fn count_failures(&mut self, outcome: &RunResult) -> Counted {
-        let mut counted = Counted::default();
+    pub(super) fn count_failures(&mut self, outcome: &RunResult) -> TallyUpdate {
+        let mut counted = TallyUpdate::default();
         let Some(others) = outcome.failures.len().checked_sub(1) else { return counted };
         let RunResult { seed, schedule, events, .. } = *outcome;
-        let file = Unit::of(outcome).name() + ".json";
+        let file = RunRequest::of(outcome).name() + ".json";
         let faults = outcome.tested.faults.values().sum();
-        let run = Group {
+        let run = FailureGroup {
             count: 1,
             schedules: BTreeMap::from([(schedule, 1)]),
             strategies: outcome.tested.strategies.clone(),
             seeds: vec![seed],
             first: outcome.clone(),
-            findings: vec![Sample { others, faults, events, seed, file }],
+            findings: vec![SavedSample { others, faults, events, seed, file }],
         };
         let mut is_uncounted = false;
         for key in outcome.failures.iter().map(|it| it.identity.key()) {
@@ -134,7 +134,7 @@ impl StoryTally {
                     failure.seeds.partition_point(|lower| *lower <= seed) <= FILES_PER_FAILURE;
             } else if self.failures.len() < MAX_FAILURES {
                 self.failures.insert(key, run.clone());
-                counted = Counted { is_new: true, needs_file: true };
+                counted = TallyUpdate { is_new: true, needs_file: true };
             } else {
                 is_uncounted = true;
             }
@@ -169,11 +169,11 @@ impl StoryTally {
         &'a self,
         failure: &'a Failure,
         outcome: &'a RunResult,
-        runs: Option<&'a Group>,
+        runs: Option<&'a FailureGroup>,
     ) -> FailureReport<'a> {
         let key = failure.identity.key();
         let listed = self.known.get(&key);
-        let rate = Rate { failed: runs.map_or(0, |it| it.count), runs: self.runs };
+        let rate = FailureRate { failed: runs.map_or(0, |it| it.count), runs: self.runs };
         let rejection = listed.and(match self.known_rates.get(&key) {
             _ if self.regressions.contains(&key) => Some(Rejection::Regression),
             Some(stated) if rate.is_clearly_above(*stated) => Some(Rejection::AboveRate(*stated)),
@@ -192,7 +192,7 @@ impl StoryTally {
     }
 
     /// Marks the failures that `known` lists, replacing any earlier marks.
-    pub(crate) fn accept(&mut self, known: &Known) {
+    pub(crate) fn accept(&mut self, known: &KnownFailures) {
         let listed = self
             .failure_reports()
             .filter_map(|it| Some((it.failure.identity.key(), known.entry(it.failure, &self.story)?)));

@@ -4,31 +4,31 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use crate::campaign::{Rate, StoryTally};
-use crate::outcome::{Failure, ID_LENGTH, Rules, names_story_file};
+use crate::campaign::{FailureRate, StoryTally};
+use crate::outcome::{Failure, ID_LENGTH, RunOptions, names_story_file};
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::terminal::printable;
 
 /// The entries in a file of known failures.
 #[derive(Default)]
-pub(crate) struct Known {
-    entries: Vec<Entry>,
+pub(crate) struct KnownFailures {
+    entries: Vec<KnownFailure>,
 }
 
 /// One known failure, parsed from a line of the form `ID [FAILED/RUNS] STORY: REASON`.
-pub(crate) struct Entry {
+pub(crate) struct KnownFailure {
     /// The entry's location as `FILE:LINE`, for messages.
     place: String,
     id: String,
     story: String,
     pub(crate) reason: String,
-    pub(crate) rate: Option<Rate>,
+    pub(crate) rate: Option<FailureRate>,
 }
 
-impl Known {
+impl KnownFailures {
     /// Reads a file of known failures. Fails if any line is invalid.
-    pub(crate) fn load(path: &Path) -> Result<Known, CommandError> {
+    pub(crate) fn load(path: &Path) -> Result<KnownFailures, CommandError> {
         let file = path.display();
         let text = std::fs::read_to_string(path)
             .map_err(|error| CommandError::usage(format!("--known {file}: {error}")))?;
@@ -38,15 +38,15 @@ impl Known {
             if !line.is_empty() && !line.starts_with('#') && line != "format 1" {
                 let place = format!("{file}:{number}");
                 let invalid = |why| CommandError::usage(printable(&format!("{place}: {why}")));
-                entries.push(Entry::parse(line, &place).map_err(invalid)?);
+                entries.push(KnownFailure::parse(line, &place).map_err(invalid)?);
             }
         }
-        Ok(Known { entries })
+        Ok(KnownFailures { entries })
     }
 
     /// Adds the failures that a story lists itself.
-    pub(crate) fn with_those_of(mut self, story: &Story) -> Known {
-        self.entries.extend(story.known.iter().map(|id| Entry {
+    pub(crate) fn with_those_of(mut self, story: &Story) -> KnownFailures {
+        self.entries.extend(story.known.iter().map(|id| KnownFailure {
             place: story.name().to_owned(),
             id: id.to_ascii_lowercase(),
             story: story.name().to_owned(),
@@ -68,17 +68,17 @@ impl Known {
         text.len() == ID_LENGTH && text.chars().all(|c| c.is_ascii_hexdigit())
     }
 
-    fn of<'a>(&'a self, story: &'a str) -> impl Iterator<Item = &'a Entry> {
+    fn of<'a>(&'a self, story: &'a str) -> impl Iterator<Item = &'a KnownFailure> {
         self.entries.iter().filter(move |entry| is_same_story(&entry.story, story))
     }
 
     /// Returns the rules under which a story runs with these failures known.
-    pub(crate) fn rules(&self, story: &str) -> Rules {
-        Rules { known: self.of(story).map(|entry| entry.id.clone()).collect(), ..Rules::default() }
+    pub(crate) fn rules(&self, story: &str) -> RunOptions {
+        RunOptions { known: self.of(story).map(|entry| entry.id.clone()).collect(), ..RunOptions::default() }
     }
 
     /// Returns the entry that lists a failure, preferably by its own id.
-    pub(crate) fn entry<'a>(&'a self, failure: &Failure, story: &'a str) -> Option<&'a Entry> {
+    pub(crate) fn entry<'a>(&'a self, failure: &Failure, story: &'a str) -> Option<&'a KnownFailure> {
         failure.listable_ids().find_map(|id| self.of(story).find(|entry| entry.id == id))
     }
 
@@ -86,7 +86,7 @@ impl Known {
     pub(crate) fn unseen(&self, tally: &StoryTally) -> Vec<String> {
         let seen = BTreeSet::from_iter(tally.failure_reports().flat_map(|it| it.failure.ids()));
         let runs = tally.runs;
-        Vec::from_iter(self.of(&tally.story).filter(|entry| !seen.contains(&entry.id)).map(|Entry { place, id, reason, .. }| {
+        Vec::from_iter(self.of(&tally.story).filter(|entry| !seen.contains(&entry.id)).map(|KnownFailure { place, id, reason, .. }| {
             format!("{place}: the known failure {id} ({reason}) did not occur in {runs} runs; remove it if it is fixed")
         }))
     }
@@ -115,13 +115,13 @@ impl Known {
     }
 }
 
-impl Entry {
-    fn parse(line: &str, place: &str) -> Result<Entry, String> {
+impl KnownFailure {
+    fn parse(line: &str, place: &str) -> Result<KnownFailure, String> {
         let (id, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
         if id == "format" {
             return Err(format!("{line}, this version reads format 1"));
         }
-        if !Known::is_id(id) {
+        if !KnownFailures::is_id(id) {
             return Err(format!(
                 "`{id:.40}` is not the id of a failure; write `ID STORY: REASON`, with the id that `fuzz` prints"
             ));
@@ -133,14 +133,14 @@ impl Entry {
             (word, story) if is_rate(word) => {
                 let invalid =
                     || format!("`{word:.40}` is not a rate; write the failed runs and all runs, as in 3/200");
-                (Some(Rate::parse(word).ok_or_else(invalid)?), story)
+                (Some(FailureRate::parse(word).ok_or_else(invalid)?), story)
             }
             _ => (None, story),
         };
         if story.trim().is_empty() || reason.trim().is_empty() {
             return Err(format!("an entry needs a story and a reason: `{id} STORY: REASON`"));
         }
-        Ok(Entry {
+        Ok(KnownFailure {
             rate,
             place: place.to_owned(),
             id: id.to_ascii_lowercase(),

@@ -11,13 +11,14 @@ use serde::{Deserialize, Deserializer, Serialize};
 use stormglass_checker::CollectByInsert;
 use stormglass_sim::Schedule;
 
-use self::failures::{Counted, Group, MAX_FAILURES};
+use self::failures::{FailureGroup, MAX_FAILURES, TallyUpdate};
 pub(crate) use self::failures::{FailureReport, Rejection};
-use self::rehearsal::Rehearsed;
-use super::Rate;
+use self::rehearsal::RehearsalSummary;
+use super::FailureRate;
 use crate::outcome::verdict::is_mostly_untested;
 use crate::outcome::{
-    EventCounts, Gap, PhaseCosts, Profile, RunResult, Tested, Verdict, ViolationKind, Weight, is_default,
+    EventCounts, MissingEvidence, PhaseCosts, RunResult, Severity, StoryKind, Tested, Verdict, ViolationKind,
+    is_default,
 };
 use crate::story::Story;
 use crate::support::terminal::printable;
@@ -58,9 +59,9 @@ pub(crate) struct StoryTally {
     #[serde(default, skip_serializing_if = "Tested::is_empty")]
     pub(crate) tested: Tested,
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(crate) rehearsal: Rehearsed,
+    pub(crate) rehearsal: RehearsalSummary,
     /// The distinct failures, indexed by identity key.
-    pub(crate) failures: BTreeMap<String, Group>,
+    pub(crate) failures: BTreeMap<String, FailureGroup>,
     /// The number of failed runs beyond [`MAX_FAILURES`] distinct failures.
     #[serde(default, rename = "further")]
     pub(crate) uncounted_failures: u64,
@@ -77,7 +78,7 @@ pub(crate) struct StoryTally {
     pub(crate) known: BTreeMap<String, String>,
     /// The rates that the file states, by identity key.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    known_rates: BTreeMap<String, Rate>,
+    known_rates: BTreeMap<String, FailureRate>,
     /// The identity keys of the corpus's failures that have come back. No known entry accepts them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) regressions: BTreeSet<String>,
@@ -105,10 +106,10 @@ pub(crate) struct StoryTally {
     /// The number of runs after which an event that never occurred causes a warning.
     #[serde(rename = "enough")]
     pub(crate) min_runs: u64,
-    /// The kind of system that the runs tested. `None` for `Profile::Linked` and in results written
+    /// The kind of system that the runs tested. `None` for `StoryKind::Linked` and in results written
     /// by older versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    profile: Option<Profile>,
+    profile: Option<StoryKind>,
 }
 
 impl StoryTally {
@@ -129,7 +130,7 @@ impl StoryTally {
             slowest_convergence_ns: 0,
             seen: story.expected().iter().map(|event| ((*event).to_owned(), 0)).collect_by_insert(),
             tested: Tested::default(),
-            rehearsal: Rehearsed::default(),
+            rehearsal: RehearsalSummary::default(),
             failures: BTreeMap::new(),
             uncounted_failures: 0,
             corpus_failures: BTreeMap::new(),
@@ -201,7 +202,7 @@ impl StoryTally {
     }
 
     /// Counts a run.
-    pub(crate) fn count(&mut self, outcome: &RunResult) -> Counted {
+    pub(crate) fn count(&mut self, outcome: &RunResult) -> TallyUpdate {
         self.runs += 1;
         self.events += outcome.events;
         self.costs.add(&outcome.costs);
@@ -209,16 +210,18 @@ impl StoryTally {
         self.slowest_convergence_ns = self.slowest_convergence_ns.max(outcome.converged_ns.unwrap_or(0));
         let tested = &outcome.tested;
         self.tested.add(tested);
-        self.unblocked +=
-            u64::from(matches!(outcome.gaps[..], [Gap::NoTrafficBlocked | Gap::FaultsUnobserved]));
-        self.profile = Some(outcome.profile).filter(|it| *it != Profile::Linked).or(self.profile);
+        self.unblocked += u64::from(matches!(
+            outcome.gaps[..],
+            [MissingEvidence::NoTrafficBlocked | MissingEvidence::FaultsUnobserved]
+        ));
+        self.profile = Some(outcome.profile).filter(|it| *it != StoryKind::Linked).or(self.profile);
         add(&mut self.seen, &outcome.seen);
         let schedule = BTreeMap::from([(outcome.schedule, 1)]);
         add(&mut self.schedules, &schedule);
         if outcome.violation_kind() == Some(ViolationKind::Untested) && tested.untested_runs() > 0 {
             // Do not count a run that tested nothing as undecided. Such runs affect the story's
             // verdict only if they are the majority.
-            return Counted::default();
+            return TallyUpdate::default();
         }
         *match outcome.verdict {
             Verdict::Holds => &mut self.holds,
@@ -236,18 +239,20 @@ impl StoryTally {
     }
 
     /// Counts the evidence that a run would still lack if its failures were known.
-    fn count_gaps_of_failed_run(&mut self, gaps: &[Gap]) {
+    fn count_gaps_of_failed_run(&mut self, gaps: &[MissingEvidence]) {
         for gap in gaps {
-            if let Gap::CheckSkipped { check } = gap {
+            if let MissingEvidence::CheckSkipped { check } = gap {
                 self.skipped_checks.insert(check.clone());
             }
         }
-        match Gap::worst(gaps) {
-            Some(Gap::StoryUnfinished | Gap::ClientsEndedBeforeStorm | Gap::ClientsEndedBeforeFault) => {
-                self.ended_early += 1
-            }
+        match MissingEvidence::worst(gaps) {
+            Some(
+                MissingEvidence::StoryUnfinished
+                | MissingEvidence::ClientsEndedBeforeStorm
+                | MissingEvidence::ClientsEndedBeforeFault,
+            ) => self.ended_early += 1,
             // A suspicious gap is a failure of its own.
-            Some(gap) if gap.weight() != Weight::Suspicious => {
+            Some(gap) if gap.weight() != Severity::Suspicious => {
                 *self.nothing_else.entry(gap.summary()).or_default() += 1
             }
             _ => {}
@@ -354,7 +359,7 @@ impl StoryTally {
     /// Warns of the events that a cluster test or the programs of a story file have declared and never reached.
     pub(crate) fn warn_of_missed_assertions(&mut self) {
         let is_file =
-            self.profile.unwrap_or_else(|| Profile::of_stored_name(&self.story)).is_loaded_from_file();
+            self.profile.unwrap_or_else(|| StoryKind::of_stored_name(&self.story)).is_loaded_from_file();
         let is_required = |event| is_file || self.tested.missed.contains_key(event);
         for (event, _) in self.seen.iter().filter(|(event, times)| **times == 0 && is_required(*event)) {
             self.warnings.push(format!("never seen in {} runs: {}", self.runs, printable(event)));

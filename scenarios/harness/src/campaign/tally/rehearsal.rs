@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::campaign::{Known, StoryTally, Unit};
-use crate::outcome::{Pass, Profile, RunResult, Verdict};
+use crate::campaign::{KnownFailures, RunRequest, StoryTally};
+use crate::outcome::{RunPass, RunResult, StoryKind, Verdict};
 use crate::run::passes::REHEARSAL_SEED;
 use crate::story::Story;
 
@@ -15,7 +15,7 @@ const FIRST_RUNS_WITH_SETTINGS: u64 = 12;
 /// The result of a rehearsal. It is empty if all went well.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Rehearsed {
+pub(crate) struct RehearsalSummary {
     /// Why a pass would mean nothing.
     obstacle: Option<String>,
     /// The titles of its failures.
@@ -29,18 +29,18 @@ pub(crate) struct Rehearsed {
 
 /// Returns whether a story may be a cluster test. For a Rust story, only a run can tell.
 pub(crate) fn is_possible(story: &Story) -> bool {
-    story.profile() == Profile::Cluster
-        || story.profile() == Profile::Linked && story.rules.edition.has_cluster_tests
+    story.profile() == StoryKind::StoryFile
+        || story.profile() == StoryKind::Linked && story.rules.edition.has_cluster_tests
 }
 
-pub(crate) fn unit(story: &Story) -> Unit {
-    let rules = Known::default().with_those_of(story).rules(story.name());
-    Unit { pass: Pass::REHEARSAL, rules, ..Unit::new(story.name(), REHEARSAL_SEED, None) }
+pub(crate) fn request(story: &Story) -> RunRequest {
+    let rules = KnownFailures::default().with_those_of(story).rules(story.name());
+    RunRequest { pass: RunPass::REHEARSAL, rules, ..RunRequest::new(story.name(), REHEARSAL_SEED, None) }
 }
 
-impl Rehearsed {
+impl RehearsalSummary {
     /// `titles` puts the failures of a run into words.
-    pub(crate) fn of(run: &RunResult, titles: fn(&RunResult) -> String) -> Rehearsed {
+    pub(crate) fn of(run: &RunResult, titles: fn(&RunResult) -> String) -> RehearsalSummary {
         let examination = &run.examination;
         let has_failed = examination.has_begun && run.failures.iter().any(|it| !run.rules.knows(it));
         let is_stuck = match run.verdict {
@@ -49,7 +49,7 @@ impl Rehearsed {
             _ => examination.transcript.is_empty(),
         };
         let max_runs = if run.settings.is_empty() { FIRST_RUNS } else { FIRST_RUNS_WITH_SETTINGS };
-        Rehearsed {
+        RehearsalSummary {
             obstacle: examination.obstacle.clone(),
             failure: has_failed.then(|| titles(run)),
             prevents_pass: has_failed && examination.is_strict && run.verdict == Verdict::Safety,
@@ -62,7 +62,7 @@ impl Rehearsed {
 impl StoryTally {
     /// Returns whether further seeds would be wasted.
     pub(crate) fn cannot_work(&self) -> bool {
-        let Rehearsed { obstacle, max_runs, .. } = &self.rehearsal;
+        let RehearsalSummary { obstacle, max_runs, .. } = &self.rehearsal;
         obstacle.is_some()
             || max_runs.is_some_and(|max| self.runs >= max)
                 && self.holds == 0
@@ -71,7 +71,7 @@ impl StoryTally {
 
     /// Returns why the rehearsal keeps the story from passing.
     pub(crate) fn rehearsal_obstacle(&self) -> Option<String> {
-        let Rehearsed { obstacle, failure, prevents_pass, .. } = &self.rehearsal;
+        let RehearsalSummary { obstacle, failure, prevents_pass, .. } = &self.rehearsal;
         match obstacle.as_ref().or(failure.as_ref())? {
             why if self.cannot_work() => Some(format!("the test cannot work, even without faults: {why}")),
             _ => self.rehearsal_failure().filter(|_| *prevents_pass),

@@ -63,7 +63,7 @@ fn failures_beyond_the_limit_are_only_counted() {
     for n in 0..MAX_FAILURES as u64 {
         assert!(tally.count(&failed(n, &name(n))).is_new);
     }
-    assert_eq!(tally.count(&failed(1000, "one more")), Counted::default());
+    assert_eq!(tally.count(&failed(1000, "one more")), TallyUpdate::default());
     assert!(tally.count(&failed(1000, &name(7))).needs_file);
     tally.add_warnings(false);
     assert_eq!(
@@ -122,7 +122,7 @@ fn too_many_inconclusive_runs_make_a_story_undecided() {
 
 #[test]
 fn partitions_that_block_nothing_count_neither_way() {
-    let is_undecided = |gaps: &[Option<Gap>]| {
+    let is_undecided = |gaps: &[Option<MissingEvidence>]| {
         let mut tally = StoryTally::new(&story());
         for gap in gaps {
             let mut run = RunResult { gaps: Vec::from_iter(gap.clone()), ..held(0) };
@@ -131,9 +131,15 @@ fn partitions_that_block_nothing_count_neither_way() {
         }
         tally.is_mostly_untested()
     };
-    const IDLE: Option<Gap> = Some(Gap::NoTrafficBlocked);
+    const IDLE: Option<MissingEvidence> = Some(MissingEvidence::NoTrafficBlocked);
     assert!(is_undecided(&[IDLE, IDLE]) && !is_undecided(&[IDLE, IDLE, None]));
-    assert!(is_undecided(&[IDLE, IDLE, None, Some(Gap::NoFault), Some(Gap::NoFault)]));
+    assert!(is_undecided(&[
+        IDLE,
+        IDLE,
+        None,
+        Some(MissingEvidence::NoFault),
+        Some(MissingEvidence::NoFault)
+    ]));
 }
 
 #[test]
@@ -152,8 +158,8 @@ fn a_known_id_that_covers_two_panics_is_undecided() {
 #[test]
 fn an_inconclusive_run_does_not_make_up_for_partitions_that_block_nothing() {
     let mut tally = StoryTally::new(&story());
-    let mut idle = RunResult { gaps: vec![Gap::NoTrafficBlocked], ..held(0) };
-    idle.tested.nothing.insert(Gap::NoTrafficBlocked.summary(), 1);
+    let mut idle = RunResult { gaps: vec![MissingEvidence::NoTrafficBlocked], ..held(0) };
+    idle.tested.nothing.insert(MissingEvidence::NoTrafficBlocked.summary(), 1);
     for run in [&idle, &idle, &RunResult { verdict: Verdict::Excused, ..held(1) }] {
         tally.count(run);
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::campaign::Finding;
+use crate::campaign::SavedRun;
 use crate::outcome::RunResult;
 use crate::support::units::span;
 
@@ -17,7 +17,7 @@ pub(super) const ENOUGH_SEEDS: u64 = 300;
 
 /// The extent of the runs that have passed.
 #[derive(Default, Serialize)]
-pub(crate) struct Coverage {
+pub(crate) struct VerifiedExtent {
     /// The number of those that copied nothing from the finding.
     pub(super) plain_seeds: u64,
     /// The share of all seeds above which the failure would probably have occurred in one of these.
@@ -28,8 +28,8 @@ pub(crate) struct Coverage {
     longest_fault_ns: Option<u64>,
 }
 
-impl Coverage {
-    pub(super) fn add(&mut self, finding: &Finding, run: &RunResult, is_plain: bool) {
+impl VerifiedExtent {
+    pub(super) fn add(&mut self, finding: &SavedRun, run: &RunResult, is_plain: bool) {
         if is_plain {
             self.plain_seeds += 1;
             self.excluded_rate = Some(1.0 - (1.0 - CONFIDENCE).powf(1.0 / self.plain_seeds as f64));
@@ -42,7 +42,7 @@ impl Coverage {
     }
 }
 
-impl fmt::Display for Coverage {
+impl fmt::Display for VerifiedExtent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.excluded_rate {
             None => write!(f, "no plain seed has passed, so no failure rate is excluded")?,

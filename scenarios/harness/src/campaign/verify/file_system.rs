@@ -7,8 +7,8 @@ use std::time::Duration;
 use serde::Serialize;
 use stormglass_sim::fs::FileSystem;
 
-use super::{Baseline, Recipe, search};
-use crate::campaign::{Finding, TimeBudget, Workers};
+use super::{Reproduction, SimilarRuns, search};
+use crate::campaign::{SavedRun, TimeBudget, Workers};
 use crate::outcome::{Tolerance, Verdict};
 use crate::support::error::CommandError;
 
@@ -37,8 +37,8 @@ impl OnExt4 {
     /// Makes runs similar to the finding with the ext4 model. Returns `None` if the finding does
     /// not rely on the POSIX model.
     pub(crate) fn of(
-        finding: &Finding,
-        baseline: &Baseline,
+        finding: &SavedRun,
+        baseline: &Reproduction,
         workers: Workers,
         time: TimeBudget,
     ) -> Result<Option<OnExt4>, CommandError> {
@@ -53,7 +53,7 @@ impl OnExt4 {
         let mut fails = false;
         search(
             &finding,
-            Recipe::nth,
+            SimilarRuns::nth,
             &mut workers.one(),
             2 * goal,
             time.map(|it| it.min(MAX_TIME)),

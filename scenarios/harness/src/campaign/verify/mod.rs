@@ -17,10 +17,10 @@ use std::ops::ControlFlow;
 
 use serde::Serialize;
 
-use self::coverage::{Coverage, ENOUGH_SEEDS};
-pub(crate) use self::similar_runs::Recipe;
-pub(crate) use super::reproduction::Baseline;
-use super::{Finding, Meter, Pool, TimeBudget, Unit};
+use self::coverage::{ENOUGH_SEEDS, VerifiedExtent};
+pub(crate) use self::similar_runs::SimilarRuns;
+pub(crate) use super::reproduction::Reproduction;
+use super::{BudgetClock, Pool, RunRequest, SavedRun, TimeBudget};
 use crate::outcome::{Failure, RunResult, Tolerance, Verdict};
 use crate::support::error::CommandError;
 pub(crate) use file_system::OnExt4;
@@ -39,26 +39,26 @@ const MAX_WASTE: u64 = 4;
 /// The result of checking whether a finding's failure is fixed.
 #[derive(Serialize)]
 #[serde(tag = "answer", rename_all = "snake_case")]
-pub(crate) enum Answer {
+pub(crate) enum FixStatus {
     /// A similar run reproduced the finding's failure.
     StillFails {
         #[serde(skip)]
-        finding: Box<Finding>,
+        finding: Box<SavedRun>,
         tries: u64,
     },
     /// No run reproduced the failure, but one failed in a way that was not seen with the original
     /// program. It may be the same bug with another symptom.
     FailsDifferently {
         #[serde(skip)]
-        finding: Box<Finding>,
+        finding: Box<SavedRun>,
         tries: u64,
     },
     /// Enough similar runs passed to consider the failure fixed.
     NotSeen {
         passed: u64,
-        baseline: Baseline,
+        baseline: Reproduction,
         #[serde(flatten)]
-        coverage: Coverage,
+        coverage: VerifiedExtent,
     },
     /// Too few similar runs passed, or the required number is unknown.
     Undecided { passed: u64, needed: Option<u64> },
@@ -67,50 +67,54 @@ pub(crate) enum Answer {
     Unchanged { passed: u64 },
 }
 
-impl Answer {
+impl FixStatus {
     /// Returns the answer for unchanged programs, which cannot have been fixed.
-    pub(crate) fn without_change(self) -> Answer {
+    pub(crate) fn without_change(self) -> FixStatus {
         match self {
-            Answer::NotSeen { passed, .. } | Answer::Undecided { passed, .. } => Answer::Unchanged { passed },
+            FixStatus::NotSeen { passed, .. } | FixStatus::Undecided { passed, .. } => {
+                FixStatus::Unchanged { passed }
+            }
             other => other,
         }
     }
 
     /// Returns the finding of the run that failed during verification, if any.
-    pub(crate) fn finding(&self) -> Option<&Finding> {
+    pub(crate) fn finding(&self) -> Option<&SavedRun> {
         match self {
-            Answer::StillFails { finding, .. } | Answer::FailsDifferently { finding, .. } => Some(finding),
-            Answer::NotSeen { .. } | Answer::Undecided { .. } | Answer::Unchanged { .. } => None,
+            FixStatus::StillFails { finding, .. } | FixStatus::FailsDifferently { finding, .. } => {
+                Some(finding)
+            }
+            FixStatus::NotSeen { .. } | FixStatus::Undecided { .. } | FixStatus::Unchanged { .. } => None,
         }
     }
 }
 
-impl fmt::Display for Answer {
+impl fmt::Display for FixStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Answer::StillFails { tries, .. } => write!(f, "still fails: run {tries} has the same failure"),
-            Answer::FailsDifferently { tries, .. } => {
+            FixStatus::StillFails { tries, .. } => write!(f, "still fails: run {tries} has the same failure"),
+            FixStatus::FailsDifferently { tries, .. } => {
                 write!(f, "undecided: none of {tries} runs has this failure, but there is another one")
             }
-            Answer::NotSeen { passed, baseline: Baseline { tries: 0, .. }, coverage } => {
+            FixStatus::NotSeen { passed, baseline: Reproduction { tries: 0, .. }, coverage } => {
                 write!(f, "not seen in {passed} runs; its earlier failure rate is unknown\n  {coverage}")
             }
-            Answer::NotSeen { passed, baseline: Baseline { failed, tries, .. }, coverage } => {
+            FixStatus::NotSeen { passed, baseline: Reproduction { failed, tries, .. }, coverage } => {
                 write!(f, "not seen in {passed} runs; it failed in {failed} of {tries} before\n  {coverage}")
             }
-            Answer::Unchanged { passed } => {
+            FixStatus::Unchanged { passed } => {
                 write!(
                     f,
                     "undecided: {passed} similar runs passed, but the programs have not changed since the failure"
                 )
             }
-            Answer::Undecided { passed, needed: Some(needed) } => {
+            FixStatus::Undecided { passed, needed: Some(needed) } => {
                 write!(
                     f,
                     "undecided: only {passed} similar runs passed, and {needed} are needed to show a fix"
                 )
             }
-            Answer::Undecided { passed, needed: None } => write!(
+            FixStatus::Undecided { passed, needed: None } => write!(
                 f,
                 "undecided: {passed} similar runs passed, but they may also have passed before the change"
             ),
@@ -121,18 +125,18 @@ impl fmt::Display for Answer {
 /// Measures how often runs similar to `finding` reproduce its failure. `pool` must run the program
 /// that produced the finding.
 pub(crate) fn measure(
-    finding: &Finding,
+    finding: &SavedRun,
     pool: &mut Pool,
     max_tries: u64,
     time: TimeBudget,
-) -> Result<Baseline, CommandError> {
-    let mut baseline = Baseline::default();
+) -> Result<Reproduction, CommandError> {
+    let mut baseline = Reproduction::default();
     // Do not measure hangs, because each reproduction would run until the timeout.
     let hangs = |it: &RunResult| it.is_cut_short() || it.digest.is_none() && it.verdict == Verdict::Liveness;
     if !finding.is_of_bug() || finding.expected.as_ref().is_some_and(hangs) {
         return Ok(baseline);
     }
-    search(finding, Recipe::nth, pool, max_tries.min(MAX_MEASURED), time, &mut |_, outcome| {
+    search(finding, SimilarRuns::nth, pool, max_tries.min(MAX_MEASURED), time, &mut |_, outcome| {
         baseline.tries += 1;
         baseline.failed += u64::from(finding.recurs_in(&outcome, Tolerance::OtherBuild));
         let is_own =
@@ -147,71 +151,78 @@ pub(crate) fn measure(
 /// Tries to reproduce a finding's failure. If set, `wanted` is the number of tries that must pass;
 /// otherwise that number is computed from the baseline.
 pub(crate) fn verify(
-    finding: &Finding,
-    baseline: &Baseline,
+    finding: &SavedRun,
+    baseline: &Reproduction,
     wanted: Option<u64>,
     pool: &mut Pool,
     time: TimeBudget,
     progress: &dyn Fn(String),
-) -> Result<Answer, CommandError> {
+) -> Result<FixStatus, CommandError> {
     let needed = wanted.or(baseline.needed_tries());
     let goal = needed.unwrap_or(BLIND_TRIES);
-    let mut seen = Tries::default();
-    search(finding, Recipe::nth, pool, goal.saturating_mul(MAX_WASTE), time, &mut |unit, outcome| {
-        seen.add(finding, baseline, Recipe::is_plain(unit.tag), unit, outcome);
-        progress(format!("searching around the finding: {} of {goal} runs have passed", seen.passed));
-        let is_over =
-            seen.same.is_some() || seen.passed >= goal || seen.other.is_some() && seen.count >= goal;
-        if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    })?;
+    let mut seen = VerificationRuns::default();
+    search(
+        finding,
+        SimilarRuns::nth,
+        pool,
+        goal.saturating_mul(MAX_WASTE),
+        time,
+        &mut |request, outcome| {
+            seen.add(finding, baseline, SimilarRuns::is_plain(request.tag), request, outcome);
+            progress(format!("searching around the finding: {} of {goal} runs have passed", seen.passed));
+            let is_over =
+                seen.same.is_some() || seen.passed >= goal || seen.other.is_some() && seen.count >= goal;
+            if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        },
+    )?;
     let passed = seen.passed;
     Ok(seen.failure_or(|coverage| match needed == Some(passed) {
-        true => Answer::NotSeen { passed, baseline: baseline.clone(), coverage },
-        false => Answer::Undecided { passed, needed },
+        true => FixStatus::NotSeen { passed, baseline: baseline.clone(), coverage },
+        false => FixStatus::Undecided { passed, needed },
     }))
 }
 
-impl Answer {
+impl FixStatus {
     /// Continues a successful verification with plain seeds. An incomplete fix often fails only under other
     /// faults than the finding's.
     pub(crate) fn after_plain_seeds(
         self,
-        finding: &Finding,
+        finding: &SavedRun,
         pool: &mut Pool,
         time: TimeBudget,
         progress: &dyn Fn(String),
-    ) -> Result<Answer, CommandError> {
-        let Answer::NotSeen { passed, baseline, coverage } = self else { return Ok(self) };
+    ) -> Result<FixStatus, CommandError> {
+        let FixStatus::NotSeen { passed, baseline, coverage } = self else { return Ok(self) };
         let missing = ENOUGH_SEEDS.saturating_sub(coverage.plain_seeds);
-        let mut seen = Tries { count: passed, coverage, ..Tries::default() };
-        search(finding, Recipe::plain, pool, missing, time, &mut |unit, outcome| {
-            seen.add(finding, &baseline, true, unit, outcome);
+        let mut seen = VerificationRuns { count: passed, coverage, ..VerificationRuns::default() };
+        search(finding, SimilarRuns::plain, pool, missing, time, &mut |request, outcome| {
+            seen.add(finding, &baseline, true, request, outcome);
             progress(format!("the runs have passed, and so have {} plain seeds", seen.coverage.plain_seeds));
             if seen.same.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
-        Ok(seen.failure_or(|coverage| Answer::NotSeen { passed, baseline, coverage }))
+        Ok(seen.failure_or(|coverage| FixStatus::NotSeen { passed, baseline, coverage }))
     }
 }
 
 /// The runs of a verification so far.
 #[derive(Default)]
-struct Tries {
+struct VerificationRuns {
     count: u64,
     passed: u64,
-    coverage: Coverage,
+    coverage: VerifiedExtent,
     /// The run that has the finding's failure.
-    same: Option<Box<Finding>>,
+    same: Option<Box<SavedRun>>,
     /// The first run that has a new failure.
-    other: Option<Box<Finding>>,
+    other: Option<Box<SavedRun>>,
 }
 
-impl Tries {
+impl VerificationRuns {
     fn add(
         &mut self,
-        finding: &Finding,
-        baseline: &Baseline,
+        finding: &SavedRun,
+        baseline: &Reproduction,
         is_plain: bool,
-        unit: Unit,
+        request: RunRequest,
         outcome: RunResult,
     ) {
         self.count += 1;
@@ -230,19 +241,19 @@ impl Tries {
         };
         if finding.recurs_in(&outcome, if has_new { Tolerance::EditedProgram } else { Tolerance::OtherBuild })
         {
-            self.same = Some(Box::new(Finding::new(outcome, unit.overrides)));
+            self.same = Some(Box::new(SavedRun::new(outcome, request.overrides)));
         } else if has_new {
-            self.other.get_or_insert_with(|| Box::new(Finding::new(outcome, unit.overrides)));
+            self.other.get_or_insert_with(|| Box::new(SavedRun::new(outcome, request.overrides)));
         } else if has_passed {
             self.passed += 1;
             self.coverage.add(finding, &outcome, is_plain);
         }
     }
 
-    fn failure_or(self, otherwise: impl FnOnce(Coverage) -> Answer) -> Answer {
+    fn failure_or(self, otherwise: impl FnOnce(VerifiedExtent) -> FixStatus) -> FixStatus {
         match (self.same, self.other) {
-            (Some(finding), _) => Answer::StillFails { finding, tries: self.count },
-            (None, Some(finding)) => Answer::FailsDifferently { finding, tries: self.count },
+            (Some(finding), _) => FixStatus::StillFails { finding, tries: self.count },
+            (None, Some(finding)) => FixStatus::FailsDifferently { finding, tries: self.count },
             (None, None) => otherwise(self.coverage),
         }
     }
@@ -251,34 +262,34 @@ impl Tries {
 /// Makes the runs that `nth` derives from `finding` until `visit` breaks or a limit is reached. `visit`
 /// receives the runs in index order, so the result does not depend on the number of workers.
 fn search(
-    finding: &Finding,
-    nth: fn(&Recipe, usize) -> Unit,
+    finding: &SavedRun,
+    nth: fn(&SimilarRuns, usize) -> RunRequest,
     pool: &mut Pool,
     max_tries: u64,
     time: TimeBudget,
-    visit: &mut dyn FnMut(Unit, RunResult) -> ControlFlow<()>,
+    visit: &mut dyn FnMut(RunRequest, RunResult) -> ControlFlow<()>,
 ) -> Result<(), CommandError> {
     if max_tries == 0 || time.amount().is_zero() {
         return Ok(());
     }
-    let meter = Meter::start(pool);
-    let (_, decisions) = pool.record(finding.unit())?;
+    let meter = BudgetClock::start(pool);
+    let (_, decisions) = pool.record(finding.request())?;
     let steps = finding.expected.as_ref().map(|it| it.steps.clone()).unwrap_or_default();
-    let recipe = Recipe::new(finding.unit(), &decisions, steps);
+    let similar = SimilarRuns::new(finding.request(), &decisions, steps);
     let is_over = Cell::new(false);
     let mut indices = 0..usize::try_from(max_tries).unwrap_or(usize::MAX);
     let mut next = || {
         let index = indices.next().filter(|_| !is_over.get() && meter.is_within(time))?;
-        Some(nth(&recipe, index))
+        Some(nth(&similar, index))
     };
     let mut waiting = BTreeMap::new();
     let mut visited = 0;
-    pool.drive(&mut next, &mut |unit, outcome| {
-        waiting.insert(unit.tag, outcome);
+    pool.drive(&mut next, &mut |request, outcome| {
+        waiting.insert(request.tag, outcome);
         while !is_over.get()
             && let Some(outcome) = waiting.remove(&visited)
         {
-            is_over.set(visit(nth(&recipe, visited), outcome).is_break());
+            is_over.set(visit(nth(&similar, visited), outcome).is_break());
             visited += 1;
         }
     })?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 
 use super::{MAX_MEASURED, measure};
-use crate::campaign::{Attachments, Campaign, Finding, Pool, TimeBudget, build, write_atomically};
+use crate::campaign::{Attachments, Campaign, Pool, SavedRun, TimeBudget, build, write_atomically};
 use crate::support::error::CommandError;
 use crate::support::wall::Stopwatch;
 
@@ -31,7 +31,7 @@ impl Campaign {
         for (_, sample) in ranked {
             let Some(left) = time.checked_sub(began.elapsed()) else { break };
             let path = self.folder.join(&sample.file);
-            let finding = Finding::load(&path).map_err(CommandError::Usage)?;
+            let finding = SavedRun::load(&path).map_err(CommandError::Usage)?;
             // Skip findings saved by another build, which a resumed campaign may contain.
             if finding.stormglass == build() {
                 let baseline = measure(&finding, pool, MAX_MEASURED, TimeBudget::Real(left))?;

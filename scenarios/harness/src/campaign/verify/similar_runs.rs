@@ -3,10 +3,10 @@
 
 use stormglass_sim::chance::{Decision, Overrides, StreamName};
 
-use crate::campaign::{Unit, seed_of};
-use crate::faults::plan::repeat::Stretch;
-use crate::faults::{Applied, Script};
-use crate::outcome::Rules;
+use crate::campaign::{RunRequest, seed_of};
+use crate::faults::plan::repeat::TimeStretch;
+use crate::faults::{AppliedFault, Script};
+use crate::outcome::RunOptions;
 use crate::support::streams::{RandomStream, WORKLOAD_PHASES};
 use crate::support::versions;
 
@@ -16,7 +16,7 @@ const STRETCHES: [u32; 3] = [2, 4, 16];
 /// Which of the finding's decisions a generated run copies. All others come from a new seed,
 /// including delays, preemptions and scheduling choices, which any program edit would also change.
 #[derive(Clone, Copy, PartialEq)]
-enum Keeps {
+enum KeptDecisions {
     /// The workload and the faults that remain after shrinking.
     Everything,
     /// The faults that remain after shrinking and what the story has drawn for itself, but not the workload.
@@ -27,20 +27,26 @@ enum Keeps {
 }
 
 /// Successive generated runs cycle through these choices of what to copy from the finding.
-const TURNS: [Keeps; 4] = [Keeps::Everything, Keeps::Plan, Keeps::Faults, Keeps::Nothing];
+const TURNS: [KeptDecisions; 4] =
+    [KeptDecisions::Everything, KeptDecisions::Plan, KeptDecisions::Faults, KeptDecisions::Nothing];
 
-impl Keeps {
+impl KeptDecisions {
     fn stream(self, name: &str) -> bool {
         use RandomStream::*;
         match RandomStream::from(name) {
-            Kind(_) | Weather(_) | Other(StreamName::Named(WORKLOAD_PHASES)) => self != Keeps::Nothing,
-            Happens(_) | StoryFault(_) | Servers => matches!(self, Keeps::Everything | Keeps::Faults),
-            Timing(_) | Clients | Step(_) => self == Keeps::Everything,
-            Setting(_) => self != Keeps::Nothing,
+            Kind(_) | Weather(_) | Other(StreamName::Named(WORKLOAD_PHASES)) => {
+                self != KeptDecisions::Nothing
+            }
+            Happens(_) | StoryFault(_) | Servers => {
+                matches!(self, KeptDecisions::Everything | KeptDecisions::Faults)
+            }
+            Timing(_) | Clients | Step(_) => self == KeptDecisions::Everything,
+            Setting(_) => self != KeptDecisions::Nothing,
             // Node speeds are never copied: like scheduling choices, they come from the new seed.
             Other(StreamName::Named(name)) if name.starts_with("speed/") => false,
             Other(StreamName::Named(name)) => {
-                self == Keeps::Everything || self == Keeps::Faults && !name.starts_with("workload")
+                self == KeptDecisions::Everything
+                    || self == KeptDecisions::Faults && !name.starts_with("workload")
             }
             Lie { .. } | Switches(_) | Other(_) => false,
         }
@@ -49,80 +55,92 @@ impl Keeps {
 
 /// Generates runs similar to one finding. Faults select their targets by role, so a copied fault
 /// may hit a different node than it did in the finding.
-pub(crate) struct Recipe {
+pub(crate) struct SimilarRuns {
     /// The finding's run, with an override for each decision that a generated run may copy.
-    unit: Unit,
+    request: RunRequest,
     /// The steps that the finding has stored. A finding without strategies, or of an earlier format, has none.
-    steps: Vec<Applied>,
+    steps: Vec<AppliedFault>,
 }
 
-impl Recipe {
+impl SimilarRuns {
     /// Creates a recipe from a finding's run and the `decisions` recorded while replaying it.
-    pub(crate) fn new(mut unit: Unit, decisions: &[Decision], mut steps: Vec<Applied>) -> Recipe {
+    pub(crate) fn new(
+        mut request: RunRequest,
+        decisions: &[Decision],
+        mut steps: Vec<AppliedFault>,
+    ) -> SimilarRuns {
         steps.retain(|step| !step.is_at_crash_point);
-        for decision in decisions.iter().filter(|it| Keeps::Everything.stream(&it.stream)) {
-            if !unit.overrides.calms(&decision.stream) {
-                unit.overrides.set(decision.stream.clone(), decision.index, decision.value);
+        for decision in decisions.iter().filter(|it| KeptDecisions::Everything.stream(&it.stream)) {
+            if !request.overrides.calms(&decision.stream) {
+                request.overrides.set(decision.stream.clone(), decision.index, decision.value);
             }
         }
-        Recipe { unit, steps }
+        SimilarRuns { request, steps }
     }
 
     /// Generates the similar run number `index`, and sets its tag to `index`. The run does not stop
     /// at the finding's end time, since the failure may occur later.
-    pub(super) fn nth(&self, index: usize) -> Unit {
+    pub(super) fn nth(&self, index: usize) -> RunRequest {
         let keeps = TURNS[index % TURNS.len()];
-        let mut unit = self.keeping(keeps, index);
-        if matches!(keeps, Keeps::Everything | Keeps::Faults) && !self.steps.is_empty() {
+        let mut request = self.keeping(keeps, index);
+        if matches!(keeps, KeptDecisions::Everything | KeptDecisions::Faults) && !self.steps.is_empty() {
             // Half of these runs keep the durations, and the others go through the longer ones.
             let round = index / TURNS.len();
-            let is_stretched = round.is_multiple_of(2) == (keeps == Keeps::Faults);
+            let is_stretched = round.is_multiple_of(2) == (keeps == KeptDecisions::Faults);
             let factor = if is_stretched { STRETCHES[round % STRETCHES.len()] } else { 1 };
-            unit = unit.with_steps(self.steps.clone());
+            request = request.with_steps(self.steps.clone());
             if is_stretched {
-                unit.rules.scripts.iter_mut().for_each(Script::restore_length);
+                request.rules.scripts.iter_mut().for_each(Script::restore_length);
             }
-            unit.rules.stretch = Some(Stretch { factor, per_mille: self.draw("shift", index) % 1000 });
+            request.rules.stretch = Some(TimeStretch { factor, per_mille: self.draw("shift", index) % 1000 });
         }
-        unit
+        request
     }
 
     /// Returns whether the similar run number `index` is a plain new seed.
     pub(super) fn is_plain(index: usize) -> bool {
-        TURNS[index % TURNS.len()] == Keeps::Nothing
+        TURNS[index % TURNS.len()] == KeptDecisions::Nothing
     }
 
     /// Returns a plain seed that differs from those of the similar runs.
-    pub(crate) fn plain(&self, index: usize) -> Unit {
-        Unit { seed: self.draw("plain seed", index) % (1 << 32), ..self.keeping(Keeps::Nothing, index) }
+    pub(crate) fn plain(&self, index: usize) -> RunRequest {
+        RunRequest {
+            seed: self.draw("plain seed", index) % (1 << 32),
+            ..self.keeping(KeptDecisions::Nothing, index)
+        }
     }
 
     /// Returns a run with the finding's settings and a new seed, which is derived from `index`.
-    pub(crate) fn with_other_seed(&self, index: usize) -> Unit {
-        self.keeping(Keeps::Faults, index)
+    pub(crate) fn with_other_seed(&self, index: usize) -> RunRequest {
+        self.keeping(KeptDecisions::Faults, index)
     }
 
     fn draw(&self, purpose: &str, index: usize) -> u64 {
-        seed_of(&format!("{purpose} of try {index} around {}", self.unit.seed))
+        seed_of(&format!("{purpose} of try {index} around {}", self.request.seed))
     }
 
-    fn keeping(&self, keeps: Keeps, index: usize) -> Unit {
-        let Unit { story, bug, schedule, overrides: all, rules, .. } = &self.unit;
+    fn keeping(&self, keeps: KeptDecisions, index: usize) -> RunRequest {
+        let RunRequest { story, bug, schedule, overrides: all, rules, .. } = &self.request;
         let mut overrides = Overrides { redraws: Vec::new(), ..all.clone() };
         overrides.calm_streams.retain(|stream| keeps.stream(stream));
         overrides.points.retain(|stream, _| keeps.stream(stream));
         let format = versions::for_verification(rules.format);
-        let mut rules = Rules { format, steps: None, stretch: None, ..rules.clone() };
-        if let Keeps::Plan | Keeps::Nothing = keeps {
+        let mut rules = RunOptions { format, steps: None, stretch: None, ..rules.clone() };
+        if let KeptDecisions::Plan | KeptDecisions::Nothing = keeps {
             rules.scripts.clear();
         }
-        if keeps == Keeps::Nothing {
+        if keeps == KeptDecisions::Nothing {
             rules.settings.recalled.clear();
             rules.settings.kept.clear();
         }
         let seed = self.draw("seed", index) % (1 << 32);
 
-        Unit { overrides, rules, tag: index, ..Unit::new(story, seed, bug.as_deref()).under(*schedule) }
+        RunRequest {
+            overrides,
+            rules,
+            tag: index,
+            ..RunRequest::new(story, seed, bug.as_deref()).under(*schedule)
+        }
     }
 }
 
@@ -132,15 +150,15 @@ mod tests {
 
     #[test]
     fn tries_have_new_seeds_and_keep_the_faults_the_plan_or_nothing() {
-        let mut unit = Unit::new("s", 1, None);
-        unit.rules.known.insert("0123456789".into());
+        let mut request = RunRequest::new("s", 1, None);
+        request.rules.known.insert("0123456789".into());
         let streams = ["weather/crashes/happens", "weather/episodes", "db/disk"];
-        streams.iter().for_each(|stream| unit.overrides.set(*stream, 0, 1));
-        let recipe = Recipe::new(unit.clone(), &[], Vec::new());
-        let tries = Vec::from_iter((0..8).map(|index| recipe.nth(index)));
+        streams.iter().for_each(|stream| request.overrides.set(*stream, 0, 1));
+        let similar = SimilarRuns::new(request.clone(), &[], Vec::new());
+        let tries = Vec::from_iter((0..8).map(|index| similar.nth(index)));
         let keeping =
             |stream: &str| tries.iter().filter(|it| it.overrides.points.contains_key(stream)).count();
         assert_eq!(streams.map(keeping), [4, 6, 0]);
-        assert!(tries.iter().all(|it| it.seed != unit.seed && it.rules == unit.rules));
+        assert!(tries.iter().all(|it| it.seed != request.seed && it.rules == request.rules));
     }
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use stormglass_sim::time::{sleep, timeout};
 
 use super::recovery::READY_AGAIN;
-use super::{Cast, Phases};
-use crate::faults::actions::{Outcome, Running};
-use crate::faults::membership::Status;
+use super::{Participants, Phases};
+use crate::faults::actions::{ActionEnd, RunningAction};
+use crate::faults::membership::MemberStatus;
 use crate::faults::plan::LATE;
 use crate::outcome::{Verdict, Violation};
 use crate::support::terminal::printable;
@@ -21,17 +21,17 @@ const LATE_REQUESTS: Duration = Duration::from_secs(10);
 
 impl Phases {
     /// Returns when no action runs, and each server that has ever been a member is one.
-    pub(super) async fn finish_actions(&self, cast: &Cast) {
-        let (administrator, roster) =
-            (self.stage.context().faults.administrator(), self.stage.context().faults.roster());
-        self.await_actions(cast).await;
-        for server in roster.all(Status::Removed) {
-            if roster.is_doubtful(server) {
+    pub(super) async fn finish_actions(&self, participants: &Participants) {
+        let (administrator, member_list) =
+            (self.stage.context().faults.administrator(), self.stage.context().faults.member_list());
+        self.await_actions(participants).await;
+        for server in member_list.all(MemberStatus::Removed) {
+            if member_list.is_doubtful(server) {
                 sleep(LATE_REQUESTS).await;
             }
             self.world.note_on(server, "it is asked to join, since the storm is over");
             administrator.add(server, None);
-            self.await_actions(cast).await;
+            self.await_actions(participants).await;
         }
         let timed_out = self.stage.context().faults.actions(|actions| std::mem::take(&mut actions.timed_out));
         // A late request of a cancelled action would undo its repetition. A test with `progress` has no late messages.
@@ -45,15 +45,15 @@ impl Phases {
         for (name, target) in timed_out {
             if self.world.is_up(target) {
                 // A server that has just restarted would refuse it.
-                self.wait_until_ready(&cast.servers, READY_AGAIN).await;
+                self.wait_until_ready(&participants.servers, READY_AGAIN).await;
                 sleep(self.plan.recovery).await;
                 administrator.repeat(&name, target);
-                self.await_actions(cast).await;
+                self.await_actions(participants).await;
             }
         }
     }
 
-    pub(super) async fn await_actions(&self, cast: &Cast) {
+    pub(super) async fn await_actions(&self, participants: &Participants) {
         let end = async || {
             while self.stage.context().faults.actions(|actions| !actions.running.is_empty()) {
                 sleep(POLL).await;
@@ -71,8 +71,8 @@ impl Phases {
             return;
         };
         let claim = format!("the action `{}` finishes", printable(&running.name));
-        let witness = self.describe_action(cast, &running);
-        if self.may_refuse_writes(cast) {
+        let witness = self.describe_action(participants, &running);
+        if self.may_refuse_writes(participants) {
             let witness = format!("{witness}\na failed disk may explain that");
             self.stage
                 .context()
@@ -86,7 +86,7 @@ impl Phases {
     /// Stops waiting for the commands that could hang in a correct system: those that may be endless, and those whose
     /// peer a fault may have removed.
     fn abandon_commands(&self) {
-        for (key, Running { name, .. }) in
+        for (key, RunningAction { name, .. }) in
             self.stage.context().faults.actions(|actions| actions.running.clone())
         {
             let may_be_correct = self.stage.context().faults.actions(|actions| {
@@ -105,21 +105,21 @@ impl Phases {
 
     fn describe_action(
         &self,
-        cast: &Cast,
-        Running { name, target, since, attempts, .. }: &Running,
+        participants: &Participants,
+        RunningAction { name, target, since, attempts, .. }: &RunningAction,
     ) -> String {
         let (server, waited) = (self.world.name(*target), span(self.world.now() - *since));
         let mut lines = vec![format!(
             "`{name}` of {server} has not finished after {waited} (`deadline` gives more time)"
         )];
-        if !attempts.values().any(|outcome| *outcome == Outcome::Done) {
+        if !attempts.values().any(|outcome| *outcome == ActionEnd::Done) {
             lines.extend(
                 attempts
                     .iter()
                     .map(|(node, it)| format!("{} {:.300}", self.world.name(*node), it.describe())),
             );
         }
-        let obstacle = cast.servers.iter().find(|it| it.id() == *target).and_then(|it| it.obstacle());
+        let obstacle = participants.servers.iter().find(|it| it.id() == *target).and_then(|it| it.obstacle());
         lines.extend(obstacle.map(|obstacle| format!("{server} {obstacle}")));
         printable(&lines.join("\n")) + &(self.last_lines)(&[])
     }

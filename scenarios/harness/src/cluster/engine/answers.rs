@@ -11,7 +11,7 @@ use crate::outcome::verdict;
 
 /// What an answered operation has done.
 #[derive(Clone, Copy, Debug)]
-pub struct Effect {
+pub struct ReplyEffect {
     /// Whether its answer reveals something about the stored data.
     pub observes: bool,
     /// Whether it is a write.
@@ -22,7 +22,7 @@ pub struct Effect {
 
 /// A summary of the replies that clients have received, which decides whether the run has tested anything.
 #[derive(Debug, Default)]
-pub struct Answers {
+pub struct ReplyTally {
     answered: u64,
     /// The number of writes that took effect.
     pub(super) writes: u64,
@@ -32,7 +32,7 @@ pub struct Answers {
     first_write: Option<Phase>,
     has_called_write: bool,
     /// The call times of the writes issued since a write was last acknowledged, without those that were declined.
-    pub(super) writes_in_vain: Vec<Duration>,
+    pub(super) unacknowledged_writes: Vec<Duration>,
     /// The number of writes issued since a write was last acknowledged.
     pub(super) failed_writes: usize,
     /// For the name of each operation that was called, whether one was answered.
@@ -44,19 +44,19 @@ pub struct Answers {
     pub(super) is_complete: bool,
 }
 
-impl Answers {
+impl ReplyTally {
     /// Counts a call of the operation `name`, which is a write if it `changes` data.
     pub fn call(&mut self, name: &str, changes: bool, now: Duration) {
         self.was_answered.entry(name.to_owned()).or_default();
         if changes {
             self.has_called_write = true;
             self.failed_writes += 1;
-            self.writes_in_vain.push(now);
+            self.unacknowledged_writes.push(now);
         }
     }
 
     /// Counts an answer to the operation `name`.
-    pub fn answer(&mut self, name: &str, effect: Effect, phase: Phase) {
+    pub fn answer(&mut self, name: &str, effect: ReplyEffect, phase: Phase) {
         self.was_answered.insert(name.to_owned(), true);
         self.answered += 1;
         if effect.observes {
@@ -64,9 +64,9 @@ impl Answers {
         }
         if effect.changes && effect.is_refusal {
             // It had nothing to store, so it shows neither that writes work nor that they fail.
-            self.writes_in_vain.pop();
+            self.unacknowledged_writes.pop();
         } else if effect.changes {
-            self.writes_in_vain.clear();
+            self.unacknowledged_writes.clear();
             self.first_write.get_or_insert(phase);
             self.writes += 1;
             self.failed_writes = 0;
@@ -74,7 +74,7 @@ impl Answers {
     }
 
     /// Adds to the evidence which kinds of operations were answered, however the run ends.
-    pub(super) fn record_kinds_at_end(answers: Rc<RefCell<Answers>>, stage: &crate::Stage) {
+    pub(super) fn record_kinds_at_end(answers: Rc<RefCell<ReplyTally>>, stage: &crate::Stage) {
         let ended = stage.clone();
         stage.context().evidence.add_final_check(move || {
             let answers = answers.borrow();
@@ -107,8 +107,8 @@ impl Answers {
 
     /// Returns the evidence for the verdict, given how many writes were acknowledged, and how many of
     /// those were not read afterwards.
-    pub fn evidence(&self, writes: u64, unread_writes: u64) -> verdict::Answers {
-        let Answers { answered, last_read, first_write, has_called_write, .. } = *self;
-        verdict::Answers { answered, last_read, has_called_write, first_write, writes, unread_writes }
+    pub fn evidence(&self, writes: u64, unread_writes: u64) -> verdict::AnswerSummary {
+        let ReplyTally { answered, last_read, first_write, has_called_write, .. } = *self;
+        verdict::AnswerSummary { answered, last_read, has_called_write, first_write, writes, unread_writes }
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use stormglass_sim::time::sleep;
 
-use super::{Cast, Phases, RETRY, Server};
+use super::{Participants, Phases, RETRY, Server};
 use crate::outcome::{Failure, Verdict, Violation, ViolationKind, excerpt};
 use crate::support::terminal::printable;
 use crate::support::units::span;
@@ -19,17 +19,18 @@ const CONTEXT: usize = 40;
 const SHOWN: usize = 160;
 
 /// What a server has said about its state.
-struct Description {
+struct ReplicaState {
     server: String,
     state: Result<String, String>,
 }
 
 impl Phases {
     /// Waits until the replicas of each group agree. Returns whether they do.
-    pub(super) async fn converge(&self, cast: &Cast) -> bool {
+    pub(super) async fn converge(&self, participants: &Participants) -> bool {
         let mut failures = Vec::new();
-        let described = Vec::from_iter(cast.servers.iter().filter(|it| it.describes_state()).cloned());
-        for group in Cast::groups(&described) {
+        let described =
+            Vec::from_iter(participants.servers.iter().filter(|it| it.describes_state()).cloned());
+        for group in Participants::groups(&described) {
             failures.extend(self.compare(&group).await);
         }
         let agree = failures.is_empty();
@@ -40,9 +41,9 @@ impl Phases {
 
     /// Returns whether a server must have the state of its group.
     pub(super) fn must_agree(&self, server: &dyn Server) -> bool {
-        let (roster, id) = (self.stage.context().faults.roster(), server.id());
+        let (member_list, id) = (self.stage.context().faults.member_list(), server.id());
         // Without a roster, an action may have removed the server.
-        let has_left = !roster.is_member(id) || server.has_finished() && !roster.has(id);
+        let has_left = !member_list.is_member(id) || server.has_finished() && !member_list.has(id);
         !(has_left || server.is_spare() || self.stage.is_damaged(id))
     }
 
@@ -50,7 +51,7 @@ impl Phases {
         let name = group[0].group();
         let (mut since, mut pause) = (self.world.now(), RETRY);
         loop {
-            let describe = async |server: &Rc<dyn Server>| Description {
+            let describe = async |server: &Rc<dyn Server>| ReplicaState {
                 server: self.world.name(server.id()),
                 state: server.state().await,
             };
@@ -129,12 +130,12 @@ pub fn reads_like_error(output: &str) -> bool {
 }
 
 /// Returns a line for each server, which shows its state around the first difference. Each follows a line break.
-fn witness(all: &[Description], states: &[&str]) -> String {
+fn witness(all: &[ReplicaState], states: &[&str]) -> String {
     let common =
         |state: &&str| state.chars().zip(states[0].chars()).take_while(|(one, other)| one == other).count();
     let skipped =
         states.iter().filter(|it| **it != states[0]).map(common).min().unwrap_or(0).saturating_sub(CONTEXT);
-    let line = |Description { server, state }: &Description| {
+    let line = |ReplicaState { server, state }: &ReplicaState| {
         let text = match state {
             Ok(state) => {
                 let mut rest = state.chars().skip(skipped);

@@ -10,12 +10,12 @@ use futures::channel::{mpsc, oneshot};
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::pacer::{Pace, Pacer, RESTART, Waiting};
-use super::{Answers, Ending, Meter, Phases, Plan};
+use super::pacer::{IdleClient, Pace, Pacer, RESTART};
+use super::{OpEnding, OpMeter, PhasePlan, Phases, ReplyTally};
 use crate::Stage;
-use crate::outcome::{Capability, Exchange, Request};
+use crate::outcome::{Capability, RehearsalStep, RequestKind};
 use crate::recovery::Probe;
-use crate::support::rng::Dice;
+use crate::support::rng::SmallRng;
 use crate::workloads::generator::Bias;
 
 /// The least time for a final read, which may return much.
@@ -24,7 +24,7 @@ pub const FINAL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause before a final read is tried again.
 pub const RETRY: Duration = Duration::from_secs(1);
 
-/// How long to retry an unanswered final read under `Damage::HalfOrMore`. Servers with damaged data
+/// How long to retry an unanswered final read under `GroupDamage::HalfOrMore`. Servers with damaged data
 /// may refuse to run, so the answer may never come.
 const DAMAGED_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -37,12 +37,12 @@ pub enum Purpose {
     /// It is an ordinary operation or a final read.
     Workload,
     /// It finds out what works.
-    Probe(Keep),
+    Probe(ProbeLog),
 }
 
 /// Where a probe is recorded. It never counts for the check `progress`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Keep {
+pub enum ProbeLog {
     /// In the history too, because reads follow that may see it.
     InHistory,
     /// Only in the trace, because the checks expect no write after the final reads.
@@ -64,16 +64,16 @@ pub trait Adapter {
     fn final_reads(&self) -> Vec<Self::Op>;
 
     /// Performs and records an operation.
-    fn perform(&mut self, op: &Self::Op, timeout: Duration) -> impl Future<Output = Ending>;
+    fn perform(&mut self, op: &Self::Op, timeout: Duration) -> impl Future<Output = OpEnding>;
 
     /// Performs a probe of the recovery, unless its workload has no such operation. A rehearsal needs its text.
     fn probe(
         &mut self,
         probe: &Probe,
         random: u64,
-        keep: Keep,
+        keep: ProbeLog,
         timeout: Duration,
-    ) -> impl Future<Output = Option<Exchange>>;
+    ) -> impl Future<Output = Option<RehearsalStep>>;
 
     /// Returns whether its program must be started again for the next operation.
     fn needs_restart(&self) -> bool {
@@ -89,7 +89,7 @@ pub trait Adapter {
 
 /// How many servers of one group have lost data to faults.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Damage {
+pub(super) enum GroupDamage {
     /// No server has lost data. Every adapter that can read must complete its final reads.
     None,
     /// Fewer than half have lost data. They may never recover, so only one adapter must complete
@@ -100,26 +100,26 @@ pub(super) enum Damage {
 }
 
 /// What an adapter does after the storm.
-enum Order {
-    Read(Damage),
-    Probe { probe: Probe, keep: Keep, done: oneshot::Sender<Option<Exchange>> },
+enum FinalTask {
+    Read(GroupDamage),
+    Probe { probe: Probe, keep: ProbeLog, done: oneshot::Sender<Option<RehearsalStep>> },
 }
 
 /// The orders for one adapter.
-pub struct Orders(mpsc::UnboundedReceiver<Order>);
+pub struct FinalTasks(mpsc::UnboundedReceiver<FinalTask>);
 
 /// What the adapters of a run share.
 pub struct Driver {
     stage: Stage,
-    plan: Plan,
+    plan: PhasePlan,
     pacer: Pacer,
-    meter: Rc<Meter>,
+    meter: Rc<OpMeter>,
     is_paused: Cell<bool>,
     /// The number of adapters that have not paused yet.
     busy: Cell<usize>,
-    answers: Option<Rc<RefCell<Answers>>>,
+    answers: Option<Rc<RefCell<ReplyTally>>>,
     /// The adapters by their names.
-    adapters: RefCell<BTreeMap<String, mpsc::UnboundedSender<Order>>>,
+    adapters: RefCell<BTreeMap<String, mpsc::UnboundedSender<FinalTask>>>,
     /// The adapters that have not finished this round of final reads.
     reading: RefCell<Vec<String>>,
     /// The servers from which some adapter reads in this round.
@@ -156,7 +156,7 @@ impl Driver {
     }
 
     /// Keeps the adapter `name` busy. Returns when the ordinary operations of all adapters have ended.
-    pub async fn operate(&self, name: &str, adapter: &mut impl Adapter, pace: Pace) -> Orders {
+    pub async fn operate(&self, name: &str, adapter: &mut impl Adapter, pace: Pace) -> FinalTasks {
         let stream = self.stage.world().stream(&format!("workload/{name}"));
         let step = format!("operations/{name}");
         let (sender, orders) = mpsc::unbounded();
@@ -169,7 +169,7 @@ impl Driver {
         loop {
             let pause = pace.pause.mul_f64(0.1 + stream.below(1_800_000) as f64 / 1e6);
             let waiting =
-                Waiting { client, pace, pause, was_answered, needs_restart: adapter.needs_restart() };
+                IdleClient { client, pace, pause, was_answered, needs_restart: adapter.needs_restart() };
             let bias = self.pacer.wait(waiting).await;
             if self.is_paused.get() {
                 break;
@@ -179,7 +179,7 @@ impl Driver {
             if self.stage.step_enabled(&step) {
                 let ending = adapter.perform(&op, pace.timeout).await;
                 was_answered = ending.is_answer();
-                if ending == Ending::Unknown {
+                if ending == OpEnding::Unknown {
                     adapter.note_unknown(&op);
                 }
             }
@@ -191,34 +191,34 @@ impl Driver {
         while self.busy.get() > 0 {
             sleep(RESTART).await;
         }
-        Orders(orders)
+        FinalTasks(orders)
     }
 
     /// Makes the adapter `name` perform its final reads and probes, until it is dismissed.
-    pub async fn finish(&self, name: &str, adapter: &mut impl Adapter, pace: Pace, mut orders: Orders) {
-        let mut dice = Dice(self.stage.world().now().as_nanos() as u64);
+    pub async fn finish(&self, name: &str, adapter: &mut impl Adapter, pace: Pace, mut orders: FinalTasks) {
+        let mut rng = SmallRng(self.stage.world().now().as_nanos() as u64);
         while let Some(order) = orders.0.next().await {
             match order {
-                Order::Read(damage) => {
+                FinalTask::Read(damage) => {
                     self.read(name, adapter, pace, damage).await;
                     self.reading.borrow_mut().retain(|other| other != name);
                 }
-                Order::Probe { probe, keep, done } => {
-                    _ = done.send(adapter.probe(&probe, dice.below(u64::MAX), keep, pace.timeout).await);
+                FinalTask::Probe { probe, keep, done } => {
+                    _ = done.send(adapter.probe(&probe, rng.below(u64::MAX), keep, pace.timeout).await);
                 }
             }
         }
     }
 
     /// Performs the reads of one round, each until it is answered.
-    async fn read(&self, name: &str, adapter: &mut impl Adapter, pace: Pace, damage: Damage) {
+    async fn read(&self, name: &str, adapter: &mut impl Adapter, pace: Pace, damage: GroupDamage) {
         let world = self.stage.world();
         if let Some(answers) = &self.answers {
             answers.borrow_mut().final_from.get_or_insert(world.now());
         }
         for (index, mut read) in adapter.final_reads().into_iter().enumerate() {
             // The first read has shown which server answers this adapter.
-            if index == 1 && damage == Damage::None && !self.claim_server(name) {
+            if index == 1 && damage == GroupDamage::None && !self.claim_server(name) {
                 return;
             }
             let give_up_at = world.now() + DAMAGED_TIMEOUT.min(self.plan.deadline / 4);
@@ -234,16 +234,20 @@ impl Driver {
                 }
                 sleep(RETRY).await;
                 let may_give_up = match damage {
-                    Damage::None if is_answered || self.must_all_read.get() || !self.has_any_read() => false,
-                    Damage::None => {
+                    GroupDamage::None if is_answered || self.must_all_read.get() || !self.has_any_read() => {
+                        false
+                    }
+                    GroupDamage::None => {
                         let skips = world.now() >= skip_at || index == 0 && self.have_enough_read();
                         self.has_skipped_reads.update(|has| has || skips);
                         skips
                     }
-                    Damage::Minority => self.has_any_read(),
+                    GroupDamage::Minority => self.has_any_read(),
                     // Time out only if the read is unanswered. A damaged server may refuse to
                     // answer, but a stale answer must still be retried and checked.
-                    Damage::HalfOrMore => self.has_any_read() || !is_answered && world.now() >= give_up_at,
+                    GroupDamage::HalfOrMore => {
+                        self.has_any_read() || !is_answered && world.now() >= give_up_at
+                    }
                 };
                 if may_give_up {
                     return;
@@ -256,7 +260,7 @@ impl Driver {
 
     /// Returns whether as many adapters can read as in the rehearsal, in which some cannot.
     fn have_enough_read(&self) -> bool {
-        self.meter.with(|availability| availability.are_roles_filled(&Capability::Clients(Request::Read)))
+        self.meter.with(|availability| availability.are_roles_filled(&Capability::Clients(RequestKind::Read)))
     }
 
     /// Returns `false` if another adapter already makes the same final reads on the server of this one.
@@ -276,18 +280,21 @@ impl Driver {
     }
 
     /// Begins a round of final reads.
-    pub(super) fn begin_reads(&self, damage: Damage) {
+    pub(super) fn begin_reads(&self, damage: GroupDamage) {
         self.has_any_read.set(false);
         self.read_servers.take();
         self.reading.replace(self.names());
-        self.adapters.borrow().values().for_each(|adapter| _ = adapter.unbounded_send(Order::Read(damage)));
+        self.adapters
+            .borrow()
+            .values()
+            .for_each(|adapter| _ = adapter.unbounded_send(FinalTask::Read(damage)));
     }
 
     /// Returns when the probe has ended.
-    pub(super) async fn probe(&self, probe: Probe, keep: Keep) -> Option<Exchange> {
+    pub(super) async fn probe(&self, probe: Probe, keep: ProbeLog) -> Option<RehearsalStep> {
         let (done, end) = oneshot::channel();
         let adapter = self.adapters.borrow().get(&probe.client)?.clone();
-        _ = adapter.unbounded_send(Order::Probe { probe, keep, done });
+        _ = adapter.unbounded_send(FinalTask::Probe { probe, keep, done });
         end.await.ok()?
     }
 

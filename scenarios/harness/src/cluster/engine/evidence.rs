@@ -2,8 +2,8 @@
 
 use stormglass_sim::activity::Phase;
 
-use super::{Cast, FrontEnd, Phases, Work};
-use crate::outcome::Gap;
+use super::{ClusterFrontEnd, OpSource, Participants, Phases};
+use crate::outcome::MissingEvidence;
 
 impl Phases {
     /// Records when the clients finished, and whether that was before any expected fault was
@@ -16,8 +16,8 @@ impl Phases {
             {
                 None
             }
-            Phase::Before => Some(Gap::ClientsEndedBeforeStorm),
-            Phase::Storm => Some(Gap::ClientsEndedBeforeFault),
+            Phase::Before => Some(MissingEvidence::ClientsEndedBeforeStorm),
+            Phase::Storm => Some(MissingEvidence::ClientsEndedBeforeFault),
             Phase::Calm => None,
         });
         self.stage.context().evidence.record(|facts| {
@@ -47,25 +47,30 @@ impl Phases {
         });
     }
 
-    pub(super) fn record_end(&self, cast: &Cast, front_end: &dyn FrontEnd) {
+    pub(super) fn record_end(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         front_end.record_end();
         self.record_actions();
         // Some servers only have work after a fault.
         if !self.stage.context().is_rehearsal() {
-            self.record_idle_servers(cast);
+            self.record_idle_servers(participants);
         }
         let mut gaps = Vec::new();
-        if cast.driver.is_none() {
-            self.record_unprobed_outages(cast);
-            gaps.extend(self.have_last_writes_failed(cast).then_some(Gap::LastWritesFailed));
+        if participants.driver.is_none() {
+            self.record_unprobed_outages(participants);
+            gaps.extend(
+                self.have_last_writes_failed(participants).then_some(MissingEvidence::LastWritesFailed),
+            );
         }
         if let Some(answers) = self.answers.as_ref().map(|answers| answers.borrow()) {
             let rare = answers.was_answered.iter().filter(|(name, _)| answers.rare.contains(&name.as_str()));
             rare.for_each(|(name, is_answered)| self.record_rare_operation(name, *is_answered));
         }
-        let is_generated = cast.driver.is_some() && cast.clients.iter().all(|it| it.work == Work::Generated);
+        let is_generated = participants.driver.is_some()
+            && participants.clients.iter().all(|it| it.work == OpSource::Generated);
         if let Some(answers) = self.answers.as_ref().filter(|_| is_generated) {
-            gaps.extend(answers.borrow().unanswered_operation().map(|name| Gap::OperationFailed { name }));
+            gaps.extend(
+                answers.borrow().unanswered_operation().map(|name| MissingEvidence::OperationFailed { name }),
+            );
         }
         self.stage.context().evidence.record(|facts| {
             gaps.into_iter().for_each(|gap| facts.add_gap(gap));

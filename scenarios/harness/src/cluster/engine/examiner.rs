@@ -8,8 +8,8 @@ use stormglass_sim::time::sleep;
 
 use super::Strictness;
 use crate::Stage;
-use crate::outcome::{Baseline, Exchange, Measurement, Pass, Share};
-use crate::recovery::{Availability, Next, Probe, Probes, Task};
+use crate::outcome::{Baseline, Measurement, RehearsalStep, RunPass, WorkingShare};
+use crate::recovery::{Availability, Probe, ProbeOp, ProbeRounds, ProbeStep};
 
 /// A rehearsal repeats its examination until two agree, at most this often and with this pause.
 const MAX_EXAMINATIONS: usize = 5;
@@ -19,7 +19,7 @@ const SETTLING: Duration = Duration::from_secs(2);
 const REHEARSAL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Performs a probe, and adds it to the [`Availability`]. In a rehearsal it returns what was asked and answered.
-type PerformProbe<'a> = Box<dyn Fn(Probe) -> LocalBoxFuture<'a, Option<Exchange>> + 'a>;
+type PerformProbe<'a> = Box<dyn Fn(Probe) -> LocalBoxFuture<'a, Option<RehearsalStep>> + 'a>;
 
 /// What an examination needs of a front end.
 pub struct Examiner<'a> {
@@ -44,7 +44,7 @@ impl Examiner<'_> {
     }
 
     /// Returns what works once the roles have settled. `transcript` gets the last examination.
-    pub(super) async fn measure(&self, transcript: &mut Vec<Exchange>) -> Vec<Measurement> {
+    pub(super) async fn measure(&self, transcript: &mut Vec<RehearsalStep>) -> Vec<Measurement> {
         let baseline = std::mem::take(&mut self.availability.borrow_mut().baseline);
         let (mut previous, mut stable) = (Vec::new(), Vec::new());
         for _ in 0..MAX_EXAMINATIONS {
@@ -56,7 +56,7 @@ impl Examiner<'_> {
             if stable == found {
                 break;
             }
-            if found.iter().any(|it| it.share != Share::All) {
+            if found.iter().any(|it| it.share != WorkingShare::All) {
                 sleep(SETTLING).await;
             }
             previous = found;
@@ -68,7 +68,7 @@ impl Examiner<'_> {
     /// Probes until everything works again, and records what does not. Returns whether the run can still pass.
     pub async fn check_recovery(&self, strictness: Strictness, timeout: Duration) -> bool {
         let pass = self.stage.context().setup.pass.clone();
-        if let Pass::Second(baseline) = &pass {
+        if let RunPass::Second(baseline) = &pass {
             self.availability.borrow_mut().baseline.extend(&baseline.measurements);
         }
         self.stage.world().note("the clients probe whether everything works again");
@@ -80,7 +80,7 @@ impl Examiner<'_> {
         self.stage.context().evidence.examination(|examination| match &mut examination.baseline {
             // Some requests are only made after the final reads, also in a rehearsal.
             Some(baseline) => baseline.extend(&availability.measure_recovery()),
-            None if pass == Pass::First && may_pass => {
+            None if pass == RunPass::First && may_pass => {
                 let is_new = |it: &Measurement| availability.baseline.share_of(&it.capability).is_none();
                 let found = availability.shortfalls().into_iter().chain(availability.filled_roles());
                 examination.shortfalls.extend(found.filter(is_new));
@@ -92,26 +92,26 @@ impl Examiner<'_> {
     }
 
     /// Performs one examination. In a rehearsal, it returns the last answer to each probe.
-    pub(super) async fn probe(&self, timeout: Duration) -> Vec<Exchange> {
+    pub(super) async fn probe(&self, timeout: Duration) -> Vec<RehearsalStep> {
         let world = self.stage.world();
-        let mut probes = Probes::new(&self.availability.borrow(), world.now(), timeout);
+        let mut probes = ProbeRounds::new(&self.availability.borrow(), world.now(), timeout);
         let (mut asked, mut answers) = (Vec::new(), Vec::new());
         loop {
             let next = probes.next(&self.availability.borrow(), world.now());
             let probe = match next {
                 None => return answers,
-                Some(Next::Pause(pause)) => {
+                Some(ProbeStep::Pause(pause)) => {
                     sleep(pause).await;
                     continue;
                 }
-                Some(Next::Probe(probe)) => probe,
+                Some(ProbeStep::Probe(probe)) => probe,
             };
             let Some(mut exchange) = (self.perform)(probe.clone()).await else { continue };
             let target = probe.server.as_ref().map(|server| format!(" to {server}")).unwrap_or_default();
             exchange.request.insert_str(0, &format!("{}{target}: ", probe.client));
             match asked.iter().position(|other| *other == probe) {
                 Some(index) => answers[index] = exchange,
-                None if exchange.ok && matches!(probe.task, Task::WriteKey(_)) => {}
+                None if exchange.ok && matches!(probe.task, ProbeOp::WriteKey(_)) => {}
                 None => {
                     asked.push(probe);
                     answers.push(exchange);

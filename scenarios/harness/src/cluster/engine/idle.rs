@@ -2,29 +2,31 @@
 
 use stormglass_sim::NodeId;
 
-use super::{Cast, Phases};
-use crate::outcome::Gap;
+use super::{Participants, Phases};
+use crate::outcome::MissingEvidence;
 
 impl Phases {
-    pub(super) fn record_idle_servers(&self, cast: &Cast) {
-        if !cast.servers.iter().any(|server| self.has_talked(server.id())) {
+    pub(super) fn record_idle_servers(&self, participants: &Participants) {
+        if !participants.servers.iter().any(|server| self.has_talked(server.id())) {
             return;
         }
-        for server in &cast.servers {
+        for server in &participants.servers {
             let node = server.id();
             let is_expected = server.may_be_idle() || server.has_finished() || self.stage.is_damaged(node);
             if is_expected
                 || self.stage.context().faults.is_kept_down(node)
-                || has_guest(cast, node)
+                || has_guest(participants, node)
                 || self.has_talked(node)
             {
                 continue;
             }
-            let gap = Gap::IdleServer { name: self.world.name(node) };
+            let gap = MissingEvidence::IdleServer { name: self.world.name(node) };
             let was_sought =
                 self.world.all_nodes().any(|it| it != node && self.world.sent(it, node).messages > 0);
-            let has_peer =
-                cast.servers.iter().any(|it| it.group() == server.group() && self.has_talked(it.id()));
+            let has_peer = participants
+                .servers
+                .iter()
+                .any(|it| it.group() == server.group() && self.has_talked(it.id()));
             let is_relevant = has_peer || self.has_port(node) && self.answers.is_some();
             // A spare or a standby either has no open port, or gets what is sent to it.
             if is_relevant && was_sought && self.has_port(node) {
@@ -50,6 +52,6 @@ impl Phases {
 }
 
 /// Returns whether a client runs on this server's node, where it needs no network.
-fn has_guest(cast: &Cast, node: NodeId) -> bool {
-    cast.clients.iter().any(|client| client.host == node)
+fn has_guest(participants: &Participants, node: NodeId) -> bool {
+    participants.clients.iter().any(|client| client.host == node)
 }

@@ -9,16 +9,16 @@ use std::time::Duration;
 use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
-use crate::support::rng::Dice;
+use crate::support::rng::SmallRng;
 use crate::support::streams::WORKLOAD_PHASES;
-use crate::workloads::generator::{Bias, Keys};
+use crate::workloads::generator::{Bias, KeySpread};
 
 /// The factor by which a burst raises the rate of operations.
 pub(super) const BURST: u32 = 4;
 
 /// What a test has fixed about the mix of its generated operations.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Weights {
+pub struct OpWeights {
     /// The percentage of operations that are reads, if the test has set it.
     pub read_percent: Option<u64>,
     /// Whether the rate and mix of operations are constant, instead of varying by seed and phase.
@@ -28,7 +28,7 @@ pub struct Weights {
 /// The request pattern of the clients during one phase. The default uses the story's request rate
 /// and an unbiased mix of operations.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Load {
+pub(super) struct LoadPattern {
     pub(super) is_silent: bool,
     pub(super) is_burst: bool,
     /// Whether the clients send requests as soon as a fault begins or ends. Such requests can reach
@@ -37,65 +37,66 @@ pub(super) struct Load {
     pub(super) bias: Bias,
 }
 
-impl Load {
+impl LoadPattern {
     /// Returns the load that is most likely to show a stale read: many reads of a key that changes.
-    pub(super) fn for_stale_reads(weights: Weights) -> Load {
+    pub(super) fn for_stale_reads(weights: OpWeights) -> LoadPattern {
         let bias =
-            Bias { read_percent: weights.read_percent.or(Some(70)), keys: Keys::Hot, ..Bias::default() };
-        Load { follows_faults: true, bias, ..Load::default() }
+            Bias { read_percent: weights.read_percent.or(Some(70)), keys: KeySpread::Hot, ..Bias::default() };
+        LoadPattern { follows_faults: true, bias, ..LoadPattern::default() }
     }
 }
 
 /// The schedule by which the load changes during one run.
-pub(super) struct Schedule {
+pub(super) struct LoadSchedule {
     /// The interval of virtual time during which the load varies. Outside it, the default applies.
     during: Range<Duration>,
     /// This seed's base load. A phase may turn it into a burst, silence, only reads or only writes.
-    usual: Load,
+    usual: LoadPattern,
     /// The length of each phase, or `None` if this seed uses the `usual` load throughout.
     length: Option<Duration>,
     salt: u64,
 }
 
-impl Schedule {
+impl LoadSchedule {
     /// Draws a random schedule of phases that starts now. Returns `None` if this seed has a steady
     /// load.
-    pub(super) fn draw(world: World, duration: Duration, weights: Weights) -> Option<Schedule> {
+    pub(super) fn draw(world: World, duration: Duration, weights: OpWeights) -> Option<LoadSchedule> {
         if weights.is_steady {
             return None;
         }
-        let dice = &mut Dice(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(70), 1 << 52)?);
+        let rng = &mut SmallRng(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(70), 1 << 52)?);
         let bias = Bias {
-            read_percent: weights.read_percent.or(dice.pick(&[None, None, Some(20), Some(60), Some(80)])?),
-            keys: dice.pick(&[Keys::Few, Keys::Few, Keys::Hot, Keys::Many])?,
+            read_percent: weights.read_percent.or(rng.pick(&[None, None, Some(20), Some(60), Some(80)])?),
+            keys: rng.pick(&[KeySpread::Few, KeySpread::Few, KeySpread::Hot, KeySpread::Many])?,
             ..Bias::default()
         };
-        Some(Schedule {
+        Some(LoadSchedule {
             during: world.now()..world.now() + duration,
-            usual: Load {
+            usual: LoadPattern {
                 bias,
-                follows_faults: dice.percent(50),
-                is_burst: dice.percent(10),
-                ..Load::default()
+                follows_faults: rng.percent(50),
+                is_burst: rng.percent(10),
+                ..LoadPattern::default()
             },
-            length: Some(dice.duration(duration / 4, 2)).filter(|_| dice.percent(60)),
-            salt: dice.below(u64::MAX),
+            length: Some(rng.duration(duration / 4, 2)).filter(|_| rng.percent(60)),
+            salt: rng.below(u64::MAX),
         })
     }
 
-    pub(super) fn at(&self, now: Duration) -> Load {
+    pub(super) fn at(&self, now: Duration) -> LoadPattern {
         if !self.during.contains(&now) {
-            return Load::default();
+            return LoadPattern::default();
         }
         let usual = self.usual;
         let phase = self
             .length
             .and_then(|length| (now - self.during.start).as_nanos().checked_div(length.as_nanos()));
-        let reading = |percent| Load { bias: Bias { read_percent: Some(percent), ..usual.bias }, ..usual };
+        let reading =
+            |percent| LoadPattern { bias: Bias { read_percent: Some(percent), ..usual.bias }, ..usual };
         // Every third phase has the usual load, so that a seed always has reads and writes.
-        match phase.filter(|phase| phase % 3 != 0).map(|phase| Dice(self.salt ^ phase as u64).below(6)) {
-            Some(0) => Load { is_burst: true, ..usual },
-            Some(1) => Load { is_silent: true, ..usual },
+        match phase.filter(|phase| phase % 3 != 0).map(|phase| SmallRng(self.salt ^ phase as u64).below(6)) {
+            Some(0) => LoadPattern { is_burst: true, ..usual },
+            Some(1) => LoadPattern { is_silent: true, ..usual },
             Some(2) => reading(0),
             Some(3) => reading(100),
             _ => usual,

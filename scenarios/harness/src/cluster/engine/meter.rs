@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use stormglass_sim::NodeId;
 
 use crate::Stage;
-use crate::recovery::{Access, Attempt, Availability, Ending, PartialOutages};
+use crate::recovery::{Attempt, Availability, DataAccess, OpEnding, PartialOutages};
 
 /// Records the operations of a run.
-pub struct Meter {
+pub struct OpMeter {
     stage: Stage,
     pub(super) availability: RefCell<Availability>,
     /// Whether the operations before the first fault are to become the baseline.
@@ -21,10 +21,10 @@ pub struct Meter {
     latest_servers: RefCell<BTreeMap<NodeId, NodeId>>,
 }
 
-impl Meter {
+impl OpMeter {
     /// Creates the record of a run.
-    pub fn new(stage: &Stage, policy: PartialOutages) -> Meter {
-        Meter {
+    pub fn new(stage: &Stage, policy: PartialOutages) -> OpMeter {
+        OpMeter {
             stage: stage.clone(),
             availability: Availability::new(policy).into(),
             awaits_first_fault: Cell::default(),
@@ -49,7 +49,7 @@ impl Meter {
     pub fn add_operation(&self, client: &str, operation: &Attempt) {
         self.with(|availability| availability.add_operation(client, operation));
         self.quote_error(operation);
-        if operation.access != Access::Read && operation.ending == Ending::Answered {
+        if operation.access != DataAccess::Read && operation.ending == OpEnding::Answered {
             self.stage
                 .context()
                 .faults
@@ -91,7 +91,7 @@ impl Meter {
                 true if has_served && !self.stage.context().is_rehearsal() => {
                     self.add_request(host, server, operation)
                 }
-                true if !has_served => self.count(server, Ending::Unknown),
+                true if !has_served => self.count(server, OpEnding::Unknown),
                 _ => self.count(server, operation.ending),
             }
         }
@@ -125,7 +125,7 @@ impl Meter {
         self.counted.borrow_mut().insert([from, to], messages).unwrap_or(0) < messages
     }
 
-    fn count(&self, server: NodeId, ending: Ending) {
+    fn count(&self, server: NodeId, ending: OpEnding) {
         let name = self.stage.world().name(server);
         self.stage.context().evidence.record(|facts| ending.count_in(facts.servers.entry(name).or_default()));
     }

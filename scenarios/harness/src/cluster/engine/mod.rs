@@ -37,31 +37,31 @@ use futures::future::{Either, join_all, select};
 use stormglass_sim::time::timeout;
 use stormglass_sim::{World, activity, task};
 
-pub use self::answers::{Answers, Effect};
+pub use self::answers::{ReplyEffect, ReplyTally};
 pub use self::catch_up::CatchUp;
 pub use self::convergence::reads_like_error;
-pub use self::driver::{Adapter, Driver, FINAL_TIMEOUT, Keep, Orders, Purpose, RETRY};
+pub use self::driver::{Adapter, Driver, FINAL_TIMEOUT, FinalTasks, ProbeLog, Purpose, RETRY};
 pub use self::examiner::Examiner;
-pub use self::load::Weights;
-pub use self::meter::Meter;
+pub use self::load::OpWeights;
+pub use self::meter::OpMeter;
 pub use self::pacer::{Pace, RESTART};
-pub use self::participants::{Cast, Client, FrontEnd, PendingCall, Server, Work};
+pub use self::participants::{ClusterFrontEnd, OpSource, Participants, PendingCall, Server, StartedClient};
 pub use self::peaks::SprintLimits;
-pub use self::strictness::{Strictness, Syntax};
-pub use super::invariant::{CompiledInvariant, Flaw, Monitor};
+pub use self::strictness::{AdviceSyntax, Strictness};
+pub use super::invariant::{CompiledInvariant, InvariantError, InvariantMonitor};
 use crate::Stage;
-pub use crate::faults::actions::{Action, Changes, Move, Outcome, Perform};
-use crate::outcome::Pass;
-pub use crate::outcome::{Errors, Exchange, Operations, Quote};
-pub use crate::recovery::Ending;
+pub use crate::faults::actions::{Action, ActionEnd, MemberChange, MembershipHooks, PerformAction};
+use crate::outcome::RunPass;
+pub use crate::outcome::{ErrorCounts, Operations, QuotedError, RehearsalStep};
+pub use crate::recovery::OpEnding;
 use crate::support::units::span;
 
-/// The default for [`Plan::deadline`].
+/// The default for [`PhasePlan::deadline`].
 pub const DEADLINE: Duration = Duration::from_secs(120);
 
 /// The times and demands of a cluster test.
 #[derive(Clone, Copy, Debug)]
-pub struct Plan {
+pub struct PhasePlan {
     /// The time from the start of the clients to the end of the storm.
     pub storm: Duration,
     /// Whether a run without any fault has tested nothing.
@@ -73,7 +73,7 @@ pub struct Plan {
     /// The time in which a connected majority must acknowledge a write.
     pub progress: Option<Duration>,
     /// The mix of generated operations.
-    pub weights: Weights,
+    pub weights: OpWeights,
     /// How much load may be added to the clients' usual pace. With `None`, there are no volleys either.
     pub sprints: Option<SprintLimits>,
     /// Whether one client's final reads are enough for each server, because clients have no state of their own.
@@ -89,10 +89,10 @@ pub type LastLines = Box<dyn Fn(&[String]) -> String>;
 pub struct Phases {
     stage: Stage,
     world: World,
-    plan: Plan,
+    plan: PhasePlan,
     /// The summary of the history, or `None` if the test records none.
-    answers: Option<Rc<RefCell<Answers>>>,
-    meter: Rc<Meter>,
+    answers: Option<Rc<RefCell<ReplyTally>>>,
+    meter: Rc<OpMeter>,
     last_lines: LastLines,
     storm_ended_at: Cell<Option<Duration>>,
     /// For each server, the number of messages that it had received when the storm ended.
@@ -103,22 +103,22 @@ impl Phases {
     /// Creates the state of a run. The front end records each operation in `answers` and `meter`.
     pub fn new(
         stage: &Stage,
-        plan: Plan,
-        answers: Option<Rc<RefCell<Answers>>>,
-        meter: Rc<Meter>,
+        plan: PhasePlan,
+        answers: Option<Rc<RefCell<ReplyTally>>>,
+        meter: Rc<OpMeter>,
         last_lines: LastLines,
     ) -> Rc<Phases> {
         stage.context().begin_rehearsal(plan.strictness.is_strict);
         let plan = match stage.context().is_rehearsal() {
-            true => Plan {
+            true => PhasePlan {
                 expects_faults: false,
                 progress: None,
-                weights: Weights { is_steady: true, ..plan.weights },
+                weights: OpWeights { is_steady: true, ..plan.weights },
                 ..plan
             },
             false => plan,
         };
-        answers.clone().into_iter().for_each(|answers| Answers::record_kinds_at_end(answers, stage));
+        answers.clone().into_iter().for_each(|answers| ReplyTally::record_kinds_at_end(answers, stage));
         let of_any_end = meter.clone();
         stage.context().evidence.add_final_check(move || {
             of_any_end.record_outcomes();
@@ -138,60 +138,64 @@ impl Phases {
     }
 
     /// Runs all phases from the storm on. The servers are ready, and the clients have started.
-    pub async fn run(self: &Rc<Self>, cast: &Cast, front_end: &dyn FrontEnd) {
+    pub async fn run(self: &Rc<Self>, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         let faults = &self.stage.context().faults;
         let nodes = |group: Vec<Rc<dyn Server>>| group.iter().map(|server| server.id()).collect();
-        faults.set_cluster(Cast::groups(&cast.servers).map(nodes).collect(), cast.driver.is_some());
+        faults.set_cluster(
+            Participants::groups(&participants.servers).map(nodes).collect(),
+            participants.driver.is_some(),
+        );
         faults.progress(|progress| progress.is_checked = self.plan.progress.is_some());
-        let servers = cast.servers.clone();
+        let servers = participants.servers.clone();
         faults.hooks(|hooks| {
             hooks.ready = Some(Rc::new(move |node| {
                 let server = servers.iter().find(|server| server.id() == node).cloned();
                 Box::pin(async move { _ = join_all(server.iter().map(|server| server.ready())).await })
             }));
         });
-        self.meter.servers.replace(cast.servers.iter().map(|server| server.id()).collect());
-        self.prepare_baseline(cast, front_end);
+        self.meter.servers.replace(participants.servers.iter().map(|server| server.id()).collect());
+        self.prepare_baseline(participants, front_end);
         if front_end.has_final_phase() {
-            self.storm(cast, front_end).await;
+            self.storm(participants, front_end).await;
             front_end.end_storm().await;
             let end_operations = async {
-                if let Some(driver) = &cast.driver {
-                    self.wait_for_write(cast).await;
+                if let Some(driver) = &participants.driver {
+                    self.wait_for_write(participants).await;
                     driver.pause();
                 }
             };
             // Writes may fail until an action that was cancelled has been repeated.
-            futures::future::join(end_operations, self.finish_actions(cast)).await;
-            let others = Vec::from_iter(cast.clients.iter().filter(|it| it.work == Work::Own).cloned());
+            futures::future::join(end_operations, self.finish_actions(participants)).await;
+            let others =
+                Vec::from_iter(participants.clients.iter().filter(|it| it.work == OpSource::Own).cloned());
             self.clients_finish(&others).await;
-            let Some(has_read) = self.read_back(cast, front_end).await else {
-                return self.record_end(cast, front_end);
+            let Some(has_read) = self.read_back(participants, front_end).await else {
+                return self.record_end(participants, front_end);
             };
             self.stage.context().evidence.record(|facts| facts.clients_finished_at = Some(self.world.now()));
             // The history has its final reads, even if a final check ends the run.
-            self.set_complete(has_read && cast.driver.is_some());
+            self.set_complete(has_read && participants.driver.is_some());
             front_end.final_checks().await;
             self.set_complete(has_read);
-        } else if cast.clients.is_empty() {
-            self.storm(cast, front_end).await;
-            self.finish_actions(cast).await;
-            self.recover_without_clients(cast).await;
-            self.converge(cast).await;
+        } else if participants.clients.is_empty() {
+            self.storm(participants, front_end).await;
+            self.finish_actions(participants).await;
+            self.recover_without_clients(participants).await;
+            self.converge(participants).await;
             self.set_complete(true);
         } else {
-            self.storm_until_clients_finish(cast, front_end).await;
+            self.storm_until_clients_finish(participants, front_end).await;
             self.set_complete(true);
-            self.finish_actions(cast).await;
-            self.recover_after_clients(cast).await;
-            self.converge(cast).await;
+            self.finish_actions(participants).await;
+            self.recover_after_clients(participants).await;
+            self.converge(participants).await;
         }
-        self.settle(cast).await;
+        self.settle(participants).await;
         if self.stage.context().faults.actions(|actions| !actions.durations.is_empty()) {
-            self.repeat_actions(cast, front_end).await;
-            self.settle(cast).await;
+            self.repeat_actions(participants, front_end).await;
+            self.settle(participants).await;
         }
-        self.record_end(cast, front_end);
+        self.record_end(participants, front_end);
     }
 
     /// Returns whether the storm is over.
@@ -204,13 +208,17 @@ impl Phases {
     }
 
     /// Runs the storm of a test without a final phase. It ends early if the clients finish first.
-    async fn storm_until_clients_finish(self: &Rc<Self>, cast: &Cast, front_end: &dyn FrontEnd) {
-        let awaited = cast.clients.clone();
+    async fn storm_until_clients_finish(
+        self: &Rc<Self>,
+        participants: &Participants,
+        front_end: &dyn ClusterFrontEnd,
+    ) {
+        let awaited = participants.clients.clone();
         let finished = async move { participants::all_end(&awaited).await }.boxed_local().shared();
         self.stage.context().faults.end_storm_at(finished.clone().boxed_local());
-        let storm = pin!(self.storm(cast, front_end));
+        let storm = pin!(self.storm(participants, front_end));
         let Either::Left((_, rest)) = select(finished, storm).await else {
-            self.clients_finish(&cast.clients).await;
+            self.clients_finish(&participants.clients).await;
             return self.record_end_of_clients();
         };
         self.record_end_of_clients();
@@ -218,27 +226,32 @@ impl Phases {
             || self.stage.context().is_rehearsal()
         {
             // Keep finished servers down permanently, or the end of the storm would restart them.
-            cast.servers.iter().filter(|it| it.has_finished()).for_each(|it| self.world.retire(it.id()));
+            participants
+                .servers
+                .iter()
+                .filter(|it| it.has_finished())
+                .for_each(|it| self.world.retire(it.id()));
             rest.await;
         }
     }
 
-    async fn storm(self: &Rc<Self>, cast: &Cast, front_end: &dyn FrontEnd) {
+    async fn storm(self: &Rc<Self>, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         if let Some(limit) = self.plan.progress {
             // Other schedules may delay any message for longer than the limit.
             self.stage.use_fair_schedule();
-            drop(task::spawn(progress::watch(self.clone(), cast.clone(), limit)));
+            drop(task::spawn(progress::watch(self.clone(), participants.clone(), limit)));
         }
         match self.stage.context().setup.pass {
-            Pass::Rehearsal { repeats, .. } => self.rehearse(cast, front_end, repeats).await,
+            RunPass::Rehearsal { repeats, .. } => self.rehearse(participants, front_end, repeats).await,
             _ => front_end.inject_faults().await,
         }
-        if self.stage.context().faults.roster().initial_size() > 0 {
+        if self.stage.context().faults.member_list().initial_size() > 0 {
             // The recovery begins when the members are back.
-            self.finish_actions(cast).await;
+            self.finish_actions(participants).await;
         }
         self.storm_ended_at.set(Some(self.world.now()));
-        self.received_in_storm.replace(cast.servers.iter().map(|it| self.received(it.id())).collect());
+        self.received_in_storm
+            .replace(participants.servers.iter().map(|it| self.received(it.id())).collect());
         self.meter.with(|availability| availability.begin_recovered(self.world.now() + self.plan.recovery));
     }
 
@@ -248,7 +261,8 @@ impl Phases {
             servers
                 .iter()
                 .filter(|it| {
-                    !self.stage.is_damaged(it.id()) && self.stage.context().faults.roster().is_member(it.id())
+                    !self.stage.is_damaged(it.id())
+                        && self.stage.context().faults.member_list().is_member(it.id())
                 })
                 .cloned(),
         );
@@ -278,7 +292,7 @@ impl Phases {
     }
 
     /// Waits for clients that prepare the cluster before the storm.
-    pub async fn setup_finishes(&self, clients: &[Client]) {
+    pub async fn setup_finishes(&self, clients: &[StartedClient]) {
         let describe = || self.describe_unfinished(clients);
         let stuck = || participants::unfinished(clients);
         self.within_deadline("the setup clients finish", participants::all_end(clients), describe, stuck)
@@ -286,12 +300,12 @@ impl Phases {
     }
 
     /// Waits for clients that work during or after the storm.
-    pub async fn clients_finish(&self, clients: &[Client]) {
-        self.wait_for_clients(&|| clients.to_vec(), &|| clients.iter().all(Client::has_ended)).await;
+    pub async fn clients_finish(&self, clients: &[StartedClient]) {
+        self.wait_for_clients(&|| clients.to_vec(), &|| clients.iter().all(StartedClient::has_ended)).await;
     }
 
     /// Waits until `condition` holds. At the deadline, the unfinished clients fail the run.
-    async fn wait_for_clients(&self, clients: &dyn Fn() -> Vec<Client>, condition: &dyn Fn() -> bool) {
+    async fn wait_for_clients(&self, clients: &dyn Fn() -> Vec<StartedClient>, condition: &dyn Fn() -> bool) {
         let describe = || self.describe_unfinished(&clients());
         let stuck = || participants::unfinished(&clients());
         self.stage
@@ -301,7 +315,7 @@ impl Phases {
             .await;
     }
 
-    fn describe_unfinished(&self, clients: &[Client]) -> String {
+    fn describe_unfinished(&self, clients: &[StartedClient]) -> String {
         let names = participants::unfinished(clients);
         let waits = self.stage.context().clients.describe_waits(&names);
         format!("{waits} (`deadline` gives more time){}", (self.last_lines)(&names))

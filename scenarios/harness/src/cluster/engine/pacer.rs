@@ -6,11 +6,11 @@ use std::time::Duration;
 use stormglass_sim::activity::Phase;
 use stormglass_sim::time::{sleep, timeout};
 
-use super::Plan;
-use super::load::{BURST, Load, Schedule};
-use super::peaks::Peaks;
+use super::PhasePlan;
+use super::load::{BURST, LoadPattern, LoadSchedule};
+use super::peaks::LoadPeaks;
 use crate::Stage;
-use crate::workloads::generator::{Bias, Keys};
+use crate::workloads::generator::{Bias, KeySpread};
 
 /// The minimum delay before an adapter is restarted. It limits the CPU time spent on restarts.
 pub const RESTART: Duration = Duration::from_millis(300);
@@ -39,7 +39,7 @@ impl Pace {
 }
 
 /// A client between two operations.
-pub(super) struct Waiting {
+pub(super) struct IdleClient {
     /// Its number, from 0.
     pub(super) client: usize,
     pub(super) pace: Pace,
@@ -51,26 +51,26 @@ pub(super) struct Waiting {
 }
 
 /// How the load varies during a run.
-struct Variation {
-    schedule: Option<Schedule>,
-    peaks: Option<Peaks>,
+struct LoadVariation {
+    schedule: Option<LoadSchedule>,
+    peaks: Option<LoadPeaks>,
 }
 
 pub(super) struct Pacer {
     stage: Stage,
-    plan: Plan,
+    plan: PhasePlan,
     /// It is drawn on first use, after the startup that several seeds share, so that each seed gets its own.
-    variation: OnceCell<Variation>,
+    variation: OnceCell<LoadVariation>,
 }
 
 impl Pacer {
-    pub(super) fn new(stage: Stage, plan: Plan) -> Pacer {
+    pub(super) fn new(stage: Stage, plan: PhasePlan) -> Pacer {
         Pacer { stage, plan, variation: OnceCell::new() }
     }
 
     /// Waits until a client's next operation is due. Returns how to draw it, or `None` during a period without requests.
-    pub(super) async fn wait(&self, waiting: Waiting) -> Option<Bias> {
-        let Waiting { client, pace, pause, was_answered, needs_restart } = waiting;
+    pub(super) async fn wait(&self, waiting: IdleClient) -> Option<Bias> {
+        let IdleClient { client, pace, pause, was_answered, needs_restart } = waiting;
         let (load, now) = (self.load(), self.stage.world().now());
         let peaks = self.peaks().filter(|_| !load.is_silent && !needs_restart);
         // A sprint must not flood a server that refuses, nor leave a backlog that `progress` would take for an outage.
@@ -91,28 +91,30 @@ impl Pacer {
         } else {
             is_prompted = timeout(pause, self.stage.context().faults.next_fault_change()).await.is_ok();
         }
-        let Load { is_silent, bias, .. } = self.load();
+        let LoadPattern { is_silent, bias, .. } = self.load();
         match volley {
             _ if is_prompted => Some(bias),
             _ if is_silent => None,
-            Some(_) => {
-                Some(Bias { keys: Keys::One, read_percent: bias.read_percent.or(Some(VOLLEY_READS)), ..bias })
-            }
+            Some(_) => Some(Bias {
+                keys: KeySpread::One,
+                read_percent: bias.read_percent.or(Some(VOLLEY_READS)),
+                ..bias
+            }),
             None => Some(bias),
         }
     }
 
-    fn variation(&self) -> &Variation {
+    fn variation(&self) -> &LoadVariation {
         self.variation.get_or_init(|| {
-            let (world, Plan { storm, weights, sprints, .. }) = (self.stage.world(), self.plan);
-            let schedule = Schedule::draw(world, storm, weights);
+            let (world, PhasePlan { storm, weights, sprints, .. }) = (self.stage.world(), self.plan);
+            let schedule = LoadSchedule::draw(world, storm, weights);
             let limits =
                 sprints.filter(|_| !weights.is_steady && self.stage.context().switches().has_load_peaks);
-            Variation { schedule, peaks: limits.and_then(|limits| Peaks::draw(world, storm, limits)) }
+            LoadVariation { schedule, peaks: limits.and_then(|limits| LoadPeaks::draw(world, storm, limits)) }
         })
     }
 
-    fn peaks(&self) -> Option<&Peaks> {
+    fn peaks(&self) -> Option<&LoadPeaks> {
         let is_over = self.stage.world().activity(|activity| activity.phase) == Phase::Calm;
         self.variation().peaks.as_ref().filter(|_| !is_over)
     }
@@ -122,22 +124,22 @@ impl Pacer {
         self.stage.context().faults.progress(|progress| progress.wants_writes)
     }
 
-    fn load(&self) -> Load {
-        let (Plan { weights, progress, .. }, schedule) = (self.plan, &self.variation().schedule);
+    fn load(&self) -> LoadPattern {
+        let (PhasePlan { weights, progress, .. }, schedule) = (self.plan, &self.variation().schedule);
         let load =
             if self.stage.context().faults.progress(|progress| progress.wants_reads) && !weights.is_steady {
-                Load::for_stale_reads(weights)
+                LoadPattern::for_stale_reads(weights)
             } else {
                 schedule.as_ref().map(|schedule| schedule.at(self.stage.world().now())).unwrap_or_default()
             };
         // The `progress` check needs clients that keep writing, so if it is enabled, replace a load
         // that has few writes with the default load.
         let lacks_writes = load.is_silent || load.bias.read_percent.is_some_and(|percent| percent > 50);
-        let mut load = if lacks_writes && progress.is_some() { Load::default() } else { load };
+        let mut load = if lacks_writes && progress.is_some() { LoadPattern::default() } else { load };
         load.bias.read_percent = load.bias.read_percent.or(weights.read_percent);
         if self.wants_writes() && !weights.is_steady {
             let bias = Bias { read_percent: weights.read_percent.or(Some(0)), ..load.bias };
-            return Load { is_burst: true, is_silent: false, bias, ..load };
+            return LoadPattern { is_burst: true, is_silent: false, bias, ..load };
         }
         load
     }

@@ -7,22 +7,22 @@ use futures::FutureExt;
 use futures::future::{LocalBoxFuture, Shared, join_all};
 use stormglass_sim::{NodeId, World};
 
-use super::{Driver, Keep};
-use crate::recovery::Scope;
+use super::{Driver, ProbeLog};
+use crate::recovery::ProbeScope;
 use crate::weather::Kind;
 
 /// The participants of a run.
 #[derive(Clone)]
-pub struct Cast {
+pub struct Participants {
     /// The servers.
     pub servers: Vec<Rc<dyn Server>>,
     /// The clients that work during the storm.
-    pub clients: Vec<Client>,
+    pub clients: Vec<StartedClient>,
     /// The source of generated operations, if any client performs them.
     pub driver: Option<Rc<Driver>>,
 }
 
-impl Cast {
+impl Participants {
     /// Splits the servers into their groups.
     pub(super) fn groups(servers: &[Rc<dyn Server>]) -> impl Iterator<Item = Vec<Rc<dyn Server>>> {
         servers.iter().filter_map(|first| {
@@ -82,7 +82,7 @@ pub trait Server {
 }
 
 /// The steps in which the kinds of cluster tests differ.
-pub trait FrontEnd {
+pub trait ClusterFrontEnd {
     /// Injects the faults, and returns when all have ended.
     fn inject_faults(&self) -> LocalBoxFuture<'_, ()>;
 
@@ -90,7 +90,7 @@ pub trait FrontEnd {
     fn targets_of(&self, kind: Kind) -> Vec<NodeId>;
 
     /// Returns the adapters, the servers to which they can be directed, and their kinds of operations.
-    fn scope(&self, keep: Keep) -> Scope;
+    fn scope(&self, keep: ProbeLog) -> ProbeScope;
 
     /// Returns whether each server was asked for a read and a write just before the storm.
     fn has_surveyed(&self) -> bool {
@@ -124,7 +124,7 @@ pub trait FrontEnd {
     /// Turns the final reads so far into ordinary ones, because further writes and final reads will follow.
     fn reopen_history(&self) {}
 
-    /// Returns whether [`final_checks`](FrontEnd::final_checks) looks at the servers.
+    /// Returns whether [`final_checks`](ClusterFrontEnd::final_checks) looks at the servers.
     fn has_final_checks(&self) -> bool {
         false
     }
@@ -150,7 +150,7 @@ pub struct PendingCall {
 
 /// Who chooses the operations of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Work {
+pub enum OpSource {
     /// The client itself.
     Own,
     /// The [`Driver`].
@@ -159,7 +159,7 @@ pub enum Work {
 
 /// A client that has started.
 #[derive(Clone)]
-pub struct Client {
+pub struct StartedClient {
     /// Its name in the history.
     pub name: String,
     /// The node on which it runs.
@@ -167,12 +167,12 @@ pub struct Client {
     /// Whether that node is a server.
     pub is_guest: bool,
     /// Who chooses its operations.
-    pub work: Work,
+    pub work: OpSource,
     /// Completes when it has ended.
     pub end: Shared<LocalBoxFuture<'static, ()>>,
 }
 
-impl Client {
+impl StartedClient {
     /// Returns whether it has finished or was stopped.
     pub fn has_ended(&self) -> bool {
         self.end.clone().now_or_never().is_some()
@@ -180,11 +180,11 @@ impl Client {
 }
 
 /// Returns the names of the clients that still run.
-pub(super) fn unfinished(clients: &[Client]) -> Vec<String> {
+pub(super) fn unfinished(clients: &[StartedClient]) -> Vec<String> {
     clients.iter().filter(|client| !client.has_ended()).map(|client| client.name.clone()).collect()
 }
 
-pub(super) async fn all_end(clients: &[Client]) {
+pub(super) async fn all_end(clients: &[StartedClient]) {
     join_all(clients.iter().map(|client| client.end.clone())).await;
 }
 

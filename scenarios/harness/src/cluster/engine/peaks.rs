@@ -9,7 +9,7 @@ use std::time::Duration;
 use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
-use crate::support::rng::Dice;
+use crate::support::rng::SmallRng;
 use crate::support::streams::WORKLOAD_PHASES;
 
 /// A storm is divided into this many periods, unless they would be shorter than `MIN_PERIOD`.
@@ -34,7 +34,7 @@ impl SprintLimits {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Period {
+enum LoadPeriod {
     Usual,
     /// It begins with this many operations without pauses.
     Sprint(u64),
@@ -50,7 +50,7 @@ struct Sprint {
 }
 
 /// The sprints and volleys of one run.
-pub(super) struct Peaks {
+pub(super) struct LoadPeaks {
     start: Duration,
     period: Duration,
     salt: u64,
@@ -62,16 +62,16 @@ pub(super) struct Peaks {
     sprint: RefCell<Sprint>,
 }
 
-impl Peaks {
+impl LoadPeaks {
     /// Draws the peaks of a storm that starts now. Some seeds have none, so that servers are also tested while idle.
-    pub(super) fn draw(world: World, storm: Duration, limits: SprintLimits) -> Option<Peaks> {
-        let dice = &mut Dice(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(85), 1 << 52)?);
-        Some(Peaks {
+    pub(super) fn draw(world: World, storm: Duration, limits: SprintLimits) -> Option<LoadPeaks> {
+        let rng = &mut SmallRng(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(85), 1 << 52)?);
+        Some(LoadPeaks {
             start: world.now(),
             period: (storm / PERIODS).max(MIN_PERIOD),
-            salt: dice.below(u64::MAX),
-            sprint_percent: dice.pick(&[15, 30, 50])?,
-            volley_percent: dice.pick(&[15, 30, 45])?,
+            salt: rng.below(u64::MAX),
+            sprint_percent: rng.pick(&[15, 30, 50])?,
+            volley_percent: rng.pick(&[15, 30, 45])?,
             limits,
             operations_left: Cell::new(limits.operations),
             sprint: RefCell::default(),
@@ -82,14 +82,14 @@ impl Peaks {
         ((now - self.start).as_nanos() / self.period.as_nanos()) as u32
     }
 
-    fn period(&self, number: u32) -> Period {
-        let dice = &mut Dice(self.salt ^ u64::from(number));
-        match dice.below(100) {
+    fn period(&self, number: u32) -> LoadPeriod {
+        let rng = &mut SmallRng(self.salt ^ u64::from(number));
+        match rng.below(100) {
             drawn if drawn < self.sprint_percent => {
-                Period::Sprint(self.limits.operations >> (2 + dice.below(3)))
+                LoadPeriod::Sprint(self.limits.operations >> (2 + rng.below(3)))
             }
-            drawn if drawn < self.sprint_percent + self.volley_percent => Period::Volleys,
-            _ => Period::Usual,
+            drawn if drawn < self.sprint_percent + self.volley_percent => LoadPeriod::Volleys,
+            _ => LoadPeriod::Usual,
         }
     }
 
@@ -100,7 +100,8 @@ impl Peaks {
         if sprint.period != period {
             *sprint = Sprint { period, ..Sprint::default() };
         }
-        let is_planned = matches!(self.period(period), Period::Sprint(length) if sprint.operations < length);
+        let is_planned =
+            matches!(self.period(period), LoadPeriod::Sprint(length) if sprint.operations < length);
         let is_new = !sprint.clients.contains(&client);
         let is_full = is_new && sprint.clients.len() == self.limits.clients;
         if !(is_planned || is_wanted) || is_full || self.operations_left.get() == 0 {
@@ -116,14 +117,14 @@ impl Peaks {
     pub(super) fn until_sprint(&self, client: usize, now: Duration) -> Option<Duration> {
         let next = self.number_at(now) + 1;
         let joins = client < self.limits.clients && self.operations_left.get() > 0;
-        (joins && matches!(self.period(next), Period::Sprint(_)))
+        (joins && matches!(self.period(next), LoadPeriod::Sprint(_)))
             .then(|| self.start + self.period * next - now)
     }
 
     /// Returns the time until a client's next volley, if this period has volleys. They are one mean `pause` apart, so
     /// they do not raise the rate of operations.
     pub(super) fn until_volley(&self, client: usize, now: Duration, pause: Duration) -> Option<Duration> {
-        if client >= VOLLEY_CLIENTS || self.period(self.number_at(now)) != Period::Volleys {
+        if client >= VOLLEY_CLIENTS || self.period(self.number_at(now)) != LoadPeriod::Volleys {
             return None;
         }
         let rest = pause - Duration::from_nanos(now.as_nanos().checked_rem(pause.as_nanos())? as u64);

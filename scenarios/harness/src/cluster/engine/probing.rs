@@ -5,10 +5,12 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::driver::Keep;
-use super::{Cast, Driver, Examiner, FrontEnd, Phases, Server};
-use crate::outcome::{Baseline, Capability, Gap, Pass, Request, Share};
-use crate::recovery::{Depth, Nature, Outage, PROBE_TIMEOUT, PartialOutages, Participant, Scope};
+use super::driver::ProbeLog;
+use super::{ClusterFrontEnd, Driver, Examiner, Participants, Phases, Server};
+use crate::outcome::{Baseline, Capability, MissingEvidence, RequestKind, RunPass, WorkingShare};
+use crate::recovery::{
+    OpCategory, Outage, PROBE_TIMEOUT, PartialOutages, Participant, ProbeDepth, ProbeScope,
+};
 
 const POLL: Duration = Duration::from_millis(250);
 
@@ -19,56 +21,61 @@ impl Phases {
     }
 
     /// Decides what the run itself tells about the system without faults. The rehearsal tells the rest.
-    pub(super) fn prepare_baseline(&self, cast: &Cast, front_end: &dyn FrontEnd) {
+    pub(super) fn prepare_baseline(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         let mut availability = self.meter.availability.borrow_mut();
         // Only a first pass is compared with the rehearsal afterwards.
-        if self.stage.context().setup.pass == Pass::First {
+        if self.stage.context().setup.pass == RunPass::First {
             availability.role_counts = self.stage.context().setup.role_counts.clone();
         }
-        availability.scope = match cast.driver {
-            Some(_) => self.scope(front_end, Keep::InHistory),
-            None => Scope {
-                clients: cast.clients.iter().map(|it| Participant::new(&it.name, &it.name)).collect(),
-                ..Scope::default()
+        availability.scope = match participants.driver {
+            Some(_) => self.scope(front_end, ProbeLog::InHistory),
+            None => ProbeScope {
+                clients: participants.clients.iter().map(|it| Participant::new(&it.name, &it.name)).collect(),
+                ..ProbeScope::default()
             },
         };
         if front_end.has_surveyed() {
             // Any other count may include a server that was still starting, or a leader with its successor.
             let mut found = availability.measure_survey();
-            found.retain(|it| matches!(it.share, Share::All | Share::Only(1)));
+            found.retain(|it| matches!(it.share, WorkingShare::All | WorkingShare::Only(1)));
             availability.baseline.extend(&found);
         } else {
             self.meter
                 .awaits_first_fault
-                .set(cast.driver.is_none() || self.stage.context().setup.pass == Pass::Only);
+                .set(participants.driver.is_none() || self.stage.context().setup.pass == RunPass::Only);
         }
     }
 
     /// Returns what can be asked now.
-    pub(super) fn scope(&self, front_end: &dyn FrontEnd, keep: Keep) -> Scope {
-        let (mut scope, roster) = (front_end.scope(keep), self.stage.context().faults.roster());
-        scope.servers.retain(|it| self.world.id(&it.name).is_some_and(|node| roster.is_member(node)));
+    pub(super) fn scope(&self, front_end: &dyn ClusterFrontEnd, keep: ProbeLog) -> ProbeScope {
+        let (mut scope, member_list) = (front_end.scope(keep), self.stage.context().faults.member_list());
+        scope.servers.retain(|it| self.world.id(&it.name).is_some_and(|node| member_list.is_member(node)));
         // Only a rehearsal shows that the servers tolerate requests that were meant for others.
         if matches!(
             self.stage.context().setup.pass.clone(),
-            Pass::Only | Pass::Second(Baseline { has_failed: true, .. })
+            RunPass::Only | RunPass::Second(Baseline { has_failed: true, .. })
         ) {
             scope.servers.retain(|server| !server.is_redirected());
         }
         let may_fail = |name: &String| {
-            self.world.id(name).is_some_and(|node| self.stage.is_damaged(node) || roster.was_spare(node))
+            self.world.id(name).is_some_and(|node| self.stage.is_damaged(node) || member_list.was_spare(node))
         };
         for participant in scope.servers.iter_mut().chain(&mut scope.clients) {
             participant.is_optional = participant.servers.iter().all(may_fail);
         }
         // Reads follow, which must still be able to show a loss.
-        if keep == Keep::InHistory && !self.stage.context().is_rehearsal() {
-            scope.kinds.retain(|kind| kind.nature != Nature::ErasesAll);
+        if keep == ProbeLog::InHistory && !self.stage.context().is_rehearsal() {
+            scope.kinds.retain(|kind| kind.category != OpCategory::ErasesAll);
         }
         scope
     }
 
-    pub(super) fn examiner<'a>(&'a self, driver: &'a Driver, scope: Scope, keep: Keep) -> Examiner<'a> {
+    pub(super) fn examiner<'a>(
+        &'a self,
+        driver: &'a Driver,
+        scope: ProbeScope,
+        keep: ProbeLog,
+    ) -> Examiner<'a> {
         self.meter.with(|availability| availability.scope = scope);
         let perform = Box::new(move |probe| Box::pin(driver.probe(probe, keep)) as _);
         Examiner { stage: &self.stage, availability: &self.meter.availability, perform }
@@ -77,22 +84,22 @@ impl Phases {
     /// Probes until everything works again, and records what does not. Returns whether the run can still pass.
     pub(super) async fn probe(
         &self,
-        cast: &Cast,
+        participants: &Participants,
         driver: &Driver,
-        front_end: &dyn FrontEnd,
-        keep: Keep,
+        front_end: &dyn ClusterFrontEnd,
+        keep: ProbeLog,
     ) -> bool {
         let are_actions_harmless =
-            matches!(self.stage.context().setup.pass.clone(), Pass::Second(it) if it.survives_actions);
+            matches!(self.stage.context().setup.pass.clone(), RunPass::Second(it) if it.survives_actions);
         let may_have_shrunk = front_end.may_change_members()
             || !are_actions_harmless
                 && self.stage.context().faults.actions(|actions| actions.may_have_removed_member);
         self.meter.with(|availability| {
             availability.may_have_shrunk = may_have_shrunk;
-            availability.may_refuse = self.may_refuse_writes(cast);
+            availability.may_refuse = self.may_refuse_writes(participants);
         });
         let scope = self.scope(front_end, keep);
-        if self.stage.context().setup.pass == Pass::First
+        if self.stage.context().setup.pass == RunPass::First
             && scope.servers.iter().any(Participant::is_redirected)
         {
             self.stage.context().evidence.examination(|examination| examination.has_redirected = true);
@@ -101,45 +108,46 @@ impl Phases {
         if !examiner.check_recovery(self.plan.strictness, PROBE_TIMEOUT + self.plan.recovery).await {
             return false;
         }
-        let outages = Vec::from_iter(self.pending_call(front_end).await.or_else(|| self.silent_server(cast)));
+        let outages =
+            Vec::from_iter(self.pending_call(front_end).await.or_else(|| self.silent_server(participants)));
         let may_pass = outages.iter().all(|outage| !outage.prevents_pass);
         self.record(outages);
         may_pass
     }
 
     /// Waits until as many servers answer as before. This is the readiness test of servers that have no other.
-    pub(super) async fn wait_for_answers(&self, driver: &Driver, front_end: &dyn FrontEnd) {
-        let mut servers = self.scope(front_end, Keep::InTrace).servers;
-        servers.retain(|server| server.depth == Depth::Everything);
+    pub(super) async fn wait_for_answers(&self, driver: &Driver, front_end: &dyn ClusterFrontEnd) {
+        let mut servers = self.scope(front_end, ProbeLog::InTrace).servers;
+        servers.retain(|server| server.depth == ProbeDepth::Everything);
         self.expect_recovery();
-        let scope = Scope { servers, is_read_only: true, ..Scope::default() };
-        self.examiner(driver, scope, Keep::InTrace).probe(PROBE_TIMEOUT).await;
+        let scope = ProbeScope { servers, is_read_only: true, ..ProbeScope::default() };
+        self.examiner(driver, scope, ProbeLog::InTrace).probe(PROBE_TIMEOUT).await;
     }
 
     /// Returns whether each client must complete its final reads, because each can read without faults.
     pub(super) fn must_all_read(&self) -> bool {
-        let reads = Capability::Clients(Request::Read);
+        let reads = Capability::Clients(RequestKind::Read);
         match self.stage.context().setup.pass.clone() {
             _ if self.plan.strictness.policy() == PartialOutages::Warn => false,
-            Pass::Only => true,
-            Pass::Second(baseline) => baseline.share_of(&reads) == Some(Share::All),
-            _ => self.meter.with(|it| it.baseline.share_of(&reads)) == Some(Share::All),
+            RunPass::Only => true,
+            RunPass::Second(baseline) => baseline.share_of(&reads) == Some(WorkingShare::All),
+            _ => self.meter.with(|it| it.baseline.share_of(&reads)) == Some(WorkingShare::All),
         }
     }
 
     /// Records the partial outages that the test's own clients have met. These may have given up early, so
     /// none is certain.
-    pub(super) fn record_unprobed_outages(&self, cast: &Cast) {
+    pub(super) fn record_unprobed_outages(&self, participants: &Participants) {
         let mut outages = self.meter.with(|availability| {
             availability.may_refuse = true;
             availability
                 .baseline
                 .measurements
-                .retain(|it| it.capability == Capability::Clients(Request::Write));
+                .retain(|it| it.capability == Capability::Clients(RequestKind::Write));
             availability.outages()
         });
-        outages.retain(|outage| outage.gap != Gap::NoWriteAfterRecovery);
-        outages.extend(self.silent_server(cast).filter(|_| self.answers.is_some()));
+        outages.retain(|outage| outage.gap != MissingEvidence::NoWriteAfterRecovery);
+        outages.extend(self.silent_server(participants).filter(|_| self.answers.is_some()));
         self.record(outages);
     }
 
@@ -148,11 +156,11 @@ impl Phases {
     }
 
     /// Waits for the calls that still run in a living process, although their clients have given up.
-    async fn pending_call(&self, front_end: &dyn FrontEnd) -> Option<Outage> {
+    async fn pending_call(&self, front_end: &dyn ClusterFrontEnd) -> Option<Outage> {
         let give_up_at = self.world.now() + PROBE_TIMEOUT + self.plan.recovery;
         loop {
             let call = front_end.pending_call()?;
-            let gap = Gap::CallNeverReturns { name: self.world.name(call.node) };
+            let gap = MissingEvidence::CallNeverReturns { name: self.world.name(call.node) };
             if call.may_wait {
                 self.stage.context().evidence.note(gap.warning());
                 return None;
@@ -164,7 +172,7 @@ impl Phases {
     }
 
     /// Finds a server that seems to hang although no client asks it. A replica that only receives looks the same.
-    fn silent_server(&self, cast: &Cast) -> Option<Outage> {
+    fn silent_server(&self, participants: &Participants) -> Option<Outage> {
         let is_silent = |server: &dyn Server, received_in_storm| {
             let (node, start) = (server.id(), self.world.starts(server.id()));
             self.world.sends(node, start) == 0
@@ -173,9 +181,9 @@ impl Phases {
                 && self.received(node) > received_in_storm
                 && !(server.may_be_idle() || server.has_finished() || self.stage.is_damaged(node))
         };
-        let mut servers = cast.servers.iter().zip(self.received_in_storm.borrow().clone());
+        let mut servers = participants.servers.iter().zip(self.received_in_storm.borrow().clone());
         let (server, _) = servers.find(|(server, received)| is_silent(server.as_ref(), *received))?;
-        let gap = Gap::SilentSinceRestart { name: self.world.name(server.id()) };
+        let gap = MissingEvidence::SilentSinceRestart { name: self.world.name(server.id()) };
         Some(self.meter.with(|availability| availability.partial_outage(gap, false, None)))
     }
 

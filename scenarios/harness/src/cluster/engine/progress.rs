@@ -6,28 +6,29 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::{Cast, Phases, Server};
+use super::{Participants, Phases, Server};
 use crate::faults::topology::is_majority;
 use crate::support::units::span;
 
 const INTERVAL: Duration = Duration::from_millis(20);
 
 /// Watches the run indefinitely.
-pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
+pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit: Duration) {
     let Phases { stage, world, answers: Some(answers), .. } = &*phases else { return };
     let reaches = |from, to| !world.is_cut(from, to) && !world.is_held(from, to);
     let are_connected = |one, other| reaches(one, other) && reaches(other, one);
     let (mut since, mut known) = (world.now(), Vec::new());
-    let roster = stage.context().faults.roster();
+    let member_list = stage.context().faults.member_list();
     loop {
         sleep(INTERVAL).await;
-        let running = Vec::from_iter(cast.clients.iter().filter(|client| !client.has_ended()));
+        let running = Vec::from_iter(participants.clients.iter().filter(|client| !client.has_ended()));
         // A job that has finished does not count towards a majority. A server that leaves or joins counts as a
         // member that does not work, so the others are a majority both with and without it.
         let nodes = Vec::from_iter(
-            cast.servers
+            participants
+                .servers
                 .iter()
-                .filter(|node| !roster.is_absent(node.id()))
+                .filter(|node| !member_list.is_absent(node.id()))
                 .filter(|node| !node.has_finished() || stage.is_damaged(node.id()))
                 .cloned(),
         );
@@ -38,7 +39,7 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
         };
         let works = |node: &&Rc<dyn Server>| {
             is_reachable(node.id())
-                && roster.is_member(node.id())
+                && member_list.is_member(node.id())
                 && world.is_up(node.id())
                 && stage.context().faults.fault_of(node.id()).is_none()
                 && !stage.is_damaged(node.id())
@@ -55,7 +56,8 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
             since = world.now();
         }
         let answers = answers.borrow();
-        let tried = &answers.writes_in_vain[answers.writes_in_vain.partition_point(|at| *at < since)..];
+        let tried =
+            &answers.unacknowledged_writes[answers.unacknowledged_writes.partition_point(|at| *at < since)..];
         // The clients must have kept trying.
         let waited = match tried {
             [first, .., last] => *last - *first,
@@ -130,7 +132,7 @@ fn connected_majority(
         connected
     };
     (0..working.len()).map(around).find(|connected| {
-        Cast::groups(all).all(|group| {
+        Participants::groups(all).all(|group| {
             is_majority(group.iter().filter(|it| connected.contains(&it.id())).count(), group.len())
         })
     })

@@ -8,21 +8,25 @@ use std::rc::Rc;
 
 use stormglass_sim::time::sleep;
 
-use super::driver::{Damage, Keep};
+use super::driver::{GroupDamage, ProbeLog};
 use super::recovery::READY_AGAIN;
-use super::{Cast, Client, Driver, FrontEnd, Phases, Server};
+use super::{ClusterFrontEnd, Driver, Participants, Phases, Server, StartedClient};
 use crate::faults::plan::ending::FinalRestart;
 use crate::faults::topology::is_majority;
-use crate::outcome::{Capability, Gap, Measurement, Request, Share};
+use crate::outcome::{Capability, Measurement, MissingEvidence, RequestKind, WorkingShare};
 use crate::recovery::PartialOutages;
 
 impl Phases {
     /// Lets the servers recover, and makes the final reads. Returns whether everything was read, or `None` if a
     /// node has failed.
-    pub(super) async fn read_back(&self, cast: &Cast, front_end: &dyn FrontEnd) -> Option<bool> {
-        let Some(driver) = &cast.driver else {
-            self.recover(cast).await?;
-            self.converge(cast).await;
+    pub(super) async fn read_back(
+        &self,
+        participants: &Participants,
+        front_end: &dyn ClusterFrontEnd,
+    ) -> Option<bool> {
+        let Some(driver) = &participants.driver else {
+            self.recover(participants).await?;
+            self.converge(participants).await;
             return Some(true);
         };
         // Final checks would see a write that the history lacks, and may shut the servers down.
@@ -30,14 +34,15 @@ impl Phases {
         let mut has_recovered = true;
         loop {
             if probes_first && has_recovered {
-                self.recover(cast).await?;
+                self.recover(participants).await?;
                 self.expect_recovery();
-                has_recovered = self.probe(cast, driver, front_end, Keep::InHistory).await;
+                has_recovered = self.probe(participants, driver, front_end, ProbeLog::InHistory).await;
             }
-            self.recover(cast).await?;
+            self.recover(participants).await?;
             self.expect_recovery();
             // Some systems repair a replica only when it is read, so the comparison follows the reads.
-            if !self.read(cast, driver).await || !self.converge(cast).await || !has_recovered {
+            if !self.read(participants, driver).await || !self.converge(participants).await || !has_recovered
+            {
                 break;
             }
             // A restart could repair what the reads have just shown, and the checks look at each client's last reads.
@@ -54,43 +59,45 @@ impl Phases {
                 front_end.reopen_history();
             }
             if !probes_first {
-                let keep = if restart.is_some() { Keep::InHistory } else { Keep::InTrace };
-                has_recovered = self.probe(cast, driver, front_end, keep).await;
+                let keep = if restart.is_some() { ProbeLog::InHistory } else { ProbeLog::InTrace };
+                has_recovered = self.probe(participants, driver, front_end, keep).await;
             }
             match restart {
-                Some(restart) if has_recovered => self.restart(cast, driver, front_end, &restart).await?,
+                Some(restart) if has_recovered => {
+                    self.restart(participants, driver, front_end, &restart).await?
+                }
                 Some(_) => {}
                 None => break,
             }
         }
         driver.dismiss();
-        if !cast.clients.iter().all(Client::has_ended) {
-            self.clients_finish(&cast.clients).await;
+        if !participants.clients.iter().all(StartedClient::has_ended) {
+            self.clients_finish(&participants.clients).await;
         }
         Some(driver.has_any_read())
     }
 
     /// Waits until the servers are ready, and then for the recovery time. Returns `None` if a node has failed.
-    async fn recover(&self, cast: &Cast) -> Option<()> {
-        self.wait_until_ready(&cast.servers, READY_AGAIN).await;
+    async fn recover(&self, participants: &Participants) -> Option<()> {
+        self.wait_until_ready(&participants.servers, READY_AGAIN).await;
         sleep(self.plan.recovery).await;
-        self.settle(cast).await;
+        self.settle(participants).await;
         (!self.stage.context().evidence.has_failed_node()).then_some(())
     }
 
     /// Returns `None` if a node has failed.
     async fn restart(
         &self,
-        cast: &Cast,
+        participants: &Participants,
         driver: &Driver,
-        front_end: &dyn FrontEnd,
+        front_end: &dyn ClusterFrontEnd,
         restart: &FinalRestart,
     ) -> Option<()> {
         self.world.note("the servers restart, and the final reads are repeated");
         for (index, batch) in restart.batches.iter().enumerate() {
             if index > 0 {
                 self.wait_for_answers(driver, front_end).await;
-                self.recover(cast).await?;
+                self.recover(participants).await?;
             }
             if front_end.is_quiet() {
                 break;
@@ -101,35 +108,39 @@ impl Phases {
     }
 
     /// Has the adapters perform one round of final reads. Returns whether any has read everything.
-    async fn read(&self, cast: &Cast, driver: &Driver) -> bool {
+    async fn read(&self, participants: &Participants, driver: &Driver) -> bool {
         let damaged =
             |servers: &[Rc<dyn Server>]| servers.iter().filter(|it| self.stage.is_damaged(it.id())).count();
         let members = Vec::from_iter(
-            cast.servers.iter().filter(|it| !self.stage.context().faults.is_kept_down(it.id())).cloned(),
+            participants
+                .servers
+                .iter()
+                .filter(|it| !self.stage.context().faults.is_kept_down(it.id()))
+                .cloned(),
         );
-        let lost = Cast::groups(&members).find(|it| !is_majority(it.len() - damaged(it), it.len()));
+        let lost = Participants::groups(&members).find(|it| !is_majority(it.len() - damaged(it), it.len()));
         driver.must_all_read.set(self.must_all_read());
         driver.begin_reads(match lost {
-            Some(_) => Damage::HalfOrMore,
-            None if damaged(&cast.servers) > 0 => Damage::Minority,
-            None => Damage::None,
+            Some(_) => GroupDamage::HalfOrMore,
+            None if damaged(&participants.servers) > 0 => GroupDamage::Minority,
+            None => GroupDamage::None,
         });
-        let is_done = |client: &Client| client.has_ended() || !driver.is_reading(&client.name);
-        let is_over = || cast.clients.iter().all(is_done);
+        let is_done = |client: &StartedClient| client.has_ended() || !driver.is_reading(&client.name);
+        let is_over = || participants.clients.iter().all(is_done);
         // The deadline applies to each read separately, because there may be many keys.
         while !is_over() {
             let before = driver.final_reads.get();
-            let busy = || Vec::from_iter(cast.clients.iter().filter(|it| !is_done(it)).cloned());
+            let busy = || Vec::from_iter(participants.clients.iter().filter(|it| !is_done(it)).cloned());
             self.wait_for_clients(&busy, &|| driver.final_reads.get() > before || is_over()).await;
         }
         if driver.has_skipped_reads.take() && self.plan.strictness.policy() != PartialOutages::Warn {
-            let share = Share::Only(cast.clients.len());
-            let found = Measurement { capability: Capability::Clients(Request::Read), share };
+            let share = WorkingShare::Only(participants.clients.len());
+            let found = Measurement { capability: Capability::Clients(RequestKind::Read), share };
             self.stage.context().evidence.examination(|examination| examination.shortfalls.push(found));
         }
         if let Some(group) = lost.filter(|_| !driver.has_any_read()) {
             let role = group[0].group().to_owned();
-            self.stage.context().evidence.add_gap(Gap::LostToDamage { role });
+            self.stage.context().evidence.add_gap(MissingEvidence::LostToDamage { role });
         }
         driver.has_any_read()
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use stormglass_sim::time::{sleep, timeout};
 
-use super::{Cast, Phases};
+use super::{Participants, Phases};
 use crate::recovery::PROBE_TIMEOUT;
 
 /// The time for which nodes run after the storm, in a test without clients.
@@ -25,28 +25,28 @@ pub(super) const READY_AGAIN: &str = "the nodes are ready again after the storm"
 impl Phases {
     /// Ends a test without clients: waits until the nodes are ready, lets them run for a while,
     /// and checks that they are still ready.
-    pub(super) async fn recover_without_clients(&self, cast: &Cast) {
-        self.wait_until_ready(&cast.servers, READY_AGAIN).await;
+    pub(super) async fn recover_without_clients(&self, participants: &Participants) {
+        self.wait_until_ready(&participants.servers, READY_AGAIN).await;
         sleep(CALM_WITHOUT_CLIENTS).await;
-        self.wait_until_ready(&cast.servers, "the nodes are still ready at the end").await;
+        self.wait_until_ready(&participants.servers, "the nodes are still ready at the end").await;
     }
 
     /// Lets the nodes recover from the faults that struck while the clients ran.
-    pub(super) async fn recover_after_clients(&self, cast: &Cast) {
+    pub(super) async fn recover_after_clients(&self, participants: &Participants) {
         if self.world.activity(|activity| activity.restarts > 0) {
             sleep(CALM_AFTER_CLIENTS).await;
         }
         if self.world.activity(|it| !it.faults.is_empty() || it.has_unnoticed_partition() || it.restarts > 0)
         {
-            self.wait_until_ready(&cast.servers, READY_AGAIN).await;
+            self.wait_until_ready(&participants.servers, READY_AGAIN).await;
         }
     }
 
     /// Waits until every node that has failed runs stably again, or until the deadline.
-    pub(super) async fn settle(&self, cast: &Cast) {
+    pub(super) async fn settle(&self, participants: &Participants) {
         let deadline = self.world.now() + self.plan.deadline.max(MIN_SETTLE_TIMEOUT);
         loop {
-            cast.servers.iter().for_each(|node| node.observe());
+            participants.servers.iter().for_each(|node| node.observe());
             if !self.stage.context().evidence.is_recovering() || self.world.now() >= deadline {
                 return;
             }
@@ -56,31 +56,33 @@ impl Phases {
     }
 
     /// Returns whether a disk has failed. Many databases then refuse writes on purpose.
-    pub(super) fn may_refuse_writes(&self, cast: &Cast) -> bool {
-        cast.servers
+    pub(super) fn may_refuse_writes(&self, participants: &Participants) -> bool {
+        participants
+            .servers
             .iter()
             .any(|node| self.stage.is_damaged(node.id()) || self.world.had_disk_fault(node.id()))
     }
 
     /// Returns whether the clients' last writes have all failed, although they came after the recovery.
-    pub(super) fn have_last_writes_failed(&self, cast: &Cast) -> bool {
+    pub(super) fn have_last_writes_failed(&self, participants: &Participants) -> bool {
         let Some((answers, storm_end)) = self.answers.as_ref().zip(self.storm_ended_at.get()) else {
             return false;
         };
         let is_late = |called: &&Duration| **called > storm_end + self.plan.recovery;
-        let failed = answers.borrow().writes_in_vain.iter().filter(is_late).count();
-        failed >= MIN_LATE_WRITES && !self.may_refuse_writes(cast)
+        let failed = answers.borrow().unacknowledged_writes.iter().filter(is_late).count();
+        failed >= MIN_LATE_WRITES && !self.may_refuse_writes(participants)
     }
 
     /// Keeps the adapters working until a write succeeds, if their latest writes have failed. The recovery
     /// time only begins then, and `progress` is checked until then.
-    pub(super) async fn wait_for_write(&self, cast: &Cast) {
+    pub(super) async fn wait_for_write(&self, participants: &Participants) {
         let Some(answers) = &self.answers else { return };
         let failed_writes = || answers.borrow().failed_writes;
-        if failed_writes() == 0 || self.stage.context().is_rehearsal() || self.may_refuse_writes(cast) {
+        if failed_writes() == 0 || self.stage.context().is_rehearsal() || self.may_refuse_writes(participants)
+        {
             return;
         }
-        self.wait_until_ready(&cast.servers, READY_AGAIN).await;
+        self.wait_until_ready(&participants.servers, READY_AGAIN).await;
         let began = self.world.now();
         let acknowledged = async {
             let mut before = failed_writes();

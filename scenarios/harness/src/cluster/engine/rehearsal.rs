@@ -14,10 +14,13 @@ use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
 use super::convergence::reads_like_error;
-use super::{Cast, Driver, FrontEnd, Keep, Phases, RETRY, Server};
+use super::{ClusterFrontEnd, Driver, Participants, Phases, ProbeLog, RETRY, Server};
 use crate::outcome::verdict::failure_of_gap;
-use crate::outcome::{Baseline, Capability, Exchange, Gap, Pass, Request, Share, Verdict, excerpt};
-use crate::recovery::{PROBE_TIMEOUT, Probe, Task};
+use crate::outcome::{
+    Baseline, Capability, MissingEvidence, RehearsalStep, RequestKind, RunPass, Verdict, WorkingShare,
+    excerpt,
+};
+use crate::recovery::{PROBE_TIMEOUT, Probe, ProbeOp};
 use crate::weather::{Kind, Strike, Target};
 
 /// The time for which the ordinary workload runs first.
@@ -32,43 +35,49 @@ const STATE_KEYS: usize = 16;
 const DOWNTIME: Duration = Duration::from_millis(100);
 
 impl Phases {
-    pub(super) async fn rehearse(&self, cast: &Cast, front_end: &dyn FrontEnd, repeats: u64) {
+    pub(super) async fn rehearse(
+        &self,
+        participants: &Participants,
+        front_end: &dyn ClusterFrontEnd,
+        repeats: u64,
+    ) {
         self.show(
             "the servers start",
             &format!("ready after {}", crate::support::units::span(self.world.now())),
             true,
         );
         sleep(WORKLOAD).await;
-        match &cast.driver {
+        match &participants.driver {
             Some(driver) => self.rehearse_operations(driver, front_end).await,
             None => self.stage.context().evidence.examination(|it| it.baseline = Some(Baseline::default())),
         }
-        let described = Vec::from_iter(cast.servers.iter().filter(|it| it.describes_state()).cloned());
-        for group in Cast::groups(&described) {
-            self.rehearse_state(group, cast.driver.as_deref()).await;
+        let described =
+            Vec::from_iter(participants.servers.iter().filter(|it| it.describes_state()).cloned());
+        for group in Participants::groups(&described) {
+            self.rehearse_state(group, participants.driver.as_deref()).await;
         }
         if !front_end.targets_of(Kind::Commands).is_empty() {
-            self.rehearse_actions(cast, front_end, repeats).await;
+            self.rehearse_actions(participants, front_end, repeats).await;
         }
-        let roster = self.stage.context().faults.roster();
+        let member_list = self.stage.context().faults.member_list();
         let mut members = front_end.targets_of(Kind::Membership);
-        members.retain(|it| roster.has(*it) && roster.is_member(*it));
+        members.retain(|it| member_list.has(*it) && member_list.is_member(*it));
         if let [_, .., last] = members[..] {
-            self.rehearse_membership(cast, last).await;
+            self.rehearse_membership(participants, last).await;
         }
         let targets = front_end.targets_of(Kind::Restarts);
-        for group in Cast::groups(&cast.servers) {
+        for group in Participants::groups(&participants.servers) {
             if let Some(server) =
                 group.iter().rfind(|it| targets.contains(&it.id()) && self.world.is_up(it.id()))
             {
-                self.rehearse_restart(cast, server.id()).await;
+                self.rehearse_restart(participants, server.id()).await;
             }
         }
     }
 
     /// Adds a step to the transcript.
     pub(super) fn show(&self, request: &str, answer: &str, ok: bool) {
-        let exchange = Exchange { request: request.into(), answer: excerpt(answer), ok };
+        let exchange = RehearsalStep { request: request.into(), answer: excerpt(answer), ok };
         self.stage.context().evidence.examination(|it| it.transcript.push(exchange));
     }
 
@@ -81,13 +90,13 @@ impl Phases {
     }
 
     /// Ends the rehearsal, because the test cannot work.
-    async fn give_up(&self, gap: Gap) {
+    async fn give_up(&self, gap: MissingEvidence) {
         let failure = self.stage.context().evidence.record(|facts| failure_of_gap(&gap, facts));
         self.stage.context().evidence.end(Verdict::Undecided, failure.violation);
         pending().await
     }
 
-    async fn rehearse_operations(&self, driver: &Driver, front_end: &dyn FrontEnd) {
+    async fn rehearse_operations(&self, driver: &Driver, front_end: &dyn ClusterFrontEnd) {
         // Servers that are ready may still have to elect a leader.
         let give_up_at = self.world.now() + self.plan.deadline.min(PROBE_TIMEOUT);
         while self.answers.as_ref().is_some_and(|it| it.borrow().awaits_first_success())
@@ -96,26 +105,28 @@ impl Phases {
             sleep(RETRY).await;
         }
         driver.pause();
-        if let Pass::Rehearsal { operations, .. } = self.stage.context().setup.pass.clone() {
+        if let RunPass::Rehearsal { operations, .. } = self.stage.context().setup.pass.clone() {
             for (name, successes) in operations {
                 // Attempts with unknown outcomes may have taken effect too.
                 for client in driver.names().into_iter().cycle().take(2 * successes as usize) {
                     driver
                         .probe(
-                            Probe { client, server: None, task: Task::Operation(name.clone()) },
-                            Keep::InHistory,
+                            Probe { client, server: None, task: ProbeOp::Operation(name.clone()) },
+                            ProbeLog::InHistory,
                         )
                         .await;
                 }
             }
         }
-        self.examiner(driver, self.scope(front_end, Keep::InHistory), Keep::InHistory).rehearse().await;
+        self.examiner(driver, self.scope(front_end, ProbeLog::InHistory), ProbeLog::InHistory)
+            .rehearse()
+            .await;
         for found in self.meter.with(|it| it.baseline.measurements.clone()) {
             match found.capability {
-                _ if found.share != Share::Only(0) => {}
-                Capability::Clients(Request::Read) => self.give_up(Gap::NoRead).await,
-                Capability::Clients(Request::Write) => self.give_up(Gap::NoWrite).await,
-                Capability::Clients(Request::Operation(name)) => {
+                _ if found.share != WorkingShare::Only(0) => {}
+                Capability::Clients(RequestKind::Read) => self.give_up(MissingEvidence::NoRead).await,
+                Capability::Clients(RequestKind::Write) => self.give_up(MissingEvidence::NoWrite).await,
+                Capability::Clients(RequestKind::Operation(name)) => {
                     self.warn(format!("no `{name}` succeeded without faults"));
                 }
                 _ => {}
@@ -145,15 +156,17 @@ impl Phases {
         let Some(driver) = driver.filter(|_| !group.iter().all(|it| it.has_static_state())) else { return };
         let mut after = before.clone();
         for round in 0..STATE_ROUNDS {
-            let mut tasks = vec![Task::Write];
+            let mut tasks = vec![ProbeOp::Write];
             // A state may show only some keys, and a plain probe writes a new one.
             if round == 1 {
                 let keys = self.meter.with(|availability| availability.written_keys());
-                tasks.extend(keys.into_iter().take(STATE_KEYS).map(Task::WriteKey));
+                tasks.extend(keys.into_iter().take(STATE_KEYS).map(ProbeOp::WriteKey));
             }
             for task in tasks {
                 for client in driver.names() {
-                    driver.probe(Probe { client, server: None, task: task.clone() }, Keep::InHistory).await;
+                    driver
+                        .probe(Probe { client, server: None, task: task.clone() }, ProbeLog::InHistory)
+                        .await;
                 }
             }
             sleep(RETRY).await;
@@ -174,7 +187,8 @@ impl Phases {
         }
         show(&after, " after writes");
         let Some(state) = after.iter().flatten().next().filter(|_| after == before) else { return };
-        let gap = Gap::StateNeverChanges { group: group[0].group().into(), state: excerpt(state) };
+        let gap =
+            MissingEvidence::StateNeverChanges { group: group[0].group().into(), state: excerpt(state) };
         match must_change {
             true => {
                 self.stage.context().evidence.examination(|it| {
@@ -185,10 +199,10 @@ impl Phases {
         }
     }
 
-    async fn rehearse_membership(&self, cast: &Cast, member: NodeId) {
+    async fn rehearse_membership(&self, participants: &Participants, member: NodeId) {
         let (administrator, name) = (self.stage.context().faults.administrator(), self.world.name(member));
         let end = async || {
-            self.await_actions(cast).await;
+            self.await_actions(participants).await;
             self.stage.context().faults.actions(|actions| std::mem::take(&mut actions.output))
         };
         administrator.remove(member, DOWNTIME, None);
@@ -197,11 +211,11 @@ impl Phases {
         self.show_step(&format!("{name} joins"), end()).await;
     }
 
-    async fn rehearse_restart(&self, cast: &Cast, server: NodeId) {
+    async fn rehearse_restart(&self, participants: &Participants, server: NodeId) {
         let restart = async {
             let strike = Strike::new(Kind::Restarts, Duration::ZERO, DOWNTIME, [Target::Node(server)]);
             self.stage.context().faults.strike_now(vec![strike], &[server]).await;
-            self.wait_until_ready(&cast.servers, "the nodes are ready again after a restart").await;
+            self.wait_until_ready(&participants.servers, "the nodes are ready again after a restart").await;
             "ready".to_owned()
         };
         self.show_step(&format!("{} restarts gracefully", self.world.name(server)), restart).await;

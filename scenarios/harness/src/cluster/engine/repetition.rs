@@ -8,8 +8,8 @@ use stormglass_sim::NodeId;
 use stormglass_sim::time::{sleep, timeout};
 
 use super::convergence::reads_like_error;
-use super::{Action, Cast, FrontEnd, Keep, Outcome, Phases, RESTART, RETRY};
-use crate::outcome::{Capability, Gap, Measurement, Pass, Share};
+use super::{Action, ActionEnd, ClusterFrontEnd, Participants, Phases, ProbeLog, RESTART, RETRY};
+use crate::outcome::{Capability, Measurement, MissingEvidence, RunPass, WorkingShare};
 use crate::recovery::PROBE_TIMEOUT;
 
 /// The rounds over the servers in which an action must succeed once. The pause between them doubles.
@@ -20,7 +20,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(8);
 const MAX_REPEATS: u64 = 200;
 
 /// An action that is being examined.
-struct Trial {
+struct ActionTrial {
     name: String,
     action: Action,
     /// The servers on which it has not succeeded.
@@ -29,12 +29,12 @@ struct Trial {
     last_error: Option<String>,
 }
 
-impl Trial {
+impl ActionTrial {
     fn measurement(&self) -> Measurement {
         let share = match self.successes {
-            0 => Share::Only(0),
-            _ if self.failing.is_empty() => Share::All,
-            _ => Share::Only(1),
+            0 => WorkingShare::Only(0),
+            _ if self.failing.is_empty() => WorkingShare::All,
+            _ => WorkingShare::Only(1),
         };
         Measurement { capability: Capability::Action(self.name.clone()), share }
     }
@@ -42,30 +42,36 @@ impl Trial {
 
 impl Phases {
     /// Returns the actions whose end can be seen.
-    fn trials(&self) -> Vec<Trial> {
+    fn trials(&self) -> Vec<ActionTrial> {
         let all = self.stage.context().faults.actions(|actions| actions.all.clone()).into_iter();
         all.filter(|(_, action)| !action.servers.is_empty() && !action.is_endless)
-            .map(|(name, action)| Trial { name, action, failing: Vec::new(), successes: 0, last_error: None })
+            .map(|(name, action)| ActionTrial {
+                name,
+                action,
+                failing: Vec::new(),
+                successes: 0,
+                last_error: None,
+            })
             .collect()
     }
 
-    fn servers_of(&self, trial: &Trial) -> Vec<NodeId> {
+    fn servers_of(&self, trial: &ActionTrial) -> Vec<NodeId> {
         let works = |node| {
             self.world.is_up(node)
-                && self.stage.context().faults.roster().is_member(node)
+                && self.stage.context().faults.member_list().is_member(node)
                 && !self.stage.is_damaged(node)
         };
         trial.action.servers.iter().copied().filter(|node| works(*node)).collect()
     }
 
-    async fn attempt(&self, trial: &mut Trial, server: NodeId) -> Outcome {
+    async fn attempt(&self, trial: &mut ActionTrial, server: NodeId) -> ActionEnd {
         self.world.note_on(server, &format!("the action {} is examined", trial.name));
         let limit = self.plan.deadline;
         let outcome =
-            timeout(limit, (trial.action.perform)(server, limit)).await.unwrap_or(Outcome::TimedOut);
+            timeout(limit, (trial.action.perform)(server, limit)).await.unwrap_or(ActionEnd::TimedOut);
         match &outcome {
-            Outcome::Done => trial.successes += 1,
-            Outcome::Refused if trial.last_error.is_some() => {}
+            ActionEnd::Done => trial.successes += 1,
+            ActionEnd::Refused if trial.last_error.is_some() => {}
             _ => trial.last_error = Some(format!("{} {}", self.world.name(server), outcome.describe())),
         }
         outcome
@@ -74,7 +80,12 @@ impl Phases {
     /// Runs each action several times, and once more after all the others.
     ///
     /// Records in the baseline which actions kept succeeding, and whether the clients' operations still work afterwards.
-    pub(super) async fn rehearse_actions(&self, cast: &Cast, front_end: &dyn FrontEnd, repeats: u64) {
+    pub(super) async fn rehearse_actions(
+        &self,
+        participants: &Participants,
+        front_end: &dyn ClusterFrontEnd,
+        repeats: u64,
+    ) {
         let (all, mut repeatable) = (self.trials(), Vec::new());
         let count = all.len();
         for mut trial in all {
@@ -83,7 +94,7 @@ impl Phases {
                 .faults
                 .actions(|actions| actions.may_have_removed_member |= trial.action.may_remove_members);
             let mut sweeps = 0;
-            while self.sweep(cast, &mut trial, sweeps).await {
+            while self.sweep(participants, &mut trial, sweeps).await {
                 sweeps += 1;
                 if sweeps >= 2 && trial.successes >= repeats.min(MAX_REPEATS) {
                     repeatable.push(trial);
@@ -93,13 +104,14 @@ impl Phases {
         }
         let mut found = Vec::new();
         for mut trial in repeatable {
-            if count == 1 || self.sweep(cast, &mut trial, 2).await {
+            if count == 1 || self.sweep(participants, &mut trial, 2).await {
                 found.push(trial.measurement());
             }
         }
         let mut survives = true;
-        if let Some(driver) = &cast.driver {
-            let examiner = self.examiner(driver, self.scope(front_end, Keep::InHistory), Keep::InHistory);
+        if let Some(driver) = &participants.driver {
+            let examiner =
+                self.examiner(driver, self.scope(front_end, ProbeLog::InHistory), ProbeLog::InHistory);
             let after = examiner.measure(&mut Vec::new()).await;
             if self.meter.with(|it| it.baseline.exceeds(&after)) {
                 self.show("the operations after the actions", "fewer of them succeed", false);
@@ -114,10 +126,13 @@ impl Phases {
     }
 
     /// Tries an action on each server. Returns whether it has succeeded on one, and has left all running.
-    async fn sweep(&self, cast: &Cast, trial: &mut Trial, nth: u64) -> bool {
+    async fn sweep(&self, participants: &Participants, trial: &mut ActionTrial, nth: u64) -> bool {
         let starts = || {
             Vec::from_iter(
-                cast.servers.iter().map(|it| self.world.is_up(it.id()).then(|| self.world.starts(it.id()))),
+                participants
+                    .servers
+                    .iter()
+                    .map(|it| self.world.is_up(it.id()).then(|| self.world.starts(it.id()))),
             )
         };
         let (before, earlier, mut servers) = (starts(), trial.successes, self.servers_of(trial));
@@ -130,7 +145,7 @@ impl Phases {
                 let outcome = self.attempt(trial, server).await;
                 let output =
                     self.stage.context().faults.actions(|actions| std::mem::take(&mut actions.output));
-                let (name, is_done) = (&trial.name, outcome == Outcome::Done);
+                let (name, is_done) = (&trial.name, outcome == ActionEnd::Done);
                 if nth < 2 && (round == 0 || is_done) {
                     let request = format!(
                         "action {name} on {}{}",
@@ -151,9 +166,10 @@ impl Phases {
                 }
                 trial.failing.extend((!is_done).then_some(server));
                 sleep(RESTART).await;
-                if outcome == Outcome::TimedOut || starts() != before {
+                if outcome == ActionEnd::TimedOut || starts() != before {
                     // As at the end of a storm.
-                    let running = cast.servers.iter().zip(&before).filter(|(_, start)| start.is_some());
+                    let running =
+                        participants.servers.iter().zip(&before).filter(|(_, start)| start.is_some());
                     running.for_each(|(server, _)| self.world.restart(server.id()));
                     return false;
                 }
@@ -167,15 +183,19 @@ impl Phases {
     }
 
     /// Repeats the actions that have not succeeded since the last fault, and records those that no longer work.
-    pub(super) async fn repeat_actions(&self, cast: &Cast, front_end: &dyn FrontEnd) {
+    pub(super) async fn repeat_actions(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         let baseline = match self.stage.context().setup.pass.clone() {
             // The test has shut a server down.
-            _ if cast.servers.iter().any(|it| it.has_finished() && self.world.has_ever_listened(it.id())) => {
+            _ if participants
+                .servers
+                .iter()
+                .any(|it| it.has_finished() && self.world.has_ever_listened(it.id())) =>
+            {
                 return;
             }
-            Pass::First => None,
-            Pass::Second(baseline) => Some(baseline),
-            Pass::Only | Pass::Rehearsal { .. } => return,
+            RunPass::First => None,
+            RunPass::Second(baseline) => Some(baseline),
+            RunPass::Only | RunPass::Rehearsal { .. } => return,
         };
         let (mut due, mut others) = (Vec::new(), Vec::new());
         for trial in self.trials() {
@@ -185,7 +205,7 @@ impl Phases {
                     || baseline.as_ref().is_some_and(|it| !it.is_repeatable(&trial.name)) => {}
                 Some(mut failing) => {
                     failing.retain(|server| servers.contains(server));
-                    due.push(Trial { failing, ..trial });
+                    due.push(ActionTrial { failing, ..trial });
                 }
                 None => others.push(trial),
             }
@@ -201,11 +221,11 @@ impl Phases {
                     self.retry(trial).await;
                 }
             }
-            let found = due.iter().map(Trial::measurement).filter(|it| it.share != Share::All);
+            let found = due.iter().map(ActionTrial::measurement).filter(|it| it.share != WorkingShare::All);
             return self.stage.context().evidence.examination(|it| it.shortfalls.extend(found));
         };
         let (give_up_at, mut pause) = (self.world.now() + PROBE_TIMEOUT + self.plan.recovery, RETRY);
-        let works = |trial: &Trial| !baseline.exceeds(&[trial.measurement()]);
+        let works = |trial: &ActionTrial| !baseline.exceeds(&[trial.measurement()]);
         loop {
             for trial in &mut due {
                 self.retry(trial).await;
@@ -234,15 +254,15 @@ impl Phases {
         let is_certain = baseline.survives_actions
             && !(front_end.has_final_checks()
                 || front_end.may_change_members()
-                || self.may_refuse_writes(cast));
-        for Trial { name, last_error, .. } in due {
-            let gap = Gap::ActionStaysBroken { name };
+                || self.may_refuse_writes(participants));
+        for ActionTrial { name, last_error, .. } in due {
+            let gap = MissingEvidence::ActionStaysBroken { name };
             self.record(vec![self.meter.with(|it| it.partial_outage(gap, is_certain, last_error))]);
         }
     }
 
     /// Tries an action where it has failed, and on further servers until it has succeeded somewhere.
-    async fn retry(&self, trial: &mut Trial) {
+    async fn retry(&self, trial: &mut ActionTrial) {
         let mut servers = trial.failing.clone();
         servers.extend(self.servers_of(trial).into_iter().filter(|it| !trial.failing.contains(it)));
         for server in servers {
@@ -250,7 +270,7 @@ impl Phases {
                 continue;
             }
             trial.failing.retain(|other| *other != server);
-            if self.attempt(trial, server).await != Outcome::Done {
+            if self.attempt(trial, server).await != ActionEnd::Done {
                 trial.failing.push(server);
             }
         }

@@ -1,7 +1,7 @@
 //! Reports what a correct system could show too: as a warning, or in a strict test as missing evidence.
 
 use crate::Stage;
-use crate::outcome::Gap;
+use crate::outcome::MissingEvidence;
 use crate::recovery::{Outage, PartialOutages};
 
 /// How a test treats behaviour that may or may not be a bug.
@@ -12,12 +12,12 @@ pub struct Strictness {
     /// What the test says about outages in particular.
     pub partial_outages: PartialOutages,
     /// How the test is written.
-    pub syntax: Syntax,
+    pub syntax: AdviceSyntax,
 }
 
 /// The language in which a warning gives its advice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Syntax {
+pub enum AdviceSyntax {
     /// The keys of a story file.
     Toml,
     /// The methods of a cluster test.
@@ -36,7 +36,7 @@ impl Strictness {
     }
 
     pub(super) fn report_outage(self, stage: &Stage, Outage { gap, prevents_pass, error }: Outage) {
-        let is_declared = self.policy() != PartialOutages::Auto && self.syntax != Syntax::Flags;
+        let is_declared = self.policy() != PartialOutages::Auto && self.syntax != AdviceSyntax::Flags;
         stage.context().evidence.record(|facts| match prevents_pass {
             true => {
                 facts.outage_error = facts.outage_error.take().or(error);
@@ -48,26 +48,36 @@ impl Strictness {
     }
 
     /// Says what was seen, and what the test can declare about it.
-    pub(super) fn warning(self, gap: &Gap) -> String {
+    pub(super) fn warning(self, gap: &MissingEvidence) -> String {
         let declaration = match (gap, self.syntax) {
-            (_, Syntax::Flags) => return format!("{} (--strict fails on this)", gap.warning()),
-            (Gap::IdleServer { name } | Gap::SilentSinceRestart { name }, Syntax::Rust) => {
+            (_, AdviceSyntax::Flags) => return format!("{} (--strict fails on this)", gap.warning()),
+            (
+                MissingEvidence::IdleServer { name } | MissingEvidence::SilentSinceRestart { name },
+                AdviceSyntax::Rust,
+            ) => {
                 format!("call `.idle({name:?})`")
             }
-            (Gap::IdleServer { .. } | Gap::SilentSinceRestart { .. }, _) => {
+            (MissingEvidence::IdleServer { .. } | MissingEvidence::SilentSinceRestart { .. }, _) => {
                 "give its [[node]] `idle = true`".into()
             }
-            (Gap::StateNeverChanges { .. }, Syntax::Rust) => "call `.static_state()`".into(),
-            (Gap::StateNeverChanges { .. }, _) => "give its [[node]] `static-state = true`".into(),
-            (_, Syntax::Rust) => "call `.partial_outages(PartialOutages::Warn)`".into(),
-            (_, Syntax::Toml) => "set `partial-outages = \"warn\"` in [check]".into(),
+            (MissingEvidence::StateNeverChanges { .. }, AdviceSyntax::Rust) => {
+                "call `.static_state()`".into()
+            }
+            (MissingEvidence::StateNeverChanges { .. }, _) => {
+                "give its [[node]] `static-state = true`".into()
+            }
+            (_, AdviceSyntax::Rust) => "call `.partial_outages(PartialOutages::Warn)`".into(),
+            (_, AdviceSyntax::Toml) => "set `partial-outages = \"warn\"` in [check]".into(),
         };
         self.advise(&gap.warning(), &declaration)
     }
 
     pub(super) fn advise(self, what: &str, declaration: &str) -> String {
-        let switch =
-            if self.syntax == Syntax::Rust { "call `.strict()`" } else { "set `strict = true` in [check]" };
+        let switch = if self.syntax == AdviceSyntax::Rust {
+            "call `.strict()`"
+        } else {
+            "set `strict = true` in [check]"
+        };
         format!("{what}; if that is intended, {declaration}; to fail on this, {switch}")
     }
 }

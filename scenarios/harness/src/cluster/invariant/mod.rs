@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use regex_lite::Regex;
 
-pub use self::monitor::Monitor;
+pub use self::monitor::InvariantMonitor;
 use crate::support::terminal::printable;
 
 /// A name that rules can use like a capture group. Its value is the node that printed the line.
@@ -34,13 +34,13 @@ pub struct Invariant {
     line: String,
     /// The names of the values by which lines are grouped. The rule is checked separately for each group.
     per: Vec<String>,
-    rule: Rule,
+    rule: InvariantRule,
     counts_once_sent: bool,
     is_rare: bool,
 }
 
 #[derive(Clone, Debug)]
-enum Rule {
+enum InvariantRule {
     /// All matching lines must agree on the value with this name.
     One(String),
     NeverDecreases(String),
@@ -53,18 +53,18 @@ enum Rule {
 impl Invariant {
     /// Demands that all matching lines have the same `value`.
     pub fn one(line: &str, value: &str) -> Invariant {
-        Invariant::new(line, Rule::One(value.to_owned()))
+        Invariant::new(line, InvariantRule::One(value.to_owned()))
     }
 
     /// Demands that `value` is a number that never decreases. It is decimal, or hexadecimal after `0x`.
     pub fn never_decreases(line: &str, value: &str) -> Invariant {
-        Invariant::new(line, Rule::NeverDecreases(value.to_owned()))
+        Invariant::new(line, InvariantRule::NeverDecreases(value.to_owned()))
     }
 
     /// Demands that at most this many `lines` match `within` any window of virtual time. For a limit on the whole run,
     /// pass [`Duration::MAX`].
     pub fn at_most(line: &str, lines: usize, within: Duration) -> Invariant {
-        Invariant::new(line, Rule::AtMost { lines, within })
+        Invariant::new(line, InvariantRule::AtMost { lines, within })
     }
 
     /// Demands that no line matches.
@@ -72,7 +72,7 @@ impl Invariant {
         Invariant::at_most(line, 0, Duration::MAX)
     }
 
-    fn new(line: &str, rule: Rule) -> Invariant {
+    fn new(line: &str, rule: InvariantRule) -> Invariant {
         let line = line.to_owned();
         Invariant { name: None, line, per: Vec::new(), rule, counts_once_sent: false, is_rare: false }
     }
@@ -100,21 +100,21 @@ impl Invariant {
 
     /// Compiles the pattern, and checks that the rule fits it.
     #[doc(hidden)]
-    pub fn compile(self) -> Result<CompiledInvariant, Flaw> {
-        let pattern = Regex::new(&self.line).map_err(|error| Flaw::Pattern(error.to_string()))?;
+    pub fn compile(self) -> Result<CompiledInvariant, InvariantError> {
+        let pattern = Regex::new(&self.line).map_err(|error| InvariantError::Pattern(error.to_string()))?;
         let known = Vec::from_iter(pattern.capture_names().flatten().chain([NODE, START]).map(str::to_owned));
         let compared = match &self.rule {
-            Rule::One(name) | Rule::NeverDecreases(name) => Some(name),
-            Rule::AtMost { .. } => None,
+            InvariantRule::One(name) | InvariantRule::NeverDecreases(name) => Some(name),
+            InvariantRule::AtMost { .. } => None,
         };
         if let Some(name) = self.per.iter().chain(compared).find(|name| !known.contains(name)) {
-            return Err(Flaw::UnknownValue { name: name.clone(), known });
+            return Err(InvariantError::UnknownValue { name: name.clone(), known });
         }
         if compared.is_some_and(|name| self.per.contains(name)) {
-            return Err(Flaw::ComparedValueInPer);
+            return Err(InvariantError::ComparedValueInPer);
         }
         if self.counts_once_sent && compared.is_none() {
-            return Err(Flaw::OnceSentWithoutValue);
+            return Err(InvariantError::OnceSentWithoutValue);
         }
         let name = printable(&self.name.clone().unwrap_or_else(|| self.default_name()));
         Ok(CompiledInvariant { name, pattern, invariant: self })
@@ -124,10 +124,10 @@ impl Invariant {
         let Invariant { line, per, .. } = self;
         let scope = if per.is_empty() { String::new() } else { format!(" per {}", per.join(" and ")) };
         match &self.rule {
-            Rule::One(name) => format!("one {name}{scope} in /{line}/"),
-            Rule::NeverDecreases(name) => format!("{name} never decreases{scope} in /{line}/"),
-            Rule::AtMost { lines: 0, .. } => format!("no line matches /{line}/"),
-            Rule::AtMost { lines, .. } => format!("at most {lines} lines{scope} match /{line}/"),
+            InvariantRule::One(name) => format!("one {name}{scope} in /{line}/"),
+            InvariantRule::NeverDecreases(name) => format!("{name} never decreases{scope} in /{line}/"),
+            InvariantRule::AtMost { lines: 0, .. } => format!("no line matches /{line}/"),
+            InvariantRule::AtMost { lines, .. } => format!("at most {lines} lines{scope} match /{line}/"),
         }
     }
 }
@@ -142,7 +142,7 @@ pub struct CompiledInvariant {
 
 /// A mistake in an invariant.
 #[derive(Debug, thiserror::Error)]
-pub enum Flaw {
+pub enum InvariantError {
     /// The pattern is invalid, for this reason.
     #[error("`line` is not a regular expression: {0}")]
     Pattern(String),

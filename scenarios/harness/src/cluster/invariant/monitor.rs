@@ -8,48 +8,51 @@ use std::time::Duration;
 use regex_lite::Regex;
 use stormglass_sim::NodeId;
 
-use super::{CompiledInvariant, Invariant, NODE, Rule, START};
+use super::{CompiledInvariant, Invariant, InvariantRule, NODE, START};
 use crate::Stage;
-use crate::outcome::{Failure, Gap, Identity, Verdict, Violation};
+use crate::outcome::{Failure, FailureSignature, MissingEvidence, Verdict, Violation};
 use crate::support::terminal::printable;
 use crate::support::units::span;
 
 /// A log line that has matched the invariant's pattern.
 #[derive(Clone)]
-struct Line {
+struct MatchedLine {
     node: NodeId,
     start: u64,
     /// The number of messages that the node sent between its latest start and this line.
     sends: u64,
     at: Duration,
     text: String,
-    /// The captured value that the rule compares between lines. It is empty for `Rule::AtMost`.
+    /// The captured value that the rule compares between lines. It is empty for `InvariantRule::AtMost`.
     value: String,
 }
 
 /// Two lines of different nodes that violate the rule as soon as both nodes have sent a message.
-struct Contradiction {
-    earlier: Line,
-    later: Line,
+struct ConflictingLines {
+    earlier: MatchedLine,
+    later: MatchedLine,
 }
 
 /// The state of one invariant in a run.
-pub struct Monitor {
+pub struct InvariantMonitor {
     stage: Stage,
     name: String,
     pattern: Regex,
     invariant: Invariant,
     /// The earlier lines that a new line may conflict with, grouped by the values named in `per`.
-    lines: RefCell<BTreeMap<Vec<String>, VecDeque<Line>>>,
-    unsent: RefCell<Vec<Contradiction>>,
+    lines: RefCell<BTreeMap<Vec<String>, VecDeque<MatchedLine>>>,
+    unsent: RefCell<Vec<ConflictingLines>>,
     /// Whether any node has printed a line, matching or not.
     has_read: Cell<bool>,
 }
 
-impl Monitor {
+impl InvariantMonitor {
     /// Begins to check an invariant.
-    pub fn new(stage: &Stage, CompiledInvariant { name, pattern, invariant }: CompiledInvariant) -> Monitor {
-        let monitor = Monitor {
+    pub fn new(
+        stage: &Stage,
+        CompiledInvariant { name, pattern, invariant }: CompiledInvariant,
+    ) -> InvariantMonitor {
+        let monitor = InvariantMonitor {
             stage: stage.clone(),
             name,
             pattern,
@@ -65,7 +68,7 @@ impl Monitor {
     }
 
     fn needs_match(&self) -> bool {
-        !matches!(self.invariant.rule, Rule::AtMost { .. })
+        !matches!(self.invariant.rule, InvariantRule::AtMost { .. })
     }
 
     fn event(&self) -> String {
@@ -74,7 +77,7 @@ impl Monitor {
 
     /// Checks a line that a node has just printed.
     pub fn observe(&self, node: NodeId, text: &str) {
-        let Monitor { name, pattern, invariant: Invariant { per, rule, .. }, .. } = self;
+        let InvariantMonitor { name, pattern, invariant: Invariant { per, rule, .. }, .. } = self;
         self.has_read.set(true);
         self.check_unsent();
         let Some(groups) = pattern.captures(text) else { return };
@@ -87,10 +90,10 @@ impl Monitor {
             (None, _) => String::new(),
         };
         let value = match rule {
-            Rule::One(name) | Rule::NeverDecreases(name) => value_of(name),
-            Rule::AtMost { .. } => String::new(),
+            InvariantRule::One(name) | InvariantRule::NeverDecreases(name) => value_of(name),
+            InvariantRule::AtMost { .. } => String::new(),
         };
-        let line = Line {
+        let line = MatchedLine {
             node,
             start,
             sends: world.sends(node, start),
@@ -98,7 +101,7 @@ impl Monitor {
             text: format!("{text:.300}"),
             value,
         };
-        if matches!(rule, Rule::NeverDecreases(_)) && compare(&line.value, "0").is_none() {
+        if matches!(rule, InvariantRule::NeverDecreases(_)) && compare(&line.value, "0").is_none() {
             let witness = format!("{:?} is not a number{}", line.value, self.quote(&line));
             return self
                 .stage
@@ -117,10 +120,10 @@ impl Monitor {
         earlier.push_back(line);
     }
 
-    fn report(&self, conflict: &str, line: &Line) {
+    fn report(&self, conflict: &str, line: &MatchedLine) {
         let name = &self.name;
         let violation = Violation::new("claim", name, format!("{name}: {conflict}{}", self.quote(line)));
-        let identity = Identity::Assertion { message: name.clone() };
+        let identity = FailureSignature::Assertion { message: name.clone() };
         self.stage
             .context()
             .evidence
@@ -128,33 +131,36 @@ impl Monitor {
     }
 
     /// Returns whether a line counts for other nodes and for later starts of its own.
-    fn is_public(&self, line: &Line) -> bool {
+    fn is_public(&self, line: &MatchedLine) -> bool {
         !self.invariant.counts_once_sent || self.stage.world().sends(line.node, line.start) > line.sends
     }
 
     /// Reports the contradictions whose nodes have both sent by now, and forgets those that a restart has resolved.
     fn check_unsent(&self) {
-        let (Rule::One(name) | Rule::NeverDecreases(name)) = &self.invariant.rule else { return };
-        let may_count = |it: &Line| self.is_public(it) || self.stage.world().starts(it.node) == it.start;
-        for Contradiction { earlier, later } in self.unsent.take() {
+        let (InvariantRule::One(name) | InvariantRule::NeverDecreases(name)) = &self.invariant.rule else {
+            return;
+        };
+        let may_count =
+            |it: &MatchedLine| self.is_public(it) || self.stage.world().starts(it.node) == it.start;
+        for ConflictingLines { earlier, later } in self.unsent.take() {
             if self.is_public(&earlier) && self.is_public(&later) {
                 self.report(&self.change(name, &earlier, &later), &later);
             } else if may_count(&earlier) && may_count(&later) {
-                self.unsent.borrow_mut().push(Contradiction { earlier, later });
+                self.unsent.borrow_mut().push(ConflictingLines { earlier, later });
             }
         }
     }
 
-    fn change(&self, name: &str, earlier: &Line, later: &Line) -> String {
+    fn change(&self, name: &str, earlier: &MatchedLine, later: &MatchedLine) -> String {
         format!("{name} was {:?}, and then {:?}{}", earlier.value, later.value, self.quote(earlier))
     }
 
     /// Describes how `line` conflicts with the `earlier` lines, if it does. Also removes lines from
     /// `earlier` that can no longer cause a conflict.
-    fn conflict(&self, earlier: &mut VecDeque<Line>, line: &Line) -> Option<String> {
+    fn conflict(&self, earlier: &mut VecDeque<MatchedLine>, line: &MatchedLine) -> Option<String> {
         let name = match &self.invariant.rule {
-            Rule::One(name) | Rule::NeverDecreases(name) => name,
-            Rule::AtMost { lines, within } => {
+            InvariantRule::One(name) | InvariantRule::NeverDecreases(name) => name,
+            InvariantRule::AtMost { lines, within } => {
                 earlier.drain(..earlier.partition_point(|it| line.at - it.at > *within));
                 return (earlier.len() >= *lines).then(|| match earlier.front() {
                     None => "this one does".to_owned(),
@@ -167,21 +173,22 @@ impl Monitor {
                 });
             }
         };
-        let is_public = |it: &Line| self.is_public(it);
-        let is_own = |it: &Line| it.node == line.node && it.start == line.start;
-        let contradicts = |it: &&Line| match self.invariant.rule {
-            Rule::One(_) => it.value != line.value,
+        let is_public = |it: &MatchedLine| self.is_public(it);
+        let is_own = |it: &MatchedLine| it.node == line.node && it.start == line.start;
+        let contradicts = |it: &&MatchedLine| match self.invariant.rule {
+            InvariantRule::One(_) => it.value != line.value,
             _ => compare(&line.value, &it.value) == Some(Ordering::Less),
         };
         // A node that contradicts itself has forgotten something. That of another may still be lost in a crash.
-        let counts_now = |it: &Line| is_own(it) || is_public(it) && (it.node == line.node || is_public(line));
+        let counts_now =
+            |it: &MatchedLine| is_own(it) || is_public(it) && (it.node == line.node || is_public(line));
         let conflict = earlier.iter().filter(|it| counts_now(it)).rfind(contradicts);
         let text = conflict.map(|it| self.change(name, it, line));
         let mut unsent = self.unsent.borrow_mut();
         for other in earlier.iter().filter(|it| !counts_now(it) && it.node != line.node).filter(contradicts) {
             // The first contradiction between two nodes is also the first to count.
             if !unsent.iter().any(|it| it.earlier.node == other.node && it.later.node == line.node) {
-                unsent.push(Contradiction { earlier: other.clone(), later: line.clone() });
+                unsent.push(ConflictingLines { earlier: other.clone(), later: line.clone() });
             }
         }
         earlier.drain(..earlier.iter().rposition(is_public).unwrap_or(0));
@@ -189,7 +196,7 @@ impl Monitor {
         text
     }
 
-    fn quote(&self, line: &Line) -> String {
+    fn quote(&self, line: &MatchedLine) -> String {
         format!(
             "\nat {}, {} (start {}): {}",
             span(line.at),
@@ -204,13 +211,13 @@ impl Monitor {
         self.check_unsent();
         let name = self.name.clone();
         if !self.needs_match() && !self.has_read.get() && !self.invariant.is_rare {
-            self.stage.context().evidence.add_gap(Gap::NoOutput { name });
+            self.stage.context().evidence.add_gap(MissingEvidence::NoOutput { name });
         } else if !self.needs_match() || !self.lines.borrow().is_empty() {
             self.stage.context().evidence.record(|facts| facts.check_ran(&name));
         } else if self.invariant.is_rare || self.stage.context().is_rehearsal() {
             self.stage.context().evidence.note(format!("no line matched the invariant {name:?}"));
         } else {
-            self.stage.context().evidence.add_gap(Gap::InvariantUnmatched { name });
+            self.stage.context().evidence.add_gap(MissingEvidence::InvariantUnmatched { name });
         }
     }
 }

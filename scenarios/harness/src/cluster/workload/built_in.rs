@@ -6,14 +6,16 @@ use stormglass_checker::workloads;
 
 use crate::cluster::Workload;
 use crate::history::{BuiltIn, Level, ModelName, ScanRule};
-use crate::workloads::generator::{Mix, Op};
+use crate::workloads::generator::{Op, OpMix};
 use crate::workloads::kv::{KvCodec, KvOp, generator};
 use crate::workloads::list::{ListCodec, ListOp};
-use crate::workloads::logs::{LogCodec, LogOp, Logs, Message};
-use crate::workloads::store::{Feature, Store, StoreCodec, StoreOp, StoreReply, named, rare_operations};
+use crate::workloads::logs::{LogCodec, LogGenerator, LogOp, Message};
+use crate::workloads::store::{
+    Feature, StoreCodec, StoreGenerator, StoreOp, StoreReply, named, rare_operations,
+};
 use crate::workloads::transactions::{TxnCodec, TxnOp, typed};
 use crate::workloads::values::Values;
-use crate::workloads::{Encoded, Plain};
+use crate::workloads::{BasicGenerator, MappedGenerator};
 
 impl Workload<KvOp, Option<String>> {
     /// Creates gets and puts on a key/value store that starts empty.
@@ -72,7 +74,7 @@ impl Workload<ListOp, Vec<u64>> {
             Op::AddElement(element) => ListOp::Append { element },
             other => unreachable!("a list has no {other:?}"),
         };
-        let generator = Encoded::new(Plain::new(Mix::Set), encode);
+        let generator = MappedGenerator::new(BasicGenerator::new(OpMix::Set), encode);
         let mut workload = Workload::untyped(
             generator,
             ListCodec,
@@ -94,7 +96,12 @@ impl Workload<LogOp, Vec<Message>> {
         let checker = BuiltIn::Workload(workloads::Workload::Kafka);
         Workload {
             may_block: true,
-            ..Workload::untyped(Logs::new(Values::Distinctive), LogCodec, checker, Level::Linearizable)
+            ..Workload::untyped(
+                LogGenerator::new(Values::Distinctive),
+                LogCodec,
+                checker,
+                Level::Linearizable,
+            )
         }
     }
 }
@@ -108,7 +115,7 @@ impl Workload<StoreOp, StoreReply> {
     pub fn store(supports: impl IntoIterator<Item = Feature>) -> Self {
         let supports = Vec::from_iter(supports);
         let codec = StoreCodec { rare: rare_operations(&supports) };
-        let generator = Encoded::new(Store::new(supports, Values::Distinctive), named);
+        let generator = MappedGenerator::new(StoreGenerator::new(supports, Values::Distinctive), named);
         Workload::untyped(generator, codec, BuiltIn::Model(ModelName::Kv), Level::Linearizable)
     }
 
@@ -128,7 +135,7 @@ impl Workload<Vec<TxnOp>, Vec<Vec<u64>>> {
         let level =
             Level::all_of(ModelName::ListAppend).into_iter().find(|level| level.isolation() == isolation);
         let level = level.expect("each isolation level has a name");
-        let generator = Encoded::new(Plain::new(Mix::ListAppend), typed);
+        let generator = MappedGenerator::new(BasicGenerator::new(OpMix::ListAppend), typed);
         Workload::untyped(generator, TxnCodec, BuiltIn::Model(ModelName::ListAppend), level)
             .distinctive_values()
     }

@@ -10,13 +10,13 @@ use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::Operation;
 use stormglass_checker::{Model, Next};
 
-use super::{Checking, Classify};
+use super::{CheckMethod, Classify};
 use crate::cluster::run_history::Checker;
 use crate::cluster::{Draw, Workload};
 use crate::history::line::{self, Fields};
-use crate::history::{CheckRules, Conclusion, Decision, Level};
+use crate::history::{CheckRules, CheckVerdict, Decision, Level};
 use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
-use crate::recovery::Access;
+use crate::recovery::DataAccess;
 use crate::workloads::codec::Codec;
 
 /// The most characters of an operation or a reply in the trace.
@@ -56,9 +56,10 @@ impl<Op: Clone + Debug + 'static, Reply: Debug + 'static> Workload<Op, Reply> {
     /// ```
     #[doc(alias = "eventual")]
     pub fn custom(draw: impl FnMut(&mut Draw) -> Op + 'static, is_read: fn(&Op) -> bool) -> Self {
-        let workload = Workload::new(Unknown { is_read, reply: PhantomData }, draw).distinctive_values();
+        let workload =
+            Workload::new(UncheckedModel { is_read, reply: PhantomData }, draw).distinctive_values();
         let codec = Rc::new(DebugCodec { classify: workload.classify.clone(), records: RefCell::default() });
-        Workload { checking: Checking::Untyped { codec, checker: None }, ..workload }
+        Workload { checking: CheckMethod::Untyped { codec, checker: None }, ..workload }
     }
 
     /// Replaces the check of the history. `check` gets all operations in the order of their calls, after each round of
@@ -89,7 +90,7 @@ impl<Op: Clone + Debug + 'static, Reply: Debug + 'static> Workload<Op, Reply> {
             has_typed_format: false,
             ..self.rules
         };
-        Workload { checking: Checking::Untyped { codec, checker: Some(checker) }, rules, ..self }
+        Workload { checking: CheckMethod::Untyped { codec, checker: Some(checker) }, rules, ..self }
     }
 }
 
@@ -97,22 +98,22 @@ fn decision(rules: &CheckRules, result: Result<(), String>) -> Decision {
     let Err(witness) = result else { return Decision::default() };
     let violation =
         Violation::new(ViolationKind::Claim.name(), rules.own_claim.clone().unwrap_or_default(), witness);
-    Conclusion::Failed(Failure::new(Verdict::Safety, violation).into()).into()
+    CheckVerdict::Failed(Failure::new(Verdict::Safety, violation).into()).into()
 }
 
 /// Tells the generator which operations are reads. Nothing is checked against it.
-struct Unknown<Op, Reply> {
+struct UncheckedModel<Op, Reply> {
     is_read: fn(&Op) -> bool,
     reply: PhantomData<Reply>,
 }
 
-impl<Op, Reply> Clone for Unknown<Op, Reply> {
+impl<Op, Reply> Clone for UncheckedModel<Op, Reply> {
     fn clone(&self) -> Self {
-        Unknown { is_read: self.is_read, reply: PhantomData }
+        UncheckedModel { is_read: self.is_read, reply: PhantomData }
     }
 }
 
-impl<Op: Debug, Reply: Debug> Model for Unknown<Op, Reply> {
+impl<Op: Debug, Reply: Debug> Model for UncheckedModel<Op, Reply> {
     type State = ();
     type Input = Op;
     type Output = Reply;
@@ -136,7 +137,7 @@ struct DebugCodec<Op, Reply> {
 
 impl<Op, Reply> DebugCodec<Op, Reply> {
     fn verb(&self, op: &Op) -> &'static str {
-        if (self.classify)(op).access == Access::Read { "read" } else { "write" }
+        if (self.classify)(op).access == DataAccess::Read { "read" } else { "write" }
     }
 }
 

@@ -10,14 +10,14 @@ use std::rc::Rc;
 
 use stormglass_checker::{Model, Phrase};
 
-use self::untyped::Untyped;
+use self::untyped::UntypedHistory;
 use super::Anomaly;
-use super::engine::{Answers, Effect, Ending, Keep, Purpose};
+use super::engine::{OpEnding, ProbeLog, Purpose, ReplyEffect, ReplyTally};
 use super::run_history::{Checker, RunHistory};
 use crate::history::{BuiltIn, CheckRules, Level, Producer};
-use crate::recovery::{Access, Nature, OperationKind, Task};
+use crate::recovery::{DataAccess, OpCategory, OperationKind, ProbeOp};
 use crate::story::history::is_blind_write;
-use crate::support::rng::Dice;
+use crate::support::rng::SmallRng;
 use crate::workloads::Generate;
 use crate::workloads::checking::decide;
 use crate::workloads::codec::Codec;
@@ -48,7 +48,7 @@ pub struct Workload<Op, Reply> {
     pub(crate) rules: CheckRules,
     /// Whether a correct system may leave an operation unanswered until another one is performed.
     pub(crate) may_block: bool,
-    pub(crate) checking: Checking<Op, Reply>,
+    pub(crate) checking: CheckMethod<Op, Reply>,
 }
 
 pub(crate) type Classify<Op> = Rc<dyn Fn(&Op) -> OperationClass>;
@@ -56,21 +56,22 @@ pub(crate) type Classify<Op> = Rc<dyn Fn(&Op) -> OperationClass>;
 /// The name of an operation, and what it does to the data.
 pub(crate) struct OperationClass {
     pub(crate) name: String,
-    pub(crate) access: Access,
+    pub(crate) access: DataAccess,
 }
 
 /// How a history is recorded and checked.
-pub(crate) enum Checking<Op, Reply> {
-    Model(OpenJournal<Op, Reply>),
+pub(crate) enum CheckMethod<Op, Reply> {
+    Model(OpenHistory<Op, Reply>),
     Untyped { codec: Rc<dyn Codec<Op, Reply>>, checker: Option<Checker> },
 }
 
-type OpenJournal<Op, Reply> = Box<dyn FnOnce(&Stage, Tally, Option<u64>) -> Box<dyn Journal<Op, Reply>>>;
+type OpenHistory<Op, Reply> =
+    Box<dyn FnOnce(&Stage, SharedTally, Option<u64>) -> Box<dyn OpHistory<Op, Reply>>>;
 
 /// The random choices for one operation. `shrink` can leave out an operation without changing the others.
 #[derive(Debug)]
 pub struct Draw {
-    dice: Dice,
+    rng: SmallRng,
     bias: Bias,
     number: u64,
 }
@@ -78,13 +79,13 @@ pub struct Draw {
 impl Draw {
     /// Draws a number in `0..limit`.
     pub fn below(&mut self, limit: u64) -> u64 {
-        self.dice.below(limit)
+        self.rng.below(limit)
     }
 
     /// Decides whether the operation should only read. The share of reads varies between seeds and during a storm, because
     /// writes often repair a stale replica before anything reads it.
     pub fn is_read(&mut self) -> bool {
-        self.dice.percent(self.bias.read_percent.unwrap_or(50))
+        self.rng.percent(self.bias.read_percent.unwrap_or(50))
     }
 
     /// Returns a number that no other operation of the run gets, as a value to write.
@@ -113,7 +114,7 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
     where
         M: Model<Input = Op, Output = Reply> + Clone + 'static,
     {
-        let generator = Own {
+        let generator = UserGenerator {
             model: model.clone(),
             draw: Box::new(draw),
             drawn: 0,
@@ -126,21 +127,22 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
             name: classifier.describe(op, None).verb.to_owned(),
             access: access_of(&classifier, op),
         });
-        let open_journal = move |stage: &Stage, tally: Tally, budget| -> Box<dyn Journal<Op, Reply>> {
-            let answers = tally.clone();
-            let unchecked = History::new(model.clone());
-            let final_from = move || answers.borrow().final_from.map(|time| time.as_nanos() as u64);
-            let history = stage.history_with_final_reads(model, final_from);
-            history.set_budget(budget);
-            Box::new(Typed { stage: stage.clone(), history, unchecked, tally })
-        };
+        let open_journal =
+            move |stage: &Stage, tally: SharedTally, budget| -> Box<dyn OpHistory<Op, Reply>> {
+                let answers = tally.clone();
+                let unchecked = History::new(model.clone());
+                let final_from = move || answers.borrow().final_from.map(|time| time.as_nanos() as u64);
+                let history = stage.history_with_final_reads(model, final_from);
+                history.set_budget(budget);
+                Box::new(TypedHistory { stage: stage.clone(), history, unchecked, tally })
+            };
         Workload {
             generator: Box::new(generator),
             final_reads: None,
             classify,
             rules: CheckRules::new(Producer::RustTest, None, Level::Linearizable),
             may_block: true,
-            checking: Checking::Model(Box::new(open_journal)),
+            checking: CheckMethod::Model(Box::new(open_journal)),
         }
     }
 
@@ -190,7 +192,7 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
             classify: Rc::new(move |op| OperationClass::of(&classifier.request(op))),
             rules: CheckRules::new(Producer::RustTest, Some(checker), level),
             may_block: false,
-            checking: Checking::Untyped { codec, checker: Some(Box::new(decide)) },
+            checking: CheckMethod::Untyped { codec, checker: Some(Box::new(decide)) },
         }
     }
 
@@ -198,27 +200,27 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
     pub(super) fn start(
         self,
         stage: &Stage,
-        tally: Tally,
+        tally: SharedTally,
         checks_convergence: bool,
-    ) -> Result<Started<Op, Reply>, String> {
+    ) -> Result<ActiveWorkload<Op, Reply>, String> {
         validate(&self.rules)?;
         let journal = match self.checking {
-            Checking::Model(open) => open(stage, tally, self.rules.budget),
+            CheckMethod::Model(open) => open(stage, tally, self.rules.budget),
             _ if self.rules.budget.is_some() && self.rules.model().is_none() => {
                 return Err(
                     "`budget` limits a search, which the check of this workload does not make".to_owned()
                 );
             }
-            Checking::Untyped { checker: None, .. } if !checks_convergence => {
+            CheckMethod::Untyped { checker: None, .. } if !checks_convergence => {
                 return Err("`Workload::custom` needs `checked_by`, or a cluster with `converges`".to_owned());
             }
-            Checking::Untyped { codec, checker } => {
+            CheckMethod::Untyped { codec, checker } => {
                 tally.borrow_mut().rare = codec.rare();
                 let history = RunHistory::open(stage, self.rules, checker, tally);
-                Box::new(Untyped { stage: stage.clone(), history, codec, classify: self.classify })
+                Box::new(UntypedHistory { stage: stage.clone(), history, codec, classify: self.classify })
             }
         };
-        Ok(Started { generator: RefCell::new(self.generator), final_reads: self.final_reads, journal })
+        Ok(ActiveWorkload { generator: RefCell::new(self.generator), final_reads: self.final_reads, journal })
     }
 }
 
@@ -237,22 +239,22 @@ fn validate(rules: &CheckRules) -> Result<(), String> {
     Ok(())
 }
 
-fn access_of<M: Model>(model: &M, input: &M::Input) -> Access {
+fn access_of<M: Model>(model: &M, input: &M::Input) -> DataAccess {
     match model.read_only(input, None) {
-        true => Access::Read,
-        false => Access::Write(Vec::from_iter(model.key(input).map(str::to_owned))),
+        true => DataAccess::Read,
+        false => DataAccess::Write(Vec::from_iter(model.key(input).map(str::to_owned))),
     }
 }
 
 /// A workload during a run.
-pub(crate) struct Started<Op, Reply> {
+pub(crate) struct ActiveWorkload<Op, Reply> {
     pub(crate) generator: RefCell<Box<dyn Generate<Op, Reply>>>,
     pub(crate) final_reads: Option<Vec<Op>>,
-    pub(crate) journal: Box<dyn Journal<Op, Reply>>,
+    pub(crate) journal: Box<dyn OpHistory<Op, Reply>>,
 }
 
 /// The user's generator.
-struct Own<M: Model> {
+struct UserGenerator<M: Model> {
     model: M,
     draw: Box<DrawOperation<M::Input>>,
     drawn: u64,
@@ -265,15 +267,15 @@ struct Own<M: Model> {
 
 type DrawOperation<Op> = dyn FnMut(&mut Draw) -> Op;
 
-impl<M: Model> Own<M> {
+impl<M: Model> UserGenerator<M> {
     fn draw(&mut self, random: u64, bias: Bias) -> M::Input {
         self.drawn += 1;
         let number = if self.values == Values::Distinctive { distinctive(self.drawn) } else { self.drawn };
-        (self.draw)(&mut Draw { dice: Dice(random), bias, number })
+        (self.draw)(&mut Draw { rng: SmallRng(random), bias, number })
     }
 }
 
-impl<M: Model<Input: Clone>> Generate<M::Input, M::Output> for Own<M> {
+impl<M: Model<Input: Clone>> Generate<M::Input, M::Output> for UserGenerator<M> {
     fn set_values(&mut self, values: Values) {
         self.values = values;
     }
@@ -290,21 +292,21 @@ impl<M: Model<Input: Clone>> Generate<M::Input, M::Output> for Own<M> {
         op
     }
 
-    fn probe(&mut self, task: &Task, random: u64) -> Option<M::Input> {
-        if *task == Task::Read {
+    fn probe(&mut self, task: &ProbeOp, random: u64) -> Option<M::Input> {
+        if *task == ProbeOp::Read {
             return self.reads.values().next().cloned();
         }
-        let mut dice = Dice(random);
-        if let Task::Operation(name) = task {
+        let mut rng = SmallRng(random);
+        if let ProbeOp::Operation(name) = task {
             return (0..MAX_DRAWS).find_map(|_| {
-                Some(self.draw(dice.below(u64::MAX), Bias::default()))
+                Some(self.draw(rng.below(u64::MAX), Bias::default()))
                     .filter(|op| self.model.describe(op, None).verb == name)
             });
         }
         let bias = Bias { read_percent: Some(0), ..Bias::default() };
         (0..MAX_DRAWS).find_map(|_| {
-            let op = self.draw(dice.below(u64::MAX), bias);
-            let has_other_key = matches!(task, Task::WriteKey(key) if self.model.key(&op) != Some(key));
+            let op = self.draw(rng.below(u64::MAX), bias);
+            let has_other_key = matches!(task, ProbeOp::WriteKey(key) if self.model.key(&op) != Some(key));
             (!self.model.read_only(&op, None) && !has_other_key).then_some(op)
         })
     }
@@ -312,7 +314,7 @@ impl<M: Model<Input: Clone>> Generate<M::Input, M::Output> for Own<M> {
     fn kinds(&self) -> Vec<OperationKind> {
         self.verbs
             .iter()
-            .map(|verb| OperationKind { name: (*verb).to_owned(), nature: Nature::Custom })
+            .map(|verb| OperationKind { name: (*verb).to_owned(), category: OpCategory::Custom })
             .collect()
     }
 
@@ -322,22 +324,22 @@ impl<M: Model<Input: Clone>> Generate<M::Input, M::Output> for Own<M> {
 }
 
 /// What the phases and the check need to know about a history.
-pub(crate) type Tally = Rc<RefCell<Answers>>;
+pub(crate) type SharedTally = Rc<RefCell<ReplyTally>>;
 
 /// The history of a cluster test in Rust, in the types of its workload.
 ///
 /// A client reports each operation with `call`, then with `set_session` for each server that it tries, and at last with
 /// `answer` or `fail`, unless the outcome is unknown. All get the same purpose. A reply of the wrong form ends the run.
 /// `is_valid` and `reopen` come between two rounds of final reads, and `record_end` comes last.
-pub(crate) trait Journal<Op, Reply> {
+pub(crate) trait OpHistory<Op, Reply> {
     fn name(&self, op: &Op) -> String;
 
-    fn access(&self, op: &Op) -> Access;
+    fn access(&self, op: &Op) -> DataAccess;
 
     /// Describes the latest operation of a client, which had this purpose, with its answer if it has one.
     fn describe_latest(&self, client: &str, purpose: Purpose) -> Option<String>;
     fn call(&self, client: &str, op: &Op, purpose: Purpose) -> Call;
-    fn answer(&self, call: Call, op: &Op, reply: Reply, purpose: Purpose) -> Ending;
+    fn answer(&self, call: Call, op: &Op, reply: Reply, purpose: Purpose) -> OpEnding;
     /// Records that a call has certainly had no effect.
     fn fail(&self, call: Call, purpose: Purpose);
     /// Records the connection that has carried a call.
@@ -357,21 +359,21 @@ pub(crate) trait Journal<Op, Reply> {
 }
 
 /// The history of the user's own model, whose operations have no untyped form.
-struct Typed<M: Model> {
+struct TypedHistory<M: Model> {
     stage: Stage,
     history: History<M>,
     /// The probes that only the trace shows.
     unchecked: History<M>,
-    tally: Tally,
+    tally: SharedTally,
 }
 
-impl<M: Model> Typed<M> {
+impl<M: Model> TypedHistory<M> {
     fn history_for(&self, purpose: Purpose) -> &History<M> {
-        if purpose == Purpose::Probe(Keep::InTrace) { &self.unchecked } else { &self.history }
+        if purpose == Purpose::Probe(ProbeLog::InTrace) { &self.unchecked } else { &self.history }
     }
 }
 
-impl<M: Model<Input: Clone>> Journal<M::Input, M::Output> for Typed<M> {
+impl<M: Model<Input: Clone>> OpHistory<M::Input, M::Output> for TypedHistory<M> {
     fn name(&self, input: &M::Input) -> String {
         self.history.with_model(|model| model.describe(input, None).verb.to_owned())
     }
@@ -380,7 +382,7 @@ impl<M: Model<Input: Clone>> Journal<M::Input, M::Output> for Typed<M> {
         self.history_for(purpose).describe_latest(client)
     }
 
-    fn access(&self, input: &M::Input) -> Access {
+    fn access(&self, input: &M::Input) -> DataAccess {
         self.history.with_model(|model| access_of(model, input))
     }
 
@@ -395,10 +397,10 @@ impl<M: Model<Input: Clone>> Journal<M::Input, M::Output> for Typed<M> {
         self.history_for(purpose).call(client, input.clone())
     }
 
-    fn answer(&self, call: Call, input: &M::Input, output: M::Output, purpose: Purpose) -> Ending {
+    fn answer(&self, call: Call, input: &M::Input, output: M::Output, purpose: Purpose) -> OpEnding {
         let phase = self.stage.world().activity(|activity| activity.phase);
         let effect = self.history.with_model(|model| {
-            let effect = Effect {
+            let effect = ReplyEffect {
                 observes: !is_blind_write(&model.role(input, Some(&output))),
                 changes: !model.read_only(input, None),
                 is_refusal: model.read_only(input, Some(&output)),
@@ -409,7 +411,7 @@ impl<M: Model<Input: Clone>> Journal<M::Input, M::Output> for Typed<M> {
             effect
         });
         self.history_for(purpose).returned(call, output);
-        if effect.changes && effect.is_refusal { Ending::Declined } else { Ending::Answered }
+        if effect.changes && effect.is_refusal { OpEnding::Declined } else { OpEnding::Answered }
     }
 
     fn fail(&self, call: Call, purpose: Purpose) {

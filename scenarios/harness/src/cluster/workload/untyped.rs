@@ -6,19 +6,19 @@ use std::time::Duration;
 use stormglass_checker::workloads::Operation;
 use stormglass_sim::guard::unguarded;
 
-use super::{Classify, Journal, OperationClass};
+use super::{Classify, OpHistory, OperationClass};
 use crate::cluster::VALID;
-use crate::cluster::engine::{Ending, Keep, Purpose};
+use crate::cluster::engine::{OpEnding, ProbeLog, Purpose};
 use crate::cluster::run_history::{OpenCall, RunHistory, attempt_of};
 use crate::outcome::{Verdict, Violation};
-use crate::recovery::{Access, Attempt};
+use crate::recovery::{Attempt, DataAccess};
 use crate::workloads::codec::Codec;
 use crate::{Call, Stage};
 
 impl OperationClass {
     pub(crate) fn of(request: &Operation) -> OperationClass {
         let Attempt { name, mut access, .. } = attempt_of(request, Duration::ZERO);
-        if let Access::Write(keys) = &mut access {
+        if let DataAccess::Write(keys) = &mut access {
             // The keys of a transaction are JSON.
             keys.iter_mut().for_each(|key| key.retain(|c| c != '"'));
         }
@@ -26,7 +26,7 @@ impl OperationClass {
     }
 }
 
-pub(crate) struct Untyped<Op, Reply> {
+pub(crate) struct UntypedHistory<Op, Reply> {
     pub(crate) stage: Stage,
     pub(crate) history: Rc<RunHistory>,
     pub(crate) codec: Rc<dyn Codec<Op, Reply>>,
@@ -34,12 +34,12 @@ pub(crate) struct Untyped<Op, Reply> {
 }
 
 // The history is used as code of the simulator, so that no thread is preempted while it has borrowed it.
-impl<Op, Reply> Journal<Op, Reply> for Untyped<Op, Reply> {
+impl<Op, Reply> OpHistory<Op, Reply> for UntypedHistory<Op, Reply> {
     fn name(&self, op: &Op) -> String {
         unguarded(|| (self.classify)(op).name)
     }
 
-    fn access(&self, op: &Op) -> Access {
+    fn access(&self, op: &Op) -> DataAccess {
         unguarded(|| (self.classify)(op).access)
     }
 
@@ -54,7 +54,7 @@ impl<Op, Reply> Journal<Op, Reply> for Untyped<Op, Reply> {
                 purpose == Purpose::Workload && self.history.answers.borrow().final_from.is_some();
             let index =
                 self.history.call(client, request, self.codec.describe(op, None), None, purpose).index;
-            if purpose != Purpose::Probe(Keep::InTrace) {
+            if purpose != Purpose::Probe(ProbeLog::InTrace) {
                 self.codec.keep(index, op, None);
             }
             Call(index)
@@ -65,12 +65,12 @@ impl<Op, Reply> Journal<Op, Reply> for Untyped<Op, Reply> {
         unguarded(|| self.history.set_session(OpenCall { index: call.0, purpose }, session as u32));
     }
 
-    fn answer(&self, Call(index): Call, op: &Op, reply: Reply, purpose: Purpose) -> Ending {
+    fn answer(&self, Call(index): Call, op: &Op, reply: Reply, purpose: Purpose) -> OpEnding {
         unguarded(|| match self.codec.answered(op, &reply) {
             Ok(answered) => {
                 let call = OpenCall { index, purpose };
                 self.history.answer(call, answered, self.codec.describe(op, Some(&reply)));
-                if purpose != Purpose::Probe(Keep::InTrace) {
+                if purpose != Purpose::Probe(ProbeLog::InTrace) {
                     self.codec.keep(index, op, Some(reply));
                 }
                 self.history.attempt(call).ending
@@ -78,7 +78,7 @@ impl<Op, Reply> Journal<Op, Reply> for Untyped<Op, Reply> {
             Err(expected) => {
                 let witness = format!("the reply to `{}` must be {expected}", self.codec.describe(op, None));
                 self.stage.context().evidence.end(Verdict::Broken, Violation::new("harness", VALID, witness));
-                Ending::Unknown
+                OpEnding::Unknown
             }
         })
     }

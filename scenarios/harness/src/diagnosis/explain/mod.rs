@@ -16,15 +16,15 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use stormglass_sim::chance::{Decision, Overrides, Redraw};
 
-use super::shrink::{Goal, event_limit};
-use crate::campaign::{Pool, Unit, Workers};
+use super::shrink::{ShrinkGoal, event_limit};
+use crate::campaign::{Pool, RunRequest, Workers};
 use crate::outcome::{RunResult, Verdict};
 use crate::support::error::CommandError;
 pub(crate) use plot::plot;
-use sentence::Trace;
+use sentence::NumberedEvents;
 
 /// The resolution of the search.
-pub(crate) struct Effort {
+pub(crate) struct ExplainBudget {
     pub(crate) workers: Workers,
     /// The number of moments between the start of the run and its end.
     pub(crate) moments: u64,
@@ -34,7 +34,7 @@ pub(crate) struct Effort {
 
 /// The probability of the failure at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub(crate) struct Moment {
+pub(crate) struct FailureEstimate {
     /// Virtual time.
     pub(crate) at_ns: u64,
     /// The number of decisions before it.
@@ -45,7 +45,7 @@ pub(crate) struct Moment {
     pub(crate) failed: u64,
 }
 
-impl Moment {
+impl FailureEstimate {
     pub(crate) fn probability(self) -> f64 {
         self.failed as f64 / self.futures.max(1) as f64
     }
@@ -54,8 +54,8 @@ impl Moment {
 /// The decision at which the probability of the failure rises most.
 #[derive(Debug, Serialize)]
 pub(crate) struct DecisiveStep {
-    pub(crate) before: Moment,
-    pub(crate) after: Moment,
+    pub(crate) before: FailureEstimate,
+    pub(crate) after: FailureEstimate,
     pub(crate) decision: Decision,
     /// A description of the decision.
     pub(crate) sentence: String,
@@ -65,9 +65,9 @@ pub(crate) struct DecisiveStep {
 #[derive(Debug, Serialize)]
 pub struct Explanation {
     /// The probability over the whole run.
-    pub(crate) curve: Vec<Moment>,
+    pub(crate) curve: Vec<FailureEstimate>,
     /// The two consecutive moments of the curve between which the probability rises most.
-    pub(crate) steepest: [Moment; 2],
+    pub(crate) steepest: [FailureEstimate; 2],
     /// `None` if the probability does not rise at a single decision: the failure was certain from the start,
     /// or became likely gradually.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -81,34 +81,34 @@ pub struct Explanation {
     pub(crate) holding: Option<Overrides>,
 }
 
-/// Explains the failing run `unit`. Calls `progress` with the number of runs so far.
+/// Explains the failing run `request`. Calls `progress` with the number of runs so far.
 ///
 /// # Errors
 /// If the run does not fail or makes no decisions, or a worker cannot be started.
 pub(crate) fn explain(
-    unit: Unit,
-    effort: &Effort,
+    request: RunRequest,
+    effort: &ExplainBudget,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Explanation, CommandError> {
     let mut pool = effort.workers.pool();
     let trace = std::env::temp_dir().join(format!("stormglass-explain-{}.jsonl", std::process::id()));
-    let unit = without_cut_off(&mut pool, unit)?;
-    let traced = Unit { trace: Some(trace.clone()), ..unit.clone() };
+    let request = without_cut_off(&mut pool, request)?;
+    let traced = RunRequest { trace: Some(trace.clone()), ..request.clone() };
     let (outcome, decisions) = pool.record(traced)?;
     let lines = std::fs::read_to_string(&trace).unwrap_or_default();
     _ = std::fs::remove_file(&trace);
-    let failure = Goal::of(&outcome)?;
+    let failure = ShrinkGoal::of(&outcome)?;
     if decisions.is_empty() || outcome.digest.is_none() {
         return Err(CommandError::usage(format!(
             "{}: cannot be explained: the run made no random decisions, or it ended its process",
             outcome.reference()
         )));
     }
-    let trace = Trace::read(&lines);
-    let unit = Unit { max_events: event_limit(&outcome), ..unit };
+    let trace = NumberedEvents::read(&lines);
+    let request = RunRequest { max_events: event_limit(&outcome), ..request };
     let times = times(&decisions, &trace);
     let holding = BTreeMap::new();
-    let mut estimator = Estimator { pool, unit, failure, times, runs: 1, progress, holding };
+    let mut estimator = Estimator { pool, request, failure, times, runs: 1, progress, holding };
 
     let moments = grid(&estimator.times, outcome.at_ns, effort.moments);
     let curve = estimator.estimate(&moments, effort.futures)?;
@@ -135,22 +135,22 @@ pub(crate) fn explain(
 
 /// Removes the run's cut-off time if it fails the same way without one, since a continuation may take longer
 /// to fail.
-fn without_cut_off(pool: &mut Pool, unit: Unit) -> Result<Unit, CommandError> {
-    if unit.until_ns.is_none() {
-        return Ok(unit);
+fn without_cut_off(pool: &mut Pool, request: RunRequest) -> Result<RunRequest, CommandError> {
+    if request.until_ns.is_none() {
+        return Ok(request);
     }
-    let whole = Unit { until_ns: None, ..unit.clone() };
-    let outcomes = pool.run_all(vec![unit.clone(), whole.clone()])?;
-    Ok(if Goal::of(&outcomes[0])?.matches(&outcomes[1]) { whole } else { unit })
+    let whole = RunRequest { until_ns: None, ..request.clone() };
+    let outcomes = pool.run_all(vec![request.clone(), whole.clone()])?;
+    Ok(if ShrinkGoal::of(&outcomes[0])?.matches(&outcomes[1]) { whole } else { request })
 }
 
-fn rise(pair: &[Moment]) -> f64 {
+fn rise(pair: &[FailureEstimate]) -> f64 {
     pair[1].probability() - pair[0].probability()
 }
 
 /// Returns the time of each decision: that of the event that caused it, but never earlier than the decision
 /// before.
-fn times(decisions: &[Decision], trace: &Trace) -> Vec<u64> {
+fn times(decisions: &[Decision], trace: &NumberedEvents) -> Vec<u64> {
     let mut last = 0;
     let at = decisions.iter().map(|decision| {
         last = trace.at(decision.cause).unwrap_or(0).max(last);
@@ -174,8 +174,8 @@ fn grid(times: &[u64], end: u64, moments: u64) -> Vec<u64> {
 /// Estimates probabilities.
 struct Estimator<'a> {
     pool: Pool,
-    unit: Unit,
-    failure: Goal,
+    request: RunRequest,
+    failure: ShrinkGoal,
     times: Vec<u64>,
     runs: u64,
     progress: &'a mut dyn FnMut(u64),
@@ -185,25 +185,25 @@ struct Estimator<'a> {
 
 impl Estimator<'_> {
     /// Estimates the probability of the failure at each moment.
-    fn estimate(&mut self, moments: &[u64], futures: u64) -> Result<Vec<Moment>, CommandError> {
+    fn estimate(&mut self, moments: &[u64], futures: u64) -> Result<Vec<FailureEstimate>, CommandError> {
         let mut estimates = Vec::new();
         for &kept in moments {
-            let units: Vec<Unit> = (0..futures)
+            let requests: Vec<RunRequest> = (0..futures)
                 .map(|salt| {
-                    let mut overrides = self.unit.overrides.clone();
+                    let mut overrides = self.request.overrides.clone();
                     overrides.redraws.retain(|redraw| redraw.after < kept);
                     overrides.redraws.push(Redraw { after: kept, salt });
-                    Unit { overrides, may_branch: true, ..self.unit.clone() }
+                    RunRequest { overrides, may_branch: true, ..self.request.clone() }
                 })
                 .collect();
-            let outcomes = self.pool.run_all(units.clone())?;
+            let outcomes = self.pool.run_all(requests.clone())?;
             let holds = outcomes.iter().position(|outcome| outcome.verdict == Verdict::Holds);
             if let Some(index) = holds {
-                self.holding.insert(kept, units[index].overrides.clone());
+                self.holding.insert(kept, requests[index].overrides.clone());
             }
             let failed = outcomes.iter().filter(|outcome| self.failure.matches(outcome)).count() as u64;
             let at_ns = kept.checked_sub(1).map_or(0, |last| self.times[last as usize]);
-            estimates.push(Moment { at_ns, kept, futures, failed });
+            estimates.push(FailureEstimate { at_ns, kept, futures, failed });
             self.runs += futures;
             (self.progress)(self.runs);
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::Moment;
+use super::FailureEstimate;
 use crate::support::units::span;
 
 /// The height of the plot in lines.
@@ -13,7 +13,7 @@ const WIDTH: usize = 2;
 
 /// Returns a plot with one bar per moment, whose height is the probability of the failure. Marks the moment
 /// with this index.
-pub(crate) fn plot(curve: &[Moment], marked: Option<usize>) -> String {
+pub(crate) fn plot(curve: &[FailureEstimate], marked: Option<usize>) -> String {
     const PARTS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     let mut text = String::new();
     for row in (0..HEIGHT).rev() {
@@ -48,7 +48,7 @@ mod tests {
 
     #[test]
     fn the_height_of_a_bar_is_the_probability() {
-        let moment = |at_ns, failed| Moment { at_ns, kept: 0, futures: 100, failed };
+        let moment = |at_ns, failed| FailureEstimate { at_ns, kept: 0, futures: 100, failed };
         let curve = [moment(0, 0), moment(500_000_000, 50), moment(1_000_000_000, 100)];
         let text = plot(&curve, Some(1));
         let lines: Vec<&str> = text.lines().collect();

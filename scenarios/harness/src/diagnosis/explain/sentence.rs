@@ -13,18 +13,18 @@ use crate::support::units::span;
 use crate::support::value_text;
 
 /// The events of a run, by their numbers.
-pub(super) struct Trace {
+pub(super) struct NumberedEvents {
     /// The first one has the number 1.
     events: Vec<Value>,
     /// The operations of clients, notes, states and logs.
     remarks: Vec<Value>,
 }
 
-impl Trace {
-    pub(super) fn read(lines: &str) -> Trace {
+impl NumberedEvents {
+    pub(super) fn read(lines: &str) -> NumberedEvents {
         let lines = lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         let (remarks, events) = lines.partition(|line| line["id"].is_null());
-        Trace { events, remarks }
+        NumberedEvents { events, remarks }
     }
 
     /// Returns the time of the event with this number, in nanoseconds.
@@ -45,7 +45,7 @@ impl Trace {
 }
 
 /// Describes a decision, without a full stop at the end.
-pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &Trace) -> String {
+pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &NumberedEvents) -> String {
     let Decision { stream, kind, value, calm, index, .. } = decision;
     let happened = if value == calm { "did not happen" } else { "happened" };
     let took_part = if value == calm { "was left out" } else { "took part" };
@@ -81,7 +81,7 @@ pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &Trace) -> 
             format!("a `select!` on {node} tried its branch {} first", value + 1)
         }
         RandomStream::Other(StreamName::Random(node)) => {
-            format!("{node} made a random choice{}", sequel(decision, trace))
+            format!("{node} made a random choice{}", later_line(decision, trace))
         }
         RandomStream::Other(StreamName::Disk(node)) => format!("on the disk of {node} {}", on_disk(decision)),
         RandomStream::Other(StreamName::Tcp { .. }) => {
@@ -94,13 +94,13 @@ pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &Trace) -> 
             format!("`{stream}` {}", state[usize::from(value != calm)])
         }
         RandomStream::Other(StreamName::Named(_)) => {
-            format!("the story made its choice of `{stream}`{}", sequel(decision, trace))
+            format!("the story made its choice of `{stream}`{}", later_line(decision, trace))
         }
     }
 }
 
 /// Says what the step that drew a random number did next. Only the program knows what the number itself means.
-fn sequel(decision: &Decision, trace: &Trace) -> String {
+fn later_line(decision: &Decision, trace: &NumberedEvents) -> String {
     let text = |line: &Value, field: &str| {
         line[field].as_str().map(|text| value_text::payload(text, 80)).unwrap_or_default()
     };
@@ -154,7 +154,7 @@ fn is_disk_event(decision: &Decision) -> bool {
 }
 
 /// Describes a fault of the weather, with its node if the trace names it.
-fn weather_fault(fault: FaultName, decision: &Decision, trace: &Trace) -> String {
+fn weather_fault(fault: FaultName, decision: &Decision, trace: &NumberedEvents) -> String {
     let event = match fault {
         _ if [Kind::Crashes.name(), CrashPoint::Synced.into(), CrashPoint::Replying.into()]
             .contains(&fault) =>
@@ -173,7 +173,7 @@ fn weather_fault(fault: FaultName, decision: &Decision, trace: &Trace) -> String
 }
 
 /// Describes a choice of the schedule.
-fn choice(decision: &Decision, trace: &Trace) -> String {
+fn choice(decision: &Decision, trace: &NumberedEvents) -> String {
     let next = trace.after(decision.cause).iter().find(|event| event["event"] == "run");
     let task = next.map_or_else(
         || "a task".to_owned(),
@@ -188,7 +188,7 @@ fn choice(decision: &Decision, trace: &Trace) -> String {
 
 /// Describes the message that a link decided about. If a step sends several messages to one node, the link
 /// decides about them in order.
-fn message(decision: &Decision, all: &[Decision], trace: &Trace, from: &str, to: &str) -> String {
+fn message(decision: &Decision, all: &[Decision], trace: &NumberedEvents, from: &str, to: &str) -> String {
     let key = |decision: &Decision| (decision.stream.clone(), decision.kind.clone(), decision.cause);
     let same_step = all.iter().filter(|other| key(other) == key(decision));
     let position = same_step.take_while(|other| other.index != decision.index).count();
@@ -233,7 +233,7 @@ mod tests {
 
     #[test]
     fn decisions_are_described_with_their_events() {
-        let trace = Trace::read(
+        let trace = NumberedEvents::read(
             r#"{"id":1,"at":5,"node":"a","event":"run","task":0}
 {"id":2,"at":5,"node":"a","event":"send","cause":1,"to":"b","kind":"Put"}
 {"id":3,"at":5,"node":"a","event":"send","cause":1,"to":"b","kind":"Get","reply":"yes"}

@@ -2,10 +2,10 @@
 
 use stormglass_sim::chance::{Decision, Overrides};
 
-use super::{Effort, Limit, Save};
+use super::{ExhaustedBudget, SaveSmaller, ShrinkBudget};
 use crate::campaign::batch::read_decisions;
-use crate::campaign::{Baseline, Finding, Meter, Pool, TimeBudget, Unit, measure};
-use crate::outcome::{Failure, Lineage, Profile, RunResult, Tolerance, Verdict, Violation};
+use crate::campaign::{BudgetClock, Pool, Reproduction, RunRequest, SavedRun, TimeBudget, measure};
+use crate::outcome::{Failure, RunOrigin, RunResult, StoryKind, Tolerance, Verdict, Violation};
 use crate::run::MAX_EVENTS;
 use crate::support::error::CommandError;
 use crate::support::unguarded::LIKELY_CAUSE;
@@ -23,22 +23,22 @@ const RARE_FAILURES: u64 = 3;
 /// Runs the candidates of a search, within its budget.
 pub(super) trait Candidates {
     /// Returns the run of which the candidates are variations.
-    fn subject(&mut self) -> &mut Unit;
+    fn subject(&mut self) -> &mut RunRequest;
 
     /// Returns the failures that every smaller run must have.
-    fn goal(&self) -> Goal;
+    fn goal(&self) -> ShrinkGoal;
 
     /// Runs units in order, and shows each with a safety violation or the same failure to `accepts`. Returns the index of the first that is
     /// accepted. Stops when the part `deadline` of the budget is spent.
     fn first_accepted(
         &mut self,
-        units: &[Unit],
+        requests: &[RunRequest],
         deadline: f64,
-        accepts: &mut dyn FnMut(Record) -> bool,
+        accepts: &mut dyn FnMut(RecordedRun) -> bool,
     ) -> Result<Option<usize>, CommandError>;
 
     /// Makes a run that has the failure the subject.
-    fn switch_to(&mut self, record: &Record) -> Result<(), CommandError>;
+    fn switch_to(&mut self, record: &RecordedRun) -> Result<(), CommandError>;
 
     /// Stops reusing records and snapshots.
     fn treat_as_cheap(&mut self) {}
@@ -59,7 +59,7 @@ pub(super) trait Candidates {
     /// so, all later runs are cut off there.
     fn end_at(&mut self, overrides: &Overrides, until_ns: u64) -> Result<bool, CommandError>;
 
-    /// See [`Effort::keeps_many_delays`].
+    /// See [`ShrinkBudget::keeps_many_delays`].
     fn keeps_many_delays(&self) -> bool {
         false
     }
@@ -87,21 +87,21 @@ pub(super) trait Candidates {
 
 /// The failures that every smaller run must have, too.
 #[derive(Clone)]
-pub(crate) struct Goal {
+pub(crate) struct ShrinkGoal {
     verdict: Verdict,
     failures: Vec<Failure>,
     /// Whether they are of the run's first violation. That must stay so, since reports explain it.
     comes_first: bool,
 }
 
-impl Goal {
+impl ShrinkGoal {
     /// Returns the main failures of a run, or an error if it did not fail.
-    pub(crate) fn of(outcome: &RunResult) -> Result<Goal, CommandError> {
-        Goal::among(outcome, &[])
+    pub(crate) fn of(outcome: &RunResult) -> Result<ShrinkGoal, CommandError> {
+        ShrinkGoal::among(outcome, &[])
     }
 
     /// Like `of`, but takes the run's failures whose id is in `ids`, if there are any.
-    fn among(outcome: &RunResult, ids: &[String]) -> Result<Goal, CommandError> {
+    fn among(outcome: &RunResult, ids: &[String]) -> Result<ShrinkGoal, CommandError> {
         let is_named = |failure: &&Failure| ids.contains(&failure.identity.id());
         let named = Vec::from_iter(outcome.failures.iter().filter(is_named));
         let failures = if named.is_empty() { outcome.main_failures() } else { named };
@@ -112,7 +112,7 @@ impl Goal {
                 failures.first().map_or(outcome.verdict, |it| it.verdict)
             )));
         };
-        Ok(Goal {
+        Ok(ShrinkGoal {
             verdict: first.verdict,
             comes_first: outcome.violation() == Some(&first.violation),
             failures: failures.into_iter().cloned().collect(),
@@ -141,16 +141,16 @@ impl Goal {
 
 /// Runs candidates in worker processes.
 pub(super) struct WorkerCandidates<'a> {
-    save: Save<'a>,
+    save: SaveSmaller<'a>,
     /// The lineage of every smaller run.
-    lineage: Lineage,
-    pub(super) profile: Profile,
-    unit: Unit,
+    lineage: RunOrigin,
+    pub(super) profile: StoryKind,
+    request: RunRequest,
     /// The limit on the events of a candidate, which is computed from the failing run.
     max_events: Option<u64>,
     /// The same for its virtual time, in nanoseconds.
     max_ns: u64,
-    failure: Goal,
+    failure: ShrinkGoal,
     pool: Pool,
     workers: usize,
     /// The budget that is left, including the reserved part.
@@ -161,12 +161,12 @@ pub(super) struct WorkerCandidates<'a> {
     last_failure: u64,
     /// The time of the search. Its last quarter counts as reserved.
     time: TimeBudget,
-    meter: Meter,
+    meter: BudgetClock,
     keeps_many_delays: bool,
     /// Whether there is time for only few candidates.
     pub(super) is_costly: bool,
     /// The latest recorded run, which is reused if runs are costly or the time budget is spent.
-    latest: Record,
+    latest: RecordedRun,
 }
 
 /// The number of events from which a Rust story with fault strategies is reduced like a cluster of real servers.
@@ -180,41 +180,41 @@ fn has_large_storm(outcome: &RunResult) -> bool {
 
 /// A run with its decisions.
 #[derive(Clone)]
-pub(super) struct Record {
-    pub(super) unit: Unit,
+pub(super) struct RecordedRun {
+    pub(super) request: RunRequest,
     pub(super) outcome: RunResult,
     pub(super) decisions: Vec<Decision>,
 }
 
-impl Record {
-    fn make(pool: &mut Pool, unit: Unit) -> Result<Record, CommandError> {
-        let (outcome, decisions) = pool.record(unit.clone())?;
-        Ok(Record { unit, outcome, decisions })
+impl RecordedRun {
+    fn make(pool: &mut Pool, request: RunRequest) -> Result<RecordedRun, CommandError> {
+        let (outcome, decisions) = pool.record(request.clone())?;
+        Ok(RecordedRun { request, outcome, decisions })
     }
 }
 
 impl<'a> WorkerCandidates<'a> {
     /// Runs the original unit. Returns an error if it does not fail.
     pub(super) fn new(
-        mut unit: Unit,
+        mut request: RunRequest,
         ids: &[String],
-        effort: &Effort,
-        save: Save<'a>,
+        effort: &ShrinkBudget,
+        save: SaveSmaller<'a>,
     ) -> Result<Self, CommandError> {
-        let Effort { workers, budget, time, is_costly, keeps_many_delays } = *effort;
+        let ShrinkBudget { workers, budget, time, is_costly, keeps_many_delays } = *effort;
         let mut pool = workers.pool();
-        let meter = Meter::start(&pool);
-        let latest = Record::make(&mut pool, unit.clone())?;
+        let meter = BudgetClock::start(&pool);
+        let latest = RecordedRun::make(&mut pool, request.clone())?;
         let outcome = latest.outcome.clone();
-        let failure = Goal::among(&outcome, ids)?;
+        let failure = ShrinkGoal::among(&outcome, ids)?;
         let max_events = event_limit(&outcome);
-        unit.max_events = max_events;
+        request.max_events = max_events;
         Ok(WorkerCandidates {
             save,
             lineage: outcome.lineage_of_shrunk(),
             profile: outcome.profile,
-            max_ns: max_virtual_ns(&unit, &outcome),
-            unit,
+            max_ns: max_virtual_ns(&request, &outcome),
+            request,
             max_events,
             failure,
             pool,
@@ -232,7 +232,7 @@ impl<'a> WorkerCandidates<'a> {
     }
 
     /// Removes from the finding all failures that shrinking did not have to preserve, and notes where it came from.
-    pub(super) fn narrow(&self, finding: &mut Finding) {
+    pub(super) fn narrow(&self, finding: &mut SavedRun) {
         if let Some(outcome) = &mut finding.expected {
             outcome.failures.retain(|it| self.failure.includes(it));
             outcome.lineage = self.lineage;
@@ -240,29 +240,37 @@ impl<'a> WorkerCandidates<'a> {
     }
 
     /// Saves a candidate that still fails. Skips one whose random choices were drawn again, since it may be larger.
-    fn save(&mut self, unit: Unit, outcome: &RunResult) -> Result<(), CommandError> {
-        if !unit.overrides.redraws.is_empty() {
+    fn save(&mut self, request: RunRequest, outcome: &RunResult) -> Result<(), CommandError> {
+        if !request.overrides.redraws.is_empty() {
             return Ok(());
         }
         let mut finding =
-            Finding { until_ns: unit.until_ns, ..Finding::new(outcome.clone(), unit.overrides) };
+            SavedRun { until_ns: request.until_ns, ..SavedRun::new(outcome.clone(), request.overrides) };
         self.narrow(&mut finding);
         (self.save)(finding)
     }
 
     /// Measures the shrunk finding's reproduction rate, using what is left of the run budget. Stops
     /// once `time` has passed since shrinking began.
-    pub(super) fn measure(&mut self, finding: &Finding, time: TimeBudget) -> Result<Baseline, CommandError> {
+    pub(super) fn measure(
+        &mut self,
+        finding: &SavedRun,
+        time: TimeBudget,
+    ) -> Result<Reproduction, CommandError> {
         measure(finding, &mut self.pool, self.left.saturating_sub(1), self.meter.left(time))
     }
 
     /// Returns the limit that has been reached, if any.
-    pub(super) fn reached_limit(&self) -> Option<Limit> {
-        self.is_exhausted().then_some(if self.left == 0 { Limit::Runs } else { Limit::Time })
+    pub(super) fn reached_limit(&self) -> Option<ExhaustedBudget> {
+        self.is_exhausted().then_some(if self.left == 0 {
+            ExhaustedBudget::Runs
+        } else {
+            ExhaustedBudget::Time
+        })
     }
 
-    fn unit(&self, overrides: &Overrides) -> Unit {
-        Unit { overrides: overrides.clone(), may_branch: self.is_costly, ..self.unit.clone() }
+    fn request(&self, overrides: &Overrides) -> RunRequest {
+        RunRequest { overrides: overrides.clone(), may_branch: self.is_costly, ..self.request.clone() }
     }
 
     /// Runs as many candidates at once as there are workers. Neither the result nor the count of runs depends
@@ -270,7 +278,7 @@ impl<'a> WorkerCandidates<'a> {
     fn first_failing(
         &mut self,
         count: usize,
-        candidate: &dyn Fn(usize) -> Unit,
+        candidate: &dyn Fn(usize) -> RunRequest,
     ) -> Result<Option<usize>, CommandError> {
         let count = count.min(usize::try_from(self.left()).unwrap_or(usize::MAX));
         for from in (0..count).step_by(self.workers) {
@@ -290,23 +298,23 @@ impl<'a> WorkerCandidates<'a> {
     }
 
     /// Runs a unit with a record of its decisions, unless that has just been done.
-    fn recorded(&mut self, unit: Unit) -> Result<(RunResult, Vec<Decision>), CommandError> {
-        let known = &self.latest.unit;
-        let is_same = known.seed == unit.seed
-            && known.rules == unit.rules
-            && known.overrides == unit.overrides
-            && known.until_ns == unit.until_ns;
+    fn recorded(&mut self, request: RunRequest) -> Result<(RunResult, Vec<Decision>), CommandError> {
+        let known = &self.latest.request;
+        let is_same = known.seed == request.seed
+            && known.rules == request.rules
+            && known.overrides == request.overrides
+            && known.until_ns == request.until_ns;
         // Reuse the latest record only if runs are costly or time is up. Otherwise run again, which
         // also reveals nondeterminism in the code under test.
         if !is_same || !self.is_costly && self.meter.is_within(self.time) {
             self.count_runs(1);
-            self.latest = Record::make(&mut self.pool, unit)?;
+            self.latest = RecordedRun::make(&mut self.pool, request)?;
         }
         Ok((self.latest.outcome.clone(), self.latest.decisions.clone()))
     }
 
     fn has_failure(&self, outcome: &RunResult) -> bool {
-        outcome.at_ns <= self.max_ns && self.failure.matches_within(outcome, self.unit.max_events)
+        outcome.at_ns <= self.max_ns && self.failure.matches_within(outcome, self.request.max_events)
     }
 
     fn spent_runs(&self) -> f64 {
@@ -320,44 +328,46 @@ impl<'a> WorkerCandidates<'a> {
 }
 
 impl Candidates for WorkerCandidates<'_> {
-    fn subject(&mut self) -> &mut Unit {
-        &mut self.unit
+    fn subject(&mut self) -> &mut RunRequest {
+        &mut self.request
     }
 
-    fn goal(&self) -> Goal {
+    fn goal(&self) -> ShrinkGoal {
         self.failure.clone()
     }
 
     fn first_accepted(
         &mut self,
-        units: &[Unit],
+        requests: &[RunRequest],
         deadline: f64,
-        accepts: &mut dyn FnMut(Record) -> bool,
+        accepts: &mut dyn FnMut(RecordedRun) -> bool,
     ) -> Result<Option<usize>, CommandError> {
         let max_events = self.max_events;
         let folder = tempfile::tempdir()?;
         let file = |index: usize| folder.path().join(format!("{index}.jsonl"));
-        let unit = |index: usize| Unit { max_events, ..units[index].clone() };
-        for from in (0..units.len()).step_by(self.workers) {
+        let request = |index: usize| RunRequest { max_events, ..requests[index].clone() };
+        for from in (0..requests.len()).step_by(self.workers) {
             if self.spent() >= deadline {
                 break;
             }
             // Recording slows a run down, so while failures are rare it is cheaper to repeat them.
             let is_recorded = self.runs < self.last_failure + RARE_FAILURES;
-            let batch = from..units.len().min(from + self.workers);
+            let batch = from..requests.len().min(from + self.workers);
             let sent = batch
                 .clone()
-                .map(|index| Unit { decisions: is_recorded.then(|| file(index)), ..unit(index) });
+                .map(|index| RunRequest { decisions: is_recorded.then(|| file(index)), ..request(index) });
             for (index, outcome) in batch.zip(self.pool.run_all(sent.collect())?) {
                 self.count_runs(1);
                 let has_failed = outcome.verdict == Verdict::Safety || self.failure.matches(&outcome);
                 if has_failed && outcome.at_ns <= self.max_ns {
                     self.last_failure = self.runs;
                     let record = match is_recorded {
-                        true => {
-                            Record { unit: unit(index), outcome, decisions: read_decisions(&file(index))? }
-                        }
-                        false => Record::make(&mut self.pool, unit(index))?,
+                        true => RecordedRun {
+                            request: request(index),
+                            outcome,
+                            decisions: read_decisions(&file(index))?,
+                        },
+                        false => RecordedRun::make(&mut self.pool, request(index))?,
                     };
                     if accepts(record) {
                         return Ok(Some(index));
@@ -372,10 +382,10 @@ impl Candidates for WorkerCandidates<'_> {
         Ok(None)
     }
 
-    fn switch_to(&mut self, record: &Record) -> Result<(), CommandError> {
-        self.unit = record.unit.clone();
+    fn switch_to(&mut self, record: &RecordedRun) -> Result<(), CommandError> {
+        self.request = record.request.clone();
         self.latest = record.clone();
-        self.save(record.unit.clone(), &record.outcome)
+        self.save(record.request.clone(), &record.outcome)
     }
 
     fn treat_as_cheap(&mut self) {
@@ -387,12 +397,12 @@ impl Candidates for WorkerCandidates<'_> {
         count: usize,
         candidate: &dyn Fn(usize) -> Overrides,
     ) -> Result<Option<usize>, CommandError> {
-        let unit = self.unit(&Overrides::default());
-        self.first_failing(count, &|nth| Unit { overrides: candidate(nth), ..unit.clone() })
+        let request = self.request(&Overrides::default());
+        self.first_failing(count, &|nth| RunRequest { overrides: candidate(nth), ..request.clone() })
     }
 
     fn record(&mut self, overrides: &Overrides) -> Result<(RunResult, Vec<Decision>), CommandError> {
-        let (outcome, decisions) = self.recorded(self.unit(overrides))?;
+        let (outcome, decisions) = self.recorded(self.request(overrides))?;
         if !self.failure.matches(&outcome) {
             return Err(CommandError::Internal(format!(
                 "{0} did not repeat its failure;\n    `determinism {0}` finds the reason{LIKELY_CAUSE}",
@@ -407,13 +417,13 @@ impl Candidates for WorkerCandidates<'_> {
         if self.is_exhausted() || self.failure.verdict != Verdict::Safety {
             return Ok(false);
         }
-        let unit = Unit { until_ns: Some(until_ns), ..self.unit(overrides) };
+        let request = RunRequest { until_ns: Some(until_ns), ..self.request(overrides) };
         self.count_runs(1);
-        let outcome = self.pool.run_all(vec![Unit { may_branch: false, ..unit }])?.remove(0);
+        let outcome = self.pool.run_all(vec![RunRequest { may_branch: false, ..request }])?.remove(0);
         let fails = self.has_failure(&outcome);
         if fails {
-            self.unit.until_ns = Some(until_ns);
-            self.save(self.unit(overrides), &outcome)?;
+            self.request.until_ns = Some(until_ns);
+            self.save(self.request(overrides), &outcome)?;
         }
         Ok(fails)
     }
@@ -424,7 +434,7 @@ impl Candidates for WorkerCandidates<'_> {
     }
 
     fn limit_events(&mut self, events: Option<u64>) {
-        self.unit.max_events = events.or(self.max_events);
+        self.request.max_events = events.or(self.max_events);
     }
 
     fn keeps_many_delays(&self) -> bool {
@@ -447,9 +457,9 @@ impl Candidates for WorkerCandidates<'_> {
 
 /// Returns the latest end of a candidate. A cluster test with a wrong history has run through all its phases, so a
 /// candidate that takes much longer waits for something that was removed. Other failures may just come later.
-fn max_virtual_ns(unit: &Unit, outcome: &RunResult) -> u64 {
+fn max_virtual_ns(request: &RunRequest, outcome: &RunResult) -> u64 {
     let is_cluster = !outcome.tested.exercised.operations.is_empty();
-    if is_cluster && unit.until_ns.is_none() && outcome.violation().is_some_and(Violation::is_of_history) {
+    if is_cluster && request.until_ns.is_none() && outcome.violation().is_some_and(Violation::is_of_history) {
         outcome.at_ns.saturating_add(outcome.at_ns.max(MIN_EXTRA_NS))
     } else {
         u64::MAX

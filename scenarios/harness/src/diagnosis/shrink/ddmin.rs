@@ -2,10 +2,11 @@
 
 /// Tests a number of candidates, which it creates one after another. Returns the index of the first that
 /// still fails.
-pub(super) type First<'a, T, E> = dyn FnMut(usize, &dyn Fn(usize) -> Vec<T>) -> Result<Option<usize>, E> + 'a;
+pub(super) type FindFirst<'a, T, E> =
+    dyn FnMut(usize, &dyn Fn(usize) -> Vec<T>) -> Result<Option<usize>, E> + 'a;
 
 /// Returns for each of the remaining items whether it still occurs in the run.
-pub(super) type Present<'a, T, E> = dyn FnMut(&[T]) -> Result<Vec<bool>, E> + 'a;
+pub(super) type StillPresent<'a, T, E> = dyn FnMut(&[T]) -> Result<Vec<bool>, E> + 'a;
 
 /// Above this number of items, one run is spent on finding those that no longer occur.
 const MIN_ITEMS_TO_CHECK: usize = 100;
@@ -15,8 +16,8 @@ const MIN_ITEMS_TO_CHECK: usize = 100;
 /// 2002, without the step that tests subsets, since removing large pieces first is faster here).
 pub(super) fn ddmin<T: Clone, E>(
     mut items: Vec<T>,
-    first: &mut First<'_, T, E>,
-    present: &mut Present<'_, T, E>,
+    first: &mut FindFirst<'_, T, E>,
+    present: &mut StillPresent<'_, T, E>,
 ) -> Result<Vec<T>, E> {
     let mut size = items.len();
     while size > 0 {
@@ -42,7 +43,7 @@ pub(super) fn ddmin<T: Clone, E>(
     Ok(items)
 }
 
-/// A [`Present`] for items that always occur.
+/// A [`StillPresent`] for items that always occur.
 pub(super) fn all_present<T, E>(items: &[T]) -> Result<Vec<bool>, E> {
     Ok(vec![true; items.len()])
 }
@@ -74,7 +75,7 @@ mod tests {
     /// tested.
     #[test]
     fn items_that_no_longer_occur_are_not_tested() {
-        let tested = |present: &mut Present<'_, u32, Infallible>| {
+        let tested = |present: &mut StillPresent<'_, u32, Infallible>| {
             let mut tried = 0;
             let mut first = |count: usize, candidate: &dyn Fn(usize) -> Vec<u32>| {
                 let needed = |items: Vec<u32>| (0..500).filter(|n| n % 2 == 0).all(|n| items.contains(&n));

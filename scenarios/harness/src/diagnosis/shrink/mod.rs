@@ -17,16 +17,16 @@ mod storm;
 #[cfg(test)]
 mod tests;
 
-use crate::campaign::{Baseline, Finding, TimeBudget, Unit, Workers};
+use crate::campaign::{Reproduction, RunRequest, SavedRun, TimeBudget, Workers};
 use crate::support::error::CommandError;
 use candidates::WorkerCandidates;
-pub(crate) use candidates::{Goal, event_limit};
-pub(crate) use part::{Size, without_faults};
-use passes::{Cost, search};
-use search::Search;
+pub(crate) use candidates::{ShrinkGoal, event_limit};
+pub(crate) use part::{RunSize, without_faults};
+use passes::{CandidateCost, search};
+use search::Shrinker;
 
 /// The resources of a search.
-pub(crate) struct Effort {
+pub(crate) struct ShrinkBudget {
     pub(crate) workers: Workers,
     /// The most runs.
     pub(crate) budget: u64,
@@ -38,17 +38,17 @@ pub(crate) struct Effort {
     pub(crate) keeps_many_delays: bool,
 }
 
-/// Which budget of an [`Effort`] ran out: the number of runs or the time.
+/// Which budget of an [`ShrinkBudget`] ran out: the number of runs or the time.
 #[derive(Clone, Copy, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Limit {
+pub(crate) enum ExhaustedBudget {
     Runs,
     Time,
 }
 
 /// What a search has shown to be necessary, one by one. Each variant includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Minimal {
+pub(crate) enum Minimality {
     Nothing,
     Faults,
     Operations,
@@ -56,86 +56,86 @@ pub(crate) enum Minimal {
 }
 
 /// The result of a search.
-pub(crate) struct Shrunk {
+pub(crate) struct ShrinkResult {
     /// The smallest run that was found.
-    pub(crate) finding: Finding,
+    pub(crate) finding: SavedRun,
     /// The size of the original run.
-    pub(crate) before: Size,
+    pub(crate) before: RunSize,
     /// The size of the smallest run.
-    pub(crate) after: Size,
+    pub(crate) after: RunSize,
     /// The number of runs that the search took.
     pub(crate) runs: u64,
-    pub(crate) minimal: Minimal,
+    pub(crate) minimal: Minimality,
     /// The limit that has ended the search, if one has.
-    pub(crate) ended_by: Option<Limit>,
+    pub(crate) ended_by: Option<ExhaustedBudget>,
     /// How often runs similar to the shrunk one reproduce its failure, measured with the budget
     /// left over after shrinking.
-    pub(crate) baseline: Baseline,
+    pub(crate) baseline: Reproduction,
     pub(crate) other: Option<OtherFailure>,
 }
 
 /// A much smaller run that fails in another way. It may show the same bug, or another one.
 pub(crate) struct OtherFailure {
-    pub(crate) finding: Finding,
-    pub(crate) size: Size,
+    pub(crate) finding: SavedRun,
+    pub(crate) size: RunSize,
 }
 
-impl Shrunk {
+impl ShrinkResult {
     /// Returns all that the failure takes; `None` if it may need fewer faults.
     pub(crate) fn summary(&self) -> Option<String> {
-        (self.minimal >= Minimal::Faults).then(|| self.after.to_string())
+        (self.minimal >= Minimality::Faults).then(|| self.after.to_string())
     }
 }
 
-/// Reduces the failing run `unit`. Calls `progress` with the size after each step. If the run has
+/// Reduces the failing run `request`. Calls `progress` with the size after each step. If the run has
 /// several failures, `ids` may name those to keep.
 ///
 /// # Errors
 /// If the run does not fail, does not repeat its failure, or a worker cannot be started.
 pub(crate) fn shrink(
-    unit: Unit,
+    request: RunRequest,
     ids: &[String],
-    effort: &Effort,
-    progress: &mut dyn FnMut(&Size),
-) -> Result<Shrunk, CommandError> {
-    shrink_and_save(unit, ids, effort, progress, &mut |_| Ok(()))
+    effort: &ShrinkBudget,
+    progress: &mut dyn FnMut(&RunSize),
+) -> Result<ShrinkResult, CommandError> {
+    shrink_and_save(request, ids, effort, progress, &mut |_| Ok(()))
 }
 
 /// Receives each smaller run that has the failure, as soon as it is found.
-type Save<'a> = &'a mut dyn FnMut(Finding) -> Result<(), CommandError>;
+type SaveSmaller<'a> = &'a mut dyn FnMut(SavedRun) -> Result<(), CommandError>;
 
 /// Does the same as [`shrink`], and passes each improvement to `save`.
 pub(crate) fn shrink_and_save(
-    unit: Unit,
+    request: RunRequest,
     ids: &[String],
-    effort: &Effort,
-    progress: &mut dyn FnMut(&Size),
-    save: Save<'_>,
-) -> Result<Shrunk, CommandError> {
+    effort: &ShrinkBudget,
+    progress: &mut dyn FnMut(&RunSize),
+    save: SaveSmaller<'_>,
+) -> Result<ShrinkResult, CommandError> {
     // Reserve a sixth of the time for measuring the reproduction rate of the result.
     let mut candidates = WorkerCandidates::new(
-        unit,
+        request,
         ids,
-        &Effort { time: effort.time.map(|it| it / 6 * 5), ..*effort },
+        &ShrinkBudget { time: effort.time.map(|it| it / 6 * 5), ..*effort },
         save,
     )?;
     let is_file = candidates.profile.is_loaded_from_file();
-    let sized = |size: &Size, has_fixed_clients| {
+    let sized = |size: &RunSize, has_fixed_clients| {
         if has_fixed_clients { size.with_fixed_clients() } else { size.clone() }
     };
     let cost = match candidates.is_costly {
-        true if effort.is_costly => Cost::High,
-        true => Cost::HighAtFirst,
-        false => Cost::Low,
+        true if effort.is_costly => CandidateCost::High,
+        true => CandidateCost::HighAtFirst,
+        false => CandidateCost::Low,
     };
     let mut shrunk = search(&mut candidates, cost, &mut |size| progress(&sized(size, is_file)))?;
     // Only cluster tests count their operations by kind.
     let is_cluster =
         shrunk.finding.expected.as_ref().is_some_and(|run| !run.tested.exercised.operations.is_empty());
-    let named = |size: &Size| sized(size, is_file || is_cluster);
+    let named = |size: &RunSize| sized(size, is_file || is_cluster);
     shrunk.before = named(&shrunk.before);
     shrunk.after = named(&shrunk.after);
-    shrunk.ended_by = candidates.reached_limit().filter(|_| shrunk.minimal < Minimal::Everything);
+    shrunk.ended_by = candidates.reached_limit().filter(|_| shrunk.minimal < Minimality::Everything);
     if let Some(OtherFailure { finding, size }) = &mut shrunk.other {
         *size = named(size);
         finding.summary = Some(size.to_string());

@@ -10,7 +10,7 @@ use crate::support::units::plural;
 
 /// The part of a run that a stream controls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Part {
+pub(super) enum RunPart {
     /// Clients, operations and faults of the story.
     Story,
     /// The kinds and rates of random faults, and whether each takes place.
@@ -25,45 +25,51 @@ pub(super) enum Part {
     Schedule,
 }
 
-impl Part {
+impl RunPart {
     /// The parts in the order in which they are reduced: first those that make a run hard to understand.
-    pub(super) const ALL: [Part; 6] =
-        [Part::Weather, Part::Story, Part::Fault, Part::Schedule, Part::Workload, Part::Node];
+    pub(super) const ALL: [RunPart; 6] = [
+        RunPart::Weather,
+        RunPart::Story,
+        RunPart::Fault,
+        RunPart::Schedule,
+        RunPart::Workload,
+        RunPart::Node,
+    ];
 
     /// Returns the part of a stream, by its name.
-    pub(super) fn of(stream: &str) -> Part {
+    pub(super) fn of(stream: &str) -> RunPart {
         match RandomStream::from(stream) {
             RandomStream::Clients
             | RandomStream::Servers
             | RandomStream::Setting(_)
             | RandomStream::StoryFault(_)
-            | RandomStream::Step(_) => Part::Story,
+            | RandomStream::Step(_) => RunPart::Story,
             RandomStream::Kind(_)
             | RandomStream::Happens(_)
             | RandomStream::Timing(_)
-            | RandomStream::Weather(_) => Part::Weather,
-            RandomStream::Lie { .. } | RandomStream::Switches(_) => Part::Fault,
+            | RandomStream::Weather(_) => RunPart::Weather,
+            RandomStream::Lie { .. } | RandomStream::Switches(_) => RunPart::Fault,
             RandomStream::Other(name) => match name {
                 StreamName::Link { .. }
                 | StreamName::Tcp { .. }
                 | StreamName::Disk(_)
-                | StreamName::Buggify { .. } => Part::Fault,
-                StreamName::Random(_) => Part::Node,
-                StreamName::Schedule => Part::Schedule,
-                StreamName::Named(_) => Part::Workload,
+                | StreamName::Buggify { .. } => RunPart::Fault,
+                StreamName::Random(_) => RunPart::Node,
+                StreamName::Schedule => RunPart::Schedule,
+                StreamName::Named(_) => RunPart::Workload,
             },
         }
     }
 
     /// Returns whether the part is an input to the system rather than its own behaviour.
     pub(super) fn is_environment(self) -> bool {
-        matches!(self, Part::Story | Part::Weather | Part::Fault)
+        matches!(self, RunPart::Story | RunPart::Weather | RunPart::Fault)
     }
 
     /// Returns whether single decisions of the part can be calmed. Those of the other parts have a meaning
     /// only together: the times of faults, the values of a workload.
     pub(super) fn has_single_decisions(self) -> bool {
-        self.is_environment() || self == Part::Schedule
+        self.is_environment() || self == RunPart::Schedule
     }
 }
 
@@ -80,7 +86,7 @@ pub(super) fn is_independent(decision: &Decision) -> bool {
 
 /// Returns whether a decision has caused a fault.
 pub(super) fn is_fault(decision: &Decision) -> bool {
-    Size::of(std::slice::from_ref(decision)).faults() > 0
+    RunSize::of(std::slice::from_ref(decision)).faults() > 0
 }
 
 /// Returns whether a decision is about an operation, or another step of the story.
@@ -112,7 +118,7 @@ const MANY_DELAYS: usize = 64;
 
 /// The size of a run: the number of decisions of each kind that are not calm.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Size {
+pub(crate) struct RunSize {
     /// The number of faults by name: "crash", "lost message".
     faults: BTreeMap<String, usize>,
     clients: usize,
@@ -130,9 +136,9 @@ pub(crate) struct Size {
     switches: usize,
 }
 
-impl Size {
-    pub(super) fn of(decisions: &[Decision]) -> Size {
-        let mut size = Size::default();
+impl RunSize {
+    pub(super) fn of(decisions: &[Decision]) -> RunSize {
+        let mut size = RunSize::default();
         for decision in decisions.iter().filter(|decision| decision.value != decision.calm) {
             size.add(decision);
         }
@@ -141,8 +147,8 @@ impl Size {
 
     /// Relabels the counted clients as "extra clients". In story files and cluster tests, the first client of each group
     /// cannot be removed, so the count leaves it out.
-    pub(super) fn with_fixed_clients(&self) -> Size {
-        Size { clients: 0, extra_clients: self.clients, ..self.clone() }
+    pub(super) fn with_fixed_clients(&self) -> RunSize {
+        RunSize { clients: 0, extra_clients: self.clients, ..self.clone() }
     }
 
     fn add(&mut self, decision: &Decision) {
@@ -211,12 +217,12 @@ impl Size {
     }
 
     /// Returns whether this run has at least two fewer faults than `other`, and at most three quarters of them.
-    pub(super) fn is_much_smaller_than(&self, other: &Size) -> bool {
+    pub(super) fn is_much_smaller_than(&self, other: &RunSize) -> bool {
         self.faults() + 2 <= other.faults() && 4 * self.faults() <= 3 * other.faults()
     }
 
     /// Describes what has become of this size: "partitions 5 → 1, other faults 9 → 0, operations 139 → 73".
-    pub(crate) fn change_to(&self, after: &Size) -> String {
+    pub(crate) fn change_to(&self, after: &RunSize) -> String {
         let mut parts = Vec::new();
         let mut add = |name: &str, before: usize, after: usize| {
             parts.extend((before + after > 0).then(|| format!("{name} {before} → {after}")));
@@ -248,7 +254,7 @@ impl Size {
     }
 }
 
-impl fmt::Display for Size {
+impl fmt::Display for RunSize {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts: Vec<String> =
             self.faults.iter().map(|(fault, number)| count(*number, fault)).collect();
@@ -323,15 +329,15 @@ mod tests {
             decision("world/schedule", "task", 0),
             decision("server/disk", "bytes not read", 3),
         ];
-        let size = Size::of(&run);
+        let size = RunSize::of(&run);
         assert_eq!(
             size.to_string(),
             "two crashes, one lost message, one delayed message, one operation, one choice of the schedule"
         );
         assert_eq!((size.faults(), size.operations), (3, 1));
-        assert_eq!(Size::default().to_string(), "no faults and no optional operations");
+        assert_eq!(RunSize::default().to_string(), "no faults and no optional operations");
         let servers =
-            Size::of(&[decision("story/servers", "happens", 1), decision("story/servers", "happens", 1)]);
+            RunSize::of(&[decision("story/servers", "happens", 1), decision("story/servers", "happens", 1)]);
         assert_eq!((servers.to_string().as_str(), servers.operations), ("two extra servers", 0));
         assert_eq!(count(17, "choice of the schedule"), "17 choices of the schedule");
         assert_eq!(count(2, "crash right after an fsync"), "two crashes right after an fsync");
@@ -340,17 +346,17 @@ mod tests {
     #[test]
     fn the_part_of_a_stream_follows_from_its_name() {
         let parts = [
-            ("story/c1", Part::Story),
-            ("weather/loss", Part::Weather),
-            ("a>b/link", Part::Fault),
-            ("lies/a>b", Part::Fault),
-            ("server/disk", Part::Fault),
-            ("server/rand", Part::Node),
-            ("world/schedule", Part::Schedule),
-            ("workload", Part::Workload),
+            ("story/c1", RunPart::Story),
+            ("weather/loss", RunPart::Weather),
+            ("a>b/link", RunPart::Fault),
+            ("lies/a>b", RunPart::Fault),
+            ("server/disk", RunPart::Fault),
+            ("server/rand", RunPart::Node),
+            ("world/schedule", RunPart::Schedule),
+            ("workload", RunPart::Workload),
         ];
         for (stream, part) in parts {
-            assert_eq!(Part::of(stream), part, "{stream}");
+            assert_eq!(RunPart::of(stream), part, "{stream}");
         }
     }
 }

@@ -6,15 +6,15 @@ use std::collections::BTreeSet;
 use stormglass_sim::chance::{Decision, Overrides};
 
 use super::candidates::Candidates;
-use super::part::{Part, Size, is_delay, is_independent, is_operation};
-use super::{Minimal, OtherFailure, Shrunk, ddmin};
-use crate::campaign::{Baseline, Finding};
+use super::part::{RunPart, RunSize, is_delay, is_independent, is_operation};
+use super::{Minimality, OtherFailure, ShrinkResult, ddmin};
+use crate::campaign::{Reproduction, SavedRun};
 use crate::outcome::{RunResult, Violation};
 use crate::support::error::CommandError;
 use crate::support::fault_table::FaultName;
 use crate::support::streams::{EPISODES, RandomStream, STYLE};
 
-pub(super) type Done = Result<(), CommandError>;
+pub(super) type PassResult = Result<(), CommandError>;
 
 /// The number of intervals into which the search for an earlier end divides a run.
 const PARTS: u64 = 16;
@@ -30,35 +30,35 @@ const CHANGED: usize = 20;
 /// little later, and servers often log its cause only afterwards.
 const AFTERMATH: u64 = 2_000_000_000;
 
-pub(super) struct Search<'a> {
+pub(super) struct Shrinker<'a> {
     pub(super) candidates: &'a mut dyn Candidates,
-    progress: &'a mut dyn FnMut(&Size),
+    progress: &'a mut dyn FnMut(&RunSize),
     pub(super) overrides: Overrides,
     pub(super) decisions: Vec<Decision>,
     pub(super) outcome: RunResult,
     /// Whether every decision has an override, after redraws were replaced. Then single decisions of all
     /// parts are calmed, so that no unnecessary override is left.
     pub(super) all_overridden: bool,
-    pub(super) minimal: Minimal,
+    pub(super) minimal: Minimality,
     /// The most faults that an otherwise minimal run may have.
     pub(super) max_faults: usize,
     /// The operations of the original run. A cluster with fewer faults completes more, but no result may have more.
     pub(super) max_operations: usize,
     pub(super) other: Option<OtherFailure>,
     /// The latest run with the fewest faults. Removing one fault may delay the failure, so a later run can have more.
-    mildest: Option<Shrunk>,
+    mildest: Option<ShrinkResult>,
 }
 
-impl<'a> Search<'a> {
+impl<'a> Shrinker<'a> {
     pub(super) fn new(
         candidates: &'a mut dyn Candidates,
-        progress: &'a mut dyn FnMut(&Size),
-    ) -> Result<Search<'a>, CommandError> {
+        progress: &'a mut dyn FnMut(&RunSize),
+    ) -> Result<Shrinker<'a>, CommandError> {
         let overrides = candidates.subject().overrides.clone();
         let (outcome, decisions) = candidates.record(&overrides)?;
-        let mut search = Search {
-            max_faults: Size::of(&decisions).faults(),
-            max_operations: Size::of(&decisions).operations,
+        let mut search = Shrinker {
+            max_faults: RunSize::of(&decisions).faults(),
+            max_operations: RunSize::of(&decisions).operations,
             other: None,
             candidates,
             progress,
@@ -66,14 +66,14 @@ impl<'a> Search<'a> {
             decisions,
             outcome,
             all_overridden: false,
-            minimal: Minimal::Nothing,
+            minimal: Minimality::Nothing,
             mildest: None,
         };
         search.remember();
         Ok(search)
     }
 
-    pub(super) fn finish(mut self, before: Size) -> Result<Shrunk, CommandError> {
+    pub(super) fn finish(mut self, before: RunSize) -> Result<ShrinkResult, CommandError> {
         let made = keys(&self.decisions);
         self.overrides.points.retain(|stream, points| {
             points.retain(|index, _| made.contains(&(stream.as_str(), *index)));
@@ -82,25 +82,28 @@ impl<'a> Search<'a> {
         self.refresh()?;
         let last = self.result();
         // A run with minimal operations is easier to read than one with fewer faults.
-        let is_acceptable = last.minimal >= Minimal::Operations
+        let is_acceptable = last.minimal >= Minimality::Operations
             && last.after.faults() <= self.max_faults
             && last.after.operations <= self.max_operations;
-        let best =
-            Shrunk { before, runs: last.runs, ..self.mildest.filter(|_| !is_acceptable).unwrap_or(last) };
+        let best = ShrinkResult {
+            before,
+            runs: last.runs,
+            ..self.mildest.filter(|_| !is_acceptable).unwrap_or(last)
+        };
         let other = self.other.filter(|other| other.size.is_much_smaller_than(&best.after));
-        Ok(Shrunk { other, ..best })
+        Ok(ShrinkResult { other, ..best })
     }
 
-    fn result(&mut self) -> Shrunk {
+    fn result(&mut self) -> ShrinkResult {
         let until_ns = self.candidates.subject().until_ns;
-        Shrunk {
-            finding: Finding { until_ns, ..Finding::new(self.outcome.clone(), self.overrides.clone()) },
-            before: Size::default(),
-            after: Size::of(&self.decisions),
+        ShrinkResult {
+            finding: SavedRun { until_ns, ..SavedRun::new(self.outcome.clone(), self.overrides.clone()) },
+            before: RunSize::default(),
+            after: RunSize::of(&self.decisions),
             runs: self.candidates.runs(),
             minimal: self.minimal,
             ended_by: None,
-            baseline: Baseline::default(),
+            baseline: Reproduction::default(),
             other: None,
         }
     }
@@ -116,14 +119,14 @@ impl<'a> Search<'a> {
     }
 
     /// Runs the current overrides again and records the decisions.
-    pub(super) fn refresh(&mut self) -> Done {
+    pub(super) fn refresh(&mut self) -> PassResult {
         (self.outcome, self.decisions) = self.candidates.record(&self.overrides)?;
         self.remember();
         Ok(())
     }
 
     /// Notes what the passes so far have shown, unless the budget has ended them.
-    pub(super) fn reach(&mut self, minimal: Minimal) -> Done {
+    pub(super) fn reach(&mut self, minimal: Minimality) -> PassResult {
         if !self.candidates.is_exhausted() {
             self.minimal = self.minimal.max(minimal);
             self.remember();
@@ -160,7 +163,7 @@ impl<'a> Search<'a> {
     }
 
     /// Keeps later candidates from getting further operations or new kinds of faults. The run stays the same.
-    pub(super) fn forbid_growth(&mut self) -> Done {
+    pub(super) fn forbid_growth(&mut self) -> PassResult {
         if self.candidates.is_exhausted() || !self.overrides.redraws.is_empty() {
             return Ok(());
         }
@@ -175,7 +178,7 @@ impl<'a> Search<'a> {
     }
 
     /// Cuts a long run off soon after its history has become wrong. Other violations end the run by themselves.
-    pub(super) fn cut_after_violation(&mut self) -> Done {
+    pub(super) fn cut_after_violation(&mut self) -> PassResult {
         let end = self.outcome.at_ns;
         let mut unknown = 0..end;
         while self.outcome.violation().is_some_and(Violation::is_of_history)
@@ -196,7 +199,7 @@ impl<'a> Search<'a> {
 
     /// Cuts the run off as early as possible, which helps if the violation is found in the history after the run. A
     /// contradiction in the history remains one if the run continues, so a binary search is correct.
-    pub(super) fn end_earlier(&mut self) -> Done {
+    pub(super) fn end_earlier(&mut self) -> PassResult {
         let (mut passes, mut fails, mut step) = (0, PARTS, PARTS - 1);
         // The time of a run that ended its process is unknown.
         while fails - passes > 1 && self.outcome.at_ns > 0 {
@@ -210,7 +213,7 @@ impl<'a> Search<'a> {
     }
 
     /// Keeps a storm without episodes from getting some, as it would once its own kinds of faults are removed.
-    pub(super) fn keep_rhythms(&mut self) -> Done {
+    pub(super) fn keep_periodic_faults(&mut self) -> PassResult {
         if self.decisions.iter().any(|decision| decision.stream == EPISODES.to_string()) {
             return Ok(());
         }
@@ -218,23 +221,23 @@ impl<'a> Search<'a> {
     }
 
     /// Tries once to calm all streams that have such a decision.
-    pub(super) fn calm_together(&mut self, is_wanted: impl Fn(&Decision) -> bool) -> Done {
+    pub(super) fn calm_together(&mut self, is_wanted: impl Fn(&Decision) -> bool) -> PassResult {
         self.adopt(keep_only(&self.overrides, &self.select(is_wanted), &[])).map(drop)
     }
 
-    pub(super) fn calm_all_streams(&mut self) -> Done {
-        Part::ALL.into_iter().try_for_each(|part| self.calm_streams(part))
+    pub(super) fn calm_all_streams(&mut self) -> PassResult {
+        RunPart::ALL.into_iter().try_for_each(|part| self.calm_streams(part))
     }
 
     /// Calms whole streams of a part, as many as possible.
-    fn calm_streams(&mut self, part: Part) -> Done {
+    fn calm_streams(&mut self, part: RunPart) -> PassResult {
         let (base, has_scripts) = (&self.overrides, !self.candidates.subject().rules.scripts.is_empty());
         let has_effect = |stream: &str| match stream.into() {
             RandomStream::Kind(_) | RandomStream::Weather(_) if has_scripts => false,
             _ => !base.calms(stream) || base.points.contains_key(stream),
         };
         let used: BTreeSet<&str> = self.decisions.iter().map(|decision| decision.stream.as_str()).collect();
-        let streams = Vec::from_iter(used.into_iter().filter(|it| Part::of(it) == part && has_effect(it)));
+        let streams = Vec::from_iter(used.into_iter().filter(|it| RunPart::of(it) == part && has_effect(it)));
         if streams.is_empty() || self.candidates.is_exhausted() {
             return Ok(());
         }
@@ -247,12 +250,13 @@ impl<'a> Search<'a> {
     }
 
     /// Calms single decisions of some parts, as many as possible.
-    pub(super) fn calm_points(&mut self, is_wanted: fn(Part) -> bool) -> Done {
+    pub(super) fn calm_points(&mut self, is_wanted: fn(RunPart) -> bool) -> PassResult {
         let all = self.all_overridden;
-        for part in Part::ALL.into_iter().filter(|it| is_wanted(*it) && (all || it.has_single_decisions())) {
-            let belongs = |it: &Decision| Part::of(&it.stream) == part && (all || is_independent(it));
+        for part in RunPart::ALL.into_iter().filter(|it| is_wanted(*it) && (all || it.has_single_decisions()))
+        {
+            let belongs = |it: &Decision| RunPart::of(&it.stream) == part && (all || is_independent(it));
             let keeps_delays =
-                self.candidates.keeps_many_delays() && Size::of(&self.select(belongs)).has_many_delays();
+                self.candidates.keeps_many_delays() && RunSize::of(&self.select(belongs)).has_many_delays();
             self.remove(|it| belongs(it) && !(keeps_delays && is_delay(it)), 1)?;
         }
         Ok(())
@@ -260,7 +264,7 @@ impl<'a> Search<'a> {
 
     /// Calms as many of these decisions as possible. Without a fault a real program takes another course, in which the
     /// failure recurs only by chance. So further `attempts` at a removal also change some delays: *continuations*.
-    pub(super) fn remove(&mut self, is_wanted: impl Fn(&Decision) -> bool, attempts: usize) -> Done {
+    pub(super) fn remove(&mut self, is_wanted: impl Fn(&Decision) -> bool, attempts: usize) -> PassResult {
         let all = self.select(&is_wanted);
         if all.is_empty() || self.candidates.is_exhausted() {
             return Ok(());

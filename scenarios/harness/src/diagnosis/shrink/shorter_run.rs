@@ -7,8 +7,8 @@
 
 use stormglass_sim::chance::{Decision, Overrides, Redraw};
 
-use super::part::{Part, Size, is_independent, is_switch};
-use super::search::{Done, SHARE, Search, keep_only};
+use super::part::{RunPart, RunSize, is_independent, is_switch};
+use super::search::{PassResult, SHARE, Shrinker, keep_only};
 use crate::outcome::Verdict;
 use crate::support::error::CommandError;
 
@@ -35,11 +35,11 @@ impl RedrawPoint {
     }
 }
 
-impl Search<'_> {
+impl Shrinker<'_> {
     /// Calms whole streams, and looks for other runs with the same failure: one without preemptions, and a shorter one.
-    pub(super) fn find_other_run(&mut self) -> Done {
+    pub(super) fn find_other_run(&mut self) -> PassResult {
         let original = self.redraw_point();
-        if Size::of(&self.decisions).faults() == 0 {
+        if RunSize::of(&self.decisions).faults() == 0 {
             self.remove_stalls()?;
         }
         self.calm_all_streams()?;
@@ -52,7 +52,7 @@ impl Search<'_> {
 
     /// Looks for a shorter run. `original` is a point of the run before
     /// any of its decisions was calmed: the failure may be more likely with them.
-    pub(super) fn find_shorter(&mut self, original: &RedrawPoint) -> Done {
+    pub(super) fn find_shorter(&mut self, original: &RedrawPoint) -> PassResult {
         self.redraw_from(&self.redraw_point())?;
         let (remaining, before, all_overridden) =
             (self.remaining(), self.overrides.clone(), self.all_overridden);
@@ -74,7 +74,7 @@ impl Search<'_> {
     pub(super) fn find_without_switches(&mut self) -> Result<(), CommandError> {
         let mut point = self.redraw_point();
         let switches = Vec::from_iter(self.decisions.iter().filter(|it| is_switch(it)).cloned());
-        if Size::of(&self.decisions).faults() == 0 || switches.iter().all(|it| it.value == it.calm) {
+        if RunSize::of(&self.decisions).faults() == 0 || switches.iter().all(|it| it.value == it.calm) {
             return Ok(());
         }
         point.base = keep_only(&point.base, &switches, &[]);
@@ -122,14 +122,14 @@ impl Search<'_> {
 
     /// Returns the number of single decisions that can still be calmed.
     pub(super) fn remaining(&self) -> usize {
-        self.select(|it| Part::of(&it.stream).has_single_decisions() && is_independent(it)).len()
+        self.select(|it| RunPart::of(&it.stream).has_single_decisions() && is_independent(it)).len()
     }
 }
 
 /// Returns the number of decisions until the weather has its fault plan. They are kept, since the failing run
 /// has the faults that the failure needs.
 fn fault_plan_end(decisions: &[Decision]) -> u64 {
-    let is_weather = |decision: &&Decision| Part::of(&decision.stream) == Part::Weather;
+    let is_weather = |decision: &&Decision| RunPart::of(&decision.stream) == RunPart::Weather;
     let Some(first) = decisions.iter().find(is_weather) else { return 0 };
     let is_of_plan = |decision: &Decision| is_weather(&decision) && decision.cause == first.cause;
     decisions.iter().rposition(is_of_plan).map_or(0, |last| last as u64 + 1)

@@ -6,12 +6,12 @@
 use stormglass_checker::Sort;
 use stormglass_sim::chance::{Decision, Overrides};
 
-use super::part::{Part, is_switch};
+use super::part::{RunPart, is_switch};
 use super::search::keep_only;
-use super::{Search, ddmin};
+use super::{Shrinker, ddmin};
 use crate::support::error::CommandError;
 
-impl Search<'_> {
+impl Shrinker<'_> {
     pub(super) fn remove_stalls(&mut self) -> Result<(), CommandError> {
         // Only executables draw a speed. A linked process has one stream for all its preemptions.
         let has_executables = self.decisions.iter().any(|it| it.stream.starts_with("speed/"));
@@ -23,7 +23,7 @@ impl Search<'_> {
         base.points.retain(|stream, _| !stream.starts_with("switches/"));
         base.calm(Overrides::SWITCHES);
         // A calm schedule does not change with each stall that is removed.
-        let steady = keep_only(&base, &self.select(|it| Part::of(&it.stream) == Part::Schedule), &[]);
+        let steady = keep_only(&base, &self.select(|it| RunPart::of(&it.stream) == RunPart::Schedule), &[]);
         let bases = [steady, base];
         let Some(found) = self.candidates.first(2, &|nth| keep_only(&bases[nth], &[], &stalls))? else {
             return Ok(());

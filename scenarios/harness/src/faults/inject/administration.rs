@@ -5,12 +5,12 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::{Due, Injector, POLL};
-use crate::faults::actions::Move;
+use super::{DueFault, Injector, POLL};
+use crate::faults::actions::MemberChange;
 use crate::faults::administrator::Administrator;
-use crate::faults::log::{Missed, Struck};
-use crate::faults::membership::Status;
-use crate::faults::step::Origin;
+use crate::faults::log::{FaultScope, SkipReason};
+use crate::faults::membership::MemberStatus;
+use crate::faults::step::FaultOrigin;
 
 /// The longest time for which a change in a fixed sequence waits for the one before it.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -27,7 +27,7 @@ impl Injector {
         !self.left().is_zero()
     }
 
-    pub(super) async fn command(&self, due: &Due, node: NodeId) {
+    pub(super) async fn command(&self, due: &DueFault, node: NodeId) {
         let mut actions = self.shared.borrow().actions.all.clone();
         assert!(!actions.is_empty(), "a story with commands calls `Cluster::action` or `Stage::add_command`");
         let is_known = due.fault.command.iter().all(|name| actions.contains_key(name));
@@ -37,7 +37,7 @@ impl Injector {
         let Some(name) = due.pick(&Vec::from_iter(actions.into_keys())) else {
             return self.miss(due, "target of the command");
         };
-        if due.is_drawn() && !(self.await_turn().await && self.topology.roster.is_member(node))
+        if due.is_drawn() && !(self.await_turn().await && self.topology.member_list.is_member(node))
             || !self.world.is_up(node)
         {
             return self.miss(due, "running target of the command");
@@ -48,50 +48,52 @@ impl Injector {
     }
 
     /// Lets the targets leave or join, one after the other. Without a direction, members leave and others join.
-    pub(super) async fn change_members(&self, due: &Due) {
-        let roster = &self.topology.roster;
+    pub(super) async fn change_members(&self, due: &DueFault) {
+        let member_list = &self.topology.member_list;
         for &target in &due.nodes.targets {
             let deadline = self.world.now() + CHANGE_TIMEOUT;
-            while roster.is_changing() || due.is_drawn() && !self.shared.borrow().actions.has_room() {
+            while member_list.is_changing() || due.is_drawn() && !self.shared.borrow().actions.has_room() {
                 if self.left().is_zero() || self.world.now() >= deadline {
                     return self.miss(due, "member that can change");
                 }
                 sleep(POLL).await;
             }
-            let plain = if roster.is_member(target) { Move::Leave } else { Move::Join };
-            match due.fault.command.as_deref().and_then(Move::named).unwrap_or(plain) {
-                Move::Leave => self.remove(due, target),
+            let plain = if member_list.is_member(target) { MemberChange::Leave } else { MemberChange::Join };
+            match due.fault.command.as_deref().and_then(MemberChange::named).unwrap_or(plain) {
+                MemberChange::Leave => self.remove(due, target),
                 // With other roles than in a recorded run, another server has left.
-                Move::Join if roster.is_member(target) => match roster.all(Status::Removed).first() {
-                    Some(removed) => self.add(due, *removed),
-                    None => self.miss(due, "server that can join"),
-                },
-                Move::Join => self.add(due, target),
+                MemberChange::Join if member_list.is_member(target) => {
+                    match member_list.all(MemberStatus::Removed).first() {
+                        Some(removed) => self.add(due, *removed),
+                        None => self.miss(due, "server that can join"),
+                    }
+                }
+                MemberChange::Join => self.add(due, target),
             }
         }
     }
 
-    fn remove(&self, due: &Due, member: NodeId) {
-        let members = self.topology.roster.all(Status::Member);
+    fn remove(&self, due: &DueFault, member: NodeId) {
+        let members = self.topology.member_list.all(MemberStatus::Member);
         if !members.contains(&member) || members.len() < 2 || due.is_drawn() && !self.may_leave(member) {
             return self.miss(due, "member that can leave");
         }
         let entry = self.report_action(
             due,
             member,
-            Move::Leave.name(),
+            MemberChange::Leave.name(),
             &format!("{} leaves", self.world.name(member)),
         );
         self.mark(due, member, "it is asked to leave");
         self.administrator().remove(member, MAX_LINGERING / (1 << (due.fault.random % 8)), entry);
     }
 
-    fn add(&self, due: &Due, server: NodeId) {
+    fn add(&self, due: &DueFault, server: NodeId) {
         if !due.is_drawn() || self.may_change(server) {
             let entry = self.report_action(
                 due,
                 server,
-                Move::Join.name(),
+                MemberChange::Join.name(),
                 &format!("{} joins", self.world.name(server)),
             );
             self.mark(due, server, "it is asked to join");
@@ -100,19 +102,19 @@ impl Injector {
     }
 
     /// Notes that a fault of a fixed sequence has found no target.
-    pub(super) fn miss(&self, due: &Due, role: &'static str) {
-        if due.fault.origin == Origin::Fixed {
-            self.shared.borrow_mut().record.missed.push(Missed::Role(role));
+    pub(super) fn miss(&self, due: &DueFault, role: &'static str) {
+        if due.fault.origin == FaultOrigin::Fixed {
+            self.shared.borrow_mut().record.missed.push(SkipReason::Role(role));
         }
     }
 
     /// Returns the index of the action in the record.
-    fn report_action(&self, due: &Due, node: NodeId, name: &str, text: &str) -> Option<usize> {
+    fn report_action(&self, due: &DueFault, node: NodeId, name: &str, text: &str) -> Option<usize> {
         drop(self.report(
             due,
             &[node],
             text,
-            vec![Struck { command: Some(name.into()), ..self.struck(node) }],
+            vec![FaultScope { command: Some(name.into()), ..self.struck(node) }],
         ));
         self.shared.borrow().record.entries.len().checked_sub(1)
     }

@@ -9,20 +9,20 @@ use futures::channel::mpsc;
 use stormglass_sim::NodeId;
 use stormglass_sim::chance::Ratio;
 
-use super::wait::Cause;
-use super::{Injector, Track};
-use crate::faults::active::{self, Effect, Imposed};
+use super::wait::FaultTrigger;
+use super::{Injector, PlannerState};
+use crate::faults::active::{self, AppliedEffects, Effect};
 use crate::faults::rare_syncs::SyncCounts;
-use crate::faults::step::{Aim, Fault, Origin, Script};
+use crate::faults::step::{Fault, FaultOrigin, FaultTargets, Script};
 use crate::support::streams::{RandomStream, happens};
 use crate::weather::{Kind, PointCrashes, about};
 
 /// A server that has just crashed.
-struct Crashed {
+struct CrashedServer {
     server: NodeId,
     crashes: PointCrashes,
     /// Counts it as down until its fault has begun.
-    reservation: Imposed,
+    reservation: AppliedEffects,
 }
 
 impl Injector {
@@ -54,19 +54,26 @@ impl Injector {
             probability.set(probability.get() / 2.0);
             let reservation = this.active.impose(world, vec![Effect::Outage(server, Kind::Crashes)]);
             happens(world, point.into())
-                && sender.unbounded_send(Crashed { server, crashes, reservation }).is_ok()
+                && sender.unbounded_send(CrashedServer { server, crashes, reservation }).is_ok()
         });
-        let complete = async |Crashed { server, crashes, reservation }| {
+        let complete = async |CrashedServer { server, crashes, reservation }| {
             let kind = if crashes.power { Kind::PowerLosses } else { Kind::Crashes };
             if crashes.power {
                 // The crash at the point and this power loss are one fault.
                 world.activity(|activity| activity.remove_fault(Kind::Crashes.name().noun));
             }
-            let fault =
-                Fault::new(kind, Aim::at(world, &[server]), about(timing(&crashes), crashes.lasts), 0);
-            let track = &mut Track { cause: Some(Cause::Point(crashes.point)), ..Track::default() };
+            let fault = Fault::new(
+                kind,
+                FaultTargets::at(world, &[server]),
+                about(timing(&crashes), crashes.lasts),
+                0,
+            );
+            let track = &mut PlannerState {
+                cause: Some(FaultTrigger::Point(crashes.point)),
+                ..PlannerState::default()
+            };
             drop(reservation);
-            if let Some(due) = self.due(Fault { origin: Origin::Fixed, ..fault }, track).await {
+            if let Some(due) = self.due(Fault { origin: FaultOrigin::Fixed, ..fault }, track).await {
                 self.strike(due).await;
             }
         };

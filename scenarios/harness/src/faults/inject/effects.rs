@@ -7,25 +7,25 @@ use stormglass_sim::activity::{Action, DiskOperation, Event, next_event};
 use stormglass_sim::time::{ClockFault, sleep};
 use stormglass_sim::{Damage, NodeId};
 
-use super::roles::Nodes;
-use super::wait::Cause;
-use super::{Due, Injector, POLL, before};
+use super::roles::TargetNodes;
+use super::wait::FaultTrigger;
+use super::{DueFault, Injector, POLL, before};
 use crate::faults::active::{self, Effect};
-use crate::faults::log::Struck;
+use crate::faults::log::FaultScope;
 use crate::faults::state::Failover;
-use crate::faults::step::{Fault, Origin, Whom};
+use crate::faults::step::{Fault, FaultOrigin, NodeSelector};
 use crate::support::units::span;
-use crate::weather::{Cut, Kind, Setting, Shape};
+use crate::weather::{Kind, NetworkCut, PartitionShape, Setting};
 
 /// The time that a server has between SIGTERM and SIGKILL. That of executables is Docker's.
 const GRACE: Duration = Duration::from_secs(1);
 const GRACE_OF_EXECUTABLES: Duration = Duration::from_secs(10);
 
 /// Returns whether a fault holds the thread that is suspended at this event.
-pub(super) fn can_hold(fault: &Fault, nodes: &Nodes, event: &Event) -> bool {
+pub(super) fn can_hold(fault: &Fault, nodes: &TargetNodes, event: &Event) -> bool {
     fault.kind == Kind::Holds
         && nodes.targets == [event.node]
-        && (fault.origin == Origin::Drawn || fault.aim.targets == [Whom::Printer])
+        && (fault.origin == FaultOrigin::Drawn || fault.targets.targets == [NodeSelector::Printer])
         && matches!(event.action, Action::Printed(_) | Action::Changes { .. })
 }
 
@@ -35,18 +35,18 @@ impl Injector {
     }
 
     /// Names a node by its role, if it is known to lead.
-    pub(super) fn struck(&self, node: NodeId) -> Struck {
+    pub(super) fn struck(&self, node: NodeId) -> FaultScope {
         let name = if self.named_leader() == Some(node) { "leader".into() } else { self.world.name(node) };
-        Struck { nodes: vec![name], ..Struck::default() }
+        FaultScope { nodes: vec![name], ..FaultScope::default() }
     }
 
     /// Counts and traces a fault that is no event of the world.
-    pub(super) fn mark(&self, due: &Due, node: NodeId, text: &str) {
+    pub(super) fn mark(&self, due: &DueFault, node: NodeId, text: &str) {
         self.world.mark_fault(due.fault.kind.name().noun, node);
         self.world.note_on(node, &format!("fault: {text}"));
     }
 
-    pub(super) async fn partition(&self, due: &Due) {
+    pub(super) async fn partition(&self, due: &DueFault) {
         let cuts = self.cuts_of(due);
         let targets = &due.nodes.targets;
         if cuts.is_empty() || !targets.is_empty() && targets.iter().all(|it| self.is_stopped(*it)) {
@@ -56,15 +56,15 @@ impl Injector {
         let is_rest = |nodes: &[NodeId]| {
             nodes.len() + 1 == servers.len() && nodes.iter().all(|it| servers.contains(it))
         };
-        let part = |cut: &Cut| match cut.from[..] {
+        let part = |cut: &NetworkCut| match cut.from[..] {
             [node] if self.named_leader() == Some(node) && is_rest(&cut.to) && !cut.one_way => {
                 self.struck(node)
             }
-            _ => Struck {
+            _ => FaultScope {
                 nodes: self.names(&cut.from),
                 from: self.names(&cut.to),
                 one_way: cut.one_way,
-                ..Struck::default()
+                ..FaultScope::default()
             },
         };
         let text = Vec::from_iter(cuts.iter().map(|cut| cut.describe(self.world))).join("; ");
@@ -72,17 +72,18 @@ impl Injector {
         self.active.cut(self.world, &cuts).during(end).await;
     }
 
-    fn cuts_of(&self, due: &Due) -> Vec<Cut> {
-        let Nodes { targets, others, ranking } = &due.nodes;
+    fn cuts_of(&self, due: &DueFault) -> Vec<NetworkCut> {
+        let TargetNodes { targets, others, ranking } = &due.nodes;
         let Fault { mut shape, mut divides_clients, random, .. } = due.fault;
-        let cuts_from = |others: &[NodeId], shape: Shape| shape.cuts(targets, others, random >> 63 == 0);
-        if !due.fault.aim.others.is_empty() {
+        let cuts_from =
+            |others: &[NodeId], shape: PartitionShape| shape.cuts(targets, others, random >> 63 == 0);
+        if !due.fault.targets.others.is_empty() {
             return cuts_from(others, shape);
         }
         let (clients, has_peers) = (&self.topology.clients, ranking.len() > 1);
         if due.is_drawn() && has_peers && self.topology.are_peers_silent(self.world) {
             divides_clients = true;
-            shape = Shape::IsolateOne;
+            shape = PartitionShape::IsolateOne;
         }
         let mut cuts = cuts_from(&if has_peers { ranking.clone() } else { self.topology.nodes() }, shape);
         if let [cut] = &mut cuts[..]
@@ -93,15 +94,15 @@ impl Injector {
         }
         match shape {
             // These shapes cut only some links between the servers.
-            Shape::Bridge | Shape::Ring if ranking.len() > 2 => {}
-            Shape::OneWay => cuts.extend(cuts_from(&self.topology.exempt, shape)),
-            _ => cuts.extend(cuts_from(&self.topology.exempt, Shape::IsolateOne)),
+            PartitionShape::Bridge | PartitionShape::Ring if ranking.len() > 2 => {}
+            PartitionShape::OneWay => cuts.extend(cuts_from(&self.topology.exempt, shape)),
+            _ => cuts.extend(cuts_from(&self.topology.exempt, PartitionShape::IsolateOne)),
         }
         cuts
     }
 
     /// Loses or copies messages between the targets.
-    pub(super) async fn disturb_links(&self, due: &Due) {
+    pub(super) async fn disturb_links(&self, due: &DueFault) {
         let (Some(setting), nodes) = (due.fault.setting, &due.nodes.targets) else { return };
         let links = nodes.iter().flat_map(|from| nodes.iter().map(|to| [*from, *to]));
         let effects = links.filter(|[from, to]| from != to).map(|link| Effect::Lossy(link, setting));
@@ -110,7 +111,7 @@ impl Injector {
     }
 
     /// Applies a fault of a single node, and returns when it has ended.
-    pub(super) async fn affect(self: &Rc<Self>, due: &Due, node: NodeId) {
+    pub(super) async fn affect(self: &Rc<Self>, due: &DueFault, node: NodeId) {
         let (world, Fault { kind, random, setting, origin, .. }) = (self.world, &due.fault);
         match kind {
             Kind::Commands => return self.command(due, node).await,
@@ -124,7 +125,9 @@ impl Injector {
         let effects = match kind {
             Kind::Pauses | Kind::ClientPauses => vec![Effect::Paused(node)],
             Kind::Clocks => match *setting {
-                Some(Setting::Clock(fault)) if *origin == Origin::Periodic && fault != ClockFault::Freeze => {
+                Some(Setting::Clock(fault))
+                    if *origin == FaultOrigin::Periodic && fault != ClockFault::Freeze =>
+                {
                     return active::set_clock(world, node, fault);
                 }
                 Some(Setting::Clock(fault)) => vec![Effect::Clock(node, fault)],
@@ -170,7 +173,7 @@ impl Injector {
     }
 
     /// Takes a node down, for the kinds that end with a restart.
-    async fn stop(&self, due: &Due, node: NodeId) {
+    async fn stop(&self, due: &DueFault, node: NodeId) {
         let (world, kind) = (self.world, due.fault.kind);
         let mut is_overdue = false;
         if matches!(kind, Kind::Restarts | Kind::Upgrades) {
@@ -207,7 +210,7 @@ impl Injector {
     }
 
     /// Returns whether the node had a file to damage.
-    fn damage(&self, due: &Due, node: NodeId, damage: Damage) -> bool {
+    fn damage(&self, due: &DueFault, node: NodeId, damage: Damage) -> bool {
         let path = active::damage(self.world, node, damage, due.fault.random);
         if let Some(entry) = self.shared.borrow_mut().record.entries.last_mut() {
             entry.text +=
@@ -217,9 +220,9 @@ impl Injector {
     }
 
     /// Delays messages to `node`. A fixed fault affects all the senders that it names, and a random one picks one.
-    async fn delay(&self, due: &Due, node: NodeId) {
+    async fn delay(&self, due: &DueFault, node: NodeId) {
         let peers = if due.nodes.ranking.len() > 1 { &due.nodes.ranking } else { &self.topology.clients };
-        let mut senders = match due.fault.aim.others[..] {
+        let mut senders = match due.fault.targets.others[..] {
             [] => [&peers[..], &self.topology.exempt].concat(),
             _ => due.nodes.others.clone(),
         };
@@ -232,7 +235,8 @@ impl Injector {
         if senders.is_empty() {
             return;
         }
-        let part = Struck { nodes: self.names(&[node]), from: self.names(&senders), ..Struck::default() };
+        let part =
+            FaultScope { nodes: self.names(&[node]), from: self.names(&senders), ..FaultScope::default() };
         let names = part.from.join(", ");
         let end = self.report(due, &[node], &format!("{names} to {}", self.world.name(node)), vec![part]);
         self.mark(due, node, &format!("messages from {names} are delayed for {}", span(self.left_of(due))));
@@ -241,7 +245,7 @@ impl Injector {
     }
 
     /// Suspends the thread that triggered the fault, or else the next thread that changes the disk.
-    async fn hold(self: &Rc<Self>, due: &Due, node: NodeId) {
+    async fn hold(self: &Rc<Self>, due: &DueFault, node: NodeId) {
         let (mut text, mut part, mut place) =
             (self.world.name(node), self.struck(node), "before it changes the disk");
         let occurrence;
@@ -249,7 +253,7 @@ impl Injector {
             Some(Action::Printed(line)) => {
                 // Timestamps and counters differ from run to run.
                 let on = line.split(char::is_numeric).max_by_key(|part| part.len()).map(str::to_owned);
-                part = Struck { nodes: vec!["printer".into()], on, ..part };
+                part = FaultScope { nodes: vec!["printer".into()], on, ..part };
                 place = "while it prints a line";
             }
             Some(_) => {}
@@ -263,8 +267,8 @@ impl Injector {
                 }));
                 occurrence = before(self.end_of(due), change).await;
                 let Some(occurrence) = &occurrence else { return };
-                text +=
-                    &self.describe(&Cause::Event { event: occurrence.event.clone(), at: self.world.now() });
+                text += &self
+                    .describe(&FaultTrigger::Event { event: occurrence.event.clone(), at: self.world.now() });
             }
         }
         let end = self.report(due, &[node], &text, vec![part]);
@@ -272,7 +276,7 @@ impl Injector {
         self.active.impose(self.world, vec![Effect::Holding(node)]).during(end).await;
     }
 
-    fn fail_over(&self, due: &Due, node: NodeId) {
+    fn fail_over(&self, due: &DueFault, node: NodeId) {
         let move_name = self.shared.borrow().hooks.on_failover.clone();
         let Some(Failover { name, from, to }) = move_name.and_then(|move_name| move_name(node)) else {
             return;

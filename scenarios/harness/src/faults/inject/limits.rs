@@ -7,11 +7,11 @@ use futures::future::join_all;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::wait::Cause;
-use super::{Due, Injector, POLL, before};
+use super::wait::FaultTrigger;
+use super::{DueFault, Injector, POLL, before};
 use crate::faults::active::Effect;
-use crate::faults::membership::Status;
-use crate::faults::step::Origin;
+use crate::faults::membership::MemberStatus;
+use crate::faults::step::FaultOrigin;
 use crate::faults::topology::minority;
 use crate::weather::Kind;
 
@@ -20,8 +20,8 @@ const LATE_READINESS: Duration = Duration::from_secs(60);
 
 impl Injector {
     /// Injects a fault, and returns when it has ended.
-    pub(super) async fn strike(self: &Rc<Self>, due: Due) {
-        let Due { fault, nodes, .. } = &due;
+    pub(super) async fn strike(self: &Rc<Self>, due: DueFault) {
+        let DueFault { fault, nodes, .. } = &due;
         let mut targets = match fault.kind {
             Kind::Partitions => return self.partition(&due).await,
             Kind::Links => return self.disturb_links(&due).await,
@@ -30,18 +30,18 @@ impl Injector {
             Kind::ClientPauses => Vec::from_iter(due.pick(&self.topology.clients)),
             Kind::Clocks if nodes.ranking.is_empty() => Vec::from_iter(due.pick(&self.topology.clients)),
             // A minority of the members at one time may be a majority at another.
-            kind if kind.destroys_data() && self.topology.roster.has_changed() => return,
+            kind if kind.destroys_data() && self.topology.member_list.has_changed() => return,
             kind if kind.destroys_data() && !nodes.targets.iter().all(|it| self.may_lose_data(*it)) => {
                 Vec::from_iter(due.pick(&self.shared.borrow().losses.servers()))
             }
             _ => nodes.targets.clone(),
         };
         // A finding may name a node that its story has since exempted.
-        targets.retain(|node| fault.origin == Origin::Fixed || !self.topology.exempt.contains(node));
+        targets.retain(|node| fault.origin == FaultOrigin::Fixed || !self.topology.exempt.contains(node));
         join_all(targets.into_iter().map(|node| self.strike_node(&due, node))).await;
     }
 
-    async fn strike_node(self: &Rc<Self>, due: &Due, node: NodeId) {
+    async fn strike_node(self: &Rc<Self>, due: &DueFault, node: NodeId) {
         let kind = due.fault.kind;
         if self.is_stopped(node) && kind != Kind::Upgrades {
             return self.miss(due, "member that can get the fault");
@@ -50,10 +50,10 @@ impl Injector {
             return self.affect(due, node).await;
         }
         let is_busy = || due.is_drawn() && self.active.outage_of(node).is_some();
-        let is_at_spared_file = matches!(due.cause, Some(Cause::Event { .. }))
+        let is_at_spared_file = matches!(due.cause, Some(FaultTrigger::Event { .. }))
             && self.past.borrow().at_spared_file.contains(&node);
         match kind {
-            _ if due.fault.origin == Origin::Fixed => {}
+            _ if due.fault.origin == FaultOrigin::Fixed => {}
             // Every server gets its upgrade.
             Kind::Upgrades => {
                 while is_busy() || !self.has_room_for(node, kind) {
@@ -92,26 +92,29 @@ impl Injector {
     }
 
     pub(super) fn has_room_for(&self, node: NodeId, kind: Kind) -> bool {
-        let roster = &self.topology.roster;
-        if !roster.is_member(node) {
+        let member_list = &self.topology.member_list;
+        if !member_list.is_member(node) {
             return true;
         }
         let others = self.down().into_iter().filter(|other| *other != node).count();
         // Members return only after the storm, which waits for its upgrades.
-        let follows_members = roster.has(node) && !(kind == Kind::Upgrades && self.left().is_zero());
-        let most =
-            if follows_members { self.max_down_of(roster.all(Status::Member).len()) } else { self.max_down };
+        let follows_members = member_list.has(node) && !(kind == Kind::Upgrades && self.left().is_zero());
+        let most = if follows_members {
+            self.max_down_of(member_list.all(MemberStatus::Member).len())
+        } else {
+            self.max_down
+        };
         others < most && !(kind.restarts() && self.has_last_copy(node))
     }
 
     /// Returns the members that count towards `max_down`.
     pub(super) fn down(&self) -> Vec<NodeId> {
-        self.active.down().into_iter().filter(|node| self.topology.roster.is_member(*node)).collect()
+        self.active.down().into_iter().filter(|node| self.topology.member_list.is_member(*node)).collect()
     }
 
     /// Applies `max_down` to this many members. If it has left a majority or one of the initial members up, it still does.
     fn max_down_of(&self, members: usize) -> usize {
-        match self.topology.roster.initial_size() {
+        match self.topology.member_list.initial_size() {
             initial if self.max_down <= minority(initial) => self.max_down.min(minority(members)),
             initial if self.max_down < initial => self.max_down.min(members - 1),
             _ => self.max_down,
@@ -120,17 +123,18 @@ impl Injector {
 
     pub(super) fn may_change(&self, server: NodeId) -> bool {
         self.topology.servers.contains(&server)
-            && !self.topology.roster.is_doubtful(server)
+            && !self.topology.member_list.is_doubtful(server)
             && self.shared.borrow().losses.servers().is_empty()
     }
 
     /// Returns whether the other members can do without this one. The cluster shrinks by at most one.
     pub(super) fn may_leave(&self, member: NodeId) -> bool {
-        let roster = &self.topology.roster;
-        let members = roster.all(Status::Member).len();
-        let down = self.down().into_iter().filter(|other| *other != member && roster.has(*other)).count();
+        let member_list = &self.topology.member_list;
+        let members = member_list.all(MemberStatus::Member).len();
+        let down =
+            self.down().into_iter().filter(|other| *other != member && member_list.has(*other)).count();
         self.may_change(member)
-            && members >= roster.initial_size()
+            && members >= member_list.initial_size()
             && down <= self.max_down_of(members - 1)
             && !self.has_last_copy(member)
     }
@@ -145,7 +149,9 @@ impl Injector {
         let (world, shared) = (self.world, self.shared.borrow());
         let written_at = shared.progress.written_at.get().max(self.began);
         let is_reloading = |node: NodeId| {
-            !self.topology.roster.is_member(node) || !world.is_up(node) || world.started_at(node) > written_at
+            !self.topology.member_list.is_member(node)
+                || !world.is_up(node)
+                || world.started_at(node) > written_at
         };
         let mut groups =
             self.topology.groups.iter().filter(|it| it.contains(&server) && it.len() > self.max_down);

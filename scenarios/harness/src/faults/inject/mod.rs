@@ -22,16 +22,16 @@ use stormglass_sim::activity::{Occurrence, next_event};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World};
 
-use self::roles::{Leader, Nodes};
-use self::wait::Cause;
+use self::roles::{ReportedLeader, TargetNodes};
+use self::wait::FaultTrigger;
 use super::active::{self, ActiveEffects};
-use super::log::Waited;
-use super::past::Past;
-use super::planner::{Planner, View};
-use super::state::Shared;
-use super::step::{Fault, Origin, Script, Step};
+use super::log::FinishedWait;
+use super::past::PastEvents;
+use super::planner::{Planner, StormView};
+use super::state::StormState;
+use super::step::{Fault, FaultOrigin, PlanStep, Script};
 use super::topology::Topology;
-use super::traffic::Traffic;
+use super::traffic::PeerTraffic;
 use crate::support::streams::{happens, of_steps};
 use crate::weather::{Kind, Weather};
 
@@ -41,10 +41,10 @@ const POLL: Duration = Duration::from_millis(10);
 pub(crate) struct Injector {
     world: World,
     topology: Topology,
-    shared: Rc<RefCell<Shared>>,
+    shared: Rc<RefCell<StormState>>,
     active: Rc<ActiveEffects>,
-    traffic: Traffic,
-    past: RefCell<Past>,
+    traffic: PeerTraffic,
+    past: RefCell<PastEvents>,
     pub(crate) began: Duration,
     pub(crate) max_down: usize,
     /// The time of the storm at which all faults end, if they are random.
@@ -62,18 +62,18 @@ pub(crate) struct Injector {
     /// The ranking of each `Roles` so far, by its random number.
     rankings: RefCell<BTreeMap<u64, Vec<NodeId>>>,
     /// The leader that the story reported when it was last asked.
-    leader: Cell<Option<Leader>>,
+    leader: Cell<Option<ReportedLeader>>,
     /// The leaders that were reported or guessed so far, oldest first.
     leaders: RefCell<Vec<NodeId>>,
 }
 
 /// What the earlier steps of one planner have left for the next one.
 #[derive(Default)]
-struct Track {
-    cause: Option<Cause>,
+struct PlannerState {
+    cause: Option<FaultTrigger>,
     /// Keeps the thread of the latest event suspended.
     occurrence: Option<Occurrence>,
-    waited: Option<Waited>,
+    waited: Option<FinishedWait>,
     /// The node whose log line was last awaited.
     printer: Option<NodeId>,
     follows_progress: bool,
@@ -81,31 +81,31 @@ struct Track {
     /// The faults that follow have chosen their targets together.
     round: Duration,
     /// The ends of its active faults, by their labels.
-    ends: BTreeMap<usize, End>,
+    ends: BTreeMap<usize, FaultEnd>,
 }
 
 /// Is set when a step ends a fault, to what that step has waited for.
-type End = Rc<OnceCell<Option<Waited>>>;
+type FaultEnd = Rc<OnceCell<Option<FinishedWait>>>;
 
 /// A fault whose time has come.
-struct Due {
+struct DueFault {
     fault: Fault,
-    nodes: Nodes,
+    nodes: TargetNodes,
     /// The time of the storm at which it ends, or is expected to.
     until: Duration,
-    end: Option<End>,
-    cause: Option<Cause>,
+    end: Option<FaultEnd>,
+    cause: Option<FaultTrigger>,
     /// The suspended thread that a hold has taken over.
     held: Option<Occurrence>,
-    after: Option<Waited>,
+    after: Option<FinishedWait>,
     round: Duration,
 }
 
 /// The faults of a track that have not ended.
 #[derive(Default)]
-struct Running<'a>(Vec<LocalBoxFuture<'a, ()>>);
+struct RunningFaults<'a>(Vec<LocalBoxFuture<'a, ()>>);
 
-impl Running<'_> {
+impl RunningFaults<'_> {
     /// Awaits `work`. The faults go first, so that one that ends makes room for the next.
     async fn during<T>(&mut self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
@@ -118,10 +118,10 @@ impl Running<'_> {
 }
 
 impl Injector {
-    pub(crate) fn new(world: World, shared: &Rc<RefCell<Shared>>, topology: Topology) -> Injector {
+    pub(crate) fn new(world: World, shared: &Rc<RefCell<StormState>>, topology: Topology) -> Injector {
         Injector {
             world,
-            traffic: Traffic::new(world, &topology.servers),
+            traffic: PeerTraffic::new(world, &topology.servers),
             topology,
             shared: shared.clone(),
             active: shared.borrow().active.clone(),
@@ -168,10 +168,10 @@ impl Injector {
         let this = Rc::new(self);
         let _counter = this.script.map(|_| this.clone().count_events());
         active::begin_rates(this.world, &this.topology, &script.rates);
-        let is_aimed = this.script.is_some() || planners.iter().any(|planner| !planner.is_periodic());
+        let is_targeted = this.script.is_some() || planners.iter().any(|planner| !planner.is_periodic());
         let tracks = join_all(planners.into_iter().enumerate().map(|(nth, it)| this.follow(nth, it)));
         let storm = join3(this.until(script.lasts), tracks, this.crash_at_points(script));
-        if is_aimed {
+        if is_targeted {
             select(pin!(storm), pin!(this.traffic.watch())).await;
         } else {
             storm.await;
@@ -194,8 +194,8 @@ impl Injector {
     }
 
     async fn follow(self: &Rc<Self>, number: usize, mut planner: Box<dyn Planner>) {
-        let (mut track, mut running) = (Track::default(), Running::default());
-        let mut plan = |track: &Track| planner.next(&self.view(track));
+        let (mut track, mut running) = (PlannerState::default(), RunningFaults::default());
+        let mut plan = |track: &PlannerState| planner.next(&self.view(track));
         while let Some(steps) = plan(&track) {
             for step in steps.into_iter().filter(|step| self.admits(step)) {
                 self.edit_script(number, |steps| steps.push(step.clone()));
@@ -215,55 +215,60 @@ impl Injector {
     }
 
     /// Returns false for a step that comes too late, or that `shrink` has removed. It then leaves no trace in the script.
-    fn admits(&self, step: &Step) -> bool {
+    fn admits(&self, step: &PlanStep) -> bool {
         match step {
             _ if self.has_ended_early() => false,
-            Step::Begin(fault) if self.left().is_zero() && fault.kind != Kind::Upgrades => false,
-            Step::Begin(_) if !self.decides => true,
-            Step::Begin(fault) if self.script.is_some() => {
+            PlanStep::Begin(fault) if self.left().is_zero() && fault.kind != Kind::Upgrades => false,
+            PlanStep::Begin(_) if !self.decides => true,
+            PlanStep::Begin(fault) if self.script.is_some() => {
                 self.world.stream(&of_steps(fault.kind.name())).happens()
             }
-            Step::Begin(fault) => happens(self.world, fault.kind.name()),
+            PlanStep::Begin(fault) => happens(self.world, fault.kind.name()),
             _ => !self.left().is_zero(),
         }
     }
 
-    async fn take(self: &Rc<Self>, step: Step, number: usize, track: &mut Track) -> Option<Due> {
+    async fn take(
+        self: &Rc<Self>,
+        step: PlanStep,
+        number: usize,
+        track: &mut PlannerState,
+    ) -> Option<DueFault> {
         match step {
-            Step::Until(time) => {
+            PlanStep::Until(time) => {
                 track.forget_wait();
                 self.until(time).await;
                 track.round = self.world.now();
             }
-            Step::Wait(wait) => {
+            PlanStep::Wait(wait) => {
                 let resolved = self.wait(wait, track).await?;
                 self.edit_script(number, |steps| {
                     steps.pop();
-                    steps.push(Step::Wait(resolved));
+                    steps.push(PlanStep::Wait(resolved));
                 });
             }
-            Step::Sleep(Duration::ZERO) => {}
-            Step::Sleep(time) => {
+            PlanStep::Sleep(Duration::ZERO) => {}
+            PlanStep::Sleep(time) => {
                 track.occurrence = None;
                 self.until(self.now() + time).await;
             }
-            Step::FindLeader => _ = self.find_leader(&self.topology.possible_leaders(self.world)).await,
-            Step::AwaitTurn => {
+            PlanStep::FindLeader => _ = self.find_leader(&self.topology.possible_leaders(self.world)).await,
+            PlanStep::AwaitTurn => {
                 track.forget_wait();
                 self.await_turn().await;
             }
-            Step::End(label) => {
+            PlanStep::End(label) => {
                 _ = track.ends.remove(&label)?.set(track.waited.clone().filter(|it| it.to.at == self.now()))
             }
-            Step::Begin(fault) => return self.due(fault, track).await,
+            PlanStep::Begin(fault) => return self.due(fault, track).await,
         }
         None
     }
 
-    async fn due(&self, fault: Fault, track: &mut Track) -> Option<Due> {
+    async fn due(&self, fault: Fault, track: &mut PlannerState) -> Option<DueFault> {
         let until = self.now() + fault.lasts.min(self.left());
-        let nodes = self.resolve(&fault.aim, track).await?;
-        Some(Due {
+        let nodes = self.resolve(&fault.targets, track).await?;
+        Some(DueFault {
             until,
             end: fault.label.map(|label| track.ends.entry(label).or_default().clone()),
             cause: track.cause.clone(),
@@ -275,14 +280,14 @@ impl Injector {
         })
     }
 
-    fn edit_script(&self, track: usize, edit: impl FnOnce(&mut Vec<Step>)) {
+    fn edit_script(&self, track: usize, edit: impl FnOnce(&mut Vec<PlanStep>)) {
         if let Some(number) = self.script {
             edit(&mut self.shared.borrow_mut().record.scripts[number].tracks[track]);
         }
     }
 
-    fn view<'a>(&'a self, track: &'a Track) -> View<'a> {
-        View {
+    fn view<'a>(&'a self, track: &'a PlannerState) -> StormView<'a> {
+        StormView {
             world: self.world,
             topology: &self.topology,
             traffic: &self.traffic,
@@ -291,7 +296,7 @@ impl Injector {
             left: self.left(),
             writes: self.writes(),
             has_room: self.down().len() < self.max_down,
-            event: track.cause.as_ref().and_then(Cause::event),
+            event: track.cause.as_ref().and_then(FaultTrigger::event),
             named_leader: self.named_leader(),
         }
     }
@@ -328,7 +333,7 @@ impl Injector {
     }
 }
 
-impl Track {
+impl PlannerState {
     fn forget_wait(&mut self) {
         self.cause = None;
         self.occurrence = None;
@@ -336,9 +341,9 @@ impl Track {
     }
 }
 
-impl Due {
+impl DueFault {
     fn is_drawn(&self) -> bool {
-        self.fault.origin == Origin::Drawn
+        self.fault.origin == FaultOrigin::Drawn
     }
 
     fn pick<T: Clone>(&self, items: &[T]) -> Option<T> {

@@ -7,11 +7,11 @@ use std::time::Duration;
 use stormglass_sim::activity::{Action, DiskOperation};
 use stormglass_sim::{CrashPoint, NodeId};
 
-use super::roles::Leader;
-use super::wait::Cause;
-use super::{Due, Injector};
-use crate::faults::log::{Applied, Entry, Injected, Struck};
-use crate::faults::step::{Fault, Origin};
+use super::roles::ReportedLeader;
+use super::wait::FaultTrigger;
+use super::{DueFault, Injector};
+use crate::faults::log::{AppliedFault, FaultScope, InjectedFault, LoggedFault};
+use crate::faults::step::{Fault, FaultOrigin};
 use crate::support::terminal::printable;
 use crate::support::units::span;
 use crate::weather::Kind;
@@ -20,21 +20,21 @@ impl Injector {
     /// Records that a fault takes effect now. The future completes when it ends, and corrects the record.
     pub(super) fn report<'a>(
         &'a self,
-        due: &'a Due,
+        due: &'a DueFault,
         targets: &[NodeId],
         text: &str,
-        parts: Vec<Struck>,
+        parts: Vec<FaultScope>,
     ) -> impl Future<Output = ()> + use<'a> {
         if !matches!(due.fault.kind, Kind::Commands | Kind::Membership) {
             self.shared.borrow_mut().actions.note_fault();
         }
         let is_at_point = match &due.cause {
-            Some(Cause::Event { event, .. }) => matches!(event.action, Action::Changes { .. }),
+            Some(FaultTrigger::Event { event, .. }) => matches!(event.action, Action::Changes { .. }),
             cause => cause.is_some(),
         };
         let point = (is_at_point && due.fault.kind.restarts()).then_some(Kind::CrashPoints);
         self.shared.borrow_mut().record.struck.extend(point.into_iter().chain([due.fault.kind]));
-        let index = (due.fault.origin != Origin::Periodic).then(|| {
+        let index = (due.fault.origin != FaultOrigin::Periodic).then(|| {
             let entry = self.entry(due, targets, text, parts);
             let mut shared = self.shared.borrow_mut();
             shared.progress.announce_change();
@@ -55,7 +55,7 @@ impl Injector {
         }
     }
 
-    pub(super) async fn end_of(&self, due: &Due) {
+    pub(super) async fn end_of(&self, due: &DueFault) {
         match &due.end {
             // The track polls its faults after each step, so this needs no waker.
             Some(end) => poll_fn(|_| if end.get().is_some() { Poll::Ready(()) } else { Poll::Pending }).await,
@@ -64,22 +64,24 @@ impl Injector {
     }
 
     /// Returns how long a fault is expected to last from now on.
-    pub(super) fn left_of(&self, due: &Due) -> Duration {
+    pub(super) fn left_of(&self, due: &DueFault) -> Duration {
         if due.fault.kind.is_instant() { Duration::ZERO } else { due.until.saturating_sub(self.now()) }
     }
 
-    fn entry(&self, due: &Due, targets: &[NodeId], text: &str, parts: Vec<Struck>) -> Entry {
+    fn entry(&self, due: &DueFault, targets: &[NodeId], text: &str, parts: Vec<FaultScope>) -> LoggedFault {
         let Fault { kind, random, shape, divides_clients, .. } = due.fault;
         let (world, lasts) = (self.world, self.left_of(due));
         let cause = due.cause.as_ref().map(|cause| self.describe(cause)).unwrap_or_default();
         let role = match self.leader.get() {
-            Some(Leader { node, at }) if at == world.now() => {
+            Some(ReportedLeader { node, at }) if at == world.now() => {
                 format!(" ({} is the leader)", world.name(node))
             }
-            Some(Leader { node, at }) => format!(" ({} was the leader at {})", world.name(node), span(at)),
+            Some(ReportedLeader { node, at }) => {
+                format!(" ({} was the leader at {})", world.name(node), span(at))
+            }
             None => String::new(),
         };
-        let part = |struck| Injected {
+        let part = |struck| InjectedFault {
             kind,
             storm_began_ns: self.began.as_nanos() as u64,
             at_ns: (world.now() - self.began).as_nanos() as u64,
@@ -90,12 +92,13 @@ impl Injector {
         let indices = |nodes: &[NodeId]| nodes.iter().filter_map(|node| self.index_of(*node)).collect();
         let named = self.leader.get().filter(|it| it.at >= due.round && due.is_drawn()).map(|it| it.node);
         let leader = || named.or_else(|| self.traffic.dominant(&self.topology.possible_leaders(world)));
-        let is_at_crash_point = matches!(due.cause, Some(Cause::Point(_)));
+        let is_at_crash_point = matches!(due.cause, Some(FaultTrigger::Point(_)));
         let change =
             targets.first().filter(|_| is_at_crash_point).and_then(|it| self.wait_for_last_change(*it));
         // A crash keeps the page cache, so it has the same effect at the beginning of a sync as at its end.
-        let is_early = kind == Kind::Crashes && matches!(due.cause, Some(Cause::Point(CrashPoint::Synced)));
-        let applied = self.script.filter(|_| due.is_drawn() || is_at_crash_point).map(|storm| Applied {
+        let is_early =
+            kind == Kind::Crashes && matches!(due.cause, Some(FaultTrigger::Point(CrashPoint::Synced)));
+        let applied = self.script.filter(|_| due.is_drawn() || is_at_crash_point).map(|storm| AppliedFault {
             storm,
             kind,
             is_at_crash_point,
@@ -107,14 +110,14 @@ impl Injector {
             ranking: indices(&due.nodes.ranking),
             leader: leader().and_then(|node| self.index_of(node)),
             is_leader_named: named.is_some(),
-            episode: due.fault.aim.roles.map_or(due.round.as_nanos() as u64, |roles| roles.random),
+            episode: due.fault.targets.roles.map_or(due.round.as_nanos() as u64, |roles| roles.random),
             random,
             shape,
             divides_clients,
             command: due.fault.command.clone(),
         });
         let parts = parts.into_iter().map(part).collect();
-        Entry {
+        LoggedFault {
             kind,
             is_active: !kind.is_instant(),
             during: world.now()..world.now() + lasts,
@@ -125,12 +128,12 @@ impl Injector {
     }
 
     /// Describes what triggered a fault, such as ", right after db1 connected to db2".
-    pub(super) fn describe(&self, cause: &Cause) -> String {
+    pub(super) fn describe(&self, cause: &FaultTrigger) -> String {
         let (event, delay) = match cause {
-            Cause::Sync(_) => return ", as it began a sync".to_owned(),
-            Cause::Point(CrashPoint::Synced) => return ", right after an fsync".to_owned(),
-            Cause::Point(CrashPoint::Replying) => return ", right before a reply".to_owned(),
-            Cause::Event { event, at } => (event, self.world.now() - *at),
+            FaultTrigger::Sync(_) => return ", as it began a sync".to_owned(),
+            FaultTrigger::Point(CrashPoint::Synced) => return ", right after an fsync".to_owned(),
+            FaultTrigger::Point(CrashPoint::Replying) => return ", right before a reply".to_owned(),
+            FaultTrigger::Event { event, at } => (event, self.world.now() - *at),
         };
         let action = match &event.action {
             Action::Printed(line) => format!("printed \"{line:.160}\""),

@@ -6,19 +6,19 @@ use futures::future::OptionFuture;
 use stormglass_checker::Sort;
 use stormglass_sim::NodeId;
 
-use super::{Injector, Track};
-use crate::faults::log::Missed;
-use crate::faults::step::{Aim, Roles, Whom};
+use super::{Injector, PlannerState};
+use crate::faults::log::SkipReason;
+use crate::faults::step::{FaultTargets, NodeSelector, ServerOrder};
 
 /// The node that the story reported as the leader, and the time of that report.
 #[derive(Clone, Copy)]
-pub(super) struct Leader {
+pub(super) struct ReportedLeader {
     pub(super) node: NodeId,
     pub(super) at: Duration,
 }
 
-/// The nodes that an [`Aim`] stands for.
-pub(super) struct Nodes {
+/// The nodes that an [`FaultTargets`] stands for.
+pub(super) struct TargetNodes {
     pub(super) targets: Vec<NodeId>,
     pub(super) others: Vec<NodeId>,
     /// All servers by their ranks.
@@ -27,34 +27,45 @@ pub(super) struct Nodes {
 
 impl Injector {
     /// Returns `None` if no server has a role that depends on earlier events.
-    pub(super) async fn resolve(&self, aim: &Aim, track: &mut Track) -> Option<Nodes> {
+    pub(super) async fn resolve(
+        &self,
+        targets: &FaultTargets,
+        track: &mut PlannerState,
+    ) -> Option<TargetNodes> {
         let servers = &self.topology.servers;
-        let named = aim.among.iter().filter_map(|name| self.world.id(name)).filter(|it| servers.contains(it));
-        let mut ranking = if aim.among.is_empty() { servers.clone() } else { named.collect() };
-        if let Some(roles) = aim.roles {
+        let named =
+            targets.among.iter().filter_map(|name| self.world.id(name)).filter(|it| servers.contains(it));
+        let mut ranking = if targets.among.is_empty() { servers.clone() } else { named.collect() };
+        if let Some(roles) = targets.roles {
             // A suspended server could not say that it leads.
             track.occurrence = None;
             ranking = self.rank(ranking, roles).await;
         }
         ranking.extend(Vec::from_iter(servers.iter().filter(|it| !ranking.contains(it))));
         let leaders = self.leaders.borrow();
-        let find = |whom: &Whom| match whom {
-            Whom::Node(name) => self.world.id(name).map(Ok),
-            Whom::Rank(rank) => ranking.get(*rank).copied().map(Ok),
-            Whom::Printer => Some(track.printer.filter(|node| servers.contains(node)).ok_or("printer")),
-            Whom::FormerLeader => {
+        let find = |selector: &NodeSelector| match selector {
+            NodeSelector::Node(name) => self.world.id(name).map(Ok),
+            NodeSelector::Rank(rank) => ranking.get(*rank).copied().map(Ok),
+            NodeSelector::Printer => {
+                Some(track.printer.filter(|node| servers.contains(node)).ok_or("printer"))
+            }
+            NodeSelector::FormerLeader => {
                 Some(leaders.iter().rfind(|it| Some(*it) != leaders.last()).copied().ok_or("former-leader"))
             }
         };
-        let find_all = |all: &[Whom]| {
+        let find_all = |all: &[NodeSelector]| {
             let nodes: Result<Vec<NodeId>, _> = all.iter().filter_map(find).collect();
-            nodes.map_err(|role| self.shared.borrow_mut().record.missed.push(Missed::Role(role))).ok()
+            nodes.map_err(|role| self.shared.borrow_mut().record.missed.push(SkipReason::Role(role))).ok()
         };
-        Some(Nodes { targets: find_all(&aim.targets)?, others: find_all(&aim.others)?, ranking })
+        Some(TargetNodes {
+            targets: find_all(&targets.targets)?,
+            others: find_all(&targets.others)?,
+            ranking,
+        })
     }
 
     /// Shuffles the servers, with unavailable ones last and, if `roles.is_aimed`, the leader first.
-    async fn rank(&self, mut servers: Vec<NodeId>, roles: Roles) -> Vec<NodeId> {
+    async fn rank(&self, mut servers: Vec<NodeId>, roles: ServerOrder) -> Vec<NodeId> {
         if let Some(known) = self.rankings.borrow().get(&roles.random) {
             return known.clone();
         }
@@ -69,7 +80,7 @@ impl Injector {
                 && !(roles.prefers_connected && self.topology.is_cut_from_majority(self.world, *server))
         };
         servers.order_by_key(|server| !is_available(server));
-        if roles.is_aimed {
+        if roles.is_targeted {
             let leader =
                 self.find_leader(&Vec::from_iter(servers.iter().copied().filter(is_available))).await;
             servers.order_by_key(|server| Some(*server) != leader);
@@ -83,7 +94,7 @@ impl Injector {
         let find = self.shared.borrow().hooks.find_leader.clone();
         let named = OptionFuture::from(find.map(|find| find())).await.flatten();
         let named = named.filter(|node| candidates.contains(node));
-        self.leader.set(named.map(|node| Leader { node, at: self.world.now() }));
+        self.leader.set(named.map(|node| ReportedLeader { node, at: self.world.now() }));
         let leader = named.or_else(|| self.traffic.busiest(candidates));
         self.leaders.borrow_mut().extend(leader);
         leader

@@ -10,9 +10,9 @@ use futures::channel::oneshot;
 use stormglass_sim::activity::{Action, Event, LogLevel, include_native_nodes, next_event_down_to};
 use stormglass_sim::{CrashPoint, NodeId};
 
-use super::{Injector, Track, before};
-use crate::faults::log::{Awaited, Missed, Position, TOLERANCE, Waited};
-use crate::faults::step::{Aim, Pattern, Wait};
+use super::{Injector, PlannerState, before};
+use crate::faults::log::{AwaitedEvent, FinishedWait, SkipReason, StormPosition, TOLERANCE};
+use crate::faults::step::{EventPattern, FaultTargets, Wait};
 
 /// A wait for at least this many writes asks the clients for a burst.
 const BURST: u64 = 16;
@@ -37,7 +37,7 @@ fn constant_words(line: &str) -> impl Iterator<Item = &str> {
 
 /// What has triggered a fault.
 #[derive(Clone)]
-pub(super) enum Cause {
+pub(super) enum FaultTrigger {
     /// This server has begun a sync.
     Sync(NodeId),
     Point(CrashPoint),
@@ -47,9 +47,9 @@ pub(super) enum Cause {
     },
 }
 
-impl Cause {
+impl FaultTrigger {
     pub(super) fn event(&self) -> Option<&Event> {
-        if let Cause::Event { event, .. } = self { Some(event) } else { None }
+        if let FaultTrigger::Event { event, .. } = self { Some(event) } else { None }
     }
 }
 
@@ -60,13 +60,13 @@ impl Injector {
     }
 
     /// Waits. If that involved a random choice, returns the wait that has the same effect without one.
-    pub(super) async fn wait(self: &Rc<Self>, wait: Wait, track: &mut Track) -> Option<Wait> {
+    pub(super) async fn wait(self: &Rc<Self>, wait: Wait, track: &mut PlannerState) -> Option<Wait> {
         track.forget_wait();
         track.round = self.world.now();
         track.follows_progress |= wait.writes.is_some();
         let (follows_progress, deadline) = (track.follows_progress, self.now() + wait.timeout);
-        let position = || Position { at: self.now(), writes: follows_progress.then(|| self.writes()) };
-        let nodes = self.resolve(&wait.aim, track).await?.targets;
+        let position = || StormPosition { at: self.now(), writes: follows_progress.then(|| self.writes()) };
+        let nodes = self.resolve(&wait.targets, track).await?.targets;
         let (from, goal) = (position(), wait.writes.map(|count| self.writes().saturating_add(count)));
         let limit = async {
             match goal {
@@ -75,26 +75,31 @@ impl Injector {
             }
         };
         track.cause = before(limit, self.next_cause(&wait, nodes, track)).await.flatten();
-        let (to, event) = (position(), track.cause.as_ref().and_then(Cause::event));
+        let (to, event) = (position(), track.cause.as_ref().and_then(FaultTrigger::event));
         let awaited = track.cause.as_ref().and_then(|cause| self.awaited(cause));
         let from = match event {
             Some(_) if follows_progress => from,
             Some(event) if self.past.borrow().count(event) <= COMMON => {
-                Position { at: to.at.saturating_sub(TOLERANCE), ..to }
+                StormPosition { at: to.at.saturating_sub(TOLERANCE), ..to }
             }
             _ if goal.is_some_and(|goal| self.writes() >= goal) => to,
-            _ => Position { writes: None, ..to },
+            _ => StormPosition { writes: None, ..to },
         };
-        track.waited = (follows_progress || awaited.is_some()).then_some(Waited { from, event: awaited, to });
+        track.waited =
+            (follows_progress || awaited.is_some()).then_some(FinishedWait { from, event: awaited, to });
         match wait.event? {
-            Pattern::Text(text) if self.end.is_none() => {
+            EventPattern::Text(text) if self.end.is_none() => {
                 track.printer = event.map(|it| it.node);
-                self.shared.borrow_mut().record.missed.extend(event.is_none().then_some(Missed::Line(text)));
+                self.shared
+                    .borrow_mut()
+                    .record
+                    .missed
+                    .extend(event.is_none().then_some(SkipReason::Line(text)));
                 None
             }
-            Pattern::Any(_) => {
-                let aim = Aim::at(self.world, event.map(|it| it.node).as_slice());
-                Some(Wait { event: event.map(|it| Pattern::Like(it.shape)), aim, ..wait })
+            EventPattern::Any(_) => {
+                let targets = FaultTargets::at(self.world, event.map(|it| it.node).as_slice());
+                Some(Wait { event: event.map(|it| EventPattern::Like(it.shape)), targets, ..wait })
             }
             _ => None,
         }
@@ -117,19 +122,24 @@ impl Injector {
         self: &Rc<Self>,
         wait: &Wait,
         nodes: Vec<NodeId>,
-        track: &mut Track,
-    ) -> Option<Cause> {
+        track: &mut PlannerState,
+    ) -> Option<FaultTrigger> {
         let Some(pattern) = wait.event.clone() else { return pending().await };
-        let level =
-            if let Pattern::Text(_) | Pattern::Line(_) = pattern { LogLevel::Debug } else { LogLevel::Info };
+        let level = if let EventPattern::Text(_) | EventPattern::Line(_) = pattern {
+            LogLevel::Debug
+        } else {
+            LogLevel::Info
+        };
         match pattern {
-            Pattern::Sync => {
+            EventPattern::Sync => {
                 let node = *nodes.first()?;
                 self.world.next_sync(node).await;
-                return self.world.is_up(node).then_some(Cause::Sync(node));
+                return self.world.is_up(node).then_some(FaultTrigger::Sync(node));
             }
-            Pattern::Send => self.shared.borrow_mut().progress.prompt_client(wait.aim.roles?.random >> 8),
-            Pattern::Text(_) => include_native_nodes(),
+            EventPattern::Send => {
+                self.shared.borrow_mut().progress.prompt_client(wait.targets.roles?.random >> 8)
+            }
+            EventPattern::Text(_) => include_native_nodes(),
             _ => {}
         }
         let (this, tried) = (self.clone(), RefCell::new(BTreeSet::new()));
@@ -138,40 +148,46 @@ impl Injector {
             match (&pattern, &event.action) {
                 _ if !nodes.is_empty() && !nodes.contains(&event.node) => false,
                 _ if past.spares(event) || this.is_stalled() => false,
-                (Pattern::Text(text), Action::Printed(line)) => line.contains(text),
-                (Pattern::Line(text), Action::Printed(line)) => constant_words(line).eq(constant_words(text)),
-                (Pattern::Send, Action::Sent { to, .. }) => servers.contains(to),
-                (Pattern::Any(choice), _) => {
+                (EventPattern::Text(text), Action::Printed(line)) => line.contains(text),
+                (EventPattern::Line(text), Action::Printed(line)) => {
+                    constant_words(line).eq(constant_words(text))
+                }
+                (EventPattern::Send, Action::Sent { to, .. }) => servers.contains(to),
+                (EventPattern::Any(choice), _) => {
                     tried.borrow_mut().insert((event.node, event.shape))
                         && past.chooses(choice, event, servers)
                 }
-                (Pattern::Like(shape) | Pattern::Shape(shape), _) => *shape == event.shape,
+                (EventPattern::Like(shape) | EventPattern::Shape(shape), _) => *shape == event.shape,
                 _ => false,
             }
         };
         let occurrence = track.occurrence.insert(next_event_down_to(level, Box::new(matches)).await);
-        Some(Cause::Event { event: occurrence.event.clone(), at: self.world.now() })
+        Some(FaultTrigger::Event { event: occurrence.event.clone(), at: self.world.now() })
     }
 
     /// Returns the wait with which another run finds a server's latest disk change.
-    pub(super) fn wait_for_last_change(&self, server: NodeId) -> Option<Waited> {
+    pub(super) fn wait_for_last_change(&self, server: NodeId) -> Option<FinishedWait> {
         let past = self.past.borrow();
         let shape = *past.last_changes.get(&server)?;
-        let to = Position { at: self.now().saturating_sub(USUAL_SYNC), writes: None };
-        let event = Some(Awaited { server: self.index_of(server)?, like: Pattern::Shape(shape) });
-        Some(Waited { from: if past.counts[&shape] <= COMMON { Position::default() } else { to }, event, to })
+        let to = StormPosition { at: self.now().saturating_sub(USUAL_SYNC), writes: None };
+        let event = Some(AwaitedEvent { server: self.index_of(server)?, like: EventPattern::Shape(shape) });
+        Some(FinishedWait {
+            from: if past.counts[&shape] <= COMMON { StormPosition::default() } else { to },
+            event,
+            to,
+        })
     }
 
     /// Returns what recognises a cause in another run.
-    fn awaited(&self, cause: &Cause) -> Option<Awaited> {
-        if let Cause::Sync(node) = cause {
-            return Some(Awaited { server: self.index_of(*node)?, like: Pattern::Sync });
+    fn awaited(&self, cause: &FaultTrigger) -> Option<AwaitedEvent> {
+        if let FaultTrigger::Sync(node) = cause {
+            return Some(AwaitedEvent { server: self.index_of(*node)?, like: EventPattern::Sync });
         }
         let event = cause.event()?;
         let like = match &event.action {
-            Action::Printed(line) => Pattern::Line(format!("{line:.MAX_LINE$}")),
-            _ => Pattern::Shape(event.shape),
+            Action::Printed(line) => EventPattern::Line(format!("{line:.MAX_LINE$}")),
+            _ => EventPattern::Shape(event.shape),
         };
-        Some(Awaited { server: self.index_of(event.node)?, like })
+        Some(AwaitedEvent { server: self.index_of(event.node)?, like })
     }
 }

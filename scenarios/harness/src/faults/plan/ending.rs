@@ -5,10 +5,10 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::chance::Ratio;
 
-use super::Context;
-use super::mix::Mix;
+use super::PlanInputs;
+use super::mix::StrategyMix;
 use crate::faults::planner::Planner;
-use crate::faults::step::{Aim, Fault, Roles, Step};
+use crate::faults::step::{Fault, FaultTargets, PlanStep, ServerOrder};
 use crate::faults::topology::minority;
 use crate::support::fault_table::FaultName;
 use crate::support::streams::{RandomStream, happens};
@@ -25,7 +25,7 @@ pub(crate) struct FinalRestart {
 
 impl FinalRestart {
     /// Draws whether there is one, and the index of its first server.
-    pub(crate) fn draw(context: &Context<'_>, mix: Mix) -> Option<usize> {
+    pub(crate) fn draw(context: &PlanInputs<'_>, mix: StrategyMix) -> Option<usize> {
         let servers =
             Some(context.topology.servers.len() as u64).filter(|it| *it > 0 && context.has_workload)?;
         let stream = RandomStream::Weather("restart at the end").open(context.world);
@@ -33,7 +33,7 @@ impl FinalRestart {
     }
 
     pub(crate) fn new(
-        Context { world, weather, topology, .. }: &Context<'_>,
+        PlanInputs { world, weather, topology, .. }: &PlanInputs<'_>,
         first: usize,
     ) -> Option<FinalRestart> {
         // The first of these kinds leaves a server the least.
@@ -47,13 +47,17 @@ impl FinalRestart {
 
 /// Plans the crash of `minority_stays_down`, unless `shrink` has removed it.
 pub(crate) fn final_outage(
-    &Context { world, weather, topology, .. }: &Context<'_>,
+    &PlanInputs { world, weather, topology, .. }: &PlanInputs<'_>,
 ) -> Option<Box<dyn Planner>> {
     let lasts = weather.final_outage?;
     let stream = RandomStream::Weather("final outage").open(world);
-    let roles = Roles { random: stream.next_u64(), is_aimed: stream.below(2) == 0, prefers_connected: false };
+    let roles = ServerOrder {
+        random: stream.next_u64(),
+        is_targeted: stream.below(2) == 0,
+        prefers_connected: false,
+    };
     let among = Vec::from_iter(topology.pick_group(stream.next_u64()).into_iter().map(|it| world.name(it)));
-    let aim = Aim::ranks(roles, 0..minority(among.len()));
-    let crash = Fault::new(Kind::Crashes, Aim { among, ..aim }, lasts, 0);
-    happens(world, FaultName::FINAL_OUTAGE).then(|| Box::new(vec![Step::Begin(crash)]) as _)
+    let targets = FaultTargets::ranks(roles, 0..minority(among.len()));
+    let crash = Fault::new(Kind::Crashes, FaultTargets { among, ..targets }, lasts, 0);
+    happens(world, FaultName::FINAL_OUTAGE).then(|| Box::new(vec![PlanStep::Begin(crash)]) as _)
 }

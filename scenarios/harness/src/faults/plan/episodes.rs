@@ -7,11 +7,11 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 use stormglass_sim::chance::{Ratio, Stream};
 
-use super::timeline::Timed;
-use super::{Context, DIVIDES_CLIENTS};
-use crate::faults::step::{Aim, Fault, Pattern, Roles};
+use super::timeline::TimedFault;
+use super::{DIVIDES_CLIENTS, PlanInputs};
+use crate::faults::step::{EventPattern, Fault, FaultTargets, ServerOrder};
 use crate::support::streams::{EPISODES, RandomStream};
-use crate::weather::{Kind, Shape, draw_duration};
+use crate::weather::{Kind, PartitionShape, draw_duration};
 
 const BLINK: Duration = Duration::from_millis(2);
 
@@ -19,8 +19,8 @@ const BLINK: Duration = Duration::from_millis(2);
 const MAX_STRIKES: usize = 1000;
 
 /// The shapes of partitions, each as often as it is likely. Most published failures need only one isolated node.
-const SHAPES: [Shape; 8] = {
-    use Shape::*;
+const SHAPES: [PartitionShape; 8] = {
+    use PartitionShape::*;
     [IsolateOne, IsolateOne, IsolateOne, Halves, Halves, Bridge, OneWay, Ring]
 };
 
@@ -28,7 +28,7 @@ const SHAPES: [Shape; 8] = {
 /// long.
 const SHORT_STORM: Duration = Duration::from_secs(10);
 
-struct Episodes {
+struct EpisodePlanner {
     stream: Stream,
     details: Stream,
     storm: Duration,
@@ -40,15 +40,15 @@ struct Episodes {
     unused: Vec<Kind>,
     /// The typical duration of a fault in this seed.
     pace: Duration,
-    strikes: Vec<Timed>,
+    strikes: Vec<TimedFault>,
 }
 
 /// Returns the faults of a storm, in the order of their times. Their durations are fractions of `scale`.
 pub(super) fn draw(
-    &Context { world, weather, topology, .. }: &Context<'_>,
+    &PlanInputs { world, weather, topology, .. }: &PlanInputs<'_>,
     storm: Duration,
     scale: Duration,
-) -> Vec<Timed> {
+) -> Vec<TimedFault> {
     let (stream, servers) = (EPISODES.open(world), topology.servers.len());
     let onset = if weather.may_outlast_clients { scale.min(SHORT_STORM) } else { scale };
     let mut kinds = Vec::from_iter(Kind::all().filter(|kind| kind.can_strike()));
@@ -72,7 +72,7 @@ pub(super) fn draw(
     };
     let details = RandomStream::Weather("details").open(world);
     let max_down = weather.max_down.min(servers);
-    let mut planner = Episodes {
+    let mut planner = EpisodePlanner {
         stream,
         details,
         storm,
@@ -92,7 +92,7 @@ pub(super) fn draw(
         if !(is_patterned && planner.pattern(at)) {
             planner.episode(at);
         }
-        let end = planner.strikes.iter().map(Timed::end).fold(at, Duration::max);
+        let end = planner.strikes.iter().map(TimedFault::end).fold(at, Duration::max);
         at = end + BLINK + planner.share(pace, 5, if is_rapid { 300 } else { 60 });
     }
     if weather.has(Kind::Upgrades) && has_target(Kind::Upgrades) {
@@ -102,7 +102,7 @@ pub(super) fn draw(
     planner.strikes
 }
 
-impl Episodes {
+impl EpisodePlanner {
     fn percent(&self, percent: u32) -> bool {
         self.stream.chance(Ratio::new(percent.into(), 100))
     }
@@ -112,8 +112,12 @@ impl Episodes {
         whole.mul_f64(self.stream.range(least * 10_000..most * 10_000) as f64 / 1e6)
     }
 
-    fn roles(&self) -> Roles {
-        Roles { random: self.stream.next_u64(), is_aimed: self.percent(60), prefers_connected: false }
+    fn roles(&self) -> ServerOrder {
+        ServerOrder {
+            random: self.stream.next_u64(),
+            is_targeted: self.percent(60),
+            prefers_connected: false,
+        }
     }
 
     fn episode(&mut self, at: Duration) {
@@ -132,7 +136,7 @@ impl Episodes {
                 _ => after,
             };
             match self.stream.below(4) {
-                0 => (roles, rank) = (Roles { is_aimed: true, ..self.roles() }, 0),
+                0 => (roles, rank) = (ServerOrder { is_targeted: true, ..self.roles() }, 0),
                 1 => rank += 1,
                 _ if at < after && before.fault.kind.is_outage() => rank += 1,
                 _ => {}
@@ -148,7 +152,7 @@ impl Episodes {
 
     /// Adds an `absence` or a `decline`, which random episodes rarely produce. Returns false if this seed's kinds allow neither.
     fn pattern(&mut self, at: Duration) -> bool {
-        let mut patterns = [Episodes::absence, Episodes::decline];
+        let mut patterns = [EpisodePlanner::absence, EpisodePlanner::decline];
         self.stream.shuffle(&mut patterns);
         patterns.into_iter().any(|add| add(self, at).is_some())
     }
@@ -199,13 +203,13 @@ impl Episodes {
         Some(())
     }
 
-    fn push(&mut self, kind: Kind, at: Duration, lasts: Duration, rank: usize, roles: Roles) {
-        let aim = Aim::ranks(roles, [rank % self.servers.max(1)]);
-        self.strikes.push(Timed::new(at, Fault::new(kind, aim, lasts, self.details.next_u64())));
+    fn push(&mut self, kind: Kind, at: Duration, lasts: Duration, rank: usize, roles: ServerOrder) {
+        let targets = FaultTargets::ranks(roles, [rank % self.servers.max(1)]);
+        self.strikes.push(TimedFault::new(at, Fault::new(kind, targets, lasts, self.details.next_u64())));
     }
 
     /// Adds a fault of the server with this rank, and perhaps of the next ones. Returns it, unless there is no room for it.
-    fn add(&mut self, at: Duration, roles: Roles, rank: usize) -> Option<Timed> {
+    fn add(&mut self, at: Duration, roles: ServerOrder, rank: usize) -> Option<TimedFault> {
         let kind = *self.unused.last().or_else(|| self.stream.pick(&self.kinds))?;
         let overlapping = || self.strikes.iter().filter(|other| other.end() >= at);
         let room = match kind {
@@ -239,7 +243,7 @@ impl Episodes {
             let lasts = self.share(typical, 60, 140).min(self.storm - at);
             self.push(kind, at, lasts, rank + nth, roles);
             let may_wait = nth == 0 && matches!(kind, Kind::Crashes | Kind::PowerLosses | Kind::Pauses);
-            let awaits = (may_wait && self.percent(40)).then_some(Pattern::Sync);
+            let awaits = (may_wait && self.percent(40)).then_some(EventPattern::Sync);
             let added = self.strikes.last_mut()?;
             added.awaits = awaits;
             added.fault.shape = *self.stream.pick(&SHAPES)?;

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::support::rng::Dice;
+use crate::support::rng::SmallRng;
 
 /// The method by which a run's faults are planned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,23 +47,23 @@ impl Strategy {
 /// How the seeds of a campaign are divided. `cargo xtask search` compares two such values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub(crate) struct Mix {
+pub(crate) struct StrategyMix {
     weights: [u64; 6],
     /// The percentage of seeds that restart all servers after the final reads, and then read again.
     pub(crate) final_restart: u64,
 }
 
-impl Default for Mix {
-    fn default() -> Mix {
-        Mix { weights: WEIGHTS, final_restart: 50 }
+impl Default for StrategyMix {
+    fn default() -> StrategyMix {
+        StrategyMix { weights: WEIGHTS, final_restart: 50 }
     }
 }
 
-impl Mix {
-    pub(super) fn draw(&self, dice: &mut Dice, has_quorum_workload: bool) -> Strategy {
+impl StrategyMix {
+    pub(super) fn draw(&self, rng: &mut SmallRng, has_quorum_workload: bool) -> Strategy {
         let weights =
             if self.weights == WEIGHTS && !has_quorum_workload { OTHER_WEIGHTS } else { self.weights };
-        let drawn = dice.below(weights.iter().sum());
+        let drawn = rng.below(weights.iter().sum());
         STRATEGIES[(1..weights.len()).filter(|count| weights[..*count].iter().sum::<u64>() <= drawn).count()]
     }
 
@@ -73,12 +73,12 @@ impl Mix {
     }
 }
 
-impl FromStr for Mix {
+impl FromStr for StrategyMix {
     type Err = String;
 
     /// Parses a list such as `walk,final-restart=100`. Names without a number select the only strategies to use.
-    fn from_str(text: &str) -> Result<Mix, String> {
-        let (mut mix, text) = (Mix::default(), text.replace('_', "-"));
+    fn from_str(text: &str) -> Result<StrategyMix, String> {
+        let (mut mix, text) = (StrategyMix::default(), text.replace('_', "-"));
         // Released commands and findings may have `short-ending`, which has no effect.
         let items =
             text.split(',').map(str::trim).filter(|it| *it != "mixed" && !it.starts_with("short-ending="));
@@ -110,7 +110,7 @@ impl FromStr for Mix {
     }
 }
 
-impl fmt::Display for Mix {
+impl fmt::Display for StrategyMix {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let is_selection = self.weights.iter().all(|weight| *weight <= 1);
         let mut items =
@@ -118,23 +118,23 @@ impl fmt::Display for Mix {
                 weight if is_selection => (weight == 1).then(|| it.name().to_owned()),
                 weight => self.names(it).then(|| format!("{}={weight}", it.name())),
             }));
-        if self.final_restart != Mix::default().final_restart {
+        if self.final_restart != StrategyMix::default().final_restart {
             items.push(format!("{FINAL_RESTART}={}", self.final_restart));
         }
         if items.is_empty() { f.write_str("mixed") } else { f.write_str(&items.join(",")) }
     }
 }
 
-impl TryFrom<String> for Mix {
+impl TryFrom<String> for StrategyMix {
     type Error = String;
 
-    fn try_from(text: String) -> Result<Mix, String> {
+    fn try_from(text: String) -> Result<StrategyMix, String> {
         text.parse()
     }
 }
 
-impl From<Mix> for String {
-    fn from(mix: Mix) -> String {
+impl From<StrategyMix> for String {
+    fn from(mix: StrategyMix) -> String {
         mix.to_string()
     }
 }
@@ -146,9 +146,9 @@ mod tests {
     #[test]
     fn only_strategies_with_a_weight_are_drawn() {
         let drawn = |text: &str, has_quorum| {
-            let mix: Mix = text.parse().unwrap();
+            let mix: StrategyMix = text.parse().unwrap();
             std::collections::BTreeSet::from_iter(
-                (0..500).map(|it| mix.draw(&mut Dice(it), has_quorum).name()),
+                (0..500).map(|it| mix.draw(&mut SmallRng(it), has_quorum).name()),
             )
         };
         assert_eq!(drawn("mixed", false), NAMES.into());
@@ -159,9 +159,9 @@ mod tests {
     #[test]
     fn a_mix_is_printed_as_it_is_written() {
         for text in ["mixed", "walk", "walk,catch-up,final-restart=100", "walk=0"] {
-            assert_eq!(text.parse::<Mix>().unwrap().to_string(), text);
+            assert_eq!(text.parse::<StrategyMix>().unwrap().to_string(), text);
         }
-        let loose = "walk=0, final_restart=0, short-ending=75".parse::<Mix>();
+        let loose = "walk=0, final_restart=0, short-ending=75".parse::<StrategyMix>();
         assert_eq!(loose, "walk=0,final-restart=0".parse());
         for (text, error) in [
             ("wakl", "none of mixed, walk"),
@@ -169,7 +169,7 @@ mod tests {
             ("final-restart=101", "0 to 100"),
             ("walk,walk=0", "at least one"),
         ] {
-            assert!(text.parse::<Mix>().unwrap_err().contains(error), "{text}");
+            assert!(text.parse::<StrategyMix>().unwrap_err().contains(error), "{text}");
         }
     }
 }

@@ -20,12 +20,12 @@ use stormglass_sim::chance::Ratio;
 
 use self::timeline::Timeline;
 use super::planner::Planner;
-use super::step::{Fault, Script, Step};
+use super::step::{Fault, PlanStep, Script};
 use super::topology::Topology;
 use crate::support::fault_table::Occurs;
-use crate::support::rng::Dice;
+use crate::support::rng::SmallRng;
 use crate::support::streams::STYLE;
-use crate::weather::{FaultPlan, Kind, Shape, Weather};
+use crate::weather::{FaultPlan, Kind, PartitionShape, Weather};
 
 /// The longest delay of a late message.
 pub(crate) const LATE: Duration = Duration::from_secs(4);
@@ -35,7 +35,7 @@ const DIVIDES_CLIENTS: u64 = 25;
 
 /// What the faults of a storm depend on, besides the seed.
 #[derive(Clone, Copy)]
-pub(crate) struct Context<'a> {
+pub(crate) struct PlanInputs<'a> {
     pub(crate) world: World,
     pub(crate) weather: Weather,
     pub(crate) topology: &'a Topology,
@@ -48,34 +48,34 @@ pub(crate) struct Context<'a> {
 }
 
 /// A storm before it begins. The tracks of its script are still empty.
-pub(crate) struct Plan {
+pub(crate) struct StormPlan {
     pub(crate) script: Script,
     pub(crate) planners: Vec<Box<dyn Planner>>,
     /// Why a strategy that the user has chosen does not apply.
     pub(crate) remark: Option<String>,
 }
 
-impl Plan {
+impl StormPlan {
     /// Draws periodic faults or episodes, for a story without strategies.
-    pub(crate) fn without_strategy(context: &Context<'_>) -> Plan {
-        let Context { world, weather, topology, .. } = context;
+    pub(crate) fn without_strategy(context: &PlanInputs<'_>) -> StormPlan {
+        let PlanInputs { world, weather, topology, .. } = context;
         let mut drawn = FaultPlan::draw(weather, *world);
         let Some(style) = STYLE.open(*world).rarely_below(Ratio::ONE, 4) else {
-            return Plan::of(drawn, Vec::new());
+            return StormPlan::of(drawn, Vec::new());
         };
         let needs_episodes = Kind::that(Occurs::Episode).any(|kind| weather.has(kind)) || drawn.is_mild();
         if needs_episodes || style == 0 && !weather.every_kind {
             let episodes = episodes::draw(context, drawn.lasts, drawn.lasts);
             if !episodes.is_empty() {
                 drawn.leave_room(topology.servers.len() == 1 || style == 1);
-                return Plan::of(drawn, vec![Timeline::boxed(episodes)]);
+                return StormPlan::of(drawn, vec![Timeline::boxed(episodes)]);
             }
         }
         drawn.ensure_fault(weather, *world);
-        Plan::of(drawn, Vec::new())
+        StormPlan::of(drawn, Vec::new())
     }
 
-    fn of(drawn: FaultPlan, mut planners: Vec<Box<dyn Planner>>) -> Plan {
+    fn of(drawn: FaultPlan, mut planners: Vec<Box<dyn Planner>>) -> StormPlan {
         planners.extend(periodic::of(&drawn));
         let script = Script {
             description: drawn.lines(),
@@ -83,35 +83,35 @@ impl Plan {
             rates: drawn.rates,
             ..Script::default()
         };
-        Plan { script, planners, remark: None }
+        StormPlan { script, planners, remark: None }
     }
 
     /// Returns the plan of exactly these faults, which ends with the last of them.
-    pub(crate) fn of_timeline(faults: Vec<timeline::Timed>) -> Plan {
-        let lasts = faults.iter().map(timeline::Timed::end).max().unwrap_or_default();
-        let mut plan = Plan::of(FaultPlan::calm(lasts), vec![Timeline::boxed(faults)]);
+    pub(crate) fn of_timeline(faults: Vec<timeline::TimedFault>) -> StormPlan {
+        let lasts = faults.iter().map(timeline::TimedFault::end).max().unwrap_or_default();
+        let mut plan = StormPlan::of(FaultPlan::calm(lasts), vec![Timeline::boxed(faults)]);
         plan.script.has_own_length = true;
         plan
     }
 
     /// Returns the plan that replays a script, without the faults that the story no longer allows.
-    pub(crate) fn of_script(mut script: Script, weather: &Weather) -> Plan {
+    pub(crate) fn of_script(mut script: Script, weather: &Weather) -> StormPlan {
         if !script.has_own_length {
             script.lasts = script.lasts.min(weather.lasts.1).max(weather.lasts.0);
         }
         script.rates.restrict(weather);
         let mut planners = Vec::<Box<dyn Planner>>::new();
         for mut steps in std::mem::take(&mut script.tracks) {
-            steps.retain(|step| !matches!(step, Step::Begin(fault) if !weather.may_repeat(fault.kind)));
+            steps.retain(|step| !matches!(step, PlanStep::Begin(fault) if !weather.may_repeat(fault.kind)));
             planners.push(Box::new(steps));
         }
-        Plan { script, planners, remark: None }
+        StormPlan { script, planners, remark: None }
     }
 }
 
 /// The times that the planners of a strategy share.
 #[derive(Clone, Copy)]
-struct Times {
+struct StormTimes {
     /// When the first fault is due.
     onset: Duration,
     /// The base duration, of which those of the faults are fractions.
@@ -119,7 +119,7 @@ struct Times {
     storm: Duration,
 }
 
-impl Times {
+impl StormTimes {
     /// Returns how often the faults of one `scale` fit into the storm.
     fn repeats(&self) -> u32 {
         self.storm.as_nanos().div_ceil(self.scale.as_nanos().max(1)).max(1) as u32
@@ -128,11 +128,13 @@ impl Times {
 
 impl Fault {
     /// Draws how a partition cuts. This percentage of them cut only one direction or some of the links.
-    fn with_drawn_cut(mut self, dice: &mut Dice, partial: u64) -> Fault {
+    fn with_drawn_cut(mut self, rng: &mut SmallRng, partial: u64) -> Fault {
         if self.kind == Kind::Partitions {
-            self.divides_clients = dice.percent(DIVIDES_CLIENTS);
-            if dice.percent(partial) {
-                self.shape = dice.pick(&[Shape::OneWay, Shape::OneWay, Shape::Bridge]).unwrap_or_default();
+            self.divides_clients = rng.percent(DIVIDES_CLIENTS);
+            if rng.percent(partial) {
+                self.shape = rng
+                    .pick(&[PartitionShape::OneWay, PartitionShape::OneWay, PartitionShape::Bridge])
+                    .unwrap_or_default();
             }
         }
         self
@@ -140,8 +142,8 @@ impl Fault {
 }
 
 /// Picks a fault that the story allows: usually a preferred one, in which repeating a kind makes it more likely.
-fn pick_kind(weather: &Weather, dice: &mut Dice, preferred: &[Kind]) -> Option<Kind> {
+fn pick_kind(weather: &Weather, rng: &mut SmallRng, preferred: &[Kind]) -> Option<Kind> {
     let is_single = |kind: &Kind| kind.can_strike() && !matches!(kind, Kind::Upgrades | Kind::Membership);
-    let any = dice.pick(&weather.allowed(&Vec::from_iter(Kind::all().filter(is_single))));
-    if dice.percent(10) { any } else { dice.pick(&weather.allowed(preferred)).or(any) }
+    let any = rng.pick(&weather.allowed(&Vec::from_iter(Kind::all().filter(is_single))));
+    if rng.percent(10) { any } else { rng.pick(&weather.allowed(preferred)).or(any) }
 }

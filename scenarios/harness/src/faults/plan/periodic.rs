@@ -5,43 +5,53 @@ use std::time::Duration;
 use stormglass_sim::chance::{Ratio, Stream};
 use stormglass_sim::time::ClockFault;
 
-use crate::faults::planner::{Planner, View};
-use crate::faults::step::{Aim, Fault, Origin, Step};
+use crate::faults::planner::{Planner, StormView};
+use crate::faults::step::{Fault, FaultOrigin, FaultTargets, PlanStep};
 use crate::support::streams::RandomStream;
-use crate::weather::{Clocks, FaultPlan, Kind, Rhythm, Setting, Shape, about};
+use crate::weather::{ClockFaults, FaultPlan, Kind, PartitionShape, PeriodicFault, Setting, about};
 
-struct Recurring {
-    rhythm: Rhythm,
-    shapes: Vec<Shape>,
-    clocks: Option<Clocks>,
+struct PeriodicPlanner {
+    periodic: PeriodicFault,
+    shapes: Vec<PartitionShape>,
+    clocks: Option<ClockFaults>,
     is_due: bool,
 }
 
 pub(super) fn of(plan: &FaultPlan) -> impl Iterator<Item = Box<dyn Planner>> {
-    let rhythms = plan.rhythms.iter().copied().chain(plan.clocks.map(|clocks| clocks.rhythm));
-    rhythms.map(|rhythm| {
-        Box::new(Recurring { rhythm, shapes: plan.shapes.clone(), clocks: plan.clocks, is_due: false }) as _
+    let periodic_faults =
+        plan.periodic_faults.iter().copied().chain(plan.clocks.map(|clocks| clocks.periodic));
+    periodic_faults.map(|periodic| {
+        Box::new(PeriodicPlanner {
+            periodic,
+            shapes: plan.shapes.clone(),
+            clocks: plan.clocks,
+            is_due: false,
+        }) as _
     })
 }
 
-impl Planner for Recurring {
-    fn next(&mut self, view: &View<'_>) -> Option<Vec<Step>> {
+impl Planner for PeriodicPlanner {
+    fn next(&mut self, view: &StormView<'_>) -> Option<Vec<PlanStep>> {
         if view.left.is_zero() {
             return None;
         }
-        let stream = RandomStream::Timing(self.rhythm.kind.name()).open(view.world);
+        let stream = RandomStream::Timing(self.periodic.kind.name()).open(view.world);
         self.is_due = !self.is_due;
         if self.is_due {
-            return Some(vec![Step::Sleep(about(stream, self.rhythm.every))]);
+            return Some(vec![PlanStep::Sleep(about(stream, self.periodic.every))]);
         }
         Some(match self.draw(view, stream) {
             None => Vec::new(),
             Some(fault) if fault.setting.is_some_and(|it| it != Setting::Clock(ClockFault::Freeze)) => {
-                vec![Step::Begin(fault)]
+                vec![PlanStep::Begin(fault)]
             }
             Some(fault) => {
-                let lasts = about(stream, self.rhythm.lasts);
-                vec![Step::Begin(Fault { lasts, label: Some(0), ..fault }), Step::Sleep(lasts), Step::End(0)]
+                let lasts = about(stream, self.periodic.lasts);
+                vec![
+                    PlanStep::Begin(Fault { lasts, label: Some(0), ..fault }),
+                    PlanStep::Sleep(lasts),
+                    PlanStep::End(0),
+                ]
             }
         })
     }
@@ -51,22 +61,22 @@ impl Planner for Recurring {
     }
 }
 
-impl Recurring {
-    fn draw(&self, view: &View<'_>, stream: Stream) -> Option<Fault> {
-        let (world, kind, mut nodes) = (view.world, self.rhythm.kind, view.topology.nodes());
+impl PeriodicPlanner {
+    fn draw(&self, view: &StormView<'_>, stream: Stream) -> Option<Fault> {
+        let (world, kind, mut nodes) = (view.world, self.periodic.kind, view.topology.nodes());
         let fault_of = |node| Fault {
-            origin: Origin::Periodic,
-            ..Fault::new(kind, Aim::at(world, &[node]), Duration::ZERO, 0)
+            origin: FaultOrigin::Periodic,
+            ..Fault::new(kind, FaultTargets::at(world, &[node]), Duration::ZERO, 0)
         };
         match kind {
             Kind::Partitions => {
                 let shape = stream.pick(&self.shapes).copied().unwrap_or_default();
                 stream.shuffle(&mut nodes);
                 // The first node is the bridge, and the target is at one of its ends.
-                let target = *nodes.get(usize::from(shape == Shape::Bridge && nodes.len() > 2))?;
+                let target = *nodes.get(usize::from(shape == PartitionShape::Bridge && nodes.len() > 2))?;
                 let mut fault = Fault { shape, ..fault_of(target) };
-                fault.aim.others = Aim::at(world, &nodes).targets;
-                fault.random = if shape == Shape::OneWay { stream.below(2) << 63 } else { 0 };
+                fault.targets.others = FaultTargets::at(world, &nodes).targets;
+                fault.random = if shape == PartitionShape::OneWay { stream.below(2) << 63 } else { 0 };
                 Some(fault)
             }
             Kind::Clocks => {
@@ -82,7 +92,7 @@ impl Recurring {
     }
 }
 
-fn draw_clock_fault(clocks: Clocks, stream: Stream) -> ClockFault {
+fn draw_clock_fault(clocks: ClockFaults, stream: Stream) -> ClockFault {
     let signed = |max: i64| {
         let size = stream.below(max.unsigned_abs().max(1)) as i64;
         if stream.below(2) == 0 { size } else { -size }

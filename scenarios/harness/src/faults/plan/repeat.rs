@@ -9,14 +9,14 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 use stormglass_sim::NodeId;
 
-use super::Plan;
-use crate::faults::log::{Applied, Position, TOLERANCE, Waited};
-use crate::faults::planner::{Planner, View};
-use crate::faults::step::{Aim, Fault, Pattern, Step, Wait};
+use super::StormPlan;
+use crate::faults::log::{AppliedFault, FinishedWait, StormPosition, TOLERANCE};
+use crate::faults::planner::{Planner, StormView};
+use crate::faults::step::{EventPattern, Fault, FaultTargets, PlanStep, Wait};
 
 /// A change of the times of faults.
 #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Stretch {
+pub(crate) struct TimeStretch {
     /// Multiplies their durations and the times between them.
     pub(crate) factor: u32,
     /// How far they move towards the beginning of the storm.
@@ -24,7 +24,11 @@ pub(crate) struct Stretch {
 }
 
 /// The story promises nothing about longer storms, so only what fits into `storm` remains.
-pub(crate) fn stretch(faults: &mut Vec<Applied>, Stretch { factor, per_mille }: Stretch, storm: Duration) {
+pub(crate) fn stretch(
+    faults: &mut Vec<AppliedFault>,
+    TimeStretch { factor, per_mille }: TimeStretch,
+    storm: Duration,
+) {
     let share = per_mille.min(1000) as f64 / 1000.0;
     let first = faults.iter().map(|it| it.at).min().unwrap_or_default();
     let last = faults.iter().map(|it| it.at).max().unwrap_or_default();
@@ -48,73 +52,77 @@ pub(crate) fn stretch(faults: &mut Vec<Applied>, Stretch { factor, per_mille }: 
 }
 
 /// A part of a fault, at its recorded time.
-struct Entry {
+struct TimedPart {
     at: Duration,
     fault: usize,
-    part: Part,
+    part: FaultPart,
 }
 
-enum Part {
+enum FaultPart {
     /// Reaches the position at which a wait or the fault began.
-    Approach(Position),
+    Approach(StormPosition),
     Align,
-    Await(Waited),
+    Await(FinishedWait),
     /// Notes that this position of the recorded run has been reached.
-    Anchor(Position),
+    Anchor(StormPosition),
     Begin,
     End,
 }
 
 #[derive(Default)]
-struct Repeat {
-    faults: Vec<Applied>,
-    entries: VecDeque<Entry>,
+struct RepeatPlanner {
+    faults: Vec<AppliedFault>,
+    entries: VecDeque<TimedPart>,
     /// The server of this run for each recorded index.
     servers: Vec<NodeId>,
     /// The indices of the servers that faults have already targeted.
     struck: BTreeSet<usize>,
     episodes: BTreeSet<u64>,
     /// Where the recorded run was at the end of the latest wait, and where this run was.
-    recorded: Position,
-    actual: Position,
+    recorded: StormPosition,
+    actual: StormPosition,
 }
 
-impl Plan {
+impl StormPlan {
     /// Replaces the faults of the strategy with those that another run had.
-    pub(crate) fn repeat(&mut self, mut faults: Vec<Applied>, servers: &[NodeId]) {
+    pub(crate) fn repeat(&mut self, mut faults: Vec<AppliedFault>, servers: &[NodeId]) {
         faults.retain(|it| !it.is_at_crash_point || self.script.rates.crash_points.is_empty());
-        let (mut waits, mut others) = (Vec::<Entry>::new(), Vec::new());
-        for (fault, Applied { after, at, until, end, .. }) in faults.iter().enumerate() {
+        let (mut waits, mut others) = (Vec::<TimedPart>::new(), Vec::new());
+        for (fault, AppliedFault { after, at, until, end, .. }) in faults.iter().enumerate() {
             for wait in after.iter().chain(until) {
                 // Several faults may have waited for the same thing. The last one stands for them.
                 waits.retain(|entry| entry.at != wait.to.at);
                 let parts = [
-                    Part::Approach(wait.from),
-                    Part::Align,
-                    Part::Await(wait.clone()),
-                    Part::Anchor(wait.to),
+                    FaultPart::Approach(wait.from),
+                    FaultPart::Align,
+                    FaultPart::Await(wait.clone()),
+                    FaultPart::Anchor(wait.to),
                 ];
-                waits.extend(parts.map(|part| Entry { at: wait.to.at, fault, part }));
+                waits.extend(parts.map(|part| TimedPart { at: wait.to.at, fault, part }));
             }
-            let parts = [Part::Approach(Position { at: *at, writes: None }), Part::Align, Part::Begin];
-            others.extend(parts.map(|part| Entry { at: *at, fault, part }));
-            others.push(Entry { at: *end.max(at), fault, part: Part::End });
+            let parts = [
+                FaultPart::Approach(StormPosition { at: *at, writes: None }),
+                FaultPart::Align,
+                FaultPart::Begin,
+            ];
+            others.extend(parts.map(|part| TimedPart { at: *at, fault, part }));
+            others.push(TimedPart { at: *end.max(at), fault, part: FaultPart::End });
         }
         waits.extend(others);
         waits.order_by_key(|entry| entry.at);
         self.planners.retain(|planner| planner.is_periodic());
-        self.planners.push(Box::new(Repeat {
+        self.planners.push(Box::new(RepeatPlanner {
             faults,
             entries: waits.into(),
             servers: servers.to_vec(),
-            ..Repeat::default()
+            ..RepeatPlanner::default()
         }));
     }
 }
 
-impl Planner for Repeat {
-    fn next(&mut self, view: &View<'_>) -> Option<Vec<Step>> {
-        let Entry { at, fault: index, part } = self.entries.pop_front()?;
+impl Planner for RepeatPlanner {
+    fn next(&mut self, view: &StormView<'_>) -> Option<Vec<PlanStep>> {
+        let TimedPart { at, fault: index, part } = self.entries.pop_front()?;
         let fault = self.faults[index].clone();
         let time_of = |at: Duration| self.actual.at + at.saturating_sub(self.recorded.at);
         let time_until = |at| time_of(at).saturating_sub(view.now);
@@ -122,48 +130,54 @@ impl Planner for Repeat {
             |all: &[usize]| Vec::from_iter(all.iter().filter_map(|at| self.servers.get(*at).copied()));
         let mut steps = Vec::new();
         match part {
-            Part::Approach(position) => {
-                let count = |position: Position| position.writes.unwrap_or_default();
+            FaultPart::Approach(position) => {
+                let count = |position: StormPosition| position.writes.unwrap_or_default();
                 steps.push(match count(position).saturating_sub(count(self.recorded)) {
-                    0 if fault.after.is_some() => Step::Sleep(time_until(position.at)),
-                    0 => Step::Until(time_of(position.at)),
+                    0 if fault.after.is_some() => PlanStep::Sleep(time_until(position.at)),
+                    0 => PlanStep::Until(time_of(position.at)),
                     more => {
                         let writes =
                             Some(count(self.actual).saturating_add(more).saturating_sub(view.writes));
-                        Step::Wait(Wait { writes, timeout: (view.now + view.left) / 5, ..Wait::default() })
+                        PlanStep::Wait(Wait {
+                            writes,
+                            timeout: (view.now + view.left) / 5,
+                            ..Wait::default()
+                        })
                     }
                 });
                 steps.extend(
                     (fault.is_leader_named && !self.episodes.contains(&fault.episode))
-                        .then_some(Step::FindLeader),
+                        .then_some(PlanStep::FindLeader),
                 );
             }
-            Part::Align => self.align(&fault, view),
-            Part::Await(Waited { from, event: Some(awaited), to }) => steps.push(Step::Wait(Wait {
-                writes: None,
-                aim: Aim::at(view.world, &nodes(&[awaited.server])),
-                event: Some(if let Pattern::Shape(shape) = awaited.like {
-                    Pattern::Like(shape)
-                } else {
-                    awaited.like
-                }),
-                timeout: to.at.saturating_sub(from.at) + TOLERANCE,
-            })),
-            Part::Await(Waited { from, to, .. }) if from.writes.is_some() && from == to => {}
-            Part::Await(Waited { from, to, .. }) => {
+            FaultPart::Align => self.align(&fault, view),
+            FaultPart::Await(FinishedWait { from, event: Some(awaited), to }) => {
+                steps.push(PlanStep::Wait(Wait {
+                    writes: None,
+                    targets: FaultTargets::at(view.world, &nodes(&[awaited.server])),
+                    event: Some(if let EventPattern::Shape(shape) = awaited.like {
+                        EventPattern::Like(shape)
+                    } else {
+                        awaited.like
+                    }),
+                    timeout: to.at.saturating_sub(from.at) + TOLERANCE,
+                }))
+            }
+            FaultPart::Await(FinishedWait { from, to, .. }) if from.writes.is_some() && from == to => {}
+            FaultPart::Await(FinishedWait { from, to, .. }) => {
                 let timeout = time_until(to.at).min(to.at.saturating_sub(from.at));
-                steps.push(Step::Wait(Wait { timeout, ..Wait::default() }));
+                steps.push(PlanStep::Wait(Wait { timeout, ..Wait::default() }));
             }
-            Part::Anchor(position) => {
+            FaultPart::Anchor(position) => {
                 self.recorded = position;
-                self.actual = Position { at: view.now, writes: Some(view.writes) };
+                self.actual = StormPosition { at: view.now, writes: Some(view.writes) };
             }
-            Part::Begin => {
-                let Applied { kind, shape, divides_clients, command, .. } = fault;
+            FaultPart::Begin => {
+                let AppliedFault { kind, shape, divides_clients, command, .. } = fault;
                 let among = nodes(&fault.ranking).into_iter().map(|node| view.world.name(node)).collect();
-                let aim = Aim { among, ..Aim::at(view.world, &nodes(&fault.targets)) };
-                let plain = Fault::new(kind, aim, time_until(fault.end), fault.random);
-                steps.push(Step::Begin(Fault {
+                let targets = FaultTargets { among, ..FaultTargets::at(view.world, &nodes(&fault.targets)) };
+                let plain = Fault::new(kind, targets, time_until(fault.end), fault.random);
+                steps.push(PlanStep::Begin(Fault {
                     label: Some(index),
                     shape,
                     divides_clients,
@@ -171,16 +185,16 @@ impl Planner for Repeat {
                     ..plain
                 }));
             }
-            Part::End => steps = vec![Step::Sleep(time_until(at)), Step::End(index)],
+            FaultPart::End => steps = vec![PlanStep::Sleep(time_until(at)), PlanStep::End(index)],
         }
         Some(steps)
     }
 }
 
-impl Repeat {
+impl RepeatPlanner {
     /// Maps the recorded leader to the current one, at the first fault of an episode. A server that already had
     /// a fault is not remapped, since the failure may depend on its state, unless the fault targets the leader.
-    fn align(&mut self, fault: &Applied, view: &View<'_>) {
+    fn align(&mut self, fault: &AppliedFault, view: &StormView<'_>) {
         if self.episodes.insert(fault.episode)
             && let Some(recorded) = fault.leader.filter(|it| *it < self.servers.len())
             && let Some(leader) = view.leader(&view.topology.possible_leaders(view.world))

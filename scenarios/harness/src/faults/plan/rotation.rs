@@ -7,18 +7,18 @@
 
 use std::time::Duration;
 
-use super::timeline::Timed;
-use super::{Context, Times};
-use crate::faults::step::{Aim, Fault, Pattern, Roles};
+use super::timeline::TimedFault;
+use super::{PlanInputs, StormTimes};
+use crate::faults::step::{EventPattern, Fault, FaultTargets, ServerOrder};
 use crate::faults::topology::minority;
-use crate::support::rng::Dice;
+use crate::support::rng::SmallRng;
 use crate::weather::{Kind, Weather};
 
 /// The ranks of the leader and the pivot.
 const LEADER: usize = 0;
-const PIVOT: usize = 1;
+const COMMON_SERVER: usize = 1;
 
-/// The most turns in one `Times::scale`.
+/// The most turns in one `StormTimes::scale`.
 const MAX_TURNS: u32 = 30;
 const MILLISECOND: Duration = Duration::from_millis(1);
 
@@ -47,44 +47,44 @@ pub(super) fn absences(weather: &Weather, servers: usize) -> Vec<Kind> {
 }
 
 pub(super) fn draw(
-    Context { world, weather, topology, .. }: &Context<'_>,
-    times: Times,
-    dice: &mut Dice,
-) -> Vec<Timed> {
+    PlanInputs { world, weather, topology, .. }: &PlanInputs<'_>,
+    times: StormTimes,
+    rng: &mut SmallRng,
+) -> Vec<TimedFault> {
     use Kind::*;
-    let (servers, scale) = (topology.pick_group(dice.below(u64::MAX)), times.scale);
-    let Some(away) = dice.pick(&absences(weather, servers.len())) else { return Vec::new() };
-    let mut pick = |kinds: &[Kind]| dice.pick(&weather.allowed(kinds));
+    let (servers, scale) = (topology.pick_group(rng.below(u64::MAX)), times.scale);
+    let Some(away) = rng.pick(&absences(weather, servers.len())) else { return Vec::new() };
+    let mut pick = |kinds: &[Kind]| rng.pick(&weather.allowed(kinds));
     let mut rotation = Rotation {
         stalls: false,
         away,
         servers: servers.iter().map(|server| world.name(*server)).collect(),
         prelude: pick(&[Holds, Holds, Holds, WriteErrors, SyncErrors]),
         restart: pick(&[Crashes, PowerLosses, PowerLosses, Restarts])
-            .filter(|_| dice.percent(if away == Pauses { 10 } else { 75 })),
-        cuts_off: away == Pauses && weather.has(Partitions) && dice.percent(80),
+            .filter(|_| rng.percent(if away == Pauses { 10 } else { 75 })),
+        cuts_off: away == Pauses && weather.has(Partitions) && rng.percent(80),
         scale,
     };
     rotation.stalls =
-        away == Partitions && rotation.restart.is_none() && weather.has(Stalls) && dice.percent(50);
+        away == Partitions && rotation.restart.is_none() && weather.has(Stalls) && rng.percent(50);
     let pace = match away {
-        Pauses => dice.duration(scale * 2 / 5, 2).min(scale / 5),
-        _ if rotation.stalls => dice.duration(scale * 7 / 10, 1),
-        _ => dice.duration(scale * 2 / 5, 2),
+        Pauses => rng.duration(scale * 2 / 5, 2).min(scale / 5),
+        _ if rotation.stalls => rng.duration(scale * 7 / 10, 1),
+        _ => rng.duration(scale * 2 / 5, 2),
     };
     let mut strikes = Vec::new();
     let mut at = times.onset;
     for turn in 0..MAX_TURNS * times.repeats() {
         // Make some rounds short, so that the next fault interrupts an election or a catch-up.
-        let lasts = if turn > 0 && dice.percent(20) {
-            dice.duration(pace / 2, 4)
+        let lasts = if turn > 0 && rng.percent(20) {
+            rng.duration(pace / 2, 4)
         } else {
-            dice.duration(pace * 4 / 3, 1)
+            rng.duration(pace * 4 / 3, 1)
         };
-        strikes.extend(rotation.turn(dice, at, lasts));
+        strikes.extend(rotation.turn(rng, at, lasts));
         // Wait between pauses, so that the old leader resumes while its successor is running. Only
         // then can the two conflict.
-        at += lasts + if away == Pauses { dice.duration(pace / 2, 2) } else { Duration::ZERO };
+        at += lasts + if away == Pauses { rng.duration(pace / 2, 2) } else { Duration::ZERO };
         if at >= times.storm - scale / 11 {
             break;
         }
@@ -93,42 +93,51 @@ pub(super) fn draw(
 }
 
 impl Rotation {
-    fn turn(&self, dice: &mut Dice, at: Duration, lasts: Duration) -> Vec<Timed> {
-        let roles =
-            Roles { random: dice.below(u64::MAX), is_aimed: dice.percent(85), prefers_connected: true };
-        let details = Dice(dice.below(u64::MAX));
+    fn turn(&self, rng: &mut SmallRng, at: Duration, lasts: Duration) -> Vec<TimedFault> {
+        let roles = ServerOrder {
+            random: rng.below(u64::MAX),
+            is_targeted: rng.percent(85),
+            prefers_connected: true,
+        };
+        let details = SmallRng(rng.below(u64::MAX));
         let timed = |kind, at, lasts, ranks: &[usize]| {
-            let aim = Aim { among: self.servers.clone(), ..Aim::ranks(roles, ranks.to_vec()) };
-            Timed::new(at, Fault::new(kind, aim, lasts, details.0).with_drawn_cut(&mut { details }, 5))
+            let targets =
+                FaultTargets { among: self.servers.clone(), ..FaultTargets::ranks(roles, ranks.to_vec()) };
+            TimedFault::new(
+                at,
+                Fault::new(kind, targets, lasts, details.0).with_drawn_cut(&mut { details }, 5),
+            )
         };
         let mut strikes = Vec::new();
-        if let Some(restart) = self.restart.filter(|_| dice.percent(75)) {
-            if let Some(kind) = self.prelude.filter(|_| dice.percent(75)) {
-                let lead = dice.duration(self.scale / 20, 2).min(at);
+        if let Some(restart) = self.restart.filter(|_| rng.percent(75)) {
+            if let Some(kind) = self.prelude.filter(|_| rng.percent(75)) {
+                let lead = rng.duration(self.scale / 20, 2).min(at);
                 // An outage must end before the restart begins. Any other fault lasts until just
                 // after that point, so that a suspended disk change never completes.
                 let lasts = if kind.is_outage() { lead * 9 / 10 } else { lead + MILLISECOND };
-                strikes.push(timed(kind, at - lead, lasts, &[PIVOT]));
+                strikes.push(timed(kind, at - lead, lasts, &[COMMON_SERVER]));
             }
-            strikes.push(timed(restart, at, dice.duration(self.scale / 50, 5), &[PIVOT]));
+            strikes.push(timed(restart, at, rng.duration(self.scale / 50, 5), &[COMMON_SERVER]));
         }
-        let is_at_send = self.away == Kind::Pauses || strikes.is_empty() && dice.percent(50);
-        let minority = Vec::from_iter((LEADER..=minority(self.servers.len())).filter(|rank| *rank != PIVOT));
+        let is_at_send = self.away == Kind::Pauses || strikes.is_empty() && rng.percent(50);
+        let minority =
+            Vec::from_iter((LEADER..=minority(self.servers.len())).filter(|rank| *rank != COMMON_SERVER));
         if self.stalls {
-            let lead = dice.duration(self.scale / 10, 1).min(at);
+            let lead = rng.duration(self.scale / 10, 1).min(at);
             strikes.push(timed(Kind::Stalls, at - lead, lead + lasts, &[LEADER]));
         }
         if self.cuts_off {
             // Isolate the paused leader, so that on resuming it handles old messages and new
             // requests before it learns of its successor.
-            let delay = dice.duration(lasts / 2, 2);
+            let delay = rng.duration(lasts / 2, 2);
             strikes.push(timed(Kind::Partitions, at + delay, lasts - delay + lasts / 16, &minority));
         }
         // Consecutive partitions overlap, so that the old leader never reaches the returning
         // servers.
         let lasts =
             if self.away.is_outage() { lasts.saturating_sub(MILLISECOND) } else { lasts + MILLISECOND };
-        strikes.push(timed(self.away, at, lasts, &minority).awaiting(is_at_send.then_some(Pattern::Send)));
+        strikes
+            .push(timed(self.away, at, lasts, &minority).awaiting(is_at_send.then_some(EventPattern::Send)));
         strikes
     }
 }

@@ -6,12 +6,12 @@ use stormglass_sim::CrashPoint;
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::net::{Latency, LinkConfig};
 
-use super::mix::{Mix, Strategy};
-use super::timeline::{Timed, Timeline};
-use super::walk::Walk;
-use super::{Context, LATE, Plan, Times, administration, episodes, events, rotation};
+use super::mix::{Strategy, StrategyMix};
+use super::timeline::{TimedFault, Timeline};
+use super::walk::WalkPlanner;
+use super::{LATE, PlanInputs, StormPlan, StormTimes, administration, episodes, events, rotation};
 use crate::faults::planner::Planner;
-use crate::support::rng::Dice;
+use crate::support::rng::SmallRng;
 use crate::support::streams::RandomStream;
 use crate::weather::{FaultPlan, Kind, PointCrashes, Weather, draw_duration};
 
@@ -21,22 +21,23 @@ const LONG_STORM: Duration = Duration::from_secs(40);
 /// The most times that a long storm repeats the faults of a short one.
 const MAX_REPEATS: u32 = 50;
 
-impl Plan {
-    pub(crate) fn with_strategy(context: &Context<'_>, mix: Mix) -> Plan {
-        let dice = &mut Dice(RandomStream::Weather("strategy").open(context.world).next_u64());
-        let wanted = mix.draw(dice, context.has_workload && !context.topology.quorum_groups().is_empty());
+impl StormPlan {
+    pub(crate) fn with_strategy(context: &PlanInputs<'_>, mix: StrategyMix) -> StormPlan {
+        let rng = &mut SmallRng(RandomStream::Weather("strategy").open(context.world).next_u64());
+        let wanted = mix.draw(rng, context.has_workload && !context.topology.quorum_groups().is_empty());
         let obstacle = obstacle(wanted, context);
         let strategy = if obstacle.is_some() { Strategy::Events } else { wanted };
         let mut context = *context;
-        if matches!(strategy, Strategy::Events | Strategy::Rotation | Strategy::Elections) && dice.percent(30)
+        if matches!(strategy, Strategy::Events | Strategy::Rotation | Strategy::Elections) && rng.percent(30)
         {
             context.weather = without_restarts(context.weather);
         }
         let mut drawn = FaultPlan::draw(&context.weather, context.world);
-        let scale = draw_scale(&context, drawn.lasts, dice);
+        let scale = draw_scale(&context, drawn.lasts, rng);
         let mut timed = episodes::draw(&context, drawn.lasts, scale);
-        let times = Times { onset: timed.first().map_or(scale / 10, |it| it.at), scale, storm: drawn.lasts };
-        draw_rates(&mut drawn, &context, strategy, &timed, dice);
+        let times =
+            StormTimes { onset: timed.first().map_or(scale / 10, |it| it.at), scale, storm: drawn.lasts };
+        draw_rates(&mut drawn, &context, strategy, &timed, rng);
 
         let mut planners = Vec::<Box<dyn Planner>>::new();
         let mut wants_reads = false;
@@ -45,18 +46,18 @@ impl Plan {
         }
         match strategy {
             Strategy::Episodes => {}
-            Strategy::Events => planners = events::draw(&context, times, dice),
+            Strategy::Events => planners = events::draw(&context, times, rng),
             Strategy::Rotation => {
-                let turns = rotation::draw(&context, times, dice);
+                let turns = rotation::draw(&context, times, rng);
                 wants_reads = turns.iter().any(|it| it.fault.kind == Kind::Pauses)
                     && !turns.iter().any(|it| it.fault.kind.restarts());
                 if !wants_reads {
-                    planners = events::draw(&context, times, dice);
+                    planners = events::draw(&context, times, rng);
                 }
                 timed.extend(turns);
             }
             Strategy::Walk | Strategy::CatchUp | Strategy::Elections => {
-                planners.push(Box::new(Walk::draw(&context, strategy, times, dice)));
+                planners.push(Box::new(WalkPlanner::draw(&context, strategy, times, rng)));
             }
         }
         // The planned faults end early, so that those at events can also strike the recovery.
@@ -65,8 +66,8 @@ impl Plan {
             it.fault.lasts = it.fault.lasts.min(healed - it.at);
         }
         planners.insert(0, Timeline::boxed(timed));
-        planners.extend(administration::draw(&context, times, dice));
-        let mut plan = Plan::of(drawn, planners);
+        planners.extend(administration::draw(&context, times, rng));
+        let mut plan = StormPlan::of(drawn, planners);
         plan.script.strategies.push(strategy.name().into());
         plan.script.wants_reads = wants_reads;
         plan.remark = obstacle.filter(|_| mix.names(wanted)).map(|need| {
@@ -77,7 +78,10 @@ impl Plan {
 }
 
 /// Returns what the story lacks for a strategy.
-fn obstacle(strategy: Strategy, Context { weather, topology, .. }: &Context<'_>) -> Option<&'static str> {
+fn obstacle(
+    strategy: Strategy,
+    PlanInputs { weather, topology, .. }: &PlanInputs<'_>,
+) -> Option<&'static str> {
     use Strategy::*;
     let servers = topology.servers.len();
     match strategy {
@@ -109,57 +113,57 @@ fn without_restarts(weather: Weather) -> Weather {
     Kind::all().filter(restarts).fold(weather.without(Kind::CrashPoints), Weather::without)
 }
 
-fn draw_scale(context: &Context<'_>, storm: Duration, dice: &mut Dice) -> Duration {
-    if storm <= LONG_STORM || !context.weather.may_outlast_clients && dice.percent(25) {
+fn draw_scale(context: &PlanInputs<'_>, storm: Duration, rng: &mut SmallRng) -> Duration {
+    if storm <= LONG_STORM || !context.weather.may_outlast_clients && rng.percent(25) {
         return storm;
     }
     let least = (LONG_STORM / 2).max(storm / MAX_REPEATS);
-    let most = if context.weather.may_outlast_clients && dice.percent(80) { LONG_STORM } else { storm };
+    let most = if context.weather.may_outlast_clients && rng.percent(80) { LONG_STORM } else { storm };
     draw_duration(RandomStream::Weather("scale").open(context.world), least, most)
 }
 
 /// Decides which faults of single messages, blocks and clocks accompany a strategy.
 fn draw_rates(
     drawn: &mut FaultPlan,
-    context: &Context<'_>,
+    context: &PlanInputs<'_>,
     strategy: Strategy,
-    episodes: &[Timed],
-    dice: &mut Dice,
+    episodes: &[TimedFault],
+    rng: &mut SmallRng,
 ) {
-    let Context { world, weather, topology, .. } = context;
+    let PlanInputs { world, weather, topology, .. } = context;
     if episodes.is_empty() {
         drawn.ensure_fault(weather, *world);
     } else {
-        drawn.leave_room(topology.servers.len() == 1 || dice.percent(25));
+        drawn.leave_room(topology.servers.len() == 1 || rng.percent(25));
     }
     let rates = &mut drawn.rates;
     if strategy != Strategy::Episodes && !episodes.is_empty() {
         // They slow the cluster down, which leaves few writes and events to wait for.
         rates.crash_points.clear();
-        if dice.percent(if strategy == Strategy::Walk { 85 } else { 70 }) {
+        if rng.percent(if strategy == Strategy::Walk { 85 } else { 70 }) {
             rates.link = None;
         }
-        if dice.percent(70) {
+        if rng.percent(70) {
             rates.disks.clear();
             drawn.clocks.take_if(|_| !weather.every_kind);
         }
     }
     let has_points = weather.has(Kind::CrashPoints);
     if (strategy == Strategy::Episodes || strategy == Strategy::Events && has_points)
-        && let Some(crashes) = draw_rare_crashes(weather, episodes, drawn.lasts, dice)
+        && let Some(crashes) = draw_rare_crashes(weather, episodes, drawn.lasts, rng)
     {
         rates.crash_points.retain(|other| other.point != crashes.point);
         rates.crash_points.push(crashes);
     }
     // TCP discards copies, and one late segment stops its whole connection.
     let uses_tcp = topology.servers.iter().any(|server| world.has_ever_listened(*server));
-    if weather.has(Kind::Links) && !context.checks_progress && dice.percent(if uses_tcp { 4 } else { 40 }) {
-        let (fast, late) = (Duration::from_millis(1), dice.duration(LATE, 3));
-        let slow_share = Ratio::percent(if uses_tcp { 1 } else { 2 << dice.below(4) });
+    if weather.has(Kind::Links) && !context.checks_progress && rng.percent(if uses_tcp { 4 } else { 40 }) {
+        let (fast, late) = (Duration::from_millis(1), rng.duration(LATE, 3));
+        let slow_share = Ratio::percent(if uses_tcp { 1 } else { 2 << rng.below(4) });
         let latency = Latency::TwoHumped { fast: (fast, 5 * fast), slow: (late / 20, late), slow_share };
         rates.link = Some(LinkConfig {
             latency,
-            duplicate: Ratio::percent(6 << dice.below(4)),
+            duplicate: Ratio::percent(6 << rng.below(4)),
             ..LinkConfig::default()
         });
     }
@@ -169,20 +173,20 @@ fn draw_rates(
 /// start when the longest fault ends, to hit the affected server while it recovers; otherwise at a random time.
 fn draw_rare_crashes(
     weather: &Weather,
-    episodes: &[Timed],
+    episodes: &[TimedFault],
     storm: Duration,
-    dice: &mut Dice,
+    rng: &mut SmallRng,
 ) -> Option<PointCrashes> {
     let [points, crashes, power] =
         [Kind::CrashPoints, Kind::Crashes, Kind::PowerLosses].map(|kind| weather.has(kind));
-    let exists = (points || crashes || power) && dice.percent(if points { 75 } else { 30 });
+    let exists = (points || crashes || power) && rng.percent(if points { 75 } else { 30 });
     let longest = episodes.iter().filter(|it| it.end() < storm).max_by_key(|it| it.fault.lasts);
-    let any_time = storm / 100 * (5 + dice.below(55) as u32);
+    let any_time = storm / 100 * (5 + rng.below(55) as u32);
     exists.then(|| PointCrashes {
         point: CrashPoint::Synced,
-        per_million: 200_000 + dice.below(350_000),
-        lasts: dice.duration(Duration::from_millis(200), 5),
-        power: power && (!points && !crashes || dice.percent(50)),
-        prefers_rare_from: Some(longest.filter(|_| dice.percent(50)).map_or(any_time, Timed::end)),
+        per_million: 200_000 + rng.below(350_000),
+        lasts: rng.duration(Duration::from_millis(200), 5),
+        power: power && (!points && !crashes || rng.percent(50)),
+        prefers_rare_from: Some(longest.filter(|_| rng.percent(50)).map_or(any_time, TimedFault::end)),
     })
 }

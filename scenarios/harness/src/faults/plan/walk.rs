@@ -14,15 +14,15 @@ use stormglass_sim::NodeId;
 use stormglass_sim::activity::Action;
 
 use super::mix::Strategy;
-use super::{Context, Times, pick_kind};
-use crate::faults::planner::{Planner, View};
-use crate::faults::step::{Aim, Choice, Fault, Pattern, Source, Step, Wait};
+use super::{PlanInputs, StormTimes, pick_kind};
+use crate::faults::planner::{Planner, StormView};
+use crate::faults::step::{EventOdds, EventPattern, EventSource, Fault, FaultTargets, PlanStep, Wait};
 use crate::faults::topology::minority;
-use crate::support::rng::Dice;
+use crate::support::rng::SmallRng;
 use crate::weather::{Kind, Weather};
 
 /// The probability, in percent, of each choice that a round can make.
-struct Odds {
+struct WalkOdds {
     /// Wait for an event.
     event: u64,
     /// Wait for an event if the previous round waited for many writes, since a server is probably catching up.
@@ -49,7 +49,7 @@ struct Odds {
     partial_cut: u64,
 }
 
-const ODDS: Odds = Odds {
+const ODDS: WalkOdds = WalkOdds {
     event: 60,
     event_after_lag: 90,
     time: 10,
@@ -113,10 +113,10 @@ const WRITES_PER_EVENT: u64 = 3;
 /// A server that has missed this many writes probably has to catch up.
 const MANY_WRITES: u64 = 16;
 
-/// Without generated operations, this many writes stand for one `Times::scale`.
+/// Without generated operations, this many writes stand for one `StormTimes::scale`.
 const WRITES_PER_SCALE: u32 = 300;
 
-/// A walk keeps to this many rounds in one `Times::scale`, but may be [`ROUNDS_AHEAD`] ahead. Restarts are costly, and a
+/// A walk keeps to this many rounds in one `StormTimes::scale`, but may be [`ROUNDS_AHEAD`] ahead. Restarts are costly, and a
 /// cluster that is struck all the time acknowledges nothing.
 const ROUNDS_PER_SCALE: u32 = 24;
 const ROUNDS_AHEAD: u32 = 6;
@@ -128,11 +128,11 @@ const ABSENCE: usize = 0;
 const HOLD: usize = 1;
 
 /// A walk has only a few kinds of faults, so that each strikes often.
-pub(super) struct Walk {
+pub(super) struct WalkPlanner {
     weather: Weather,
     has_workload: bool,
-    times: Times,
-    odds: Odds,
+    times: StormTimes,
+    odds: WalkOdds,
     /// The replicas that get the faults.
     servers: Vec<NodeId>,
     /// The number of servers that are away together.
@@ -143,7 +143,7 @@ pub(super) struct Walk {
     line: Option<&'static str>,
     /// Most rounds wait for fewer writes than two to this power.
     write_bits: u64,
-    dice: Dice,
+    rng: SmallRng,
     rounds: u32,
     away: Vec<NodeId>,
     /// The servers that were away before these.
@@ -154,7 +154,7 @@ pub(super) struct Walk {
 
 /// Which servers are away after a round.
 #[derive(Clone, Copy, PartialEq)]
-enum Away {
+enum NextMinority {
     None,
     Same,
     Victim,
@@ -163,7 +163,7 @@ enum Away {
 }
 
 /// Returns the steps that hold the thread of the latest event for a moment, if the story allows that.
-pub(super) fn hold(weather: &Weather, view: &View<'_>, dice: &mut Dice) -> Vec<Step> {
+pub(super) fn hold(weather: &Weather, view: &StormView<'_>, rng: &mut SmallRng) -> Vec<PlanStep> {
     let Some(event) = view.event.filter(|event| match event.action {
         Action::Changes { .. } => weather.allows(Kind::Holds),
         Action::Printed(_) => weather.allows_holds_at_lines(),
@@ -171,67 +171,74 @@ pub(super) fn hold(weather: &Weather, view: &View<'_>, dice: &mut Dice) -> Vec<S
     }) else {
         return Vec::new();
     };
-    let lasts = dice.duration(MAX_HOLD, 4);
-    let fault = Fault::new(Kind::Holds, Aim::at(view.world, &[event.node]), lasts, Fault::PLAIN);
-    vec![Step::Begin(Fault { label: Some(HOLD), ..fault }), Step::Sleep(lasts), Step::End(HOLD)]
+    let lasts = rng.duration(MAX_HOLD, 4);
+    let fault = Fault::new(Kind::Holds, FaultTargets::at(view.world, &[event.node]), lasts, Fault::PLAIN);
+    vec![PlanStep::Begin(Fault { label: Some(HOLD), ..fault }), PlanStep::Sleep(lasts), PlanStep::End(HOLD)]
 }
 
-impl Planner for Walk {
-    fn next(&mut self, view: &View<'_>) -> Option<Vec<Step>> {
+impl Planner for WalkPlanner {
+    fn next(&mut self, view: &StormView<'_>) -> Option<Vec<PlanStep>> {
         if view.left.is_zero() || self.rounds > ROUNDS_PER_SCALE * self.times.repeats() + ROUNDS_AHEAD {
             return None;
         }
-        let roster = &view.topology.roster;
-        if self.servers.iter().all(|server| roster.has(*server)) {
+        let member_list = &view.topology.member_list;
+        if self.servers.iter().all(|server| member_list.has(*server)) {
             self.servers = view
                 .topology
                 .servers
                 .iter()
                 .copied()
-                .filter(|it| roster.has(*it) && !roster.is_absent(*it))
+                .filter(|it| member_list.has(*it) && !member_list.is_absent(*it))
                 .collect();
         }
         let mut steps = if self.rounds == 0 { Vec::new() } else { self.strike(view) };
-        steps.push(Step::Until(
+        steps.push(PlanStep::Until(
             self.times.scale / ROUNDS_PER_SCALE * self.rounds.saturating_sub(ROUNDS_AHEAD),
         ));
-        steps.push(Step::Wait(self.wait(view)));
+        steps.push(PlanStep::Wait(self.wait(view)));
         // Asking a command for the leader would let the moment pass.
-        steps.extend(self.weather.leader_line.map(|_| Step::FindLeader));
+        steps.extend(self.weather.leader_line.map(|_| PlanStep::FindLeader));
         self.rounds += 1;
         Some(steps)
     }
 }
 
-impl Walk {
+impl WalkPlanner {
     /// Draws a walk. The strategies `catch-up` and `elections` are presets of its odds.
-    pub(super) fn draw(context: &Context<'_>, strategy: Strategy, times: Times, dice: &mut Dice) -> Walk {
-        let Context { weather, has_workload, topology, .. } = *context;
-        let servers = topology.pick_group(dice.below(u64::MAX));
-        let minority = if dice.percent(80) { minority(servers.len()).max(1) } else { 1 };
+    pub(super) fn draw(
+        context: &PlanInputs<'_>,
+        strategy: Strategy,
+        times: StormTimes,
+        rng: &mut SmallRng,
+    ) -> WalkPlanner {
+        let PlanInputs { weather, has_workload, topology, .. } = *context;
+        let servers = topology.pick_group(rng.below(u64::MAX));
+        let minority = if rng.percent(80) { minority(servers.len()).max(1) } else { 1 };
         let mut absences = weather.allowed(ABSENCES);
         // Leave room for a brief fault within `max_down`, if partitions can do that.
-        if weather.max_down <= minority && weather.has(Kind::Partitions) && dice.percent(80) {
+        if weather.max_down <= minority && weather.has(Kind::Partitions) && rng.percent(80) {
             absences.retain(|kind| !kind.is_outage());
         }
         let odds = match strategy {
-            Strategy::CatchUp => Odds { event: 30, long_lag: 90, new_event: 35, returned_server: 90, ..ODDS },
-            Strategy::Elections => Odds { event: 80, strike_at_event: 15, strike: 15, ..ODDS },
-            _ if servers.len() < 3 => Odds { exchange: 10, ..ODDS },
-            _ => Odds { event: dice.pick(&[40, 60, 85]).unwrap_or(ODDS.event), ..ODDS },
+            Strategy::CatchUp => {
+                WalkOdds { event: 30, long_lag: 90, new_event: 35, returned_server: 90, ..ODDS }
+            }
+            Strategy::Elections => WalkOdds { event: 80, strike_at_event: 15, strike: 15, ..ODDS },
+            _ if servers.len() < 3 => WalkOdds { exchange: 10, ..ODDS },
+            _ => WalkOdds { event: rng.pick(&[40, 60, 85]).unwrap_or(ODDS.event), ..ODDS },
         };
-        Walk {
+        WalkPlanner {
             weather,
             has_workload,
             times,
             odds,
             servers,
             minority,
-            absences: (0..2).filter_map(|_| dice.pick(&absences)).collect(),
-            brief_faults: (0..3).filter_map(|_| pick_kind(&weather, dice, BRIEF_FAULTS)).collect(),
+            absences: (0..2).filter_map(|_| rng.pick(&absences)).collect(),
+            brief_faults: (0..3).filter_map(|_| pick_kind(&weather, rng, BRIEF_FAULTS)).collect(),
             line: weather.leader_line.filter(|_| strategy == Strategy::Elections),
-            write_bits: if dice.percent(25) { 4 } else { 7 },
-            dice: Dice(dice.below(u64::MAX)),
+            write_bits: if rng.percent(25) { 4 } else { 7 },
+            rng: SmallRng(rng.below(u64::MAX)),
             rounds: 0,
             away: Vec::new(),
             returned: Vec::new(),
@@ -243,9 +250,9 @@ impl Walk {
         self.servers.iter().copied().filter(|server| !self.away.contains(server)).collect()
     }
 
-    fn wait(&mut self, view: &View<'_>) -> Wait {
+    fn wait(&mut self, view: &StormView<'_>) -> Wait {
         let (present, scale, has_workload) = (self.present(), self.times.scale, self.has_workload);
-        let (dice, odds) = (&mut self.dice, &self.odds);
+        let (rng, odds) = (&mut self.rng, &self.odds);
         let for_time = |timeout| Wait { timeout, ..Wait::default() };
         let for_writes = |count: u64| match has_workload {
             true => Wait { writes: Some(count), ..for_time(scale / 5) },
@@ -255,79 +262,90 @@ impl Walk {
         if self.rounds == 0 && !has_workload {
             for_time(self.times.onset)
         } else if self.rounds == 0 {
-            for_writes(1 + dice.below(8))
+            for_writes(1 + rng.below(8))
         } else if present.is_empty() {
-            for_time(dice.duration(scale / 4, 5))
-        } else if dice.percent(at_events) {
+            for_time(rng.duration(scale / 4, 5))
+        } else if rng.percent(at_events) {
             let is_focused =
-                self.line.is_none() && !self.returned.is_empty() && dice.percent(odds.returned_server);
-            let aim = Aim::at(view.world, if is_focused { &self.returned } else { &present });
-            let (salt, if_new, if_common) = (dice.below(u64::MAX), odds.new_event, odds.common_event);
-            let any = Pattern::Any(Choice { source: Source::All, salt, if_new, if_common });
-            let event = Some(self.line.map_or(any, |line| Pattern::Text(line.into())));
-            Wait { event, aim, ..for_writes(WRITES_PER_EVENT) }
-        } else if dice.percent(odds.time) {
-            for_time(dice.duration(scale / 2, 2))
+                self.line.is_none() && !self.returned.is_empty() && rng.percent(odds.returned_server);
+            let targets = FaultTargets::at(view.world, if is_focused { &self.returned } else { &present });
+            let (salt, if_new, if_common) = (rng.below(u64::MAX), odds.new_event, odds.common_event);
+            let any = EventPattern::Any(EventOdds { source: EventSource::All, salt, if_new, if_common });
+            let event = Some(self.line.map_or(any, |line| EventPattern::Text(line.into())));
+            Wait { event, targets, ..for_writes(WRITES_PER_EVENT) }
+        } else if rng.percent(odds.time) {
+            for_time(rng.duration(scale / 2, 2))
         } else {
-            let least = match !self.away.is_empty() && dice.percent(odds.long_lag) {
-                true => (2 * MANY_WRITES) << dice.below(2),
-                false => 1 << dice.below(self.write_bits),
+            let least = match !self.away.is_empty() && rng.percent(odds.long_lag) {
+                true => (2 * MANY_WRITES) << rng.below(2),
+                false => 1 << rng.below(self.write_bits),
             };
             self.has_lagged = least >= MANY_WRITES;
-            for_writes(least + dice.below(least))
+            for_writes(least + rng.below(least))
         }
     }
 
-    fn strike(&mut self, view: &View<'_>) -> Vec<Step> {
+    fn strike(&mut self, view: &StormView<'_>) -> Vec<PlanStep> {
         let mut present = self.present();
-        let (dice, odds) = (&mut self.dice, &self.odds);
-        let turn = dice.below(present.len() as u64);
+        let (rng, odds) = (&mut self.rng, &self.odds);
+        let turn = rng.below(present.len() as u64);
         present.rotate_left(turn as usize);
         let leader = view.leader(&present);
         present.order_by_key(|server| Some(*server) != leader);
-        let candidates = &present[dice.below(present.len().min(2) as u64) as usize..];
-        let victim = view.event.map(|it| it.node).or(self.line.and(leader)).or(dice.pick(candidates));
+        let candidates = &present[rng.below(present.len().min(2) as u64) as usize..];
+        let victim = view.event.map(|it| it.node).or(self.line.and(leader)).or(rng.pick(candidates));
 
-        let mut steps = if dice.percent(odds.hold) { hold(&self.weather, view, dice) } else { Vec::new() };
-        let strikes = dice.percent(if view.event.is_some() { odds.strike_at_event } else { odds.strike });
-        let brief = dice.pick(&self.brief_faults).filter(|_| strikes);
-        let choices: &[Away] = match brief {
+        let mut steps = if rng.percent(odds.hold) { hold(&self.weather, view, rng) } else { Vec::new() };
+        let strikes = rng.percent(if view.event.is_some() { odds.strike_at_event } else { odds.strike });
+        let brief = rng.pick(&self.brief_faults).filter(|_| strikes);
+        let choices: &[NextMinority] = match brief {
             // One of two servers may not be able to work alone.
-            _ if self.servers.len() < 3 && !self.away.is_empty() => &[Away::None],
-            Some(_) if dice.percent(odds.exchange) => &[Away::Others],
-            Some(_) => &[Away::Same, Away::Same, Away::None],
-            None if self.line.is_some() => &[Away::Victim],
-            None if self.away.is_empty() => {
-                &[Away::Victim, Away::Victim, Away::Victim, Away::Others, Away::Others]
-            }
-            None => &[Away::Victim, Away::Victim, Away::Others, Away::Others, Away::None],
+            _ if self.servers.len() < 3 && !self.away.is_empty() => &[NextMinority::None],
+            Some(_) if rng.percent(odds.exchange) => &[NextMinority::Others],
+            Some(_) => &[NextMinority::Same, NextMinority::Same, NextMinority::None],
+            None if self.line.is_some() => &[NextMinority::Victim],
+            None if self.away.is_empty() => &[
+                NextMinority::Victim,
+                NextMinority::Victim,
+                NextMinority::Victim,
+                NextMinority::Others,
+                NextMinority::Others,
+            ],
+            None => &[
+                NextMinority::Victim,
+                NextMinority::Victim,
+                NextMinority::Others,
+                NextMinority::Others,
+                NextMinority::None,
+            ],
         };
-        let next = dice.pick(choices).unwrap_or(Away::Same);
+        let next = rng.pick(choices).unwrap_or(NextMinority::Same);
         // Servers return before others leave, to stay within `max_down`.
-        if next != Away::Same {
+        if next != NextMinority::Same {
             self.returned = std::mem::take(&mut self.away);
-            steps.push(Step::End(ABSENCE));
+            steps.push(PlanStep::End(ABSENCE));
         }
         if let Some((kind, victim)) = brief.zip(victim).filter(|_| brief != Some(Kind::Holds)) {
             // A fault of the disk must last until the server uses it.
-            let lasts = dice.duration(self.times.scale / if kind.restarts() { 160 } else { 20 }, 5);
-            steps.push(Step::Begin(Fault::new(
+            let lasts = rng.duration(self.times.scale / if kind.restarts() { 160 } else { 20 }, 5);
+            steps.push(PlanStep::Begin(Fault::new(
                 kind,
-                Aim::at(view.world, &[victim]),
+                FaultTargets::at(view.world, &[victim]),
                 lasts,
-                dice.below(u64::MAX),
+                rng.below(u64::MAX),
             )));
         }
-        if let Away::Victim | Away::Others = next
-            && let Some(kind) = dice.pick(&self.absences)
+        if let NextMinority::Victim | NextMinority::Others = next
+            && let Some(kind) = rng.pick(&self.absences)
         {
-            present.order_by_key(|server| (Some(*server) == victim) != (next == Away::Victim));
+            present.order_by_key(|server| (Some(*server) == victim) != (next == NextMinority::Victim));
             self.away = present.into_iter().take(self.minority).collect();
             // The servers of a minority are cut off together, or each alone.
-            for servers in self.away.chunks(if dice.percent(50) { self.minority } else { 1 }) {
-                let fault = Fault::new(kind, Aim::at(view.world, servers), view.left, dice.below(u64::MAX));
-                steps.push(Step::Begin(
-                    Fault { label: Some(ABSENCE), ..fault }.with_drawn_cut(dice, odds.partial_cut),
+            for servers in self.away.chunks(if rng.percent(50) { self.minority } else { 1 }) {
+                let fault =
+                    Fault::new(kind, FaultTargets::at(view.world, servers), view.left, rng.below(u64::MAX));
+                steps.push(PlanStep::Begin(
+                    Fault { label: Some(ABSENCE), ..fault }.with_drawn_cut(rng, odds.partial_cut),
                 ));
             }
         }

@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use stormglass_checker::workloads::Operation;
 
 pub(crate) use self::patterns::patterns;
-pub(crate) use self::value::{Disputed, Reading};
+pub(crate) use self::value::{DisputedValue, ReadEvidence};
 pub use super::Contradiction;
-use super::entry::{Entry, Span};
+use super::entry::{IndexedOp, OpSpan};
 
 /// The content of the trace's line `order`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -24,9 +24,9 @@ pub struct Dispute {
     pub(crate) named: Contradiction,
     /// Where the operations are in the trace. If this is empty, the trace has exactly the operations of the history.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) stamps: Vec<Stamp>,
+    pub(crate) stamps: Vec<TraceTime>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) disputed: Option<Disputed>,
+    pub(crate) disputed: Option<DisputedValue>,
     /// The acknowledged writes that the last read of their key lacks.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) missing: Vec<usize>,
@@ -43,7 +43,7 @@ pub struct Dispute {
 
 /// The time by which an operation is found in the trace: that of its end, if it has one, because a call may be backdated.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Stamp {
+pub(crate) struct TraceTime {
     pub(crate) operation: usize,
     pub(crate) client: Option<u64>,
     pub(crate) at: u64,
@@ -53,14 +53,14 @@ pub(crate) struct Stamp {
 impl Dispute {
     /// Examines a history of untyped operations.
     pub(crate) fn of_workload(history: &[Operation], named: Contradiction) -> Dispute {
-        let entries = Vec::from_iter(history.iter().map(Entry::of));
+        let entries = Vec::from_iter(history.iter().map(IndexedOp::of));
         Dispute { has_transactions: history.iter().all(|it| it.f == "txn"), ..Dispute::new(&entries, named) }
     }
 
     /// Names transactions of which only the times of the calls are known.
     pub fn of_transactions(calls: &[u64], transactions: Vec<usize>) -> Dispute {
         let stamp = |&operation: &usize| {
-            Some(Stamp { operation, client: None, at: *calls.get(operation)?, is_end: false })
+            Some(TraceTime { operation, client: None, at: *calls.get(operation)?, is_end: false })
         };
         let stamps = transactions.iter().filter_map(stamp).collect();
         Dispute {
@@ -71,21 +71,25 @@ impl Dispute {
         }
     }
 
-    pub(crate) fn new(history: &[Entry], mut named: Contradiction) -> Dispute {
+    pub(crate) fn new(history: &[IndexedOp], mut named: Contradiction) -> Dispute {
         named.operations.retain(|index| *index < history.len());
         let latest = named.operations.iter().copied().max_by_key(|index| history[*index].span.end);
         named.culprit = named.culprit.or(latest);
-        let keys = value::Keys::of(history);
+        let keys = value::TraceableKeys::of(history);
         let (disputed, missing) = (keys.disputed(&named), keys.missing_writes());
         let of_value =
             disputed.iter().flat_map(|it| it.reads.iter().map(|read| &read.operation).chain(&it.write));
         let mut stamps = BTreeMap::new();
         for &operation in named.operations.iter().chain(&named.order).chain(&missing).chain(of_value) {
-            let Some(Span { client, call, end, .. }) = history.get(operation).map(|it| &it.span) else {
+            let Some(OpSpan { client, call, end, .. }) = history.get(operation).map(|it| &it.span) else {
                 continue;
             };
-            let stamp =
-                Stamp { operation, client: Some(*client), at: end.unwrap_or(*call), is_end: end.is_some() };
+            let stamp = TraceTime {
+                operation,
+                client: Some(*client),
+                at: end.unwrap_or(*call),
+                is_end: end.is_some(),
+            };
             stamps.insert(operation, stamp);
         }
         Dispute { named, stamps: stamps.into_values().collect(), disputed, missing, ..Dispute::default() }

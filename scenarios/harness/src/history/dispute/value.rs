@@ -5,15 +5,15 @@ use stormglass_checker::difference::{first_difference, list_around};
 
 use super::Contradiction;
 use super::patterns::is_recognisable;
-use crate::history::entry::{Entry, Seen};
-use crate::history::index::{Index, Key, Read, Write};
+use crate::history::entry::{IndexedOp, ReadValue};
+use crate::history::index::{HistoryIndex, IndexedRead, IndexedWrite, KeyHistory};
 use crate::support::terminal::cut;
 
 /// The maximum number of a contradiction's operations that are examined.
 const MAX_EXAMINED: usize = 12;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Disputed {
+pub(crate) struct DisputedValue {
     pub(crate) value: String,
     pub(crate) key: Option<String>,
     /// Whether bytes that match the value can be taken for a copy of it.
@@ -22,12 +22,12 @@ pub(crate) struct Disputed {
     pub(crate) write: Option<usize>,
     /// The time at which that operation was called.
     pub(crate) since: u64,
-    pub(crate) reads: Vec<Reading>,
+    pub(crate) reads: Vec<ReadEvidence>,
 }
 
 /// What a read has seen of the disputed value.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Reading {
+pub(crate) struct ReadEvidence {
     pub(crate) operation: usize,
     pub(crate) occurrences: usize,
     /// The part of the result around the value, or around the place where it is missing.
@@ -38,7 +38,7 @@ pub(crate) struct Reading {
 
 /// Why a value is disputed, the strongest reason first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Reason {
+enum DisputeReason {
     /// A read has it more often than it can have been written.
     Surplus,
     /// A read lacks it after it had become visible, and another named operation has it.
@@ -51,8 +51,8 @@ enum Reason {
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Candidate<'a> {
-    reason: Reason,
+struct ValueCandidate<'a> {
+    reason: DisputeReason,
     /// Whether the check does not name its write.
     is_unnamed: bool,
     since: u64,
@@ -63,20 +63,21 @@ struct Candidate<'a> {
 }
 
 /// The keys in whose reads single writes can be recognised.
-pub(super) struct Keys(Index);
+pub(super) struct TraceableKeys(HistoryIndex);
 
-impl Keys {
-    pub(super) fn of(history: &[Entry]) -> Keys {
-        let mut index = Index::new(history);
+impl TraceableKeys {
+    pub(super) fn of(history: &[IndexedOp]) -> TraceableKeys {
+        let mut index = HistoryIndex::new(history);
         index.keys.retain(|_, key| !key.is_counter());
-        Keys(index)
+        TraceableKeys(index)
     }
 
-    pub(super) fn disputed(&self, named: &Contradiction) -> Option<Disputed> {
+    pub(super) fn disputed(&self, named: &Contradiction) -> Option<DisputedValue> {
         let mut examined = Vec::from_iter(named.operations.iter().rev().take(MAX_EXAMINED).copied());
         examined.extend(named.culprit);
         // A short value could be mistaken for a count, a key or a time in the headline.
-        let is_quoted = |it: &Candidate<'_>| is_recognisable(it.value) && named.headline.contains(it.value);
+        let is_quoted =
+            |it: &ValueCandidate<'_>| is_recognisable(it.value) && named.headline.contains(it.value);
         let candidates =
             self.0.keys.iter().flat_map(|(name, key)| key.candidates(name.as_deref(), &examined));
         let best =
@@ -84,7 +85,7 @@ impl Keys {
         let key = &self.0.keys[&best.key.map(Into::into)];
         let similar =
             self.0.keys.values().flat_map(|key| &key.writes).filter(|it| it.value.contains(best.value));
-        Some(Disputed {
+        Some(DisputedValue {
             value: best.value.to_owned(),
             key: best.key.map(str::to_owned),
             is_distinctive: is_recognisable(best.value) && best.write.is_some() && similar.count() <= 1,
@@ -106,17 +107,17 @@ impl Keys {
     }
 }
 
-impl Read {
+impl IndexedRead {
     fn values(&self) -> impl Iterator<Item = &str> {
         self.seen.values().iter().map(|it| &**it).filter(|it| !it.is_empty())
     }
 
     /// Formats the result around `value`, or else around the first difference from a read that has it.
-    fn excerpt(&self, value: &str, other: Option<&Read>) -> String {
+    fn excerpt(&self, value: &str, other: Option<&IndexedRead>) -> String {
         let own = Vec::from_iter(self.values());
         match &self.seen {
-            Seen::Value(text) if text.is_empty() => "nothing".to_owned(),
-            Seen::Value(text) => {
+            ReadValue::Value(text) if text.is_empty() => "nothing".to_owned(),
+            ReadValue::Value(text) => {
                 let [own, other] = [text.as_str(), value].map(|it| Vec::from_iter(it.chars()));
                 let start =
                     if own.len() > 60 { first_difference(&own, &other).saturating_sub(20) } else { 0 };
@@ -131,28 +132,28 @@ impl Read {
     }
 }
 
-impl Key {
+impl KeyHistory {
     /// Returns whether reads return sums, in which no single write can be recognised.
     fn is_counter(&self) -> bool {
-        let is_number = |read: &Read| match &read.seen {
-            Seen::Value(value) => value.parse::<i64>().is_ok(),
-            seen => matches!(seen, Seen::Count(_)),
+        let is_number = |read: &IndexedRead| match &read.seen {
+            ReadValue::Value(value) => value.parse::<i64>().is_ok(),
+            seen => matches!(seen, ReadValue::Count(_)),
         };
         self.writes.is_empty() || !self.has_puts && !self.reads.is_empty() && self.reads.iter().all(is_number)
     }
 
     /// Returns whether a read certainly lacks a write. A value that no client wrote may be a damaged copy of any put.
-    fn omits(&self, read: &Read, write: &Write) -> bool {
+    fn omits(&self, read: &IndexedRead, write: &IndexedWrite) -> bool {
         (read.is_written || !self.has_puts) && self.lacks(read, write)
     }
 
-    fn misses(&self, read: &Read, write: &Write) -> bool {
+    fn misses(&self, read: &IndexedRead, write: &IndexedWrite) -> bool {
         write.visible_at < read.span.call && self.omits(read, write)
     }
 
-    fn candidates<'a>(&'a self, key: Option<&'a str>, named: &[usize]) -> Vec<Candidate<'a>> {
+    fn candidates<'a>(&'a self, key: Option<&'a str>, named: &[usize]) -> Vec<ValueCandidate<'a>> {
         let reads = Vec::from_iter(self.reads.iter().filter(|read| named.contains(&read.operation)));
-        let candidate = |reason, value, write: Option<usize>| Candidate {
+        let candidate = |reason, value, write: Option<usize>| ValueCandidate {
             reason,
             is_unnamed: write.is_none_or(|it| !named.contains(&self.writes[it].operation)),
             since: write.map_or(0, |it| self.writes[it].span.call),
@@ -166,7 +167,7 @@ impl Key {
             let is_named =
                 is_written || self.possible_writes(&write.value) == 1 && reads.iter().any(|it| it.has(write));
             let is_missed = reads.iter().any(|read| self.misses(read, write));
-            let is_surplus = |read: &&Read| {
+            let is_surplus = |read: &&IndexedRead| {
                 // In a text that cannot be split, a short suffix may also occur inside another value.
                 let is_exact = read.is_written
                     || is_recognisable(&write.value)
@@ -174,13 +175,13 @@ impl Key {
                 is_exact && read.occurrences(&write.value, write.is_put) > self.possible_writes(&write.value)
             };
             let reason = if reads.iter().any(is_surplus) {
-                Reason::Surplus
+                DisputeReason::Surplus
             } else if is_missed {
-                if is_named { Reason::MissedAndNamed } else { Reason::Missed }
+                if is_named { DisputeReason::MissedAndNamed } else { DisputeReason::Missed }
             } else if is_named && reads.iter().any(|read| self.omits(read, write)) {
-                Reason::Named
+                DisputeReason::Named
             } else if is_written {
-                Reason::Written
+                DisputeReason::Written
             } else {
                 continue;
             };
@@ -190,17 +191,18 @@ impl Key {
         if candidates.is_empty() {
             let unwritten =
                 reads.iter().flat_map(|read| read.values()).find(|it| self.possible_writes(it) == 0);
-            candidates.extend(unwritten.map(|value| candidate(Reason::Written, value, None)));
+            candidates.extend(unwritten.map(|value| candidate(DisputeReason::Written, value, None)));
         }
         candidates
     }
 
     /// Returns the named reads, the first wrong read, and the nearest reads before and after it that have the value.
-    fn readings(&self, disputed: &Candidate<'_>, named: &[usize]) -> Vec<Reading> {
+    fn readings(&self, disputed: &ValueCandidate<'_>, named: &[usize]) -> Vec<ReadEvidence> {
         let write = disputed.write.map(|write| &self.writes[write]);
-        let occurrences = |read: &Read| read.occurrences(disputed.value, write.is_none_or(|it| it.is_put));
-        let is_wrong = |read: &Read| match write {
-            Some(write) if disputed.reason != Reason::Surplus => self.misses(read, write),
+        let occurrences =
+            |read: &IndexedRead| read.occurrences(disputed.value, write.is_none_or(|it| it.is_put));
+        let is_wrong = |read: &IndexedRead| match write {
+            Some(write) if disputed.reason != DisputeReason::Surplus => self.misses(read, write),
             _ => occurrences(read) > self.possible_writes(disputed.value),
         };
         let is_right = |at: &usize| occurrences(&self.reads[*at]) > 0 && !is_wrong(&self.reads[*at]);
@@ -211,7 +213,7 @@ impl Key {
         let chosen = self.reads.iter().enumerate().filter(|(at, read)| {
             named.contains(&read.operation) || [before, first_wrong, after].contains(&Some(*at))
         });
-        let reading = |(at, read): (usize, &Read)| Reading {
+        let reading = |(at, read): (usize, &IndexedRead)| ReadEvidence {
             operation: read.operation,
             occurrences: occurrences(read),
             excerpt: read.excerpt(disputed.value, other),

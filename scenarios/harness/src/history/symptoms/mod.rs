@@ -7,23 +7,23 @@ use std::collections::BTreeMap;
 
 use stormglass_checker::Sort;
 
-use super::entry::{Entry, Seen};
-use super::index::{Index, Key, NEVER, Read, Write};
-use crate::outcome::{Failure, HistorySymptom, Identity};
+use super::entry::{IndexedOp, ReadValue};
+use super::index::{HistoryIndex, IndexedRead, IndexedWrite, KeyHistory, NEVER};
+use crate::outcome::{Failure, FailureSignature, HistorySymptom};
 
 /// For each symptom, the index of a read that shows it.
-type Examples = BTreeMap<HistorySymptom, usize>;
+type SymptomReads = BTreeMap<HistorySymptom, usize>;
 
 /// Splits the failure of a history that is not linearizable into one for each symptom. The final reads are the last
 /// ones of each client that begin at `final_from` or later. If the model does not say what its operations read, the
 /// failure stays as it is.
-pub(crate) fn split(mut failure: Failure, history: &[Entry], final_from: Option<u64>) -> Vec<Failure> {
-    let mut keys = Index::new(history).keys;
+pub(crate) fn split(mut failure: Failure, history: &[IndexedOp], final_from: Option<u64>) -> Vec<Failure> {
+    let mut keys = HistoryIndex::new(history).keys;
     keys.retain(|_, key| key.opaque.is_empty() && !key.reads.is_empty());
     if keys.is_empty() {
         return vec![failure];
     }
-    let mut examples = Examples::new();
+    let mut examples = SymptomReads::new();
     keys.values().for_each(|key| examine(key, final_from.unwrap_or(NEVER), &mut examples));
     // The counterexample shows only one of several symptoms.
     for (symptom, read) in examples.iter().filter(|_| examples.len() > 1) {
@@ -35,23 +35,28 @@ pub(crate) fn split(mut failure: Failure, history: &[Entry], final_from: Option<
     if symptoms.is_empty() {
         symptoms.push(HistorySymptom::Misordered);
     }
-    symptoms.into_iter().map(|symptom| failure.clone().refined(Identity::History { symptom })).collect()
+    symptoms
+        .into_iter()
+        .map(|symptom| failure.clone().refined(FailureSignature::History { symptom }))
+        .collect()
 }
 
 /// Adds the wrong reads of one key to `examples`.
-fn examine(key: &Key, final_from: u64, examples: &mut Examples) {
-    let acknowledged = Totals::new(key, |write| write.visible_at, |amount| amount.max(0));
-    let increments = Totals::new(key, |write| write.span.call, |amount| amount.max(0));
-    let decrements = Totals::new(key, |write| write.span.call, |amount| amount.min(0));
-    let is_written = |read: &Read| match read.seen {
-        Seen::Count(count) => i128::from(count) <= increments.before(read.end()),
+fn examine(key: &KeyHistory, final_from: u64, examples: &mut SymptomReads) {
+    let acknowledged = CounterTotals::new(key, |write| write.visible_at, |amount| amount.max(0));
+    let increments = CounterTotals::new(key, |write| write.span.call, |amount| amount.max(0));
+    let decrements = CounterTotals::new(key, |write| write.span.call, |amount| amount.min(0));
+    let is_written = |read: &IndexedRead| match read.seen {
+        ReadValue::Count(count) => i128::from(count) <= increments.before(read.end()),
         _ => read.is_written,
     };
-    let misses = |read: &Read, time, counts: fn(&Write) -> bool| match read.seen {
-        Seen::Count(count) => i128::from(count) < acknowledged.before(time) + decrements.before(read.end()),
+    let misses = |read: &IndexedRead, time, counts: fn(&IndexedWrite) -> bool| match read.seen {
+        ReadValue::Count(count) => {
+            i128::from(count) < acknowledged.before(time) + decrements.before(read.end())
+        }
         _ => key.missed(read, time).any(counts),
     };
-    let mut finals = Vec::<&Read>::new();
+    let mut finals = Vec::<&IndexedRead>::new();
     for read in key.reads.iter().filter(|read| read.span.call >= final_from) {
         finals.retain(|earlier| earlier.span.client != read.span.client);
         finals.push(read);
@@ -79,21 +84,21 @@ fn examine(key: &Key, final_from: u64, examples: &mut Examples) {
 }
 
 /// The running total of the amounts that were added to a counter.
-struct Totals {
+struct CounterTotals {
     times: Vec<u64>,
     /// The total before each of the `times`, and after the last.
     sums: Vec<i128>,
 }
 
-impl Totals {
-    fn new(key: &Key, time: fn(&Write) -> u64, term: fn(i64) -> i64) -> Totals {
+impl CounterTotals {
+    fn new(key: &KeyHistory, time: fn(&IndexedWrite) -> u64, term: fn(i64) -> i64) -> CounterTotals {
         let mut writes = Vec::from_iter(key.writes.iter().filter(|write| !write.is_put));
         writes.order_by_key(|write| time(write));
         let mut sums = vec![0];
         for (index, write) in writes.iter().enumerate() {
             sums.push(sums[index] + i128::from(write.value.parse().map_or(0, term)));
         }
-        Totals { times: writes.into_iter().map(time).collect(), sums }
+        CounterTotals { times: writes.into_iter().map(time).collect(), sums }
     }
 
     fn before(&self, time: u64) -> i128 {

@@ -15,11 +15,11 @@ fn symptoms<M: Model>(
 ) -> Vec<HistorySymptom> {
     let failures = split(
         Failure::new(Verdict::Safety, Violation::new("", "", "")),
-        &Entry::all_of(model, history),
+        &IndexedOp::all_of(model, history),
         final_from,
     );
     let symptom = |failure: Failure| {
-        if let Identity::History { symptom } = failure.identity { Some(symptom) } else { None }
+        if let FailureSignature::History { symptom } = failure.identity { Some(symptom) } else { None }
     };
     failures.into_iter().filter_map(symptom).collect()
 }

@@ -2,11 +2,11 @@
 
 use stormglass_sim::activity::{Activity, Phase};
 
-use super::Gap;
+use super::MissingEvidence;
 
 /// A summary of the answered operations, which shows whether a check could have found a violation.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Answers {
+pub struct AnswerSummary {
     /// The number of operations that were answered.
     pub answered: u64,
     /// The phase (before, during or after the storm) of the last answered operation that read data.
@@ -21,17 +21,17 @@ pub struct Answers {
     pub unread_writes: u64,
 }
 
-impl Answers {
-    pub(super) fn gap(self, activity: &Activity, has_faults: bool) -> Option<Gap> {
+impl AnswerSummary {
+    pub(super) fn gap(self, activity: &Activity, has_faults: bool) -> Option<MissingEvidence> {
         let early = activity.operations(Phase::Before).ok + activity.operations(Phase::Storm).ok;
         Some(match self {
-            Answers { answered: 0, .. } => Gap::NoAnswer,
-            Answers { last_read: None, .. } => Gap::NoRead,
-            Answers { first_write: None, has_called_write: true, .. } => Gap::NoWrite,
-            _ if self.writes > 0 && self.unread_writes == self.writes => Gap::NoWriteReadBack,
+            AnswerSummary { answered: 0, .. } => MissingEvidence::NoAnswer,
+            AnswerSummary { last_read: None, .. } => MissingEvidence::NoRead,
+            AnswerSummary { first_write: None, has_called_write: true, .. } => MissingEvidence::NoWrite,
+            _ if self.writes > 0 && self.unread_writes == self.writes => MissingEvidence::NoWriteReadBack,
             _ if !has_faults => return None,
-            Answers { last_read: Some(Phase::Before), .. } => Gap::NoReadAfterFaults,
-            _ if early == 0 || self.first_write == Some(Phase::Calm) => Gap::LateOperations,
+            AnswerSummary { last_read: Some(Phase::Before), .. } => MissingEvidence::NoReadAfterFaults,
+            _ if early == 0 || self.first_write == Some(Phase::Calm) => MissingEvidence::LateOperations,
             _ => return None,
         })
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use stormglass_sim::process::Exit;
 
-use super::End;
+use super::ProcessEnd;
 use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
 use crate::support::units::span;
 
@@ -46,7 +46,7 @@ impl Hang {
 }
 
 /// Returns the claim that a failing exit violates.
-pub(super) fn claim(end: &End) -> String {
+pub(super) fn claim(end: &ProcessEnd) -> String {
     match (end.symptoms.tests.first(), end.exit) {
         (Some(name), _) => format!("{name} passes"),
         (None, Exit::Signal(_)) => format!("the program does not end with {}", end.exit),

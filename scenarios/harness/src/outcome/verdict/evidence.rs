@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use stormglass_sim::activity::Activity;
 
-use super::answers::Answers;
+use super::answers::AnswerSummary;
 use super::rust_story::RustStory;
-use super::{Gap, Process, exits};
-use crate::outcome::{ActionCounts, Errors, Operations, Quote, Tested};
+use super::{MissingEvidence, Process, exits};
+use crate::outcome::{ActionCounts, ErrorCounts, Operations, QuotedError, Tested};
 
 /// The recorded facts about a run, from which its verdict is computed.
 #[derive(Debug, Default)]
@@ -21,19 +21,19 @@ pub struct Evidence {
     pub(crate) ended_at: Duration,
     /// For each check that the story has requested, whether it ran.
     checks: BTreeMap<String, bool>,
-    gaps: Vec<Gap>,
+    gaps: Vec<MissingEvidence>,
     notes: BTreeSet<String>,
     /// The events that this run has lacked, and that some run of a campaign must have.
     pub(crate) missed: BTreeSet<String>,
     /// The summary of the clients' operations, if the story records them.
-    pub answers: Option<Answers>,
+    pub answers: Option<AnswerSummary>,
     /// The outcomes of the requests to each server, if the front end knows them.
     pub servers: BTreeMap<String, Operations>,
     pub(crate) actions: BTreeMap<String, ActionCounts>,
     /// For each kind of operation of the workload, whether one was answered.
     pub(crate) operations: BTreeMap<String, bool>,
     /// The errors of the operations and actions.
-    pub errors: Errors,
+    pub errors: ErrorCounts,
     /// What the system has last answered to a request that no longer works.
     pub(crate) outage_error: Option<String>,
     /// The programs that have run. Only final checks see them.
@@ -62,7 +62,7 @@ impl Evidence {
 
     /// Records missing evidence that the harness cannot detect by itself, such as a story file's
     /// fault command that failed every time.
-    pub fn add_gap(&mut self, gap: Gap) {
+    pub fn add_gap(&mut self, gap: MissingEvidence) {
         self.gaps.push(gap);
     }
 
@@ -74,7 +74,7 @@ impl Evidence {
 
     /// Counts an error of an operation, an action or another `subject`.
     pub fn quote_error(&mut self, subject: &str, text: &str) {
-        self.errors.add(Quote { subject, text, count: 1 });
+        self.errors.add(QuotedError { subject, text, count: 1 });
     }
 
     /// Adds the checks that ran, the tolerated exits and the notes to the statistics in `tested`.
@@ -100,27 +100,31 @@ impl Evidence {
         tested.unread_writes = self.answers.map_or(0, |answers| answers.unread_writes);
     }
 
-    fn skipped_checks(&self) -> impl Iterator<Item = Gap> {
+    fn skipped_checks(&self) -> impl Iterator<Item = MissingEvidence> {
         self.checks
             .iter()
             .filter(|(_, ran)| !**ran)
-            .map(|(check, _)| Gap::CheckSkipped { check: check.clone() })
+            .map(|(check, _)| MissingEvidence::CheckSkipped { check: check.clone() })
     }
 
     /// Returns the evidence that a run lacks if it has ended before its last phase.
-    pub(super) fn gaps_of_early_end(&self) -> Vec<Gap> {
-        std::iter::once(Gap::StoryUnfinished).chain(self.skipped_checks()).collect()
+    pub(super) fn gaps_of_early_end(&self) -> Vec<MissingEvidence> {
+        std::iter::once(MissingEvidence::StoryUnfinished).chain(self.skipped_checks()).collect()
     }
 
     /// Returns the evidence that a completed run lacks, such as answered operations, requested
     /// checks or injected faults. Causes are listed before their effects.
-    pub(super) fn gaps(&self, activity: &Activity) -> Vec<Gap> {
+    pub(super) fn gaps(&self, activity: &Activity) -> Vec<MissingEvidence> {
         let has_faults = !activity.faults.is_empty();
         let mut gaps =
             Vec::from_iter(self.answers.and_then(|it| it.gap(activity, self.expects_faults && has_faults)));
         gaps.extend(self.gaps.iter().cloned());
         gaps.extend(self.skipped_checks());
-        let no_fault = if activity.has_unnoticed_partition() { Gap::NoTrafficBlocked } else { Gap::NoFault };
+        let no_fault = if activity.has_unnoticed_partition() {
+            MissingEvidence::NoTrafficBlocked
+        } else {
+            MissingEvidence::NoFault
+        };
         gaps.extend((self.expects_faults && !has_faults).then_some(no_fault));
         gaps
     }

@@ -2,9 +2,9 @@
 
 use stormglass_sim::process::Exit;
 
-use super::process::{ChildRecord, Start};
-use super::{Child, End, Expectation, Process, Subject, Touch};
-use crate::outcome::{Failure, Identity, Verdict, Violation, without_values};
+use super::process::{ChildRecord, Execution};
+use super::{ChildExit, Expectation, PriorFault, Process, ProcessEnd, ProcessKind};
+use crate::outcome::{Failure, FailureSignature, Verdict, Violation, without_values};
 use crate::support::units::span;
 
 /// SIGILL, SIGBUS, SIGFPE and SIGSEGV. A program may exit or abort on purpose so that its
@@ -17,22 +17,22 @@ const ROUTINE_SIGNALS: [i32; 4] = [1, 2, 13, 15];
 /// Returns whether the story can continue after the latest exit of a process has failed the run. A
 /// node must be restarted for that, and must not have failed in its previous start too.
 pub(crate) fn survives_last_exit(process: &Process) -> bool {
-    let is_restarted = |end: &End| {
+    let is_restarted = |end: &ProcessEnd| {
         let previous = process.starts.iter().nth_back(1);
         end.stop_signal.is_some() || end.is_supervised && previous.is_none_or(|it| !has_failed(process, it))
     };
     match process.subject {
-        Subject::Client => process.expectation != Expectation::Prerequisite,
+        ProcessKind::Client => process.expectation != Expectation::Prerequisite,
         _ => process.last_end().is_some_and(is_restarted),
     }
 }
 
 /// Returns whether the process, after this start, ended by itself in a way that fails the run.
-pub(super) fn has_failed(process: &Process, start: &Start) -> bool {
+pub(super) fn has_failed(process: &Process, start: &Execution) -> bool {
     start.own_end().is_some_and(|end| is_failure(process, start, end))
 }
 
-pub(super) fn is_failure(process: &Process, start: &Start, end: &End) -> bool {
+pub(super) fn is_failure(process: &Process, start: &Execution, end: &ProcessEnd) -> bool {
     // A shell that wraps the program reports its signal as 128 plus the number.
     let is_crash = CRASH_SIGNALS
         .iter()
@@ -40,15 +40,15 @@ pub(super) fn is_failure(process: &Process, start: &Start, end: &End) -> bool {
     match process.expectation {
         Expectation::Resident => true,
         _ if end.exit.is_success() => false,
-        _ if process.subject != Subject::Client && start.touch == Some(Touch::Damage) => false,
+        _ if process.subject != ProcessKind::Client && start.prior_fault == Some(PriorFault::Damage) => false,
         // A supervised process fails only by a crash or a programming error. Even those are allowed
         // after an injected disk error: a failed read of a memory-mapped file raises SIGBUS, and
         // some programs stop on a fatal error by trapping deliberately.
         _ if end.is_supervised => {
-            (is_crash || end.is_programming_error) && start.touch != Some(Touch::DiskError)
+            (is_crash || end.is_programming_error) && start.prior_fault != Some(PriorFault::DiskError)
         }
         // Other codes are those of panics.
-        _ if process.subject == Subject::Node && start.touch == Some(Touch::Removal) => {
+        _ if process.subject == ProcessKind::Node && start.prior_fault == Some(PriorFault::Removal) => {
             end.exit != Exit::Code(1) || end.is_programming_error
         }
         // A non-zero exit code is not an immediate failure. Only the rest of the run shows whether
@@ -59,17 +59,17 @@ pub(super) fn is_failure(process: &Process, start: &Start, end: &End) -> bool {
 }
 
 /// Builds the violation that reports this exit as a failure.
-pub(super) fn violation(process: &Process, end: &End) -> Violation {
+pub(super) fn violation(process: &Process, end: &ProcessEnd) -> Violation {
     let claim = match process.subject {
         _ if process.expectation == Expectation::Resident => "a node keeps running".to_owned(),
-        Subject::Command => super::command::claim(end),
-        Subject::Client => format!("the client {} exits with 0", process.role),
+        ProcessKind::Command => super::command::claim(end),
+        ProcessKind::Client => format!("the client {} exits with 0", process.role),
         _ => format!("the node {} does not fail", process.role),
     };
     let how = match process.subject {
         _ if end.stop_signal.is_some() => "was asked to stop, and ended",
         _ if process.expectation == Expectation::Resident => "has ended",
-        Subject::Node => "ended by itself",
+        ProcessKind::Node => "ended by itself",
         _ => "ended",
     };
     let advice = match end.exit {
@@ -86,7 +86,7 @@ pub(super) fn violation(process: &Process, end: &End) -> Violation {
 }
 
 /// Returns the failures of an exit, which `violation` describes.
-pub(super) fn failures(process: &Process, end: &End, violation: Violation) -> Vec<Failure> {
+pub(super) fn failures(process: &Process, end: &ProcessEnd, violation: Violation) -> Vec<Failure> {
     let mut symptoms = end.symptoms.clone();
     // Ignore failed tests in a server's output: they may be log lines that resemble a test report.
     if matches!(process.expectation, Expectation::Server | Expectation::Resident) {
@@ -99,8 +99,8 @@ pub(super) fn failures(process: &Process, end: &End, violation: Violation) -> Ve
 /// may crash, since a test may expect just that.
 fn unexplained_crash(process: &Process, record: &ChildRecord) -> Option<i32> {
     let Exit::Signal(signal) = record.child.exit else { return None };
-    let is_explained = matches!(record.touch, Some(Touch::Damage | Touch::DiskError));
-    let is_of_test = matches!(process.subject, Subject::Client | Subject::Command);
+    let is_explained = matches!(record.prior_fault, Some(PriorFault::Damage | PriorFault::DiskError));
+    let is_of_test = matches!(process.subject, ProcessKind::Client | ProcessKind::Command);
     (CRASH_SIGNALS.contains(&signal) && !is_explained && !is_of_test).then_some(signal)
 }
 
@@ -120,7 +120,7 @@ fn children(process: &Process) -> impl Iterator<Item = &ChildRecord> {
 pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Failure> {
     children(process).filter_map(|record| {
         let signal = unexplained_crash(process, record)?;
-        let Child { name, exit, origin } = record.child.clone();
+        let ChildExit { name, exit, origin } = record.child.clone();
         let witness = format!(
             "the process `{name}` of {} ended with {exit}\nit crashed at {}, and the run continued",
             process.title(&process.name),
@@ -133,7 +133,7 @@ pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Fai
             process.identity_role,
             name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.')
         );
-        Some(Failure::new(Verdict::Safety, violation).identified_as(Identity::Signal {
+        Some(Failure::new(Verdict::Safety, violation).identified_as(FailureSignature::Signal {
             role,
             signal,
             origin,
@@ -142,24 +142,24 @@ pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Fai
 }
 
 /// An exit that does not fail the run.
-pub(super) struct Tolerated {
+pub(super) struct ToleratedExit {
     pub(super) text: String,
     /// Whether a fault or an action has caused it.
     pub(super) is_explained: bool,
 }
 
 /// Describes each abnormal end of a child that does not fail the run.
-pub(super) fn tolerated_children(process: &Process) -> impl Iterator<Item = Tolerated> {
+pub(super) fn tolerated_children(process: &Process) -> impl Iterator<Item = ToleratedExit> {
     children(process).filter(|record| unexplained_crash(process, record).is_none()).filter_map(|record| {
-        let Child { name, exit, origin } = &record.child;
+        let ChildExit { name, exit, origin } = &record.child;
         let is_routine = matches!(exit, Exit::Signal(signal) if ROUTINE_SIGNALS.contains(signal));
         let title = process.title(&process.role);
-        (!is_routine).then(|| Tolerated {
+        (!is_routine).then(|| ToleratedExit {
             text: format!(
                 "the process `{name}` of {title} ended with {exit}{}",
                 quoted(origin.message.as_deref())
             ),
-            is_explained: matches!(record.touch, Some(Touch::Damage | Touch::DiskError)),
+            is_explained: matches!(record.prior_fault, Some(PriorFault::Damage | PriorFault::DiskError)),
         })
     })
 }
@@ -171,27 +171,28 @@ pub(super) fn quoted(message: Option<&str>) -> String {
 }
 
 /// Describes each exit of a process that was tolerated, with the reason.
-pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = Tolerated> {
+pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = ToleratedExit> {
     process.starts.iter().filter_map(|start| {
         let (end, title) = (start.end.as_ref()?, process.title(&process.role));
         if start.ignored_stop {
             let last_line = quoted(end.output.lines().rev().find_map(|line| line.strip_prefix("| ")));
             let text =
                 format!("{title} was killed because it still ran long after its stop signal{last_line}");
-            return Some(Tolerated { text, is_explained: false });
+            return Some(ToleratedExit { text, is_explained: false });
         }
         if end.is_injected() {
             let text = format!("{title} went down with its node");
-            return (process.subject == Subject::Client).then_some(Tolerated { text, is_explained: true });
+            return (process.subject == ProcessKind::Client)
+                .then_some(ToleratedExit { text, is_explained: true });
         }
-        let reason = match start.touch {
+        let reason = match start.prior_fault {
             _ if is_failure(process, start, end) => return None,
             _ if end.exit.is_success() && !process.may_be_server() => return None,
-            Some(Touch::Damage) => "after a fault had destroyed its data",
-            Some(Touch::DiskError) => "after an injected disk error",
-            Some(Touch::Removal) => "while it was being removed",
+            Some(PriorFault::Damage) => "after a fault had destroyed its data",
+            Some(PriorFault::DiskError) => "after an injected disk error",
+            Some(PriorFault::Removal) => "while it was being removed",
             _ if end.is_supervised => "and was restarted",
-            Some(Touch::Command) => "after one of the story's commands",
+            Some(PriorFault::Command) => "after one of the story's commands",
             None if matches!(process.expectation, Expectation::Unknown | Expectation::Service) => {
                 "and was taken for a job"
             }
@@ -199,9 +200,12 @@ pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = Tolerated> {
             None => "and was run again",
         };
         let message = quoted(end.symptoms.origin.message.as_deref());
-        Some(Tolerated {
+        Some(ToleratedExit {
             text: format!("{title} ended with {} {reason}{message}", end.exit),
-            is_explained: matches!(start.touch, Some(Touch::Damage | Touch::DiskError | Touch::Removal)),
+            is_explained: matches!(
+                start.prior_fault,
+                Some(PriorFault::Damage | PriorFault::DiskError | PriorFault::Removal)
+            ),
         })
     })
 }

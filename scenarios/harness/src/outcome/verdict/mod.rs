@@ -22,30 +22,30 @@ use std::collections::BTreeSet;
 
 use stormglass_sim::activity::Activity;
 
-pub use self::answers::Answers;
+pub use self::answers::AnswerSummary;
 pub(crate) use self::recovery::failures_of_last_exit;
-use super::{Failure, Gap, Rules, Tested, UNTESTED, Verdict, Violation, Weight, excerpt};
+use super::{Failure, MissingEvidence, RunOptions, Severity, Tested, UNTESTED, Verdict, Violation, excerpt};
 use crate::support::terminal::printable;
 pub use command::{COMMAND_CLAIM, Hang, HangCause};
 pub use evidence::Evidence;
 pub(crate) use exits::survives_last_exit;
 pub(crate) use findings::failure_of;
-pub use process::{Child, End, Expectation, Process, Subject, Touch};
-pub(crate) use process::{ChildRecord, Start};
+pub use process::{ChildExit, Expectation, PriorFault, Process, ProcessEnd, ProcessKind};
+pub(crate) use process::{ChildRecord, Execution};
 pub use recovery::COMPANION_STAYS;
 pub(crate) use recovery::{has_failed_node, is_recovering, keeps_failing};
-pub(crate) use rust_story::{NodeRecord, Panic, State};
+pub(crate) use rust_story::{NodePanic, NodeRecord, ProgramState};
 pub use sanitizers::{SanitizerReport, SanitizerReports};
 
 /// Everything that is known about a run when it is over.
 pub(crate) struct RunRecord {
-    pub(crate) extent: Extent,
+    pub(crate) extent: RunExtent,
     pub(crate) evidence: Evidence,
     /// The faults that took effect, and the number of operations.
     pub(crate) activity: Activity,
     /// The failed assertions, exits and checks, in the order in which they were found.
     pub(crate) failures: Vec<Failure>,
-    pub(crate) rules: Rules,
+    pub(crate) rules: RunOptions,
     /// The reason given by the story, if it declared that the faults exceeded what its protocol
     /// tolerates.
     pub(crate) inconclusive: Option<String>,
@@ -55,7 +55,7 @@ pub(crate) struct RunRecord {
 pub(crate) struct Conclusion {
     pub(crate) verdict: Verdict,
     pub(crate) failures: Vec<Failure>,
-    pub(crate) gaps: Vec<Gap>,
+    pub(crate) gaps: Vec<MissingEvidence>,
     pub(crate) inconclusive: Option<String>,
     pub(crate) tested: Tested,
 }
@@ -72,10 +72,10 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
         // still count.
         let before = failures.len();
         failures.retain(|failure| failure.verdict != Verdict::Liveness);
-        if failures.len() < before || extent == Extent::Complete {
-            gaps.push(Gap::LostToDamage { role: role.to_owned() });
+        if failures.len() < before || extent == RunExtent::Complete {
+            gaps.push(MissingEvidence::LostToDamage { role: role.to_owned() });
         }
-    } else if extent == Extent::Complete {
+    } else if extent == RunExtent::Complete {
         recovery::check(&evidence, &mut failures, &mut gaps);
         is_down = has_failed_node(&evidence);
     }
@@ -84,10 +84,10 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
     evidence.rust.check(extent, &activity, &mut failures, &mut gaps, &mut tested);
     match extent {
         // A failure that leaves a program down explains the evidence that is missing afterwards.
-        Extent::Complete if is_down || evidence.rust.is_down() => gaps = evidence.gaps_of_early_end(),
-        Extent::Complete => gaps.extend(evidence.gaps(&activity)),
-        Extent::Aborted => gaps.extend(evidence.gaps_of_early_end()),
-        Extent::CutOff => {}
+        RunExtent::Complete if is_down || evidence.rust.is_down() => gaps = evidence.gaps_of_early_end(),
+        RunExtent::Complete => gaps.extend(evidence.gaps(&activity)),
+        RunExtent::Aborted => gaps.extend(evidence.gaps_of_early_end()),
+        RunExtent::CutOff => {}
     }
 
     if inconclusive.is_some() {
@@ -96,11 +96,11 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
             return Conclusion { verdict: Verdict::Excused, failures, gaps, inconclusive, tested };
         }
     }
-    let suspicious = gaps.iter().filter(|gap| gap.weight() == Weight::Suspicious);
+    let suspicious = gaps.iter().filter(|gap| gap.weight() == Severity::Suspicious);
     failures.extend(suspicious.map(|gap| failure_of_gap(gap, &evidence)));
-    if let Some(gap) = Gap::worst(&gaps).filter(|_| failures.is_empty()) {
+    if let Some(gap) = MissingEvidence::worst(&gaps).filter(|_| failures.is_empty()) {
         tested.nothing.insert(gap.summary(), 1);
-        failures.extend((gap.weight() == Weight::Untested).then(|| failure_of_gap(gap, &evidence)));
+        failures.extend((gap.weight() == Severity::Untested).then(|| failure_of_gap(gap, &evidence)));
     }
     // Equally severe failures keep their order, since the first often causes the later ones.
     failures.sort_by_cached_key(|failure| (rules.knows(failure), Reverse(failure.verdict)));
@@ -110,7 +110,7 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
     Conclusion { verdict, failures, gaps, inconclusive: None, tested }
 }
 
-pub(crate) fn failure_of_gap(gap: &Gap, evidence: &Evidence) -> Failure {
+pub(crate) fn failure_of_gap(gap: &MissingEvidence, evidence: &Evidence) -> Failure {
     let text = gap.text();
     let answers = match &evidence.outage_error {
         Some(error) => format!("\n| {}", excerpt(error)),
@@ -134,7 +134,7 @@ pub fn is_mostly_untested(runs: u64, untested: u64) -> bool {
 
 /// Whether a story ran to completion or was stopped early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Extent {
+pub(crate) enum RunExtent {
     /// The story has returned.
     Complete,
     /// The run was stopped early on purpose, for example by `shrink`. Only the part that ran is

@@ -5,7 +5,7 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::Exit;
 
-use crate::outcome::{Origin, Symptoms};
+use crate::outcome::{ErrorOrigin, Symptoms};
 
 /// What a story expects of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub enum Expectation {
 
 /// The purpose of a process in its story. Messages use this to describe the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Subject {
+pub enum ProcessKind {
     /// The main program of a node.
     Node,
     /// The command that prepares a node.
@@ -47,7 +47,7 @@ pub enum Subject {
 
 /// An injected fault that affected a node, and so may explain why its process exited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Touch {
+pub enum PriorFault {
     /// A fault has destroyed data that the node had synced.
     Damage,
     /// An injected fault made a disk operation fail since the process last started.
@@ -60,7 +60,7 @@ pub enum Touch {
 
 /// How one execution of a process ended.
 #[derive(Clone, Debug)]
-pub struct End {
+pub struct ProcessEnd {
     /// The exit status.
     pub exit: Exit,
     /// The signal that a graceful restart sent to stop the process.
@@ -75,10 +75,10 @@ pub struct End {
     pub symptoms: Symptoms,
 }
 
-impl End {
+impl ProcessEnd {
     /// Creates the record of an exit that was not requested and that no supervisor handles.
-    pub fn new(exit: Exit, output: String) -> End {
-        End {
+    pub fn new(exit: Exit, output: String) -> ProcessEnd {
+        ProcessEnd {
             exit,
             stop_signal: None,
             is_supervised: false,
@@ -100,26 +100,26 @@ impl End {
 
 /// The unsuccessful end of a process that a story's program has started, directly or not.
 #[derive(Clone, Debug)]
-pub struct Child {
+pub struct ChildExit {
     /// The name of the process.
     pub name: String,
     /// Its exit status.
     pub exit: Exit,
     /// Its error message and stack, as far as they are known.
-    pub origin: Origin,
+    pub origin: ErrorOrigin,
 }
 
-/// A [`Child`], and the circumstances of its end.
+/// A [`ChildExit`], and the circumstances of its end.
 #[derive(Clone, Debug)]
 pub(crate) struct ChildRecord {
-    pub(crate) child: Child,
+    pub(crate) child: ChildExit,
     pub(crate) at: Duration,
-    pub(crate) touch: Option<Touch>,
+    pub(crate) prior_fault: Option<PriorFault>,
 }
 
 /// One execution of a process, from a start or restart until its exit.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Start {
+pub(crate) struct Execution {
     pub(crate) at: Duration,
     /// How long the process had run when it ended or was last observed.
     pub(crate) lasted: Duration,
@@ -131,16 +131,16 @@ pub(crate) struct Start {
     pub(crate) was_ready: bool,
     /// Whether the readiness test was a connection or a command, which is stronger evidence than a log line.
     pub(crate) was_probed: bool,
-    pub(crate) touch: Option<Touch>,
+    pub(crate) prior_fault: Option<PriorFault>,
     pub(crate) children: Vec<ChildRecord>,
     /// Whether the process was killed because it did not end in time after a stop signal.
     pub(crate) ignored_stop: bool,
-    pub(crate) end: Option<End>,
+    pub(crate) end: Option<ProcessEnd>,
 }
 
-impl Start {
+impl Execution {
     /// Returns how the process ended, unless it is still running or an injected fault stopped it.
-    pub(super) fn own_end(&self) -> Option<&End> {
+    pub(super) fn own_end(&self) -> Option<&ProcessEnd> {
         self.end.as_ref().filter(|end| !end.is_injected())
     }
 }
@@ -153,16 +153,16 @@ pub struct Process {
     pub(crate) role: String,
     /// The role that appears in the identity of this process's failures. It defaults to `role`.
     pub(crate) identity_role: String,
-    pub(crate) subject: Subject,
+    pub(crate) subject: ProcessKind,
     pub(crate) expectation: Expectation,
     pub(crate) node: Option<NodeId>,
-    pub(crate) starts: Vec<Start>,
+    pub(crate) starts: Vec<Execution>,
     pub(super) is_optional: bool,
 }
 
 impl Process {
     /// Creates the record of a process that has not started yet.
-    pub fn new(name: &str, role: &str, subject: Subject, expectation: Expectation) -> Process {
+    pub fn new(name: &str, role: &str, subject: ProcessKind, expectation: Expectation) -> Process {
         Process {
             name: name.into(),
             role: role.into(),
@@ -194,44 +194,45 @@ impl Process {
     }
 
     /// Returns the record of the current execution, creating one if the process is not running.
-    pub(crate) fn current_start(&mut self, now: Duration) -> &mut Start {
+    pub(crate) fn current_start(&mut self, now: Duration) -> &mut Execution {
         if !self.is_running() {
-            self.starts.push(Start { at: now, ..Start::default() });
+            self.starts.push(Execution { at: now, ..Execution::default() });
         }
         self.starts.last_mut().expect("a running process has a start")
     }
 
     /// Returns how the latest execution ended, or `None` if there is none or it is still running.
-    pub(super) fn last_end(&self) -> Option<&End> {
+    pub(super) fn last_end(&self) -> Option<&ProcessEnd> {
         self.starts.last()?.end.as_ref()
     }
 
     /// Returns the error with which the process last ended by itself.
     pub(crate) fn last_exit_message(&self) -> Option<String> {
-        let origin = &self.starts.iter().rev().find_map(Start::own_end)?.symptoms.origin;
+        let origin = &self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin;
         // The ids of stalls have no room for two messages, so they keep the one that users have listed.
         origin.superseded.as_deref().unwrap_or(origin).message.clone()
     }
 
     pub(crate) fn last_exit_line(&self) -> Option<String> {
-        self.starts.iter().rev().find_map(Start::own_end)?.symptoms.origin.last_line.clone()
+        self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin.last_line.clone()
     }
 
     pub(super) fn has_succeeded(&self) -> bool {
-        self.starts.iter().filter_map(Start::own_end).any(|end| end.exit.is_success())
+        self.starts.iter().filter_map(Execution::own_end).any(|end| end.exit.is_success())
     }
 
     /// Returns whether this process is a node's main program and is not known to be a job.
     pub(crate) fn may_be_server(&self) -> bool {
-        self.subject == Subject::Node && !matches!(self.expectation, Expectation::Job | Expectation::Workload)
+        self.subject == ProcessKind::Node
+            && !matches!(self.expectation, Expectation::Job | Expectation::Workload)
     }
 
     /// Describes the process for a message. `name` is either the process name or the role name.
     pub(super) fn title(&self, name: &str) -> String {
         match self.subject {
-            Subject::Node | Subject::Client | Subject::Command => name.to_owned(),
-            Subject::Setup => format!("the setup of {name}"),
-            Subject::Started => format!("the `started` command of {name}"),
+            ProcessKind::Node | ProcessKind::Client | ProcessKind::Command => name.to_owned(),
+            ProcessKind::Setup => format!("the setup of {name}"),
+            ProcessKind::Started => format!("the `started` command of {name}"),
         }
     }
 }

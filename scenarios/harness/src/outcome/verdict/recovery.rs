@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use super::exits::{self, failures, is_failure, violation};
-use super::process::Start;
-use super::{Evidence, Expectation, Gap, Process, Subject, Touch};
+use super::process::Execution;
+use super::{Evidence, Expectation, MissingEvidence, PriorFault, Process, ProcessKind};
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::units::span;
 
@@ -30,17 +30,17 @@ const SHUTDOWN_WINDOW: Duration = Duration::from_secs(2);
 pub const COMPANION_STAYS: Duration = Duration::from_secs(2);
 
 /// A problem with a process at the end of a run: a definite failure, or missing evidence.
-enum Trouble {
+enum ProcessProblem {
     Failure(Vec<Failure>),
-    Gap(Gap),
+    Gap(MissingEvidence),
 }
 
 /// Checks each process at the end of a run, and adds its problems to `failures` or `gaps`.
-pub(super) fn check(evidence: &Evidence, failures: &mut Vec<Failure>, gaps: &mut Vec<Gap>) {
-    for trouble in evidence.processes.iter().filter_map(|process| trouble(evidence, process)) {
-        match trouble {
-            Trouble::Failure(found) => failures.extend(found),
-            Trouble::Gap(gap) => gaps.push(gap),
+pub(super) fn check(evidence: &Evidence, failures: &mut Vec<Failure>, gaps: &mut Vec<MissingEvidence>) {
+    for problem in evidence.processes.iter().filter_map(|process| problem(evidence, process)) {
+        match problem {
+            ProcessProblem::Failure(found) => failures.extend(found),
+            ProcessProblem::Gap(gap) => gaps.push(gap),
         }
     }
     gaps.extend(no_server(evidence));
@@ -48,23 +48,23 @@ pub(super) fn check(evidence: &Evidence, failures: &mut Vec<Failure>, gaps: &mut
 
 /// Returns whether some node has a problem from which it may recover with more time.
 pub(crate) fn is_recovering(evidence: &Evidence) -> bool {
-    evidence.processes.iter().filter(|process| process.subject != Subject::Client).any(|process| {
+    evidence.processes.iter().filter(|process| process.subject != ProcessKind::Client).any(|process| {
         let is_alive = process.expectation == Expectation::Companion
             || process.last_end().is_none_or(|end| end.is_supervised);
-        is_alive && quiet_exit(evidence, process).is_none() && trouble(evidence, process).is_some()
+        is_alive && quiet_exit(evidence, process).is_none() && problem(evidence, process).is_some()
     })
 }
 
 /// Returns whether ending the run now would report a failed node.
 pub(crate) fn has_failed_node(evidence: &Evidence) -> bool {
-    let mut nodes = evidence.processes.iter().filter(|process| process.subject != Subject::Client);
-    nodes.any(|process| matches!(trouble(evidence, process), Some(Trouble::Failure(_))))
+    let mut nodes = evidence.processes.iter().filter(|process| process.subject != ProcessKind::Client);
+    nodes.any(|process| matches!(problem(evidence, process), Some(ProcessProblem::Failure(_))))
 }
 
 /// Returns whether a node's program has ended with an error, and has not stayed up since.
 pub(crate) fn keeps_failing(process: &Process) -> bool {
-    process.subject != Subject::Client
-        && unsettled_start(process).and_then(Start::own_end).is_some_and(|end| !end.exit.is_success())
+    process.subject != ProcessKind::Client
+        && unsettled_start(process).and_then(Execution::own_end).is_some_and(|end| !end.exit.is_success())
 }
 
 /// Returns the name of a group of replicas in which at least half the nodes are down because faults
@@ -90,64 +90,65 @@ fn replicas<'a>(evidence: &'a Evidence, process: &'a Process) -> impl Iterator<I
 /// fault had damaged its data.
 fn is_down_by_damage(evidence: &Evidence, process: &Process) -> bool {
     let is_relevant =
-        |other: &&Process| other.subject != Subject::Started || process.subject == Subject::Started;
+        |other: &&Process| other.subject != ProcessKind::Started || process.subject == ProcessKind::Started;
     evidence.processes.iter().filter(|other| other.name == process.name).filter(is_relevant).any(|other| {
         unsettled_start(other).is_some_and(|start| {
             let has_failed = start.own_end().is_some_and(|end| !end.exit.is_success());
-            start.touch == Some(Touch::Damage) && (has_failed || other.expectation == Expectation::Server)
+            start.prior_fault == Some(PriorFault::Damage)
+                && (has_failed || other.expectation == Expectation::Server)
         })
     })
 }
 
 /// Returns the latest execution that exited by itself, or `None` if there is none or the process
 /// has since recovered by staying up long enough.
-fn unsettled_start(process: &Process) -> Option<&Start> {
+fn unsettled_start(process: &Process) -> Option<&Execution> {
     let index = process.starts.iter().rposition(|start| start.own_end().is_some())?;
     let start = &process.starts[index];
     // If a fault caused the exit, require only the minimum uptime afterwards, since the failed
     // execution's uptime says nothing about when the process would fail again.
-    let is_explained = matches!(start.touch, Some(Touch::DiskError | Touch::Removal))
+    let is_explained = matches!(start.prior_fault, Some(PriorFault::DiskError | PriorFault::Removal))
         || start.own_end()?.stop_signal.is_some();
     let needed = if is_explained { MIN_STABLE_UPTIME } else { stable_uptime(start) };
     process.starts[index + 1..].iter().all(|later| later.lasted < needed).then_some(start)
 }
 
-fn stable_uptime(failed: &Start) -> Duration {
+fn stable_uptime(failed: &Execution) -> Duration {
     (2 * failed.lasted + MIN_STABLE_UPTIME).min(MAX_STABLE_UPTIME)
 }
 
-fn trouble(evidence: &Evidence, process: &Process) -> Option<Trouble> {
+fn problem(evidence: &Evidence, process: &Process) -> Option<ProcessProblem> {
     match process.expectation {
         Expectation::Workload => None,
         _ if process.is_unused() => None,
         // The exit itself is reported.
         _ if unsettled_start(process).is_some_and(|start| exits::has_failed(process, start)) => None,
-        _ if process.subject != Subject::Client && is_down_by_damage(evidence, process) => None,
+        _ if process.subject != ProcessKind::Client && is_down_by_damage(evidence, process) => None,
         Expectation::Job | Expectation::Prerequisite => unfinished_job(evidence, process),
         Expectation::Companion => failed_companion(process),
         _ => quiet_exit(evidence, process)
             .or_else(|| crash_loop(process))
-            .or_else(|| seems_down(evidence, process).map(Trouble::Gap)),
+            .or_else(|| seems_down(evidence, process).map(ProcessProblem::Gap)),
     }
 }
 
-fn stalled(process: &Process, claim: String, witness: String) -> Trouble {
+fn stalled(process: &Process, claim: String, witness: String) -> ProcessProblem {
     let failure = Failure::new(Verdict::Liveness, Violation::new("claim", claim, witness));
-    Trouble::Failure(vec![
+    ProcessProblem::Failure(vec![
         failure
             .stuck(&process.identity_role, process.last_exit_message())
             .after_line(process.last_exit_line()),
     ])
 }
 
-fn unfinished_job(evidence: &Evidence, process: &Process) -> Option<Trouble> {
+fn unfinished_job(evidence: &Evidence, process: &Process) -> Option<ProcessProblem> {
     if process.has_succeeded() {
         return None;
     }
     let name = process.title(&process.name);
-    if process.starts.last().is_some_and(|start| start.touch == Some(Touch::Damage)) {
+    if process.starts.last().is_some_and(|start| start.prior_fault == Some(PriorFault::Damage)) {
         let is_covered = replicas(evidence, process).any(Process::has_succeeded);
-        return (!is_covered).then_some(Trouble::Gap(Gap::CheckSkipped { check: name }));
+        return (!is_covered).then_some(ProcessProblem::Gap(MissingEvidence::CheckSkipped { check: name }));
     }
     let how = process.last_end().map(|end| format!(": it ended with {}", end.exit)).unwrap_or_default();
     let claim = format!("{} finishes", process.title(&process.role));
@@ -156,45 +157,51 @@ fn unfinished_job(evidence: &Evidence, process: &Process) -> Option<Trouble> {
 
 /// Checks a node's `started` command. If it never exited with 0, it is treated as a server: an
 /// unsupervised exit after `COMPANION_STAYS` is a failure, while earlier exits count as retries.
-fn failed_companion(process: &Process) -> Option<Trouble> {
-    let was_server = |start: &&Start| {
-        start.lasted >= COMPANION_STAYS && start.touch != Some(Touch::Damage) && !process.has_succeeded()
+fn failed_companion(process: &Process) -> Option<ProcessProblem> {
+    let was_server = |start: &&Execution| {
+        start.lasted >= COMPANION_STAYS
+            && start.prior_fault != Some(PriorFault::Damage)
+            && !process.has_succeeded()
     };
-    let mut ends = process.starts.iter().filter(was_server).filter_map(Start::own_end);
+    let mut ends = process.starts.iter().filter(was_server).filter_map(Execution::own_end);
     let Some(end) = ends.find(|end| !end.is_supervised) else { return crash_loop(process) };
-    Some(Trouble::Failure(exits::failures(process, end, exits::violation(process, end))))
+    Some(ProcessProblem::Failure(exits::failures(process, end, exits::violation(process, end))))
 }
 
 /// Returns whether the process served its clients and exited with 0 when they had finished.
-fn was_shut_down(evidence: &Evidence, start: &Start) -> bool {
+fn was_shut_down(evidence: &Evidence, start: &Execution) -> bool {
     (start.was_ready || start.has_listened)
         && start.own_end().is_some_and(|end| end.exit.is_success())
         && evidence.clients_finished_at.is_some_and(|at| start.at + start.lasted + SHUTDOWN_WINDOW >= at)
 }
 
 /// Reports a failure if a server exited with 0 unprompted. In production it would stay down.
-fn quiet_exit(evidence: &Evidence, process: &Process) -> Option<Trouble> {
-    let is_unexplained = |start: &&Start| {
-        start.touch.is_none() && !exits::has_failed(process, start) && !was_shut_down(evidence, start)
+fn quiet_exit(evidence: &Evidence, process: &Process) -> Option<ProcessProblem> {
+    let is_unexplained = |start: &&Execution| {
+        start.prior_fault.is_none() && !exits::has_failed(process, start) && !was_shut_down(evidence, start)
     };
-    let mut ends = process.starts.iter().filter(is_unexplained).filter_map(Start::own_end);
+    let mut ends = process.starts.iter().filter(is_unexplained).filter_map(Execution::own_end);
     let end = ends.find(|end| !end.is_supervised).filter(|_| process.expectation == Expectation::Server)?;
     let advice = "a node that has been ready is a server; if it is meant to finish, give it `job = true`";
     let witness = format!("{} ended by itself with {}\n{advice}{}", process.name, end.exit, end.output);
     Some(stalled(process, format!("the node {} stays up", process.role), witness))
 }
 
-fn crash_loop(process: &Process) -> Option<Trouble> {
+fn crash_loop(process: &Process) -> Option<ProcessProblem> {
     let start = unsettled_start(process)?;
     let end = start.own_end().filter(|end| !end.exit.is_success())?;
     let name = process.title(&process.name);
-    let has_worked = |other: &Start| other.was_ready || other.lasted >= STAYED_UP.min(stable_uptime(start));
+    let has_worked =
+        |other: &Execution| other.was_ready || other.lasted >= STAYED_UP.min(stable_uptime(start));
     if !process.starts.iter().any(has_worked) {
-        return Some(Trouble::Gap(Gap::NeverStayedUp { name, exit: end.exit.to_string() }));
+        return Some(ProcessProblem::Gap(MissingEvidence::NeverStayedUp {
+            name,
+            exit: end.exit.to_string(),
+        }));
     }
     let witness = format!(
         "{name} keeps failing\n{} of its {} starts ended by themselves, the latest after {} with {}{}",
-        process.starts.iter().filter_map(Start::own_end).count(),
+        process.starts.iter().filter_map(Execution::own_end).count(),
         process.starts.len(),
         span(start.lasted),
         end.exit,
@@ -216,14 +223,14 @@ fn may_be_removed(evidence: &Evidence, process: &Process) -> bool {
 }
 
 /// Checks whether a process that looks like a server is not running or has stopped listening.
-fn seems_down(evidence: &Evidence, process: &Process) -> Option<Gap> {
+fn seems_down(evidence: &Evidence, process: &Process) -> Option<MissingEvidence> {
     let name = process.name.clone();
     let Some(last) = process.starts.last().filter(|it| it.end.is_none() || it.own_end().is_some()) else {
-        return Some(Gap::NotRunning { name });
+        return Some(MissingEvidence::NotRunning { name });
     };
     let has_listened = process.starts.iter().any(|start| start.has_listened);
     if let Some(start) = unsettled_start(process)
-        .filter(|start| start.touch != Some(Touch::Command) || !may_be_removed(evidence, process))
+        .filter(|start| start.prior_fault != Some(PriorFault::Command) || !may_be_removed(evidence, process))
     {
         let end = start.own_end()?;
         let own = process.starts.iter().filter(|start| start.own_end().is_some());
@@ -239,23 +246,23 @@ fn seems_down(evidence: &Evidence, process: &Process) -> Option<Gap> {
             _ if has_listened => !was_shut_down(evidence, start),
             expectation => expectation == Expectation::Service && ran_longer,
         };
-        return is_suspicious.then_some(Gap::SeemsToHaveQuit { name });
+        return is_suspicious.then_some(MissingEvidence::SeemsToHaveQuit { name });
     }
     // In some systems only the leader listens, so one replica is enough unless all used to listen.
     let did_all_listen = process.starts.iter().any(|start| start.has_listened && start.had_listening_peers);
     let is_served = last.has_listened
         || !did_all_listen
             && replicas(evidence, process).any(|it| it.starts.last().is_some_and(|it| it.has_listened));
-    let is_excepted = last.end.is_some() || last.touch == Some(Touch::Damage) || last.was_probed;
-    (has_listened && !is_served && !is_excepted).then_some(Gap::StoppedListening { name })
+    let is_excepted = last.end.is_some() || last.prior_fault == Some(PriorFault::Damage) || last.was_probed;
+    (has_listened && !is_served && !is_excepted).then_some(MissingEvidence::StoppedListening { name })
 }
 
 /// Detects a run in which every possible server exited soon after starting, as happens when a
 /// program daemonises or has a wrong command line.
-fn no_server(evidence: &Evidence) -> Option<Gap> {
+fn no_server(evidence: &Evidence) -> Option<MissingEvidence> {
     let has_stayed = |process: &Process| {
         let ends_by_itself = process.starts.iter().any(|start| start.own_end().is_some());
-        let is_evidence = |start: &Start| {
+        let is_evidence = |start: &Execution| {
             let was_interrupted = start.end.as_ref().is_some_and(|end| end.is_injected());
             start.lasted
                 >= if was_interrupted { BARELY_STARTED } else { STAYED_UP.min(evidence.ended_at / 2) }
@@ -266,7 +273,7 @@ fn no_server(evidence: &Evidence) -> Option<Gap> {
     let mut servers =
         evidence.processes.iter().filter(|process| process.may_be_server() && !process.is_unused());
     let first = servers.clone().next().filter(|_| !servers.any(has_stayed))?;
-    Some(Gap::NeverStayedUp {
+    Some(MissingEvidence::NeverStayedUp {
         name: first.name.clone(),
         exit: unsettled_start(first)?.own_end()?.exit.to_string(),
     })
@@ -276,7 +283,7 @@ fn no_server(evidence: &Evidence) -> Option<Gap> {
 pub(crate) fn failures_of_last_exit(evidence: &Evidence, process: &Process) -> Option<Vec<Failure>> {
     let start = process.starts.last()?;
     // Ignore a failed client if faults destroyed its servers' data. Such a run is undecided.
-    let lacks_servers = || process.subject == Subject::Client && role_lost_to_damage(evidence).is_some();
+    let lacks_servers = || process.subject == ProcessKind::Client && role_lost_to_damage(evidence).is_some();
     let end = start.own_end().filter(|end| is_failure(process, start, end) && !lacks_servers())?;
     Some(failures(process, end, violation(process, end)))
 }

@@ -8,7 +8,10 @@ use std::time::Duration;
 use stormglass_checker::Sort;
 use stormglass_sim::activity::{Activity, FailedAttempt, Phase, Traffic};
 
-use super::{Answers, End, Expectation, Extent, Gap, Process, Subject, Touch, exits};
+use super::{
+    AnswerSummary, Expectation, MissingEvidence, PriorFault, Process, ProcessEnd, ProcessKind, RunExtent,
+    exits,
+};
 use crate::outcome::{Failure, Tested, Verdict, Violation, ViolationKind};
 
 /// A program that fails within this time of starting is reported as having failed to start.
@@ -28,8 +31,8 @@ pub(crate) struct RustStory {
     pub(crate) is_strict: bool,
     pub(crate) nodes: Vec<NodeRecord>,
     /// The panics that the programs caught, except those allowed by `Story::supervised_panics`.
-    pub(crate) panics: Vec<Panic>,
-    pub(crate) histories: Vec<Answers>,
+    pub(crate) panics: Vec<NodePanic>,
+    pub(crate) histories: Vec<AnswerSummary>,
     /// Whether any history has a read that was answered after a fault, or after a storm.
     pub(crate) has_read_after_fault: bool,
     /// How long clients kept trying after the storm, if all reads or all writes went unanswered.
@@ -41,7 +44,7 @@ pub(crate) struct RustStory {
 }
 
 #[derive(Debug)]
-pub(crate) struct Panic {
+pub(crate) struct NodePanic {
     pub(crate) node: String,
     pub(crate) message: String,
     pub(crate) place: Option<String>,
@@ -49,7 +52,7 @@ pub(crate) struct Panic {
 
 /// The state of a node's program at the end of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum State {
+pub(crate) enum ProgramState {
     Running,
     /// The program has returned or exited.
     Ended,
@@ -61,7 +64,7 @@ pub(crate) enum State {
 pub(crate) struct NodeRecord {
     /// The record of the node's program. It lists only the executions that returned or exited.
     pub(crate) process: Process,
-    pub(crate) state: State,
+    pub(crate) state: ProgramState,
     pub(crate) is_native: bool,
     /// Whether a storm lists this node among its servers or clients.
     pub(crate) is_in_storm: bool,
@@ -76,7 +79,7 @@ pub(crate) struct NodeRecord {
 struct FailedExit<'a> {
     process: &'a Process,
     at: Duration,
-    end: &'a End,
+    end: &'a ProcessEnd,
 }
 
 impl NodeRecord {
@@ -93,26 +96,26 @@ impl NodeRecord {
     }
 
     /// Describes the program's failure if it has never started successfully.
-    fn failure_to_start(&self) -> Option<Gap> {
+    fn failure_to_start(&self) -> Option<MissingEvidence> {
         let end = self.failure()?.end;
         let starts = &self.process.starts;
         let has_succeeded = self.process.has_succeeded();
         let is_early =
-            starts.iter().all(|start| start.lasted < STARTUP) || self.process.subject == Subject::Client;
+            starts.iter().all(|start| start.lasted < STARTUP) || self.process.subject == ProcessKind::Client;
         (is_early && !has_succeeded && self.traffic.received == 0)
-            .then(|| Gap::FailedToStart { name: self.process.name.clone(), error: describe(end) })
+            .then(|| MissingEvidence::FailedToStart { name: self.process.name.clone(), error: describe(end) })
     }
 
     /// Describes each unsuccessful exit that was tolerated, with the reason.
     fn excused_exits(&self) -> impl Iterator<Item = String> {
         self.process.starts.iter().filter_map(|start| {
             let is_excused =
-                |end: &&End| !end.exit.is_success() && !exits::is_failure(&self.process, start, end);
+                |end: &&ProcessEnd| !end.exit.is_success() && !exits::is_failure(&self.process, start, end);
             let end = start.own_end().filter(is_excused)?;
-            let reason = match start.touch {
-                Some(Touch::Damage) => "after a fault had destroyed its data",
-                Some(Touch::DiskError) => "after an injected disk error",
-                Some(Touch::Removal) => "while it was being removed",
+            let reason = match start.prior_fault {
+                Some(PriorFault::Damage) => "after a fault had destroyed its data",
+                Some(PriorFault::DiskError) => "after an injected disk error",
+                Some(PriorFault::Removal) => "while it was being removed",
                 _ => "as the story allows",
             };
             Some(format!(
@@ -126,13 +129,13 @@ impl NodeRecord {
 
     fn is_stuck_in_restart(&self) -> bool {
         let has_reopened = self.has_listened_since_start || self.is_listening;
-        self.state == State::Running && self.has_listened && !has_reopened && !self.is_damaged
+        self.state == ProgramState::Running && self.has_listened && !has_reopened && !self.is_damaged
     }
 
     /// Returns whether the program exited with 0 without being asked to stop.
     fn has_quit(&self) -> bool {
         let mut ends =
-            self.process.starts.iter().filter(|it| it.touch.is_none()).filter_map(|it| it.own_end());
+            self.process.starts.iter().filter(|it| it.prior_fault.is_none()).filter_map(|it| it.own_end());
         ends.any(|end| end.exit.is_success() && !end.is_supervised)
     }
 }
@@ -142,10 +145,10 @@ impl RustStory {
     /// to `gaps` and warnings to `tested`.
     pub(super) fn check(
         &self,
-        extent: Extent,
+        extent: RunExtent,
         activity: &Activity,
         failures: &mut Vec<Failure>,
-        gaps: &mut Vec<Gap>,
+        gaps: &mut Vec<MissingEvidence>,
         tested: &mut Tested,
     ) {
         for exit in self.nodes.iter().flat_map(NodeRecord::excused_exits) {
@@ -163,7 +166,7 @@ impl RustStory {
         } else {
             warnings.extend(self.tolerated_failures());
         }
-        if extent == Extent::Complete {
+        if extent == RunExtent::Complete {
             gaps.extend(self.untested());
             warnings.extend(self.nodes.iter().filter_map(unfinished));
             if self.is_strict {
@@ -174,8 +177,9 @@ impl RustStory {
                     stuck.map(|it| format!("{} has not listened since its restart", it.process.name)),
                 );
             } else if gaps.is_empty() {
-                let warn =
-                    |gap: Gap| format!("{}; with `edition = 2` such a run tests nothing", gap.text().what);
+                let warn = |gap: MissingEvidence| {
+                    format!("{}; with `edition = 2` such a run tests nothing", gap.text().what)
+                };
                 warnings.extend(self.lacking(activity).map(warn));
             }
         }
@@ -183,7 +187,7 @@ impl RustStory {
     }
 
     fn clients(&self) -> impl Iterator<Item = &NodeRecord> {
-        self.nodes.iter().filter(|node| node.process.subject == Subject::Client)
+        self.nodes.iter().filter(|node| node.process.subject == ProcessKind::Client)
     }
 
     fn servers(&self) -> impl Iterator<Item = &NodeRecord> {
@@ -192,7 +196,7 @@ impl RustStory {
 
     /// Returns whether a program has failed the run by its exit, and has not been started again.
     pub(super) fn is_down(&self) -> bool {
-        let has_failed = |node: &NodeRecord| node.state != State::Running && node.failure().is_some();
+        let has_failed = |node: &NodeRecord| node.state != ProgramState::Running && node.failure().is_some();
         self.is_strict && (self.nodes.iter().any(has_failed) || self.quit_server().is_some())
     }
 
@@ -227,7 +231,7 @@ impl RustStory {
 
     /// Describes what edition 2 would report as failures.
     fn tolerated_failures(&self) -> impl Iterator<Item = String> {
-        let panics = self.panics.iter().map(|Panic { node, message, place }| {
+        let panics = self.panics.iter().map(|NodePanic { node, message, place }| {
             let place = place.as_ref().map(|place| format!(" ({place})")).unwrap_or_default();
             let message = one_line(message.strip_suffix(&place).unwrap_or(message));
             format!("a task or thread of {node} panicked: {message}{place}")
@@ -240,7 +244,7 @@ impl RustStory {
     }
 
     /// Returns the reason why the run tested nothing, if any. These checks apply in every edition.
-    fn untested(&self) -> Option<Gap> {
+    fn untested(&self) -> Option<MissingEvidence> {
         let has_no_answer = !self.histories.is_empty() && self.histories.iter().all(|it| it.answered == 0);
         let failed_clients = || {
             let have_failed = self.clients().all(|it| it.is_in_storm && it.failure_to_start().is_some());
@@ -250,11 +254,11 @@ impl RustStory {
             .find_map(NodeRecord::failure_to_start)
             .or_else(failed_clients)
             .or_else(|| self.unreachable())
-            .or(has_no_answer.then_some(Gap::NoAnswer))
+            .or(has_no_answer.then_some(MissingEvidence::NoAnswer))
     }
 
     /// Detects a run in which clients tried to reach a server, but none ever succeeded.
-    fn unreachable(&self) -> Option<Gap> {
+    fn unreachable(&self) -> Option<MissingEvidence> {
         if self.clients().any(|client| client.traffic.accepted > 0) {
             return None;
         }
@@ -264,45 +268,50 @@ impl RustStory {
             let failure = server.and_then(NodeRecord::failure_to_start);
             // Report the failed connection only if it looks unintended. Outside a storm, the story
             // may be testing a refused connection on purpose.
-            let is_still_trying = client.state == State::Running
+            let is_still_trying = client.state == ProgramState::Running
                 && (failure.is_some() || server.is_some_and(|server| server.is_listening));
             let is_unintended = client.is_in_storm && self.servers().next().is_some()
                 || !self.has_claim && (self.is_strict || is_still_trying);
-            is_unintended
-                .then(|| failure.unwrap_or_else(|| Gap::Unreachable { attempt: attempt.text.clone() }))
+            is_unintended.then(|| {
+                failure.unwrap_or_else(|| MissingEvidence::Unreachable { attempt: attempt.text.clone() })
+            })
         })
     }
 
     /// Checks for missing evidence that only edition 2 requires, such as reading back a write.
-    fn lacking(&self, activity: &Activity) -> Option<Gap> {
+    fn lacking(&self, activity: &Activity) -> Option<MissingEvidence> {
         if let Some(gap) = self.histories.iter().find_map(|answers| answers.gap(activity, false)) {
             return Some(gap);
         }
         if self.has_claim || !self.histories.is_empty() || self.clients().next().is_none() {
             return None;
         }
-        if self.clients().all(|client| client.state == State::Stopped) {
-            return Some(Gap::CheckSkipped { check: self.clients().next()?.process.name.clone() });
+        if self.clients().all(|client| client.state == ProgramState::Stopped) {
+            return Some(MissingEvidence::CheckSkipped {
+                check: self.clients().next()?.process.name.clone(),
+            });
         }
         let has_sent = self.clients().any(|client| client.is_in_storm && client.traffic.accepted > 0);
-        (has_sent && self.clients().all(|client| client.traffic.received == 0)).then_some(Gap::NoReply)
+        (has_sent && self.clients().all(|client| client.traffic.received == 0))
+            .then_some(MissingEvidence::NoReply)
     }
 
     /// Detects a storm whose effects no history can show. A story with a claim may check them itself.
-    fn unobserved_faults(&self, activity: &Activity) -> Option<Gap> {
+    fn unobserved_faults(&self, activity: &Activity) -> Option<MissingEvidence> {
         let needs_read = activity.phase != Phase::Before && !self.histories.is_empty() && !self.has_claim;
         // Faults of messages and disks need traffic, so a storm without operations may count none.
         let has_missed_faults = activity.has_injected_fault() || activity.operations(Phase::Storm).ok == 0;
-        (needs_read && has_missed_faults && !self.has_read_after_fault).then_some(Gap::FaultsUnobserved)
+        (needs_read && has_missed_faults && !self.has_read_after_fault)
+            .then_some(MissingEvidence::FaultsUnobserved)
     }
 
     /// Detects a system that did not resume listening or answering clients after the storm.
-    fn not_recovered(&self) -> Option<Gap> {
+    fn not_recovered(&self) -> Option<MissingEvidence> {
         // A server that the story itself has left down is not expected back.
         let is_expected = |server: &&NodeRecord| {
-            let was_shut_down = server.state == State::Ended
+            let was_shut_down = server.state == ProgramState::Ended
                 && server.process.last_end().is_some_and(|end| end.is_injected() || end.exit.is_success());
-            server.state != State::Stopped && !was_shut_down
+            server.state != ProgramState::Stopped && !was_shut_down
         };
         let listening = self.servers().filter(|server| server.is_listening).count();
         let is_down = |server: &&NodeRecord| match listening {
@@ -317,14 +326,14 @@ impl RustStory {
         let down = self.servers().filter(is_expected).find(is_down);
         if down.is_none() && !is_silent {
             let is_intact = self.servers().all(|server| is_expected(&server) && !server.is_damaged);
-            return self
-                .outage
-                .map(|outage| Gap::NoAnswerInCalm { is_lasting: is_intact && outage >= LASTING_OUTAGE });
+            return self.outage.map(|outage| MissingEvidence::NoAnswerInCalm {
+                is_lasting: is_intact && outage >= LASTING_OUTAGE,
+            });
         }
         Some(match (self.servers().find(|server| server.is_damaged), down) {
-            (Some(damaged), _) => Gap::LostToDamage { role: damaged.process.name.clone() },
-            (None, Some(server)) => Gap::NotServing { name: server.process.name.clone() },
-            (None, None) => Gap::NoReplyAfterRecovery,
+            (Some(damaged), _) => MissingEvidence::LostToDamage { role: damaged.process.name.clone() },
+            (None, Some(server)) => MissingEvidence::NotServing { name: server.process.name.clone() },
+            (None, None) => MissingEvidence::NoReplyAfterRecovery,
         })
     }
 }
@@ -333,7 +342,7 @@ impl RustStory {
 /// have reached its assertions.
 fn unfinished(node: &NodeRecord) -> Option<String> {
     let advice = match node.process.expectation {
-        _ if node.state != State::Running || node.is_native => return None,
+        _ if node.state != ProgramState::Running || node.is_native => return None,
         Expectation::Job => "with `edition = 2` the story waits for it",
         Expectation::Unknown if !node.has_listened => "`World::wait` waits for it",
         _ => return None,
@@ -345,7 +354,7 @@ fn unfinished(node: &NodeRecord) -> Option<String> {
     ))
 }
 
-fn describe(end: &End) -> String {
+fn describe(end: &ProcessEnd) -> String {
     if end.output.is_empty() {
         end.exit.to_string()
     } else {

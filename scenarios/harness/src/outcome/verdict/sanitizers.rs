@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::outcome::{Failure, Identity, Origin, Verdict, Violation, without_values};
+use crate::outcome::{ErrorOrigin, Failure, FailureSignature, Verdict, Violation, without_values};
 use crate::support::units::span;
 
 /// A report that a sanitizer or a race detector has printed.
@@ -17,9 +17,9 @@ pub struct SanitizerReport {
     /// The name of the sanitizer.
     pub detector: String,
     /// The kind of error, and its frames.
-    pub origin: Origin,
+    pub origin: ErrorOrigin,
     /// The origin that an exit or a failed test has if this report is its reason.
-    pub origin_of_exit: Origin,
+    pub origin_of_exit: ErrorOrigin,
     /// The first lines, each preceded by a newline.
     pub output: String,
 }
@@ -47,15 +47,15 @@ impl SanitizerReports {
 }
 
 impl SanitizerReport {
-    fn explains(&self, identity: &Identity) -> bool {
-        let (Identity::Exit { origin, .. }
-        | Identity::Signal { origin, .. }
-        | Identity::Test { cause: origin, .. }) = identity
+    fn explains(&self, identity: &FailureSignature) -> bool {
+        let (FailureSignature::Exit { origin, .. }
+        | FailureSignature::Signal { origin, .. }
+        | FailureSignature::Test { cause: origin, .. }) = identity
         else {
             return false;
         };
         let own = &self.origin_of_exit;
-        let message = |origin: &Origin| origin.message.as_deref().map(without_values);
+        let message = |origin: &ErrorOrigin| origin.message.as_deref().map(without_values);
         message(origin) == message(own) && (own.frames.is_empty() || own.frames == origin.frames)
     }
 
@@ -66,8 +66,11 @@ impl SanitizerReport {
             span(*at)
         );
         let violation = Violation::new("claim", format!("{detector} finds no error in {role}"), witness);
-        let identity =
-            Identity::Sanitizer { role: role.clone(), detector: detector.clone(), origin: origin.clone() };
+        let identity = FailureSignature::Sanitizer {
+            role: role.clone(),
+            detector: detector.clone(),
+            origin: origin.clone(),
+        };
         Failure::new(Verdict::Safety, violation).identified_as(identity)
     }
 }

@@ -11,28 +11,34 @@ use crate::outcome::Verdict::*;
 
 const SIGTERM: i32 = 15;
 
-fn running(seconds: u64) -> Start {
-    Start { lasted: Duration::from_secs(seconds), ..Start::default() }
+fn running(seconds: u64) -> Execution {
+    Execution { lasted: Duration::from_secs(seconds), ..Execution::default() }
 }
 
-fn ended(seconds: u64, exit: Exit) -> Start {
-    Start { end: Some(End::new(exit, String::new())), ..running(seconds) }
+fn ended(seconds: u64, exit: Exit) -> Execution {
+    Execution { end: Some(ProcessEnd::new(exit, String::new())), ..running(seconds) }
 }
 
-fn restarted(seconds: u64, exit: Exit) -> Start {
-    Start { end: Some(End { is_supervised: true, ..End::new(exit, String::new()) }), ..running(seconds) }
+fn restarted(seconds: u64, exit: Exit) -> Execution {
+    Execution {
+        end: Some(ProcessEnd { is_supervised: true, ..ProcessEnd::new(exit, String::new()) }),
+        ..running(seconds)
+    }
 }
 
-fn asked_to_stop(exit: Exit) -> Start {
-    Start { end: Some(End { stop_signal: Some(SIGTERM), ..End::new(exit, String::new()) }), ..running(9) }
+fn asked_to_stop(exit: Exit) -> Execution {
+    Execution {
+        end: Some(ProcessEnd { stop_signal: Some(SIGTERM), ..ProcessEnd::new(exit, String::new()) }),
+        ..running(9)
+    }
 }
 
-fn after(touch: Touch, start: Start) -> Start {
-    Start { touch: Some(touch), ..start }
+fn after(prior_fault: PriorFault, start: Execution) -> Execution {
+    Execution { prior_fault: Some(prior_fault), ..start }
 }
 
-fn listening(start: Start) -> Start {
-    Start { has_listened: true, ..start }
+fn listening(start: Execution) -> Execution {
+    Execution { has_listened: true, ..start }
 }
 
 /// Returns the record of a complete run with one fault and nothing else.
@@ -45,19 +51,20 @@ fn record() -> RunRecord {
     evidence.ended_at = Duration::from_secs(60);
     evidence.clients_finished_at = Some(Duration::from_secs(50));
     RunRecord {
-        extent: Extent::Complete,
+        extent: RunExtent::Complete,
         evidence,
         activity,
         failures: Vec::new(),
-        rules: Rules::default(),
+        rules: RunOptions::default(),
         inconclusive: None,
     }
 }
 
 /// Returns the record of a run with a healthy server and a process that had these starts.
-fn with_process(subject: Subject, expectation: Expectation, starts: Vec<Start>) -> RunRecord {
+fn with_process(subject: ProcessKind, expectation: Expectation, starts: Vec<Execution>) -> RunRecord {
     let mut record = record();
-    let healthy = Process { starts: vec![running(60)], ..Process::new("web", "web", Subject::Node, Server) };
+    let healthy =
+        Process { starts: vec![running(60)], ..Process::new("web", "web", ProcessKind::Node, Server) };
     record.evidence.processes = vec![Process::new("db1", "db", subject, expectation), healthy];
     for start in starts {
         record.evidence.processes[0].starts.push(start);
@@ -73,7 +80,7 @@ fn failure(verdict: Verdict, claim: &str) -> Failure {
 
 #[test]
 fn each_end_of_a_node_has_its_verdict() {
-    use Touch::*;
+    use PriorFault::*;
     let up = || running(40);
     let table = [
         (Server, vec![up()], Holds),
@@ -103,7 +110,7 @@ fn each_end_of_a_node_has_its_verdict() {
         (Server, vec![after(Damage, ended(9, Signal(11))), up()], Holds),
         (Server, vec![after(Damage, ended(9, Code(1)))], Undecided),
         (Server, vec![listening(ended(9, Stopped)), up()], Undecided),
-        (Server, vec![listening(ended(9, Stopped)), Start { was_probed: true, ..up() }], Holds),
+        (Server, vec![listening(ended(9, Stopped)), Execution { was_probed: true, ..up() }], Holds),
         (Starting, vec![restarted(0, Code(1)), restarted(0, Code(1))], Undecided),
         (Unknown, vec![listening(ended(9, Code(0)))], Undecided),
         (Unknown, vec![ended(9, Code(0))], Holds),
@@ -112,19 +119,23 @@ fn each_end_of_a_node_has_its_verdict() {
         (Job, vec![up()], Liveness),
     ];
     for (row, (expectation, starts, verdict)) in table.into_iter().enumerate() {
-        assert_eq!(conclude(with_process(Subject::Node, expectation, starts)).verdict, verdict, "row {row}");
+        assert_eq!(
+            conclude(with_process(ProcessKind::Node, expectation, starts)).verdict,
+            verdict,
+            "row {row}"
+        );
     }
 }
 
 #[test]
 fn each_end_of_a_client_or_companion_has_its_verdict() {
     let table = [
-        (Subject::Client, Job, vec![ended(1, Code(0))], Holds),
-        (Subject::Client, Job, vec![ended(1, Code(1))], Safety),
-        (Subject::Client, Job, vec![ended(1, Stopped)], Liveness),
-        (Subject::Client, Workload, vec![ended(1, Stopped)], Holds),
-        (Subject::Started, Companion, vec![ended(1, Code(1)), ended(1, Code(0))], Holds),
-        (Subject::Started, Companion, vec![ended(3, Code(1)), running(40)], Safety),
+        (ProcessKind::Client, Job, vec![ended(1, Code(0))], Holds),
+        (ProcessKind::Client, Job, vec![ended(1, Code(1))], Safety),
+        (ProcessKind::Client, Job, vec![ended(1, Stopped)], Liveness),
+        (ProcessKind::Client, Workload, vec![ended(1, Stopped)], Holds),
+        (ProcessKind::Started, Companion, vec![ended(1, Code(1)), ended(1, Code(0))], Holds),
+        (ProcessKind::Started, Companion, vec![ended(3, Code(1)), running(40)], Safety),
     ];
     for (row, (subject, expectation, starts, verdict)) in table.into_iter().enumerate() {
         assert_eq!(conclude(with_process(subject, expectation, starts)).verdict, verdict, "row {row}");
@@ -133,7 +144,7 @@ fn each_end_of_a_client_or_companion_has_its_verdict() {
 
 #[test]
 fn a_run_without_telling_answers_has_tested_nothing() {
-    let enough = Answers {
+    let enough = AnswerSummary {
         answered: 9,
         last_read: Some(Phase::Calm),
         has_called_write: true,
@@ -143,12 +154,12 @@ fn a_run_without_telling_answers_has_tested_nothing() {
     };
     for (answers, verdict, untested) in [
         (enough, Holds, 0),
-        (Answers::default(), Undecided, 1),
-        (Answers { last_read: None, ..enough }, Undecided, 1),
-        (Answers { last_read: Some(Phase::Before), ..enough }, Undecided, 1),
-        (Answers { first_write: None, ..enough }, Undecided, 1),
-        (Answers { unread_writes: 4, ..enough }, Undecided, 1),
-        (Answers { first_write: Some(Phase::Calm), ..enough }, Holds, 1),
+        (AnswerSummary::default(), Undecided, 1),
+        (AnswerSummary { last_read: None, ..enough }, Undecided, 1),
+        (AnswerSummary { last_read: Some(Phase::Before), ..enough }, Undecided, 1),
+        (AnswerSummary { first_write: None, ..enough }, Undecided, 1),
+        (AnswerSummary { unread_writes: 4, ..enough }, Undecided, 1),
+        (AnswerSummary { first_write: Some(Phase::Calm), ..enough }, Holds, 1),
     ] {
         let mut record = record();
         record.evidence.answers = Some(answers);
@@ -165,13 +176,13 @@ fn a_run_without_telling_answers_has_tested_nothing() {
 fn missing_evidence_has_its_verdict() {
     let name = String::new;
     for (gap, verdict, untested) in [
-        (Gap::CommandFailed { name: name() }, Holds, 1),
-        (Gap::OperationFailed { name: name() }, Holds, 1),
-        (Gap::LastWritesFailed, Undecided, 1),
-        (Gap::Unreachable { attempt: name() }, Undecided, 1),
-        (Gap::ClientsStopped, Undecided, 1),
-        (Gap::ClientSkipped { name: name(), reason: name() }, Undecided, 1),
-        (Gap::NoWriteAfterRecovery, Undecided, 0),
+        (MissingEvidence::CommandFailed { name: name() }, Holds, 1),
+        (MissingEvidence::OperationFailed { name: name() }, Holds, 1),
+        (MissingEvidence::LastWritesFailed, Undecided, 1),
+        (MissingEvidence::Unreachable { attempt: name() }, Undecided, 1),
+        (MissingEvidence::ClientsStopped, Undecided, 1),
+        (MissingEvidence::ClientSkipped { name: name(), reason: name() }, Undecided, 1),
+        (MissingEvidence::NoWriteAfterRecovery, Undecided, 0),
     ] {
         let mut record = record();
         record.evidence.add_gap(gap.clone());
@@ -184,8 +195,8 @@ fn missing_evidence_has_its_verdict() {
     let mut unchecked = record();
     unchecked.evidence.request_check("the history");
     assert_eq!(conclude(unchecked).verdict, Undecided);
-    assert_eq!(conclude(RunRecord { extent: Extent::Aborted, ..record() }).verdict, Undecided);
-    assert_eq!(conclude(RunRecord { extent: Extent::CutOff, ..record() }).verdict, Holds);
+    assert_eq!(conclude(RunRecord { extent: RunExtent::Aborted, ..record() }).verdict, Undecided);
+    assert_eq!(conclude(RunRecord { extent: RunExtent::CutOff, ..record() }).verdict, Holds);
 }
 
 #[test]
@@ -220,34 +231,37 @@ fn every_failure_is_kept_once_and_known_ones_come_last() {
         failure(Safety, "lost 2"),
     ];
     record.rules.known.insert(record.failures[0].identity.id());
-    record.evidence.add_gap(Gap::NoWriteAfterRecovery);
+    record.evidence.add_gap(MissingEvidence::NoWriteAfterRecovery);
     assert_eq!(claims(record), ["lost 1", "slow", "a write is acknowledged after the storm", "known"]);
 }
 
 #[test]
 fn the_effects_of_a_dead_server_are_no_further_failures() {
     assert_eq!(
-        claims(with_process(Subject::Node, Server, vec![ended(9, Code(1))])),
+        claims(with_process(ProcessKind::Node, Server, vec![ended(9, Code(1))])),
         ["the node db does not fail"]
     );
-    let mut quit = with_process(Subject::Node, Server, vec![ended(9, Code(0))]);
-    quit.evidence.add_gap(Gap::NoWriteAfterRecovery);
+    let mut quit = with_process(ProcessKind::Node, Server, vec![ended(9, Code(0))]);
+    quit.evidence.add_gap(MissingEvidence::NoWriteAfterRecovery);
     assert_eq!(claims(quit), ["the node db stays up"]);
 }
 
 #[test]
 fn a_crashed_child_fails_unless_a_fault_explains_it() {
-    for (exit, touch, verdict, listed) in [
+    for (exit, prior_fault, verdict, listed) in [
         (Signal(11), None, Safety, 0),
-        (Signal(7), Some(Touch::DiskError), Holds, 1),
-        (Signal(11), Some(Touch::Damage), Holds, 1),
+        (Signal(7), Some(PriorFault::DiskError), Holds, 1),
+        (Signal(11), Some(PriorFault::Damage), Holds, 1),
         (Signal(6), None, Holds, 1),
         (Code(1), None, Holds, 1),
         (Signal(SIGTERM), None, Holds, 0),
     ] {
-        let child = Child { name: "worker".into(), exit, origin: Default::default() };
-        let start = Start { children: vec![ChildRecord { child, at: Duration::ZERO, touch }], ..running(60) };
-        let conclusion = conclude(with_process(Subject::Node, Server, vec![start]));
+        let child = ChildExit { name: "worker".into(), exit, origin: Default::default() };
+        let start = Execution {
+            children: vec![ChildRecord { child, at: Duration::ZERO, prior_fault }],
+            ..running(60)
+        };
+        let conclusion = conclude(with_process(ProcessKind::Node, Server, vec![start]));
         assert_eq!((conclusion.verdict, conclusion.tested.exits.len()), (verdict, listed), "{exit}");
     }
 }
@@ -258,12 +272,12 @@ fn only_a_misbehaviour_of_the_system_can_be_known() {
     for (failure, can_be_known) in [
         (failure(Safety, ""), true),
         (failure(Liveness, ""), true),
-        (of_gap(Gap::NoWriteAfterRecovery), true),
-        (of_gap(Gap::InputMissing), false),
+        (of_gap(MissingEvidence::NoWriteAfterRecovery), true),
+        (of_gap(MissingEvidence::InputMissing), false),
         (failure(Undecided, ""), false),
         (failure(Broken, ""), false),
     ] {
-        let rules = Rules { known: failure.ids().collect(), ..Rules::default() };
+        let rules = RunOptions { known: failure.ids().collect(), ..RunOptions::default() };
         assert_eq!(rules.knows(&failure), can_be_known, "{failure:?}");
     }
 }
@@ -272,12 +286,12 @@ fn only_a_misbehaviour_of_the_system_can_be_known() {
 fn a_run_survives_a_failed_exit_only_if_the_system_does() {
     let crash = || restarted(9, Signal(11));
     for (subject, expectation, starts, survives) in [
-        (Subject::Node, Server, vec![crash()], true),
-        (Subject::Node, Server, vec![crash(), crash()], false),
-        (Subject::Node, Server, vec![asked_to_stop(Code(1))], true),
-        (Subject::Node, Server, vec![ended(9, Code(1))], false),
-        (Subject::Client, Job, vec![ended(9, Code(1))], true),
-        (Subject::Client, Prerequisite, vec![ended(9, Code(1))], false),
+        (ProcessKind::Node, Server, vec![crash()], true),
+        (ProcessKind::Node, Server, vec![crash(), crash()], false),
+        (ProcessKind::Node, Server, vec![asked_to_stop(Code(1))], true),
+        (ProcessKind::Node, Server, vec![ended(9, Code(1))], false),
+        (ProcessKind::Client, Job, vec![ended(9, Code(1))], true),
+        (ProcessKind::Client, Prerequisite, vec![ended(9, Code(1))], false),
     ] {
         let process = Process { starts, ..Process::new("a", "a", subject, expectation) };
         assert_eq!(survives_last_exit(&process), survives, "{process:?}");

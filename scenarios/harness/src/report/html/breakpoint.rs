@@ -1,7 +1,7 @@
 //! Chooses the server and the time at which to debug a failure.
 
-use super::steps::Run;
-use super::trace::Kind;
+use super::steps::ParsedRun;
+use super::trace::EventKind;
 use super::trail::answering_server;
 use crate::outcome::{RunResult, Verdict};
 use crate::support::shell::shell_word;
@@ -11,9 +11,9 @@ use crate::support::terminal::printable;
 const LEAD: u64 = 1_000_000;
 
 /// Returns the options of `debug` that stop the server before its wrong answer, its assertion or its crash.
-pub(super) fn debug_options(run: &Run<'_, '_>, outcome: Option<&RunResult>) -> Option<String> {
+pub(super) fn debug_options(run: &ParsedRun<'_, '_>, outcome: Option<&RunResult>) -> Option<String> {
     outcome.filter(|it| cfg!(target_os = "linux") && it.verdict == Verdict::Safety)?;
-    let Run { trace, past, .. } = run;
+    let ParsedRun { trace, past, .. } = run;
     let (node, at) = match &past.explained {
         Some(explained) => {
             let mut reads = explained.dispute.disputed.iter().flat_map(|it| &it.reads);
@@ -23,8 +23,9 @@ pub(super) fn debug_options(run: &Run<'_, '_>, outcome: Option<&RunResult>) -> O
         }
         None => {
             // The failure may have been noticed long after the node's last step.
-            let last =
-                trace.events[..=past.end].iter().rfind(|it| it.node == past.node && it.kind == Kind::Run)?;
+            let last = trace.events[..=past.end]
+                .iter()
+                .rfind(|it| it.node == past.node && it.kind == EventKind::Run)?;
             (past.node, last.at.saturating_sub(LEAD))
         }
     };

@@ -9,9 +9,9 @@ use serde::Serialize;
 use super::document;
 use crate::campaign::FailureReport;
 use crate::campaign::result::never_tested;
-use crate::outcome::{ActionCounts, Identity, Operations};
-use crate::report::{self, Change, FailureOverview, Overview, StoryOverview};
-use crate::run::source_coverage::Coverage;
+use crate::outcome::{ActionCounts, FailureSignature, Operations};
+use crate::report::{self, FailureChange, FailureOverview, Overview, StoryOverview};
+use crate::run::source_coverage::SourceCoverage;
 use crate::support::units::real_time;
 
 /// The input for a campaign's HTML overview, which links to the reports of its failures.
@@ -22,7 +22,7 @@ pub(crate) struct CampaignPage<'a> {
 }
 
 #[derive(Serialize)]
-struct Data<'a> {
+struct CampaignView<'a> {
     verdict: String,
     failed: bool,
     passed: bool,
@@ -31,7 +31,7 @@ struct Data<'a> {
     /// What keeps the campaign from passing, and the warnings about no particular story.
     open_parts: Vec<String>,
     stories: Vec<StoryData<'a>>,
-    never_tested: Vec<never_tested::Item>,
+    never_tested: Vec<never_tested::UntestedItem>,
     source_coverage: Option<String>,
 }
 
@@ -61,7 +61,7 @@ struct StoryData<'a> {
 
 #[derive(Serialize)]
 struct FailureData {
-    status: Option<Change>,
+    status: Option<FailureChange>,
     facts: Vec<String>,
     headline: String,
     witness: String,
@@ -82,18 +82,18 @@ impl CampaignPage<'_> {
         about.extend(result.plan.shard.map(|shard| format!("shard {shard} of the campaign")));
         about.extend(result.plan.bug.as_ref().map(|bug| format!("planted bug {bug}")));
         about.push(format!("Stormglass {}", result.plan.stormglass));
-        let data = Data {
-            verdict: overview.standing().to_string().to_uppercase(),
+        let data = CampaignView {
+            verdict: overview.status().to_string().to_uppercase(),
             failed: result.verdict.is_failure(),
-            passed: overview.standing().is_pass(),
+            passed: overview.status().is_pass(),
             title: overview.totals(),
             about: about.join(" · "),
             open_parts: [overview.obstacles(), overview.warnings.clone()].concat(),
             stories: self.overview.stories.iter().map(|story| self.story(story)).collect(),
             never_tested: result.never_tested(),
-            source_coverage: result.coverage.as_ref().map(Coverage::summary),
+            source_coverage: result.coverage.as_ref().map(SourceCoverage::summary),
         };
-        document::page("Stormglass campaign", &data, document::Kind::Campaign)
+        document::page("Stormglass campaign", &data, document::ReportKind::Campaign)
     }
 
     fn story<'a>(&'a self, story: &'a StoryOverview<'a>) -> StoryData<'a> {
@@ -104,7 +104,9 @@ impl CampaignPage<'_> {
                 status: *change,
                 facts: overview.report_facts(),
                 headline: match failure.failure.identity {
-                    Identity::Check { .. } => report::headline(&failure.outcome.focused_on(failure.failure)),
+                    FailureSignature::Check { .. } => {
+                        report::headline(&failure.outcome.focused_on(failure.failure))
+                    }
                     _ => title.clone(),
                 },
                 witness: report::witness(&failure.failure.violation).join("\n"),
@@ -116,10 +118,10 @@ impl CampaignPage<'_> {
         StoryData {
             name: story.name,
             claim: story.claim,
-            verdict: story.standing().to_string(),
-            look: match story.standing() {
-                standing if standing.is_pass() => "good",
-                standing if standing.is_failure() => "bad",
+            verdict: story.status().to_string(),
+            look: match story.status() {
+                status if status.is_pass() => "good",
+                status if status.is_failure() => "bad",
                 _ => "unsure",
             },
             runs: counts.runs,

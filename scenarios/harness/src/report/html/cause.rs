@@ -2,10 +2,10 @@
 
 use stormglass_checker::Sort;
 
-use super::cluster::Cluster;
-use super::steps::{Look, Run, Step};
-use super::trace::{Kind, Trace};
-use super::trail::{Row, Subject, Trail};
+use super::cluster::ClusterView;
+use super::steps::{ParsedRun, ReportStep, StepKind};
+use super::trace::{EventKind, Trace};
+use super::trail::{Row, Trail, TrailSubject};
 use super::words::time;
 use crate::support::terminal::printable;
 use crate::support::value_text::cut;
@@ -27,9 +27,9 @@ const ROW: usize = crate::support::wrap::WIDTH - 4;
 const WAITS: usize = 8;
 
 /// Returns the most important steps before the failure in the order of time, and then `waits`.
-fn cause(run: &Run<'_, '_>, steps: &[Step], waits: &[String]) -> String {
-    let mut chosen: Vec<&Step> =
-        steps.iter().filter(|step| step.look != Look::Violation && step.score >= LEAST_SCORE).collect();
+fn cause(run: &ParsedRun<'_, '_>, steps: &[ReportStep], waits: &[String]) -> String {
+    let mut chosen: Vec<&ReportStep> =
+        steps.iter().filter(|step| step.look != StepKind::Violation && step.score >= LEAST_SCORE).collect();
     chosen.dedup_by(|a, b| (a.first, &a.text) == (b.first, &b.text));
     chosen.sort_by(|a, b| b.score.total_cmp(&a.score));
     chosen.truncate(STEPS);
@@ -42,8 +42,8 @@ fn cause(run: &Run<'_, '_>, steps: &[Step], waits: &[String]) -> String {
 
 /// Returns the text for a run whose messages are readable. Once it is shrunk, they tell more than a trail without copies.
 pub(super) fn of_linked_run(
-    run: &Run<'_, '_>,
-    steps: &[Step],
+    run: &ParsedRun<'_, '_>,
+    steps: &[ReportStep],
     waits: &[String],
     trail: Option<&Trail>,
 ) -> String {
@@ -57,15 +57,15 @@ pub(super) fn of_linked_run(
 }
 
 /// Returns the text for a run of executables.
-pub(super) fn of_cluster(run: &Run<'_, '_>, steps: &[Step], cluster: &Cluster) -> String {
+pub(super) fn of_cluster(run: &ParsedRun<'_, '_>, steps: &[ReportStep], cluster: &ClusterView) -> String {
     let titled = |subject| cluster.trail(subject).map(|trail| titled_trail(run.trace, trail));
-    let first = match titled(Subject::Ending) {
+    let first = match titled(TrailSubject::Ending) {
         _ if cluster.is_explained_by_trail => Some(trail(run, steps, &cluster.trails[0])),
-        None if run.past.explained.is_some() && cluster.trail(Subject::Dispute).is_some() => None,
+        None if run.past.explained.is_some() && cluster.trail(TrailSubject::Dispute).is_some() => None,
         // Leave out the waiting threads, because a server has many idle ones that explain nothing.
         ending => ending.or_else(|| Some(cause(run, steps, &[]))),
     };
-    Vec::from_iter(first.into_iter().chain(titled(Subject::Dispute))).join("\n")
+    Vec::from_iter(first.into_iter().chain(titled(TrailSubject::Dispute))).join("\n")
 }
 
 /// Formats a trail that has a title.
@@ -84,7 +84,7 @@ fn titled_trail(trace: &Trace<'_>, trail: &Trail) -> String {
         trail
             .title
             .iter()
-            .filter(|_| trail.value.is_some() || trail.subject == Subject::Ending)
+            .filter(|_| trail.value.is_some() || trail.subject == TrailSubject::Ending)
             .map(|title| one_line(title) + ":"),
     );
     lines.extend(trail.rows.iter().filter(|row| row.is_shown).map(row));
@@ -95,12 +95,13 @@ fn titled_trail(trace: &Trace<'_>, trail: &Trail) -> String {
 /// Returns the outages that are not shown yet: crashes, pauses, partitions and the like. Those that shrinking has kept
 /// matter whatever their scores are. Of another run, only the last few are returned.
 fn omitted_outages<'a>(
-    run: &Run<'_, '_>,
-    steps: &'a [Step],
-    is_shown: impl Fn(&Step) -> bool,
-) -> Vec<&'a Step> {
-    let is_outage = |step: &&Step| {
-        step.outage.is_some() || step.look == Look::Fault && run.trace.events[step.first].kind == Kind::Node
+    run: &ParsedRun<'_, '_>,
+    steps: &'a [ReportStep],
+    is_shown: impl Fn(&ReportStep) -> bool,
+) -> Vec<&'a ReportStep> {
+    let is_outage = |step: &&ReportStep| {
+        step.outage.is_some()
+            || step.look == StepKind::Fault && run.trace.events[step.first].kind == EventKind::Node
     };
     let outages = steps.iter().rev().filter(is_outage).filter(|step| step.first <= run.past.end);
     outages.take(if run.is_reduced { usize::MAX } else { OUTAGES }).filter(|step| !is_shown(step)).collect()
@@ -113,7 +114,7 @@ fn predicate<'a>(sentence: &'a str, node: &str) -> &'a str {
     rest.filter(|rest| !rest.starts_with("and ")).unwrap_or(sentence)
 }
 
-pub(super) fn step_line(trace: &Trace<'_>, step: &Step) -> String {
+pub(super) fn step_line(trace: &Trace<'_>, step: &ReportStep) -> String {
     let text = predicate(&step.text, trace.called(step.node));
     // A payload without a string rarely has the data of a client, so it gets only the rest of the line.
     let used = line(trace, step.first, step.node, text).chars().count() + " (…)".chars().count();
@@ -127,8 +128,8 @@ pub(super) fn step_line(trace: &Trace<'_>, step: &Step) -> String {
 
 /// Formats a trail (the events that involve a value from the failure) for the terminal. Includes
 /// only the rows that are initially visible in the HTML report, and the outages.
-fn trail(run: &Run<'_, '_>, steps: &[Step], trail: &Trail) -> String {
-    struct Line {
+fn trail(run: &ParsedRun<'_, '_>, steps: &[ReportStep], trail: &Trail) -> String {
+    struct CauseLine {
         event: usize,
         text: String,
     }
@@ -139,9 +140,11 @@ fn trail(run: &Run<'_, '_>, steps: &[Step], trail: &Trail) -> String {
         line(trace, row.event, row.node, &format!("{receiver}{}{remarks}", cut(&row.text, LONGEST)))
     };
     let shown = trail.rows.iter().filter(|row| row.is_shown);
-    let mut lines = Vec::from_iter(shown.map(|it| Line { event: it.event, text: row(it) }));
+    let mut lines = Vec::from_iter(shown.map(|it| CauseLine { event: it.event, text: row(it) }));
     let outages = omitted_outages(run, steps, |step| lines.iter().any(|line| line.event == step.first));
-    lines.extend(outages.into_iter().map(|step| Line { event: step.first, text: step_line(trace, step) }));
+    lines.extend(
+        outages.into_iter().map(|step| CauseLine { event: step.first, text: step_line(trace, step) }),
+    );
     lines.order_by_key(|line| line.event);
     Vec::from_iter(lines.into_iter().map(|line| line.text)).join("\n")
 }

@@ -7,7 +7,7 @@ use super::drawn::RunData;
 use super::messages::Messages;
 use super::past::past;
 use super::spans::spans;
-use super::steps::{Look, Run, Step, steps};
+use super::steps::{ParsedRun, ReportStep, StepKind, steps};
 use super::trace::Trace;
 use super::words::time;
 
@@ -28,7 +28,7 @@ fn different_event(trace: &Trace<'_>, difference: usize) -> (String, u64) {
 
 /// Adds a step where the run begins to differ from the other one.
 pub(super) fn mark_difference(
-    steps: &mut Vec<Step>,
+    steps: &mut Vec<ReportStep>,
     trace: &Trace<'_>,
     other: &Trace<'_>,
     difference: usize,
@@ -42,7 +42,7 @@ pub(super) fn mark_difference(
         Ordering::Greater => format!("{own}, {apart} later"),
     };
     let text = format!("the runs differ from here on: {text}");
-    let step = Step::new(Look::Difference, difference, trace.events[difference].node, text, 1e6);
+    let step = ReportStep::new(StepKind::Difference, difference, trace.events[difference].node, text, 1e6);
     let place = steps.partition_point(|step| step.first < difference);
     steps.insert(place, step);
 }
@@ -61,7 +61,7 @@ pub(super) fn second_run(
     let mut past = past(trace, &spans, None, messages.usual_delay);
     let until = until.max(trace.events[difference].at + 50 * messages.usual_delay);
     past.end = trace.events.partition_point(|event| event.at <= until).saturating_sub(1);
-    let run = Run {
+    let run = ParsedRun {
         trace,
         messages: &messages,
         spans: &spans,

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use rustc_hash::FxHashMap;
 use stormglass_checker::Sort;
 
-use super::drawn::{Events, MessageData, RunData, StepData};
-use super::messages::{Message, Messages};
-use super::past::Past;
-use super::steps::{Look, Step};
-use super::trace::{Kind, Trace};
+use super::drawn::{EventColumns, MessageData, RunData, StepData};
+use super::messages::{Messages, TracedMessage};
+use super::past::CausalPast;
+use super::steps::{ReportStep, StepKind};
+use super::trace::{EventKind, Trace};
 use super::words::{cut, time};
 
 /// The maximum number of events in a report. A larger run is reduced to its most important and its latest ones.
@@ -30,8 +30,8 @@ pub(super) fn run_data(
     name: &str,
     trace: &Trace<'_>,
     messages: &Messages,
-    past: &Past,
-    steps: Vec<Step>,
+    past: &CausalPast,
+    steps: Vec<ReportStep>,
     most: usize,
 ) -> RunData {
     let chosen = choose(&steps, past, most);
@@ -62,7 +62,7 @@ pub(super) fn run_data(
         }
     }
     let clients =
-        trace.events.iter().filter(|event| event.kind == Kind::Client).map(|event| event.node).collect();
+        trace.events.iter().filter(|event| event.kind == EventKind::Client).map(|event| event.node).collect();
     RunData {
         name: name.into(),
         nodes: trace.nodes.clone(),
@@ -84,7 +84,7 @@ pub(super) fn run_data(
 
 /// Returns the indices of the steps that fit into a budget of `most` events. The highest-scoring
 /// steps are taken first, then those nearest to the failure or the end of the run.
-fn choose(steps: &[Step], past: &Past, most: usize) -> BTreeSet<usize> {
+fn choose(steps: &[ReportStep], past: &CausalPast, most: usize) -> BTreeSet<usize> {
     let mut order: Vec<usize> = (0..steps.len()).collect();
     order.sort_by(|a, b| steps[*b].score.total_cmp(&steps[*a].score));
     let mut rest = order.split_off(order.len().min(MOST_IMPORTANT));
@@ -100,8 +100,16 @@ fn choose(steps: &[Step], past: &Past, most: usize) -> BTreeSet<usize> {
 }
 
 /// Returns whether an event is shown in a chain of causes. Task steps and short timers only connect others.
-pub(super) fn is_cause(kind: Kind) -> bool {
-    !matches!(kind, Kind::Run | Kind::Spawn | Kind::Exit | Kind::Timer | Kind::Disk | Kind::Other)
+pub(super) fn is_cause(kind: EventKind) -> bool {
+    !matches!(
+        kind,
+        EventKind::Run
+            | EventKind::Spawn
+            | EventKind::Exit
+            | EventKind::Timer
+            | EventKind::Disk
+            | EventKind::Other
+    )
 }
 
 /// Adds and returns the long waits and calls of the test that led to the events, which chains of causes also
@@ -120,8 +128,8 @@ fn keep_waits(trace: &Trace<'_>, kept: &mut BTreeSet<usize>, usual_delay: u64) -
                 break;
             }
             let Some(by) = event.cause.map(|by| &trace.events[by]) else { continue };
-            let is_wait = event.kind == Kind::Timer && event.at.saturating_sub(by.at) > 8 * usual_delay;
-            let is_call = (event.kind, by.kind) == (Kind::Run, Kind::Run) && event.node != by.node;
+            let is_wait = event.kind == EventKind::Timer && event.at.saturating_sub(by.at) > 8 * usual_delay;
+            let is_call = (event.kind, by.kind) == (EventKind::Run, EventKind::Run) && event.node != by.node;
             if is_wait || is_call {
                 waits.insert(cause);
             }
@@ -136,8 +144,8 @@ fn events(
     kept: &BTreeSet<usize>,
     places: &FxHashMap<usize, usize>,
     is_named: &dyn Fn(usize) -> bool,
-) -> Events {
-    let mut events = Events::default();
+) -> EventColumns {
+    let mut events = EventColumns::default();
     let mut texts: FxHashMap<String, usize> = FxHashMap::default();
     // For each event, this holds the nearest cause that the report includes.
     let mut closest: Vec<i64> = Vec::with_capacity(trace.events.len());
@@ -157,7 +165,7 @@ fn events(
         events.node.push(event.node);
         events.cause.push(closest[index]);
         events.text.push(*texts.entry(text).or_insert(next));
-        if event.kind == Kind::Send {
+        if event.kind == EventKind::Send {
             let payload = trace.detail(index).payload;
             if !payload.is_empty() {
                 events.payload.insert(place, cut(&payload, LONGEST));
@@ -171,11 +179,11 @@ fn events(
 
 fn describe(trace: &Trace<'_>, index: usize) -> String {
     let event = &trace.events[index];
-    if let (Kind::Timer, Some(cause)) = (event.kind, event.cause) {
+    if let (EventKind::Timer, Some(cause)) = (event.kind, event.cause) {
         let by = &trace.events[cause];
         return format!("{} had waited for {}", trace.called(by.node), time(event.at.saturating_sub(by.at)));
     }
-    if let (Kind::Run, Some(cause)) = (event.kind, event.cause)
+    if let (EventKind::Run, Some(cause)) = (event.kind, event.cause)
         && trace.events[cause].node != event.node
     {
         return format!("{} woke {}", trace.called(trace.events[cause].node), trace.called(event.node));
@@ -185,13 +193,13 @@ fn describe(trace: &Trace<'_>, index: usize) -> String {
 }
 
 fn step_data(
-    step: Step,
+    step: ReportStep,
     trace: &Trace<'_>,
     messages: &Messages,
     places: &FxHashMap<usize, usize>,
     gap: usize,
 ) -> StepData {
-    let message = |message: &Message| MessageData {
+    let message = |message: &TracedMessage| MessageData {
         kind: message.kind,
         from: message.from,
         to: message.to,
@@ -211,16 +219,16 @@ fn step_data(
         // JSON has no infinity.
         score: step.score.min(1e9) as f32,
         look: match step.look {
-            Look::Message => "message",
-            Look::Fault => "fault",
-            Look::Loss => "loss",
-            Look::Disk => "disk",
-            Look::State => "state",
-            Look::Operation => "operation",
-            Look::Note => "note",
-            Look::Call => "call",
-            Look::Difference => "difference",
-            Look::Violation => "violation",
+            StepKind::Message => "message",
+            StepKind::Fault => "fault",
+            StepKind::Loss => "loss",
+            StepKind::Disk => "disk",
+            StepKind::State => "state",
+            StepKind::Operation => "operation",
+            StepKind::Note => "note",
+            StepKind::Call => "call",
+            StepKind::Difference => "difference",
+            StepKind::Violation => "violation",
         },
         short: step.short,
         lane: step.lane,

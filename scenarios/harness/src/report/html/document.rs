@@ -4,7 +4,7 @@ use serde::Serialize;
 
 /// Whether an HTML report describes a single run or a whole campaign.
 #[derive(Clone, Copy)]
-pub(super) enum Kind {
+pub(super) enum ReportKind {
     Run,
     Campaign,
 }
@@ -33,10 +33,10 @@ const CAMPAIGN_SCRIPTS: [&str; 2] = [include_str!("basics.js"), include_str!("ca
 
 /// Returns a self-contained HTML document with its styles, its scripts, and `data` embedded as
 /// JSON.
-pub(super) fn page(title: &str, data: &impl Serialize, kind: Kind) -> String {
+pub(super) fn page(title: &str, data: &impl Serialize, kind: ReportKind) -> String {
     let (body, scripts) = match kind {
-        Kind::Run => (include_str!("run.html"), &RUN_SCRIPTS[..]),
-        Kind::Campaign => (include_str!("campaign.html"), &CAMPAIGN_SCRIPTS[..]),
+        ReportKind::Run => (include_str!("run.html"), &RUN_SCRIPTS[..]),
+        ReportKind::Campaign => (include_str!("campaign.html"), &CAMPAIGN_SCRIPTS[..]),
     };
     let json = serde_json::to_string(data).expect("texts, numbers and lists can be written");
     [
@@ -84,7 +84,7 @@ mod tests {
     #[test]
     fn data_cannot_leave_its_element() {
         let bad = "</script><script>alert(1)</script><!-- & </title>";
-        for kind in [Kind::Run, Kind::Campaign] {
+        for kind in [ReportKind::Run, ReportKind::Campaign] {
             let plain = page("", &"", kind);
             let html = page(bad, &bad, kind);
             let count = |html: &str, part: &str| html.matches(part).count();

@@ -1,5 +1,5 @@
 //! Defines the data that an HTML report's JavaScript draws. An event is referred to by its index in
-//! the lists of [`Events`].
+//! the lists of [`EventColumns`].
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ pub(super) struct RunData {
     /// The nodes that call operations; they are drawn on the left.
     pub(super) clients: BTreeSet<usize>,
     pub(super) kinds: Vec<String>,
-    pub(super) events: Events,
+    pub(super) events: EventColumns,
     pub(super) steps: Vec<StepData>,
     /// The events on the chain of causes of the violation, the latest first.
     pub(super) chain: Vec<usize>,
@@ -35,7 +35,7 @@ pub(super) struct RunData {
 
 /// One list for each property of an event.
 #[derive(Default, Serialize)]
-pub(super) struct Events {
+pub(super) struct EventColumns {
     pub(super) id: Vec<u64>,
     pub(super) at: Vec<u64>,
     pub(super) node: Vec<usize>,

@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_checker::{CollectByInsert, Sort};
 
-use super::spans::{Answer, Span, What};
-use super::trace::{Kind, Trace};
-use crate::history::dispute::{Dispute, Stamp};
+use super::spans::{Span, SpanEnd, SpanKind};
+use super::trace::{EventKind, Trace};
+use crate::history::dispute::{Dispute, TraceTime};
 
 /// The most nanoseconds by which a history's time exceeds that of the trace. It counts up within one instant.
 const MAX_LEAD: u64 = 100_000;
 
 /// The result of a check. Operations are indices of spans, except in `dispute`.
 #[derive(Debug)]
-pub(super) struct Explained {
+pub(super) struct LocatedDispute {
     /// An order that explains as many operations as possible.
     pub(super) order: Vec<usize>,
     /// Operations that contradict each other.
@@ -27,13 +27,13 @@ pub(super) struct Explained {
     pub(super) spans: BTreeMap<usize, usize>,
 }
 
-impl Explained {
-    pub(super) fn of(trace: &Trace<'_>, all: &[Span]) -> Option<Explained> {
-        let line = trace.events.iter().rposition(|event| event.kind == Kind::Order)?;
+impl LocatedDispute {
+    pub(super) fn of(trace: &Trace<'_>, all: &[Span]) -> Option<LocatedDispute> {
+        let line = trace.events.iter().rposition(|event| event.kind == EventKind::Order)?;
         let dispute: Dispute = serde_json::from_str(trace.line(line)).ok()?;
         let spans = if dispute.stamps.is_empty() {
             let is_checked =
-                |it: &usize| all[*it].what == What::Operation && all[*it].answer != Answer::Failed;
+                |it: &usize| all[*it].what == SpanKind::Operation && all[*it].answer != SpanEnd::Failed;
             (0..all.len()).filter(is_checked).enumerate().collect_by_insert()
         } else {
             by_time(trace, all, &dispute.stamps)
@@ -43,7 +43,7 @@ impl Explained {
         let latest = contradiction.iter().max_by_key(|span| all[**span].last);
         let culprit = *dispute.named.culprit.and_then(|it| spans.get(&it)).or(latest)?;
         let (order, missing) = (find(&dispute.named.order), find(&dispute.missing).into_iter().collect());
-        Some(Explained { order, contradiction, culprit, missing, dispute, spans })
+        Some(LocatedDispute { order, contradiction, culprit, missing, dispute, spans })
     }
 
     /// Returns the name by which the witness calls a transaction, with a space after it; nothing for other operations.
@@ -54,7 +54,7 @@ impl Explained {
 }
 
 /// The call or the end of an operation in the trace.
-struct Edge {
+struct OpBoundary {
     event: usize,
     span: usize,
     is_end: bool,
@@ -62,11 +62,12 @@ struct Edge {
     time: u64,
 }
 
-fn by_time(trace: &Trace<'_>, spans: &[Span], stamps: &[Stamp]) -> BTreeMap<usize, usize> {
+fn by_time(trace: &Trace<'_>, spans: &[Span], stamps: &[TraceTime]) -> BTreeMap<usize, usize> {
     let mut edges = Vec::new();
-    for (span, it) in spans.iter().enumerate().filter(|(_, it)| it.what == What::Operation) {
-        let end = it.last.filter(|_| it.answer != Answer::Unknown);
-        let edge = |event| Edge { event, span, is_end: event != it.first, time: trace.events[event].at };
+    for (span, it) in spans.iter().enumerate().filter(|(_, it)| it.what == SpanKind::Operation) {
+        let end = it.last.filter(|_| it.answer != SpanEnd::Unknown);
+        let edge =
+            |event| OpBoundary { event, span, is_end: event != it.first, time: trace.events[event].at };
         edges.extend([it.first].into_iter().chain(end).map(edge));
     }
     edges.order_by_key(|edge| edge.event);
@@ -75,12 +76,13 @@ fn by_time(trace: &Trace<'_>, spans: &[Span], stamps: &[Stamp]) -> BTreeMap<usiz
         latest = edge.time.max(latest.saturating_add(1));
         edge.time = latest;
     }
-    let at = |edge: &Edge| trace.events[edge.event].at;
-    let find = |stamp: &Stamp| {
+    let at = |edge: &OpBoundary| trace.events[edge.event].at;
+    let find = |stamp: &TraceTime| {
         let earlier = &edges[..edges.partition_point(|edge| at(edge) <= stamp.at)];
         let instant = earlier.last().map(at).filter(|at| stamp.at.abs_diff(*at) <= MAX_LEAD)?;
         let near = earlier.iter().rev().take_while(|edge| at(edge) == instant);
-        let is_foreign = |edge: &Edge| spans[edge.span].client.map(|(client, _)| client) != stamp.client;
+        let is_foreign =
+            |edge: &OpBoundary| spans[edge.span].client.map(|(client, _)| client) != stamp.client;
         let edge = near
             .filter(|it| it.is_end == stamp.is_end)
             .min_by_key(|it| (is_foreign(it), it.time.abs_diff(stamp.at)))?;

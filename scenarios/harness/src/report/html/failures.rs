@@ -2,27 +2,29 @@
 
 use serde::Serialize;
 
-use crate::outcome::{Identity, RunResult};
+use crate::outcome::{FailureSignature, RunResult};
 use crate::report::title;
 
 #[derive(Serialize)]
-pub(super) struct Failure {
+pub(super) struct PrintedFailure {
     title: String,
     /// The failed assertion or the last error.
     message: Option<String>,
 }
 
 /// Returns the failed tests of a run's first violation, or the error with which a program ended.
-pub(super) fn failures(outcome: &RunResult) -> Vec<Failure> {
+pub(super) fn failures(outcome: &RunResult) -> Vec<PrintedFailure> {
     let describe = |mut failure: crate::outcome::Failure| match &mut failure.identity {
-        Identity::Test { assertion, .. } => {
+        FailureSignature::Test { assertion, .. } => {
             let message = assertion.take();
-            Some(Failure { title: title(&failure, outcome), message })
+            Some(PrintedFailure { title: title(&failure, outcome), message })
         }
-        Identity::Exit { origin, .. } | Identity::Signal { origin, .. } => Some(Failure {
-            title: failure.violation.witness.lines().next()?.to_owned(),
-            message: Some(origin.message.take()?),
-        }),
+        FailureSignature::Exit { origin, .. } | FailureSignature::Signal { origin, .. } => {
+            Some(PrintedFailure {
+                title: failure.violation.witness.lines().next()?.to_owned(),
+                message: Some(origin.message.take()?),
+            })
+        }
         _ => None,
     };
     let own = outcome.failures.iter().filter(|it| outcome.violation() == Some(&it.violation));

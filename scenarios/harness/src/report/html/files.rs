@@ -1,6 +1,6 @@
 //! What one node has done to its files, and which of that may explain its failure.
 
-use super::trace::{Kind, Trace};
+use super::trace::{EventKind, Trace};
 
 /// The number of files read last that a failure is taken to be about.
 const LAST_READ: usize = 2;
@@ -9,7 +9,7 @@ const LAST_READ: usize = 2;
 const HISTORY: usize = 4;
 
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Effect {
+pub(super) enum FileEffect {
     /// It opens or reads the file.
     Reads,
     Creates,
@@ -24,39 +24,41 @@ pub(super) struct FileOperation {
     pub(super) path: String,
     /// The former path of a file that is renamed.
     pub(super) from: Option<String>,
-    pub(super) effect: Effect,
+    pub(super) effect: FileEffect,
 }
 
 /// The operations of one node up to an event.
-pub(super) struct Files(pub(super) Vec<FileOperation>);
+pub(super) struct FileActivity(pub(super) Vec<FileOperation>);
 
-impl Files {
-    pub(super) fn of(trace: &Trace<'_>, node: usize, end: usize) -> Files {
+impl FileActivity {
+    pub(super) fn of(trace: &Trace<'_>, node: usize, end: usize) -> FileActivity {
         let mut all = Vec::new();
         let mut from = None;
-        for (event, _) in trace.of_kind(Kind::Disk).filter(|(event, it)| it.node == node && *event <= end) {
+        for (event, _) in
+            trace.of_kind(EventKind::Disk).filter(|(event, it)| it.node == node && *event <= end)
+        {
             let detail = trace.detail(event);
             let effect = match (&*detail.op, &*detail.message) {
                 ("rename", _) => {
                     from = Some(detail.path.into_owned());
                     continue;
                 }
-                ("open", "created") => Effect::Creates,
-                ("open", "truncated") | ("set_len" | "rename_to" | "remove_file", _) => Effect::Discards,
-                ("open" | "read", _) => Effect::Reads,
-                ("write" | "sync_file" | "sync_dir" | "sync_everything", _) => Effect::Changes,
+                ("open", "created") => FileEffect::Creates,
+                ("open", "truncated") | ("set_len" | "rename_to" | "remove_file", _) => FileEffect::Discards,
+                ("open" | "read", _) => FileEffect::Reads,
+                ("write" | "sync_file" | "sync_dir" | "sync_everything", _) => FileEffect::Changes,
                 _ => continue,
             };
             all.push(FileOperation { event, path: detail.path.into_owned(), from: from.take(), effect });
         }
-        Files(all)
+        FileActivity(all)
     }
 
     /// Returns whether the node has tried to read `path`, or a file below it, after an event.
     pub(super) fn is_read_after(&self, path: &str, event: usize) -> bool {
         let is_below = |other: &str| std::path::Path::new(other).starts_with(path);
         // A program that finds no file may create a new one.
-        let looks = |it: &FileOperation| matches!(it.effect, Effect::Reads | Effect::Creates);
+        let looks = |it: &FileOperation| matches!(it.effect, FileEffect::Reads | FileEffect::Creates);
         self.0.iter().any(|it| it.event > event && looks(it) && is_below(&it.path))
     }
 
@@ -65,7 +67,7 @@ impl Files {
     pub(super) fn suspect_reads(&self, witness: &str) -> Vec<&FileOperation> {
         let words = Vec::from_iter(witness.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c)));
         let is_named = |it: &&FileOperation| name(&it.path).contains('.') && words.contains(&name(&it.path));
-        let is_read = |it: &&FileOperation| it.effect == Effect::Reads;
+        let is_read = |it: &&FileOperation| it.effect == FileEffect::Reads;
         let mut reads = Vec::from_iter(self.0.iter().rev().filter(is_read).filter(is_named));
         if reads.is_empty() {
             reads.extend(self.0.iter().rev().take_while(is_read));
@@ -78,11 +80,11 @@ impl Files {
     /// Returns the last changes of a file before an event, the latest first. It follows the file through renames.
     pub(super) fn history<'a>(&'a self, mut path: &'a str, before: usize) -> Vec<&'a FileOperation> {
         let mut changes = Vec::new();
-        for change in self.0.iter().rev().filter(|it| it.event < before && it.effect != Effect::Reads) {
+        for change in self.0.iter().rev().filter(|it| it.event < before && it.effect != FileEffect::Reads) {
             if change.path == path {
                 changes.push(change);
                 path = change.from.as_deref().unwrap_or(path);
-                if change.effect == Effect::Creates || changes.len() == HISTORY {
+                if change.effect == FileEffect::Creates || changes.len() == HISTORY {
                     break;
                 }
             }
@@ -94,7 +96,7 @@ impl Files {
     /// counts too, since backups and checkpoints are often hard links.
     pub(super) fn last_discard(&self, read: &FileOperation) -> Option<&FileOperation> {
         self.0.iter().rfind(|it| {
-            it.event < read.event && it.effect == Effect::Discards && name(&it.path) == name(&read.path)
+            it.event < read.event && it.effect == FileEffect::Discards && name(&it.path) == name(&read.path)
         })
     }
 }

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use stormglass_checker::{CollectByInsert, Sort};
 
 use super::data::MAX_EVENTS;
-use super::drawn::{Events, RunData, StepData};
+use super::drawn::{EventColumns, RunData, StepData};
 use super::words::{cut, list};
-use super::{Data, document};
+use super::{EmbeddedJson, document};
 
 /// The most characters of an operation.
 const LONGEST: usize = 240;
@@ -64,7 +64,7 @@ pub struct Operation {
 }
 
 /// The call and return events of the operations shown in the report, in chronological order.
-struct Timeline {
+struct HistoryEvents {
     /// The events of each operation: its call, and its return.
     of: BTreeMap<usize, (usize, Option<usize>)>,
     /// Times, and operations.
@@ -77,7 +77,7 @@ impl HistoryPage<'_> {
         let ranks = self.ranks();
         let timeline = self.timeline(&ranks);
         let run = self.run(&ranks, &timeline);
-        let data = Data {
+        let data = EmbeddedJson {
             title: self.title.to_owned(),
             verdict: self.verdict.clone(),
             failed: self.is_violated,
@@ -87,9 +87,9 @@ impl HistoryPage<'_> {
             is_history: true,
             untimed: !self.is_timed,
             runs: vec![run],
-            ..Data::default()
+            ..EmbeddedJson::default()
         };
-        document::page(self.title, &data, document::Kind::Run)
+        document::page(self.title, &data, document::ReportKind::Run)
     }
 
     /// Returns the operations that are wrong.
@@ -129,7 +129,7 @@ impl HistoryPage<'_> {
             .collect_by_insert()
     }
 
-    fn timeline(&self, ranks: &BTreeMap<usize, usize>) -> Timeline {
+    fn timeline(&self, ranks: &BTreeMap<usize, usize>) -> HistoryEvents {
         let start = self.operations.iter().map(|operation| operation.call).min().unwrap_or(0);
         let mut moments = Vec::new();
         for &index in ranks.keys() {
@@ -149,10 +149,10 @@ impl HistoryPage<'_> {
                 entry.1 = Some(event);
             }
         }
-        Timeline { of, events: moments.into_iter().map(|(at, .., index)| (at, index)).collect() }
+        HistoryEvents { of, events: moments.into_iter().map(|(at, .., index)| (at, index)).collect() }
     }
 
-    fn run(&self, ranks: &BTreeMap<usize, usize>, timeline: &Timeline) -> RunData {
+    fn run(&self, ranks: &BTreeMap<usize, usize>, timeline: &HistoryEvents) -> RunData {
         // The first column is that of the test, which has no part in a history.
         let mut nodes = vec!["world".to_owned()];
         let mut columns: BTreeMap<&str, usize> = BTreeMap::new();
@@ -200,7 +200,7 @@ impl HistoryPage<'_> {
         RunData {
             clients: (1..nodes.len()).collect(),
             nodes,
-            events: Events {
+            events: EventColumns {
                 // An operation is named by its number, from 1.
                 id: timeline.events.iter().map(|(_, index)| *index as u64 + 1).collect(),
                 at: timeline.events.iter().map(|(at, _)| *at).collect(),
@@ -211,7 +211,7 @@ impl HistoryPage<'_> {
                     .map(|(event, (_, index))| usize::from(timeline.of[index].0 != event))
                     .collect(),
                 texts: vec!["call".to_owned(), "return".to_owned()],
-                ..Events::default()
+                ..EventColumns::default()
             },
             steps,
             end,
@@ -241,7 +241,7 @@ impl HistoryPage<'_> {
     }
 
     /// Returns the position of each operation in the order, and the event after which it took effect.
-    fn places(&self, timeline: &Timeline) -> BTreeMap<usize, (usize, usize)> {
+    fn places(&self, timeline: &HistoryEvents) -> BTreeMap<usize, (usize, usize)> {
         let mut latest = 0;
         let place = |(number, index): (usize, &usize)| {
             let (call, _) = timeline.of.get(index)?;

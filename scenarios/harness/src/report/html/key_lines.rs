@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::log_entries::Entry;
-use crate::support::log_line::Level;
+use super::log_entries::LogEntry;
+use crate::support::log_line::LogLevel;
 
 const MOST: usize = 6;
 const LEAST_SCORE: f64 = 3.0;
@@ -47,36 +47,36 @@ const CONNECTIONS: [&str; 7] =
     ["connect", "dial ", "timed out", "timeout", "unhealthy", "inactive", "broken pipe"];
 
 /// The words of a message, without numbers, ids and addresses. Equal ones come from one statement of the program.
-type Template<'a> = BTreeSet<&'a str>;
+type LogTemplate<'a> = BTreeSet<&'a str>;
 
-fn template(entry: &Entry) -> Template<'_> {
+fn template(entry: &LogEntry) -> LogTemplate<'_> {
     let words = entry.message.split(|c: char| !c.is_alphanumeric());
     words.filter(|word| word.len() > 2 && word.chars().all(char::is_alphabetic)).collect()
 }
 
 /// The times between which the cause lies, in nanoseconds.
 #[derive(Clone, Copy)]
-pub(in crate::report) struct Window {
-    pub(in crate::report) first_fault: u64,
-    pub(in crate::report) violation: u64,
+pub(super) struct TimeWindow {
+    pub(super) first_fault: u64,
+    pub(super) violation: u64,
 }
 
-struct Candidate<'a> {
+struct RankedLine<'a> {
     index: usize,
-    template: Template<'a>,
+    template: LogTemplate<'a>,
     score: f64,
     is_about_roles: bool,
 }
 
 /// Returns the indices of the chosen entries, in order. `passing` are those of a run that holds, if there is one.
-pub(in crate::report) fn choose(entries: &[Entry], passing: &[Entry], window: Window) -> Vec<usize> {
-    let is_early = |entry: &&Entry| entry.at < window.first_fault;
-    let at_start: BTreeSet<Template<'_>> =
+pub(super) fn choose(entries: &[LogEntry], passing: &[LogEntry], window: TimeWindow) -> Vec<usize> {
+    let is_early = |entry: &&LogEntry| entry.at < window.first_fault;
+    let at_start: BTreeSet<LogTemplate<'_>> =
         entries.iter().chain(passing).filter(is_early).map(template).collect();
-    let usual: BTreeSet<Template<'_>> =
+    let usual: BTreeSet<LogTemplate<'_>> =
         passing.iter().filter(|entry| !is_early(entry)).map(template).collect();
     // Of equal lines, the last before the violation, or else the first after it.
-    let mut nearest: BTreeMap<Template<'_>, usize> = BTreeMap::new();
+    let mut nearest: BTreeMap<LogTemplate<'_>, usize> = BTreeMap::new();
     for (index, entry) in
         entries.iter().enumerate().filter(|(_, entry)| !is_early(entry) && !entry.is_shown_elsewhere)
     {
@@ -93,7 +93,7 @@ pub(in crate::report) fn choose(entries: &[Entry], passing: &[Entry], window: Wi
             (false, true) => 0.5,
             (false, false) => 3.0,
         };
-        candidates.push(Candidate {
+        candidates.push(RankedLine {
             index,
             template,
             is_about_roles: says(&entries[index], &ROLES),
@@ -116,17 +116,17 @@ pub(in crate::report) fn choose(entries: &[Entry], passing: &[Entry], window: Wi
     chosen
 }
 
-pub(in crate::report) fn names_loss(entry: &Entry) -> bool {
+pub(super) fn names_loss(entry: &LogEntry) -> bool {
     says(entry, &LOSSES)
 }
 
 /// Returns whether a line speaks of data that is given up, or is a warning about something other than a connection.
-pub(in crate::report) fn tells_of_loss(entry: &Entry) -> bool {
-    names_loss(entry) || entry.level >= Level::Warning && !says(entry, &CONNECTIONS)
+pub(super) fn tells_of_loss(entry: &LogEntry) -> bool {
+    names_loss(entry) || entry.level >= LogLevel::Warning && !says(entry, &CONNECTIONS)
 }
 
 /// Returns whether a word of the message begins with one of these. "expired: 0" and "not expired" say nothing.
-fn says(entry: &Entry, words: &[&str]) -> bool {
+fn says(entry: &LogEntry, words: &[&str]) -> bool {
     let message = entry.message.to_lowercase();
     let is_said = |(at, word): (usize, &str)| {
         let after = message[at + word.len()..].trim_start_matches(char::is_alphabetic);
@@ -136,14 +136,14 @@ fn says(entry: &Entry, words: &[&str]) -> bool {
     words.iter().any(|word| message.match_indices(word).any(is_said))
 }
 
-fn weight(entry: &Entry, window: Window) -> f64 {
+fn weight(entry: &LogEntry, window: TimeWindow) -> f64 {
     let says = |words: &[&str]| f64::from(says(entry, words));
     let level = match entry.level {
-        Level::Debug => -2.0,
-        Level::Info => 0.0,
-        Level::Warning => 1.0,
-        Level::Error => 2.0,
-        Level::Fatal => 8.0,
+        LogLevel::Debug => -2.0,
+        LogLevel::Info => 0.0,
+        LogLevel::Warning => 1.0,
+        LogLevel::Error => 2.0,
+        LogLevel::Fatal => 8.0,
     };
     level + 4.0 * says(&ROLES).max(says(&LOSSES))
         - 3.0 * says(&CONNECTIONS)

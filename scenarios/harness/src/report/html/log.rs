@@ -3,55 +3,57 @@
 use stormglass_checker::Sort;
 
 use super::cause::{line, step_line};
-use super::spans::{Answer, Span, What};
+use super::spans::{Span, SpanEnd, SpanKind};
 use super::steps::exchanges::exchange_steps;
-use super::steps::{Run, until};
-use super::trace::Kind;
+use super::steps::{ParsedRun, until};
+use super::trace::EventKind;
 use super::words::{cut, join_lines};
 use crate::support::value_text::sentence;
 
 /// The most characters of an operation.
 const LONGEST: usize = 160;
 
-struct Line {
+struct TimedLine {
     event: usize,
     text: String,
 }
 
 /// Returns the lines in the order of time.
-pub(super) fn log(run: &Run<'_, '_>, has_messages: bool) -> Vec<String> {
+pub(super) fn log(run: &ParsedRun<'_, '_>, has_messages: bool) -> Vec<String> {
     let mut lines = Vec::from_iter((0..run.trace.events.len()).filter_map(|event| of_event(run, event)));
     lines.extend(run.spans.iter().filter_map(|span| of_span(run, span)));
     if has_messages {
         let steps = exchange_steps(run);
-        lines.extend(steps.iter().map(|step| Line { event: step.first, text: step_line(run.trace, step) }));
+        lines.extend(
+            steps.iter().map(|step| TimedLine { event: step.first, text: step_line(run.trace, step) }),
+        );
     }
     lines.order_by_key(|line| line.event);
     lines.into_iter().map(|line| line.text).collect()
 }
 
-fn of_event(Run { trace, .. }: &Run<'_, '_>, event: usize) -> Option<Line> {
+fn of_event(ParsedRun { trace, .. }: &ParsedRun<'_, '_>, event: usize) -> Option<TimedLine> {
     let text = match trace.events[event].kind {
-        Kind::Log | Kind::SdkMessage => trace.detail(event).logged(),
-        Kind::Progress => trace.detail(event).value.into_owned(),
-        Kind::Error => format!("ends with an error: {}", join_lines(&trace.detail(event).message)),
-        Kind::Node if trace.detail(event).what == "restart" => "restarts".to_owned(),
+        EventKind::Log | EventKind::SdkMessage => trace.detail(event).logged(),
+        EventKind::Progress => trace.detail(event).value.into_owned(),
+        EventKind::Error => format!("ends with an error: {}", join_lines(&trace.detail(event).message)),
+        EventKind::Node if trace.detail(event).what == "restart" => "restarts".to_owned(),
         _ => return None,
     };
-    Some(Line { event, text: line(trace, event, trace.events[event].node, &text) })
+    Some(TimedLine { event, text: line(trace, event, trace.events[event].node, &text) })
 }
 
 /// Describes a fault or a state at its beginning, and an operation at its end.
-fn of_span(Run { trace, .. }: &Run<'_, '_>, span: &Span) -> Option<Line> {
+fn of_span(ParsedRun { trace, .. }: &ParsedRun<'_, '_>, span: &Span) -> Option<TimedLine> {
     let operation = || cut(&sentence(&span.text), LONGEST);
     let text = match (span.what, span.answer) {
-        (What::Exit, _) => return None,
-        (What::Fault, _) => format!("{}{}", span.text, until(trace, span)),
-        (What::State, _) => span.text.clone(),
-        (What::Operation, Answer::Returned) => operation(),
-        (What::Operation, Answer::Failed) => format!("{}, without effect", operation()),
-        (What::Operation, Answer::Unknown) => format!("{}, without an answer", operation()),
+        (SpanKind::Exit, _) => return None,
+        (SpanKind::Fault, _) => format!("{}{}", span.text, until(trace, span)),
+        (SpanKind::State, _) => span.text.clone(),
+        (SpanKind::Operation, SpanEnd::Returned) => operation(),
+        (SpanKind::Operation, SpanEnd::Failed) => format!("{}, without effect", operation()),
+        (SpanKind::Operation, SpanEnd::Unknown) => format!("{}, without an answer", operation()),
     };
-    let event = span.last.filter(|_| span.answer != Answer::Unknown).unwrap_or(span.first);
-    Some(Line { event, text: line(trace, event, span.node, &text) })
+    let event = span.last.filter(|_| span.answer != SpanEnd::Unknown).unwrap_or(span.first);
+    Some(TimedLine { event, text: line(trace, event, span.node, &text) })
 }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::trace::{Kind, Trace};
-use crate::support::log_line::{Level, Line};
+use super::trace::{EventKind, Trace};
+use crate::support::log_line::{LogLevel, LogLine};
 use crate::support::value_text::cut;
 
 /// The most characters of a line.
@@ -15,22 +15,22 @@ const LONGEST: usize = 2000;
 const TOGETHER: u64 = 100_000_000;
 
 #[derive(Serialize)]
-pub(in crate::report) struct Entry {
+pub(super) struct LogEntry {
     #[serde(skip)]
-    pub(in crate::report) event: usize,
-    pub(in crate::report) at: u64,
-    pub(in crate::report) node: usize,
-    pub(in crate::report) level: Level,
-    pub(in crate::report) message: String,
+    pub(super) event: usize,
+    pub(super) at: u64,
+    pub(super) node: usize,
+    pub(super) level: LogLevel,
+    pub(super) message: String,
     /// The lines as they were printed.
-    pub(in crate::report) lines: Vec<String>,
+    pub(super) lines: Vec<String>,
     /// Whether this entry reports a client operation or a test result. The report shows those
     /// separately, so they are never chosen as the most relevant log lines.
     #[serde(skip)]
-    pub(in crate::report) is_shown_elsewhere: bool,
+    pub(super) is_shown_elsewhere: bool,
 }
 
-impl Entry {
+impl LogEntry {
     /// Adds a line without a level, if it continues a stack trace. Returns whether it does.
     fn absorb(&mut self, at: u64, text: &str) -> bool {
         if at.saturating_sub(self.at) > TOGETHER {
@@ -44,7 +44,7 @@ impl Entry {
             ["panic:", "fatal error:", "goroutine "].iter().any(|start| self.lines[0].starts_with(start));
         if self.message.starts_with("Traceback (") && !is_frame {
             // Python names the exception last.
-            (self.level, self.message) = (Level::Error, text.to_owned());
+            (self.level, self.message) = (LogLevel::Error, text.to_owned());
         } else if !(is_frame || is_part || is_of_go) {
             return false;
         }
@@ -53,13 +53,13 @@ impl Entry {
     }
 }
 
-pub(in crate::report) fn entries(trace: &Trace<'_>) -> Vec<Entry> {
-    let clients: BTreeSet<usize> = trace.of_kind(Kind::Client).map(|(_, event)| event.node).collect();
-    let mut entries: Vec<Entry> = Vec::new();
+pub(super) fn entries(trace: &Trace<'_>) -> Vec<LogEntry> {
+    let clients: BTreeSet<usize> = trace.of_kind(EventKind::Client).map(|(_, event)| event.node).collect();
+    let mut entries: Vec<LogEntry> = Vec::new();
     let mut latest: BTreeMap<usize, usize> = BTreeMap::new();
-    for (index, event) in trace.of_kind(Kind::Log) {
+    for (index, event) in trace.of_kind(EventKind::Log) {
         let detail = trace.detail(index);
-        let Line { level, message } = Line::parse(&detail.message);
+        let LogLine { level, message } = LogLine::parse(&detail.message);
         let text = cut(&detail.message, LONGEST);
         if level.is_none()
             && latest.get(&event.node).is_some_and(|last| entries[*last].absorb(event.at, &text))
@@ -68,14 +68,14 @@ pub(in crate::report) fn entries(trace: &Trace<'_>) -> Vec<Entry> {
         }
         latest.insert(event.node, entries.len());
         let names_error = ["Error", "Exception", "panicked"].iter().any(|word| message.contains(word));
-        entries.push(Entry {
+        entries.push(LogEntry {
             event: index,
             at: event.at,
             node: event.node,
             level: level
-                .or(names_error.then_some(Level::Error))
-                .or(Level::named(&detail.level))
-                .unwrap_or(Level::Info),
+                .or(names_error.then_some(LogLevel::Error))
+                .or(LogLevel::named(&detail.level))
+                .unwrap_or(LogLevel::Info),
             is_shown_elsewhere: clients.contains(&event.node) && message.starts_with('{'),
             message: cut(&message, 300),
             lines: vec![text],

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rustc_hash::FxHashMap;
 
-use super::segments::{self, Connections, Role, Segment};
-use super::trace::{Kind, Trace};
+use super::segments::{self, SegmentRole, TcpConnections, TcpSegment};
+use super::trace::{EventKind, Trace};
 
 /// One message. Its fields refer to events by index.
 #[derive(Clone, Debug)]
-pub(super) struct Message {
+pub(super) struct TracedMessage {
     /// An index into [`Messages::kinds`].
     pub(super) kind: usize,
     pub(super) from: usize,
@@ -17,17 +17,17 @@ pub(super) struct Message {
     pub(super) is_answer: bool,
     pub(super) sent: usize,
     pub(super) arrived: Option<usize>,
-    pub(super) lost: Option<Loss>,
+    pub(super) lost: Option<MessageLoss>,
     pub(super) is_copy: bool,
     /// The answer to a request.
     pub(super) answer: Option<usize>,
     pub(super) bytes: u64,
-    pub(super) role: Role,
+    pub(super) role: SegmentRole,
     /// Whether more data followed on its connection, so that it needs no answer of its own.
     pub(super) is_continued: bool,
 }
 
-impl Message {
+impl TracedMessage {
     /// Returns whether it was lost at random, not by a partition or a node that was down.
     pub(super) fn is_accident(&self) -> bool {
         let causes = ["Random", "Rule", "QueueFull", "InboxFull", "BacklogFull"];
@@ -37,17 +37,17 @@ impl Message {
     /// Returns whether a step tells of it. What TCP sends by itself counts only if its loss is a fault or keeps a client out.
     fn begins_step(&self) -> bool {
         match self.role {
-            Role::Call | Role::Data => !self.is_answer,
-            Role::Connect => self.lost.is_some(),
-            Role::Refusal | Role::Reset => true,
-            Role::Control | Role::Resent => self.is_accident(),
+            SegmentRole::Call | SegmentRole::Data => !self.is_answer,
+            SegmentRole::Connect => self.lost.is_some(),
+            SegmentRole::Refusal | SegmentRole::Reset => true,
+            SegmentRole::Control | SegmentRole::Resent => self.is_accident(),
         }
     }
 }
 
 /// The loss of a message.
 #[derive(Clone, Debug)]
-pub(super) struct Loss {
+pub(super) struct MessageLoss {
     pub(super) at: usize,
     pub(super) why: String,
 }
@@ -61,7 +61,7 @@ pub(super) struct Exchange {
 }
 
 pub(super) struct Messages {
-    pub(super) all: Vec<Message>,
+    pub(super) all: Vec<TracedMessage>,
     pub(super) kinds: Vec<String>,
     pub(super) exchanges: Vec<Exchange>,
     /// The typical latency of a message, in nanoseconds.
@@ -73,25 +73,25 @@ const MIN_DELAY: u64 = 100_000;
 
 impl Messages {
     pub(super) fn of(trace: &Trace<'_>) -> Messages {
-        let mut reader = Reader {
+        let mut reader = MessageReader {
             trace,
             all: Vec::new(),
             kinds: BTreeMap::new(),
             sent: FxHashMap::default(),
-            connections: Connections::default(),
+            connections: TcpConnections::default(),
         };
-        let mut pairs = Pairs::default();
+        let mut pairs = ReplyMatcher::default();
         for (index, event) in trace.events.iter().enumerate() {
             match event.kind {
-                Kind::Spawn => _ = pairs.spawned.insert(event.task, index),
-                Kind::Send => {
+                EventKind::Spawn => _ = pairs.spawned.insert(event.task, index),
+                EventKind::Send => {
                     let message = reader.send(index);
-                    if reader.all[message].is_answer && reader.all[message].role == Role::Call {
+                    if reader.all[message].is_answer && reader.all[message].role == SegmentRole::Call {
                         pairs.answer(&mut reader, message);
                     }
                 }
-                Kind::Drop => reader.lose(index),
-                Kind::Deliver => {
+                EventKind::Drop => reader.lose(index),
+                EventKind::Deliver => {
                     if let Some(message) = reader.arrive(index) {
                         pairs.arrived(&reader, message, index);
                     }
@@ -100,7 +100,7 @@ impl Messages {
             }
         }
         reader.name_variants();
-        let Reader { all, kinds, .. } = reader;
+        let MessageReader { all, kinds, .. } = reader;
         let mut names = vec![String::new(); kinds.len()];
         kinds.into_iter().for_each(|(name, index)| names[index] = name);
         let usual_delay = usual_delay(trace, &all);
@@ -115,31 +115,31 @@ impl Messages {
     }
 
     /// Returns whether a message took much longer than others.
-    pub(super) fn is_late(&self, trace: &Trace<'_>, message: &Message) -> bool {
+    pub(super) fn is_late(&self, trace: &Trace<'_>, message: &TracedMessage) -> bool {
         self.delay(trace, message).is_some_and(|delay| delay > (8 * self.usual_delay).max(5_000_000))
     }
 
     /// Returns the time that a message took, in nanoseconds.
-    pub(super) fn delay(&self, trace: &Trace<'_>, message: &Message) -> Option<u64> {
+    pub(super) fn delay(&self, trace: &Trace<'_>, message: &TracedMessage) -> Option<u64> {
         Some(trace.events[message.arrived?].at.saturating_sub(trace.events[message.sent].at))
     }
 }
 
-struct Reader<'a, 'b> {
+struct MessageReader<'a, 'b> {
     trace: &'b Trace<'a>,
-    all: Vec<Message>,
+    all: Vec<TracedMessage>,
     kinds: BTreeMap<String, usize>,
     /// The messages by their send event.
     sent: FxHashMap<usize, usize>,
-    connections: Connections,
+    connections: TcpConnections,
 }
 
-impl Reader<'_, '_> {
+impl MessageReader<'_, '_> {
     fn send(&mut self, index: usize) -> usize {
         let detail = self.trace.detail(index);
         let (from, to) = (self.trace.events[index].node, self.trace.node(&detail.to).unwrap_or(0));
         let (next, own) = (self.kinds.len(), self.all.len());
-        let Segment { role, answers, continues } = self.connections.send(own, from, to, &detail);
+        let TcpSegment { role, answers, continues } = self.connections.send(own, from, to, &detail);
         if let Some(earlier) = continues {
             self.all[earlier].is_continued = true;
         }
@@ -150,7 +150,7 @@ impl Reader<'_, '_> {
             }
             None => *self.kinds.entry(segments::kind(role, &detail)).or_insert(next),
         };
-        let message = Message {
+        let message = TracedMessage {
             kind,
             from,
             to,
@@ -171,7 +171,8 @@ impl Reader<'_, '_> {
 
     /// Divides each kind of request that is an envelope for several variants: `Packet Vote`, `Packet Ping`.
     fn name_variants(&mut self) {
-        let requests = self.all.iter().enumerate().filter(|(_, it)| it.role == Role::Call && !it.is_answer);
+        let requests =
+            self.all.iter().enumerate().filter(|(_, it)| it.role == SegmentRole::Call && !it.is_answer);
         let mut variants: BTreeMap<usize, BTreeMap<String, Vec<usize>>> = BTreeMap::new();
         for (index, request) in requests {
             let detail = self.trace.detail(request.sent);
@@ -202,7 +203,7 @@ impl Reader<'_, '_> {
     fn lose(&mut self, index: usize) {
         if let Some(message) = self.message(index) {
             let why = self.trace.detail(index).why.into_owned();
-            self.all[message].lost = Some(Loss { at: index, why });
+            self.all[message].lost = Some(MessageLoss { at: index, why });
         }
     }
 
@@ -210,7 +211,7 @@ impl Reader<'_, '_> {
     fn arrive(&mut self, index: usize) -> Option<usize> {
         let mut message = self.message(index)?;
         if self.all[message].arrived.is_some() {
-            self.all.push(Message { is_copy: true, answer: None, ..self.all[message].clone() });
+            self.all.push(TracedMessage { is_copy: true, answer: None, ..self.all[message].clone() });
             message = self.all.len() - 1;
         }
         self.all[message].arrived = Some(index);
@@ -230,30 +231,30 @@ fn variant(payload: &str) -> Option<&str> {
 
 /// Finds the request of an answer.
 #[derive(Default)]
-struct Pairs {
+struct ReplyMatcher {
     /// The start of each task.
     spawned: FxHashMap<u64, usize>,
     /// The requests without an answer, by client, server and kind, with their arrivals.
     open: FxHashMap<(usize, usize, usize), VecDeque<(usize, usize)>>,
 }
 
-impl Pairs {
-    fn arrived(&mut self, reader: &Reader<'_, '_>, message: usize, index: usize) {
-        let Message { from, to, kind, is_answer, role, .. } = reader.all[message];
-        if !is_answer && role == Role::Call {
+impl ReplyMatcher {
+    fn arrived(&mut self, reader: &MessageReader<'_, '_>, message: usize, index: usize) {
+        let TracedMessage { from, to, kind, is_answer, role, .. } = reader.all[message];
+        if !is_answer && role == SegmentRole::Call {
             self.open.entry((from, to, kind)).or_default().push_back((message, index));
         }
     }
 
     /// Usually the request spawned the replying task; otherwise assume the oldest request.
-    fn answer(&mut self, reader: &mut Reader<'_, '_>, answer: usize) {
-        let Message { from, to, kind, sent, .. } = reader.all[answer];
+    fn answer(&mut self, reader: &mut MessageReader<'_, '_>, answer: usize) {
+        let TracedMessage { from, to, kind, sent, .. } = reader.all[answer];
         let Some(waiting) = self.open.get_mut(&(to, from, kind)) else { return };
         let events = &reader.trace.events;
         let task = events[sent].cause.map(|cause| events[cause].task);
         let start = task.and_then(|task| self.spawned.get(&task).copied());
         let request = start.and_then(|start| {
-            reader.trace.causes(start).take(8).find(|cause| events[*cause].kind == Kind::Deliver)
+            reader.trace.causes(start).take(8).find(|cause| events[*cause].kind == EventKind::Deliver)
         });
         let position = waiting.iter().position(|(_, arrival)| Some(*arrival) == request).unwrap_or(0);
         if let Some((request, _)) = waiting.remove(position) {
@@ -262,7 +263,7 @@ impl Pairs {
     }
 }
 
-fn usual_delay(trace: &Trace<'_>, all: &[Message]) -> u64 {
+fn usual_delay(trace: &Trace<'_>, all: &[TracedMessage]) -> u64 {
     let at = |index: usize| trace.events[index].at;
     let delays = all.iter().filter_map(|message| Some(at(message.arrived?).saturating_sub(at(message.sent))));
     let mut delays: Vec<u64> = delays.collect();
@@ -271,7 +272,7 @@ fn usual_delay(trace: &Trace<'_>, all: &[Message]) -> u64 {
 }
 
 /// Joins the requests of one kind that a node sends to several others at about the same time.
-fn exchanges(trace: &Trace<'_>, all: &[Message], usual_delay: u64) -> Vec<Exchange> {
+fn exchanges(trace: &Trace<'_>, all: &[TracedMessage], usual_delay: u64) -> Vec<Exchange> {
     let mut answered = std::collections::BTreeSet::new();
     answered.extend(all.iter().filter(|message| message.is_answer).map(|message| message.kind));
     let mut exchanges: Vec<Exchange> = Vec::new();

@@ -37,20 +37,20 @@ use serde::Serialize;
 
 use self::breakpoint::debug_options;
 pub(crate) use self::campaign::CampaignPage;
-use self::cluster::Cluster;
+use self::cluster::ClusterView;
 use self::comparison::{first_difference, mark_difference, second_run};
 use self::data::{MAX_EVENTS, run_data};
 use self::drawn::RunData;
-use self::failures::{Failure, failures};
+use self::failures::{PrintedFailure, failures};
 pub use self::history::{HistoryPage, Operation, circle};
 use self::messages::Messages;
 use self::past::past;
 use self::spans::spans;
-use self::steps::{Run, Step, steps};
+use self::steps::{ParsedRun, ReportStep, steps};
 use self::trace::Trace;
-use self::trail::Subject;
+use self::trail::TrailSubject;
 use self::words::{cut, time};
-use crate::diagnosis::explain::{DecisiveStep, Explanation, Moment};
+use crate::diagnosis::explain::{DecisiveStep, Explanation, FailureEstimate};
 use crate::outcome::{Clue, RunResult, Violation, ViolationKind};
 use crate::report;
 
@@ -60,7 +60,7 @@ const MANY_LOG_LINES: usize = 30;
 /// The input for a run's HTML report. Only `trace` is required.
 #[derive(Default)]
 #[doc(hidden)]
-pub struct Page<'a> {
+pub struct HtmlReport<'a> {
     /// The trace, as JSON lines.
     pub trace: &'a str,
     /// The name of the trace's file, if the run is not known.
@@ -83,12 +83,12 @@ pub struct Page<'a> {
 
 /// What the terminal shows of a run's trace.
 #[derive(Default)]
-pub(crate) struct Excerpt {
+pub(crate) struct TraceExcerpt {
     pub(crate) text: String,
     debug_options: Option<String>,
 }
 
-impl Excerpt {
+impl TraceExcerpt {
     /// Returns the arguments of the command that debugs the failure, if its server is known.
     pub(crate) fn debug(&self, reference: &str) -> Option<String> {
         self.debug_options.as_ref().map(|options| format!("debug {reference} {options}"))
@@ -101,14 +101,14 @@ impl Excerpt {
 
 /// The data that is embedded in the HTML report as JSON, for its scripts to display.
 #[derive(Default, Serialize)]
-struct Data<'a> {
+struct EmbeddedJson<'a> {
     title: String,
     verdict: String,
     /// Whether the run failed.
     failed: bool,
     /// The failed tests or program exits. If there are any, they form the headline in place of the
     /// first line of `witness`.
-    failures: Vec<Failure>,
+    failures: Vec<PrintedFailure>,
     /// The titles of the failures that this report does not explain.
     other_failures: Vec<String>,
     /// The evidence, the most important line first.
@@ -135,15 +135,15 @@ struct Data<'a> {
     untimed: bool,
     /// Whether the second run is hidden at first.
     hides_other: bool,
-    curve: &'a [Moment],
+    curve: &'a [FailureEstimate],
     decision: Option<&'a DecisiveStep>,
     runs: Vec<RunData>,
-    cluster: Option<Cluster>,
+    cluster: Option<ClusterView>,
     /// The lanes of a run that has operations but no `cluster`.
-    timeline: Option<Cluster>,
+    timeline: Option<ClusterView>,
 }
 
-impl Page<'_> {
+impl HtmlReport<'_> {
     /// Returns the HTML.
     ///
     /// # Errors
@@ -162,7 +162,7 @@ impl Page<'_> {
         let silence =
             silence::confirm(&mut past, &trace, &messages, &spans, other.as_ref().map(|(_, other)| other));
         let witness = violation.map(report::witness).unwrap_or_default();
-        let run = Run {
+        let run = ParsedRun {
             trace: &trace,
             messages: &messages,
             spans: &spans,
@@ -181,7 +181,7 @@ impl Page<'_> {
             runs.push(second_run(name, other, &trace, difference.unwrap_or(0), trace.events[past.end].at));
         }
         let title = self.outcome.map_or_else(|| self.title.to_owned(), report::run_name);
-        let data = Data {
+        let data = EmbeddedJson {
             verdict: self.outcome.map_or_else(|| verdict(violation), report::label),
             failed: violation.is_some(),
             failures: self.outcome.filter(|_| cluster.is_some()).map(failures).unwrap_or_default(),
@@ -205,14 +205,14 @@ impl Page<'_> {
             curve: self.explanation.map_or(&[], |explanation| &explanation.curve),
             decision: self.explanation.and_then(|explanation| explanation.step.as_ref()),
             timeline: (cluster.is_none() && spans.iter().any(|it| it.client.is_some()))
-                .then(|| Cluster::without_logs(&run, self.outcome)),
+                .then(|| ClusterView::without_logs(&run, self.outcome)),
             title,
             runs,
             cluster,
             hides_other: self.hides_other,
-            ..Data::default()
+            ..EmbeddedJson::default()
         };
-        Ok(document::page(&data.title, &data, document::Kind::Run))
+        Ok(document::page(&data.title, &data, document::ReportKind::Run))
     }
 
     /// Formats the steps most relevant to the failure as terminal lines, such as
@@ -220,27 +220,27 @@ impl Page<'_> {
     ///
     /// # Errors
     /// If the text is not a trace.
-    pub(crate) fn cause(&self) -> Result<Excerpt, String> {
+    pub(crate) fn cause(&self) -> Result<TraceExcerpt, String> {
         self.with_run(|run| {
             let mut steps = steps(run);
             let text = match self.cluster(run, None, &mut steps) {
                 Some(cluster) => cause::of_cluster(run, &steps, &cluster),
                 None => {
-                    let timeline = Cluster::without_logs(run, self.outcome);
+                    let timeline = ClusterView::without_logs(run, self.outcome);
                     cause::of_linked_run(
                         run,
                         &steps,
                         &waits(run.trace, run.witness),
-                        timeline.trail(Subject::Dispute),
+                        timeline.trail(TrailSubject::Dispute),
                     )
                 }
             };
-            Excerpt { text, debug_options: debug_options(run, self.outcome) }
+            TraceExcerpt { text, debug_options: debug_options(run, self.outcome) }
         })
     }
 
-    /// Parses and analyses the trace, then calls `look` with the resulting `Run`.
-    fn with_run<T>(&self, look: impl FnOnce(&Run<'_, '_>) -> T) -> Result<T, String> {
+    /// Parses and analyses the trace, then calls `look` with the resulting `ParsedRun`.
+    fn with_run<T>(&self, look: impl FnOnce(&ParsedRun<'_, '_>) -> T) -> Result<T, String> {
         let trace = Trace::read(self.trace)?;
         let found = finding(&trace);
         let violation = self.outcome.and_then(|outcome| outcome.violation()).or(found.as_ref());
@@ -248,7 +248,7 @@ impl Page<'_> {
         let past = past(&trace, &spans, violation, messages.usual_delay);
         let witness = violation.map(report::witness).unwrap_or_default();
         let is_reduced = self.summary.is_some();
-        let run = Run {
+        let run = ParsedRun {
             trace: &trace,
             messages: &messages,
             spans: &spans,
@@ -263,7 +263,8 @@ impl Page<'_> {
     /// Returns whether the report of this failure should include a passing run for comparison.
     pub(crate) fn needs_comparison(&self) -> bool {
         let Some(outcome) = self.outcome.filter(|outcome| outcome.verdict.is_failure()) else { return false };
-        let is_explained = |run: &Run<'_, '_>| Cluster::of(run, None, self.outcome).is_explained_by_trail;
+        let is_explained =
+            |run: &ParsedRun<'_, '_>| ClusterView::of(run, None, self.outcome).is_explained_by_trail;
         !outcome.profile.is_explained_by_logs()
             || outcome.violation().is_some_and(Violation::is_of_history)
             || self.with_run(is_explained) != Ok(true)
@@ -272,16 +273,16 @@ impl Page<'_> {
     /// Returns the overview of a run of real servers, and weighs its steps accordingly.
     fn cluster(
         &self,
-        run: &Run<'_, '_>,
+        run: &ParsedRun<'_, '_>,
         passing: Option<&Trace<'_>>,
-        steps: &mut Vec<Step>,
-    ) -> Option<Cluster> {
+        steps: &mut Vec<ReportStep>,
+    ) -> Option<ClusterView> {
         // Of a trace alone, the story is unknown.
-        let has_many_logs = || run.trace.of_kind(trace::Kind::Log).count() >= MANY_LOG_LINES;
+        let has_many_logs = || run.trace.of_kind(trace::EventKind::Log).count() >= MANY_LOG_LINES;
         let is_cluster =
             self.outcome.map_or_else(has_many_logs, |outcome| outcome.profile.is_explained_by_logs());
         is_cluster
-            .then(|| Cluster::of(run, passing, self.outcome))
+            .then(|| ClusterView::of(run, passing, self.outcome))
             .inspect(|cluster| cluster.weigh(run.trace, steps))
     }
 
@@ -307,7 +308,7 @@ impl Page<'_> {
 
 /// Returns the violation that the trace itself reports, for one whose run is not known.
 fn finding(trace: &Trace<'_>) -> Option<Violation> {
-    let index = trace.events.iter().position(|event| event.kind == trace::Kind::Finding)?;
+    let index = trace.events.iter().position(|event| event.kind == trace::EventKind::Finding)?;
     let detail = trace.detail(index);
     let message = detail.message.strip_prefix("story: ").unwrap_or(&detail.message);
     let (claim, witness) = message.split_once(": ").unwrap_or((message, message));
@@ -325,7 +326,7 @@ fn check_name(violation: &Violation) -> &str {
 
 /// Returns what the tasks of a stalled run wait for, unless the witness has it. The story itself only waits for the recovery.
 fn waits(trace: &Trace<'_>, witness: &[String]) -> Vec<String> {
-    let waits = (0..trace.events.len()).filter(|index| trace.events[*index].kind == trace::Kind::Wait);
+    let waits = (0..trace.events.len()).filter(|index| trace.events[*index].kind == trace::EventKind::Wait);
     let waits: Vec<String> = waits.map(|index| cut(&trace.detail(index).message, 400)).collect();
     if waits.first().is_some_and(|first| witness.contains(first)) {
         return Vec::new();

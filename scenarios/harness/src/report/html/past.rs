@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 
-use super::explained::Explained;
+use super::explained::LocatedDispute;
 use super::spans::Span;
-use super::trace::{Kind, Trace};
+use super::trace::{EventKind, Trace};
 use crate::outcome::Violation;
 
 /// How the violation came about. Events are given by index.
 #[derive(Debug, Default)]
-pub(super) struct Past {
+pub(super) struct CausalPast {
     /// The event at which the run went wrong; without a violation, the last one.
     pub(super) end: usize,
     /// The node on which it happened; 0 is the test itself.
@@ -23,7 +23,7 @@ pub(super) struct Past {
     /// For each node that was active later: its last event in the causal past of the deciding node.
     pub(super) known: BTreeMap<usize, usize>,
     /// What the checker found out about a violated history.
-    pub(super) explained: Option<Explained>,
+    pub(super) explained: Option<LocatedDispute>,
 }
 
 /// The most messages in a chain of causes.
@@ -35,13 +35,13 @@ pub(super) fn past(
     spans: &[Span],
     violation: Option<&Violation>,
     usual_delay: u64,
-) -> Past {
-    let mut past = Past { end: trace.events.len() - 1, ..Past::default() };
-    let found = trace.events.iter().position(|event| event.kind == Kind::Finding);
+) -> CausalPast {
+    let mut past = CausalPast { end: trace.events.len() - 1, ..CausalPast::default() };
+    let found = trace.events.iter().position(|event| event.kind == EventKind::Finding);
     let Some(violation) = violation else { return past };
     let is_its_own =
-        |it: &Explained| violation.is_of_history() || found.is_none() && !it.dispute.is_secondary;
-    past.explained = Explained::of(trace, spans).filter(is_its_own);
+        |it: &LocatedDispute| violation.is_of_history() || found.is_none() && !it.dispute.is_secondary;
+    past.explained = LocatedDispute::of(trace, spans).filter(is_its_own);
     let answer = past.explained.as_ref().and_then(|explained| spans[explained.culprit].last);
     past.end = answer.or(found).unwrap_or(past.end);
     let mut start = past.end;
@@ -60,7 +60,7 @@ pub(super) fn past(
     past.chain = chain(trace, start, usual_delay);
     let decided = match past.explained {
         // The server had decided when it sent its answer.
-        Some(_) => past.chain.iter().copied().find(|index| trace.events[*index].kind == Kind::Send),
+        Some(_) => past.chain.iter().copied().find(|index| trace.events[*index].kind == EventKind::Send),
         None => None,
     };
     let decided = decided.unwrap_or(start);
@@ -80,7 +80,7 @@ fn named(trace: &Trace<'_>, violation: &Violation) -> Option<usize> {
 /// Follows the causes back to a client's request or a long wait; earlier events are merely predecessors.
 fn chain(trace: &Trace<'_>, start: usize, usual_delay: u64) -> Vec<usize> {
     let clients: BTreeSet<usize> =
-        trace.events.iter().filter(|event| event.kind == Kind::Client).map(|event| event.node).collect();
+        trace.events.iter().filter(|event| event.kind == EventKind::Client).map(|event| event.node).collect();
     let mut chain = vec![start];
     let mut hops = 0;
     for index in trace.causes(start) {
@@ -88,12 +88,12 @@ fn chain(trace: &Trace<'_>, start: usize, usual_delay: u64) -> Vec<usize> {
         chain.push(index);
         let waited = event.cause.map_or(0, |cause| event.at.saturating_sub(trace.events[cause].at));
         let begins = match event.kind {
-            Kind::Send => {
+            EventKind::Send => {
                 hops += 1;
                 hops == MAX_HOPS || clients.contains(&event.node)
             }
-            Kind::Timer => waited > 20 * usual_delay,
-            Kind::Run => event.node == 0,
+            EventKind::Timer => waited > 20 * usual_delay,
+            EventKind::Run => event.node == 0,
             _ => false,
         };
         if begins {
@@ -111,7 +111,11 @@ fn known(trace: &Trace<'_>, decided: usize, own: usize, usual_delay: u64) -> BTr
     let before: Vec<Option<usize>> = trace.events[..=decided]
         .iter()
         .enumerate()
-        .map(|(index, event)| if event.kind == Kind::Run { latest.insert(event.node, index) } else { None })
+        .map(
+            |(index, event)| {
+                if event.kind == EventKind::Run { latest.insert(event.node, index) } else { None }
+            },
+        )
         .collect();
     let mut is_known = vec![false; decided + 1];
     let mut known: BTreeMap<usize, usize> = BTreeMap::new();
@@ -127,7 +131,7 @@ fn known(trace: &Trace<'_>, decided: usize, own: usize, usual_delay: u64) -> BTr
     }
     let mut sent: BTreeMap<usize, usize> = BTreeMap::new();
     for (index, event) in
-        trace.events[..decided].iter().enumerate().filter(|(_, event)| event.kind == Kind::Send)
+        trace.events[..decided].iter().enumerate().filter(|(_, event)| event.kind == EventKind::Send)
     {
         sent.insert(event.node, index);
     }

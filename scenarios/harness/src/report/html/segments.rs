@@ -2,11 +2,11 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::trace::Detail;
+use super::trace::EventDetail;
 
 /// What a message is to a reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Role {
+pub(super) enum SegmentRole {
     /// A typed call, or its reply.
     Call,
     /// Bytes of a stream or a datagram.
@@ -22,78 +22,84 @@ pub(super) enum Role {
 
 /// One direction of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-struct Flow {
+struct TcpFlow {
     from: (usize, u64),
     to: (usize, u64),
 }
 
 /// The connections of a run so far.
 #[derive(Default)]
-pub(super) struct Connections {
+pub(super) struct TcpConnections {
     /// The direction from each client to its server, with whether the server has accepted.
-    opened: FxHashMap<Flow, bool>,
+    opened: FxHashMap<TcpFlow, bool>,
     /// The latest data of each client that has no answer.
-    unanswered: FxHashMap<Flow, usize>,
-    sent: FxHashSet<(Flow, u64)>,
+    unanswered: FxHashMap<TcpFlow, usize>,
+    sent: FxHashSet<(TcpFlow, u64)>,
 }
 
 /// A message that was classified.
-pub(super) struct Segment {
-    pub(super) role: Role,
+pub(super) struct TcpSegment {
+    pub(super) role: SegmentRole,
     /// The data that it answers.
     pub(super) answers: Option<usize>,
     /// Earlier data without an answer that it continues.
     pub(super) continues: Option<usize>,
 }
 
-impl Connections {
+impl TcpConnections {
     /// Classifies the message with this index.
-    pub(super) fn send(&mut self, message: usize, from: usize, to: usize, detail: &Detail<'_>) -> Segment {
-        let flow = Flow { from: (from, detail.from_port), to: (to, detail.to_port) };
-        let back = Flow { from: flow.to, to: flow.from };
+    pub(super) fn send(
+        &mut self,
+        message: usize,
+        from: usize,
+        to: usize,
+        detail: &EventDetail<'_>,
+    ) -> TcpSegment {
+        let flow = TcpFlow { from: (from, detail.from_port), to: (to, detail.to_port) };
+        let back = TcpFlow { from: flow.to, to: flow.from };
         let (mut answers, mut continues) = (None, None);
         let role = match &*detail.kind {
-            "udp" => Role::Data,
+            "udp" => SegmentRole::Data,
             "tcp syn" => {
                 self.opened.insert(flow, false);
                 self.unanswered.remove(&flow);
-                Role::Connect
+                SegmentRole::Connect
             }
             "tcp syn-ack" => {
                 self.opened.insert(back, true);
-                Role::Control
+                SegmentRole::Control
             }
-            "tcp rst" if self.opened.get(&back) == Some(&false) => Role::Refusal,
-            "tcp rst" => Role::Reset,
-            "tcp data" if detail.seq.is_some_and(|seq| !self.sent.insert((flow, seq))) => Role::Resent,
+            "tcp rst" if self.opened.get(&back) == Some(&false) => SegmentRole::Refusal,
+            "tcp rst" => SegmentRole::Reset,
+            "tcp data" if detail.seq.is_some_and(|seq| !self.sent.insert((flow, seq))) => SegmentRole::Resent,
             "tcp data" => {
                 if self.opened.contains_key(&flow) {
                     continues = self.unanswered.insert(flow, message);
                 } else {
                     answers = self.unanswered.remove(&back);
                 }
-                Role::Data
+                SegmentRole::Data
             }
-            "tcp ack" | "tcp fin" | "tcp probe" | "icmp" => Role::Control,
-            _ => Role::Call,
+            "tcp ack" | "tcp fin" | "tcp probe" | "icmp" => SegmentRole::Control,
+            _ => SegmentRole::Call,
         };
-        Segment { role, answers, continues }
+        TcpSegment { role, answers, continues }
     }
 }
 
 /// Returns the name by which a message is grouped with others: for text, its first word.
-pub(super) fn kind(role: Role, detail: &Detail<'_>) -> String {
+pub(super) fn kind(role: SegmentRole, detail: &EventDetail<'_>) -> String {
     let word =
         detail.payload.trim_start_matches('"').split(|c: char| !c.is_ascii_alphabetic() && c != '_').next();
     let is_dump = detail.payload.split(' ').next().is_some_and(|first| u8::from_str_radix(first, 16).is_ok());
     match role {
-        Role::Data | Role::Resent => {
+        SegmentRole::Data | SegmentRole::Resent => {
             word.filter(|word| (2..20).contains(&word.len()) && !is_dump).unwrap_or(&detail.kind)
         }
-        Role::Connect => "failed connection",
-        Role::Refusal => "refused connection",
-        Role::Reset => "reset",
-        Role::Call | Role::Control => &detail.kind,
+        SegmentRole::Connect => "failed connection",
+        SegmentRole::Refusal => "refused connection",
+        SegmentRole::Reset => "reset",
+        SegmentRole::Call | SegmentRole::Control => &detail.kind,
     }
     .to_owned()
 }

@@ -2,28 +2,28 @@
 //!
 //! A silence alone is no cause. It is shown if faults made it, and a run without them both breaks the silence and holds.
 
-use super::messages::{Message, Messages};
-use super::past::Past;
-use super::spans::{Span, What};
+use super::messages::{Messages, TracedMessage};
+use super::past::CausalPast;
+use super::spans::{Span, SpanKind};
 use super::trace::Trace;
 use super::words::{list, time};
 
 /// Keeps in `past.known` the servers whose silence the passing run `other` confirms, and describes it.
 pub(super) fn confirm(
-    past: &mut Past,
+    past: &mut CausalPast,
     trace: &Trace<'_>,
     messages: &Messages,
     spans: &[Span],
     other: Option<&Trace<'_>>,
 ) -> Option<String> {
-    let Past { end, decided_by, .. } = *past;
+    let CausalPast { end, decided_by, .. } = *past;
     let now = trace.events[end].at;
-    let is_client = |node| spans.iter().any(|span| span.what == What::Operation && span.node == node);
+    let is_client = |node| spans.iter().any(|span| span.what == SpanKind::Operation && span.node == node);
     let other = other.map(|other| (other, Messages::of(other)));
     past.known.retain(|node, last| {
         let since = trace.events[*last].at;
         // A node that was down missed messages for another reason.
-        let is_missed = |message: &Message| {
+        let is_missed = |message: &TracedMessage| {
             let is_lost =
                 message.lost.as_ref().is_some_and(|loss| !matches!(&*loss.why, "NodeDown" | "NoListener"));
             is_lost

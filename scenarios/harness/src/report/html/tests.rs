@@ -4,12 +4,12 @@ use std::fmt::Write;
 
 use serde_json::{Value, json};
 
-use super::Page;
+use super::HtmlReport;
 use super::data::MAX_EVENTS;
 use crate::outcome::{RunResult, Verdict, Violation};
 
 /// Renders the report and extracts its embedded JSON data.
-fn data(page: &Page<'_>) -> Value {
+fn data(page: &HtmlReport<'_>) -> Value {
     let html = page.html().unwrap();
     let (_, data) = html.split_once("id=\"data\">").unwrap();
     serde_json::from_str(data.split_once("</script>").unwrap().0).unwrap()
@@ -41,7 +41,7 @@ fn trace(count: u64) -> String {
 
 #[test]
 fn a_trace_alone_has_a_violation_with_its_causes() {
-    let data = data(&Page { trace: &trace(3), title: "t", ..Page::default() });
+    let data = data(&HtmlReport { trace: &trace(3), title: "t", ..HtmlReport::default() });
     assert_eq!((&data["violated"], &data["witness"][0]), (&"x stays".into(), &"it went".into()));
     let run = &data["runs"][0];
     assert_eq!(run["chain"], json!([6, 5, 4]), "the finding, the arrival and the sending");
@@ -53,7 +53,7 @@ fn a_trace_alone_has_a_violation_with_its_causes() {
 #[test]
 fn a_large_run_is_reduced_to_what_happened_last() {
     let count = MAX_EVENTS as u64;
-    let data = data(&Page { trace: &trace(count), ..Page::default() });
+    let data = data(&HtmlReport { trace: &trace(count), ..HtmlReport::default() });
     let run = &data["runs"][0];
     let (steps, events) = (run["steps"].as_array().unwrap(), run["events"]["at"].as_array().unwrap());
     assert!(events.len() <= MAX_EVENTS && events.len() > MAX_EVENTS / 3, "{} events", events.len());
@@ -66,7 +66,7 @@ fn a_large_run_is_reduced_to_what_happened_last() {
 #[test]
 fn two_runs_are_compared() {
     let (one, other) = (trace(3), trace(3).replace(r#""bytes":1"#, r#""bytes":9"#));
-    let data = data(&Page { trace: &one, other: Some(("another", &other)), ..Page::default() });
+    let data = data(&HtmlReport { trace: &one, other: Some(("another", &other)), ..HtmlReport::default() });
     for run in data["runs"].as_array().unwrap() {
         let steps = run["steps"].as_array().unwrap();
         let different = steps.iter().find(|step| step["look"] == "difference").unwrap();
@@ -107,8 +107,12 @@ fn a_cluster_is_told_by_its_faults_results_and_unusual_lines() {
     let outcome =
         RunResult::lost("s.toml", 1, None, Verdict::Safety, Violation::new("linearizable", "c", "w"));
     let passing = cluster(&[usual]);
-    let page =
-        Page { trace: &trace, outcome: Some(&outcome), other: Some(("", &passing)), ..Page::default() };
+    let page = HtmlReport {
+        trace: &trace,
+        outcome: Some(&outcome),
+        other: Some(("", &passing)),
+        ..HtmlReport::default()
+    };
     let cluster = &data(&page)["cluster"];
     let lines = |index: &Value| cluster["logs"][index.as_u64().unwrap() as usize]["lines"].clone();
     let chosen: Value = cluster["key_lines"].as_array().unwrap().iter().map(lines).collect();
@@ -124,6 +128,6 @@ fn a_cluster_is_told_by_its_faults_results_and_unusual_lines() {
 fn an_error_of_several_lines_is_one_readable_step() {
     let error = json!({"at": 0, "node": "b", "event": "error", "message": "exit code 1\n  bad log\n\n  bye"});
     let trace = format!("{error}\n{}", trace(1));
-    let cause = Page { trace: &trace, ..Page::default() }.cause().unwrap().text;
+    let cause = HtmlReport { trace: &trace, ..HtmlReport::default() }.cause().unwrap().text;
     assert!(cause.contains("ends with an error: exit code 1 | bad log | bye"), "{cause}");
 }

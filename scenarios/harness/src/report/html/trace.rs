@@ -7,12 +7,12 @@ use rustc_hash::FxHashMap;
 use serde::Deserialize;
 
 use crate::story::context::evidence::for_reports::{ANSWERED_BY, FAILING_STACK};
-use crate::support::log_line::Line;
+use crate::support::log_line::LogLine;
 
 /// A kind of event: the values of `event`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Kind {
+pub(super) enum EventKind {
     Spawn,
     Run,
     Exit,
@@ -47,18 +47,18 @@ pub(super) enum Kind {
     Other,
 }
 
-impl Kind {
+impl EventKind {
     /// Tells apart the states and log lines that reports treat specially.
-    fn refined(self, line: &str) -> Kind {
-        let detail = || serde_json::from_str::<Detail<'_>>(line).unwrap_or_default();
+    fn refined(self, line: &str) -> EventKind {
+        let detail = || serde_json::from_str::<EventDetail<'_>>(line).unwrap_or_default();
         match self {
-            Kind::State => match &*detail().name {
-                "progress" => Kind::Progress,
-                FAILING_STACK => Kind::Stack,
-                ANSWERED_BY => Kind::Answerer,
+            EventKind::State => match &*detail().name {
+                "progress" => EventKind::Progress,
+                FAILING_STACK => EventKind::Stack,
+                ANSWERED_BY => EventKind::Answerer,
                 _ => self,
             },
-            Kind::Log if Line::is_sdk_message(detail().message.as_bytes()) => Kind::SdkMessage,
+            EventKind::Log if LogLine::is_sdk_message(detail().message.as_bytes()) => EventKind::SdkMessage,
             _ => self,
         }
     }
@@ -66,13 +66,13 @@ impl Kind {
 
 /// What every line has.
 #[derive(Deserialize)]
-struct Head<'a> {
+struct EventHeader<'a> {
     #[serde(default)]
     id: u64,
     at: u64,
     #[serde(borrow)]
     node: Cow<'a, str>,
-    event: Kind,
+    event: EventKind,
     #[serde(default)]
     cause: u64,
     #[serde(default)]
@@ -84,7 +84,7 @@ struct Head<'a> {
 /// The fields that only some events have.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Detail<'a> {
+pub(super) struct EventDetail<'a> {
     #[serde(borrow)]
     pub(super) to: Cow<'a, str>,
     #[serde(borrow)]
@@ -125,10 +125,10 @@ pub(super) struct Detail<'a> {
     pub(super) thread: Option<serde_json::Value>,
 }
 
-impl Detail<'_> {
+impl EventDetail<'_> {
     /// Returns the error with which a program has ended, as one line.
     pub(super) fn exit_reason(&self) -> String {
-        let lines = self.message.lines().filter(|line| !Line::is_sdk_message(line.as_bytes()));
+        let lines = self.message.lines().filter(|line| !LogLine::is_sdk_message(line.as_bytes()));
         super::words::join_lines(&Vec::from_iter(lines).join("\n"))
     }
 
@@ -142,13 +142,13 @@ impl Detail<'_> {
 }
 
 /// One event.
-pub(super) struct Event {
+pub(super) struct TraceEvent {
     /// Its number in the trace; 0 for lines that are not events.
     pub(super) id: u64,
     /// Virtual time, in nanoseconds.
     pub(super) at: u64,
     pub(super) node: usize,
-    pub(super) kind: Kind,
+    pub(super) kind: EventKind,
     pub(super) task: u64,
     /// The index of the event that caused it; for a delivery, the send.
     pub(super) cause: Option<usize>,
@@ -158,7 +158,7 @@ pub(super) struct Event {
 /// A line `found`: the disputed value is in the preceding message, or its presence in a file has changed.
 #[derive(Clone, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Sighting {
+pub(super) struct ValueMatch {
     /// The index of the preceding event.
     #[serde(skip)]
     pub(super) event: usize,
@@ -177,9 +177,9 @@ pub(super) struct Sighting {
 /// A trace that has been read.
 pub(super) struct Trace<'a> {
     text: &'a str,
-    pub(super) events: Vec<Event>,
+    pub(super) events: Vec<TraceEvent>,
     /// They are not among the events, so that a run can be compared with one that did not search.
-    pub(super) sightings: Vec<Sighting>,
+    pub(super) value_matches: Vec<ValueMatch>,
     /// The names of the nodes, in the order in which they appear.
     pub(super) nodes: Vec<String>,
 }
@@ -190,7 +190,8 @@ const WORLD: &str = "world";
 impl<'a> Trace<'a> {
     /// Parses a trace. The error names the invalid line.
     pub(super) fn read(text: &'a str) -> Result<Trace<'a>, String> {
-        let mut trace = Trace { text, events: Vec::new(), sightings: Vec::new(), nodes: vec![WORLD.into()] };
+        let mut trace =
+            Trace { text, events: Vec::new(), value_matches: Vec::new(), nodes: vec![WORLD.into()] };
         let mut by_id: FxHashMap<u64, usize> = FxHashMap::default();
         let mut nodes = BTreeMap::from([(WORLD.to_owned(), 0)]);
         let mut start = 0;
@@ -200,7 +201,7 @@ impl<'a> Trace<'a> {
             if line.trim().is_empty() {
                 continue;
             }
-            let head: Head<'_> =
+            let head: EventHeader<'_> =
                 serde_json::from_str(line).map_err(|error| format!("line {}: {error}", number + 1))?;
             let node = nodes.get(&*head.node).copied().unwrap_or_else(|| {
                 trace.nodes.push(head.node.clone().into_owned());
@@ -208,9 +209,9 @@ impl<'a> Trace<'a> {
                 trace.nodes.len() - 1
             });
             let index = trace.events.len();
-            if head.event == Kind::Found {
-                let sighting = serde_json::from_str(line).unwrap_or_default();
-                trace.sightings.push(Sighting { event: index.saturating_sub(1), node, ..sighting });
+            if head.event == EventKind::Found {
+                let value_match = serde_json::from_str(line).unwrap_or_default();
+                trace.value_matches.push(ValueMatch { event: index.saturating_sub(1), node, ..value_match });
                 continue;
             }
             // Causes can only refer to earlier events, so even a corrupt trace has no cycles.
@@ -220,8 +221,8 @@ impl<'a> Trace<'a> {
                 by_id.insert(head.id, index);
             }
             let kind = head.event.refined(line);
-            let Head { id, at, task, .. } = head;
-            trace.events.push(Event { id, at, node, kind, task, cause, line: (from, until) });
+            let EventHeader { id, at, task, .. } = head;
+            trace.events.push(TraceEvent { id, at, node, kind, task, cause, line: (from, until) });
         }
         if trace.events.is_empty() {
             return Err("it has no events".into());
@@ -236,12 +237,12 @@ impl<'a> Trace<'a> {
     }
 
     /// Returns the other fields of an event. Fields of an unexpected type count as absent.
-    pub(super) fn detail(&self, index: usize) -> Detail<'a> {
+    pub(super) fn detail(&self, index: usize) -> EventDetail<'a> {
         serde_json::from_str(self.line(index)).unwrap_or_default()
     }
 
     /// Returns the events of one kind, with their indices.
-    pub(super) fn of_kind(&self, kind: Kind) -> impl Iterator<Item = (usize, &Event)> {
+    pub(super) fn of_kind(&self, kind: EventKind) -> impl Iterator<Item = (usize, &TraceEvent)> {
         self.events.iter().enumerate().filter(move |(_, event)| event.kind == kind)
     }
 
@@ -279,7 +280,7 @@ mod tests {
         let trace = Trace::read(text).unwrap();
         let causes: Vec<_> = trace.events.iter().map(|event| event.cause).collect();
         assert_eq!(causes, [None, Some(0), Some(0)], "a cause that comes later is none");
-        assert_eq!((trace.nodes.len(), trace.events[1].kind), (3, Kind::Other));
+        assert_eq!((trace.nodes.len(), trace.events[1].kind), (3, EventKind::Other));
         assert_eq!((&*trace.detail(0).kind, trace.detail(0).bytes), ("Put \"x\"", 3));
         assert_eq!(&*trace.detail(2).from, "", "a client is a number");
         assert_eq!(Trace::read("{}\n").err().unwrap().split(':').next(), Some("line 1"));

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::chance::Overrides;
 use stormglass_sim::process::EndlessLoop;
 
-use crate::run::mode::Attempt;
-use crate::run::start::Course;
+use crate::run::mode::RunAttempt;
+use crate::run::start::SeedAndSchedule;
 use crate::support::json::from_bytes;
 use crate::support::os;
 
@@ -18,17 +18,18 @@ use crate::support::os;
 const INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct Request {
-    pub(super) course: Course,
+pub(super) struct BranchRequest {
+    #[serde(rename = "course")]
+    pub(super) random: SeedAndSchedule,
     pub(super) overrides: Overrides,
     pub(super) loops: Vec<EndlessLoop>,
 }
 
 /// The answer to a request. The world then ends, unless it has a snapshot and the run was done.
 #[derive(Serialize, Deserialize)]
-pub(super) enum Answer {
+pub(super) enum BranchReply {
     Done {
-        attempt: Box<Attempt>,
+        attempt: Box<RunAttempt>,
         /// If an endless loop has ended the run: the loops with which it starts again.
         retry_with: Option<Vec<EndlessLoop>>,
         /// The CPU time of the processes in the sender's snapshot, if it has one.
@@ -40,13 +41,13 @@ pub(super) enum Answer {
     Failed,
 }
 
-pub(super) struct Channel(BufReader<os::Socket>);
+pub(super) struct BranchChannel(BufReader<os::Socket>);
 
-impl Channel {
-    pub(super) fn pair() -> io::Result<[Channel; 2]> {
+impl BranchChannel {
+    pub(super) fn pair() -> io::Result<[BranchChannel; 2]> {
         let [asking, answering] = os::socket_pair()?;
         asking.set_read_timeout(Some(INTERVAL))?;
-        Ok([asking, answering].map(|end| Channel(BufReader::new(end))))
+        Ok([asking, answering].map(|end| BranchChannel(BufReader::new(end))))
     }
 
     /// Sends a message. If the other end is gone, the next one to be received is missing.
@@ -64,11 +65,11 @@ impl Channel {
         from_bytes(&line).ok()
     }
 
-    pub(super) fn answer(&mut self, chore: &dyn Fn()) -> Answer {
-        self.receive(chore).unwrap_or(Answer::Failed)
+    pub(super) fn answer(&mut self, chore: &dyn Fn()) -> BranchReply {
+        self.receive(chore).unwrap_or(BranchReply::Failed)
     }
 
-    pub(super) fn ask(&mut self, request: &Request, chore: &dyn Fn()) -> Answer {
+    pub(super) fn ask(&mut self, request: &BranchRequest, chore: &dyn Fn()) -> BranchReply {
         self.send(request);
         self.answer(chore)
     }

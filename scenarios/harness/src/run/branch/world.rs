@@ -9,11 +9,11 @@ use stormglass_sim::process::Usage;
 use stormglass_sim::process::branch::{self, Snapshot};
 use stormglass_sim::{Seed, Sim, guard};
 
-use super::channel::{Answer, Channel, Request};
+use super::channel::{BranchChannel, BranchReply, BranchRequest};
 use crate::outcome::ViolationKind;
 use crate::run::mode::ExecutionMode;
-use crate::run::start::Course;
-use crate::run::{Completed, STACK, Unit, perform};
+use crate::run::start::SeedAndSchedule;
+use crate::run::{CompletedRun, RunRequest, STACK, perform};
 use crate::story::Story;
 use crate::support::os;
 
@@ -26,12 +26,12 @@ const LEAST_SAVING: Duration = Duration::from_millis(20);
 const MAX_DEPTH: u64 = 32;
 
 thread_local! {
-    static STATE: RefCell<Option<State>> = const { RefCell::new(None) };
+    static STATE: RefCell<Option<BranchState>> = const { RefCell::new(None) };
 }
 
-struct State {
-    above: Channel,
-    request: Request,
+struct BranchState {
+    above: BranchChannel,
+    request: BranchRequest,
     /// The number of snapshots before this world; 0 in a trunk.
     depth: u64,
     is_starting: bool,
@@ -45,48 +45,48 @@ struct State {
 }
 
 /// A fork of this world.
-struct Branch {
+struct ForkedWorld {
     pid: i32,
-    channel: Channel,
+    channel: BranchChannel,
 }
 
 /// Runs a unit on a new thread, which answers `request` and all that follow it on `above`.
-pub(super) fn run(story: &Story, unit: &Unit, request: Request, above: Channel) {
-    let shared = Course::shared(story, unit);
-    let seed = shared.map_or(unit.seed, |start| start.seed);
+pub(super) fn run(story: &Story, request: &RunRequest, first: BranchRequest, above: BranchChannel) {
+    let shared = SeedAndSchedule::shared(story, request);
+    let seed = shared.map_or(request.seed, |start| start.seed);
     let new_sim = |config| {
         let sim = Sim::with(Seed(seed), config);
-        if !unit.overrides.is_empty() {
+        if !request.overrides.is_empty() {
             branch::allow_other_overrides(before_turn);
         }
         sim
     };
     guard::on_fresh_thread(seed, STACK, || {
-        STATE.set(Some(State {
+        STATE.set(Some(BranchState {
             above,
-            request,
+            request: first,
             depth: 0,
             is_starting: shared.is_some(),
             is_abandoned: false,
             snapshot_at: Duration::ZERO,
             reported: Vec::new(),
-            timeout: unit.timeout,
-            memory: unit.memory.unwrap_or(u64::MAX),
+            timeout: request.timeout,
+            memory: request.memory.unwrap_or(u64::MAX),
         }));
-        let ran = catch_unwind(AssertUnwindSafe(|| perform(story, unit, &ExecutionMode::Tasks, new_sim)));
+        let ran = catch_unwind(AssertUnwindSafe(|| perform(story, request, &ExecutionMode::Tasks, new_sim)));
         STATE.take().expect("it is set above").finish(ran.ok());
     });
 }
 
 /// Takes a snapshot at the end of a shared start, if this world may. Returns the course of the branch that continues.
-pub(crate) fn end_start() -> Option<Course> {
+pub(crate) fn end_start() -> Option<SeedAndSchedule> {
     STATE.with_borrow_mut(|state| {
         let state = state.as_mut()?;
         state.is_starting = false;
         if state.before_redraw() != Some(0) {
             state.serve();
         }
-        Some(state.request.course)
+        Some(state.request.random)
     })
 }
 
@@ -96,14 +96,16 @@ pub(crate) fn is_abandoned() -> bool {
 }
 
 fn before_turn() {
-    STATE.with_borrow_mut(|state| state.iter_mut().filter(|state| state.is_due()).for_each(State::serve));
+    STATE.with_borrow_mut(|state| {
+        state.iter_mut().filter(|state| state.is_due()).for_each(BranchState::serve)
+    });
 }
 
 fn processor_time() -> Duration {
     branch::with_usage(|all| all.iter().map(|usage| usage.processor_time).sum())
 }
 
-impl State {
+impl BranchState {
     /// Returns the number of decisions until the first redraw. No other run has those after it.
     fn before_redraw(&self) -> Option<u64> {
         self.request.overrides.redraws.first().map(|redraw| redraw.after.saturating_sub(branch::decisions()))
@@ -126,24 +128,25 @@ impl State {
         let Ok(snapshot) = Snapshot::take() else { return };
         let held_time = Some(snapshot.processor_time());
         let reap = || snapshot.reap(None);
-        let end = |branch: Option<Branch>| {
+        let end = |branch: Option<ForkedWorld>| {
             snapshot.reap(branch.inspect(|branch| branch.channel.close()).map(|branch| branch.pid));
         };
-        let mut below: Option<Branch> = None;
+        let mut below: Option<ForkedWorld> = None;
         loop {
-            let mut answer = below.as_mut().map_or(Answer::Unfit, |it| it.channel.ask(&self.request, &reap));
-            if matches!(answer, Answer::Unfit) && branch::replace_overrides(&self.request.overrides) {
+            let mut answer =
+                below.as_mut().map_or(BranchReply::Unfit, |it| it.channel.ask(&self.request, &reap));
+            if matches!(answer, BranchReply::Unfit) && branch::replace_overrides(&self.request.overrides) {
                 end(below.take());
                 answer = match self.fork(&snapshot) {
                     Ok(None) => return,
                     Ok(Some(branch)) => below.insert(branch).channel.answer(&reap),
-                    Err(_) => Answer::Failed,
+                    Err(_) => BranchReply::Failed,
                 };
             }
-            if !matches!(answer, Answer::Done { held_time: Some(_), .. }) {
+            if !matches!(answer, BranchReply::Done { held_time: Some(_), .. }) {
                 end(below.take());
             }
-            if let Answer::Done { held_time: time, .. } = &mut answer {
+            if let BranchReply::Done { held_time: time, .. } = &mut answer {
                 *time = held_time;
             }
             self.above.send(&answer);
@@ -157,10 +160,10 @@ impl State {
     }
 
     /// Creates a branch. Returns `None` in the branch itself.
-    fn fork(&mut self, snapshot: &Snapshot) -> std::io::Result<Option<Branch>> {
-        let [channel, above] = Channel::pair()?;
+    fn fork(&mut self, snapshot: &Snapshot) -> std::io::Result<Option<ForkedWorld>> {
+        let [channel, above] = BranchChannel::pair()?;
         if let Some(pid) = snapshot.fork()? {
-            return Ok(Some(Branch { pid, channel }));
+            return Ok(Some(ForkedWorld { pid, channel }));
         }
         self.above = above;
         self.depth += 1;
@@ -172,19 +175,19 @@ impl State {
     }
 
     /// Sends the result of this world's own run, which is `None` after a panic. Ends the process of a branch.
-    fn finish(mut self, ran: Option<Completed>) {
-        let is_final = |ran: &Completed| {
+    fn finish(mut self, ran: Option<CompletedRun>) {
+        let is_final = |ran: &CompletedRun| {
             // These may be due to the memory that snapshots take.
             let kind = ran.attempt.outcome.violation_kind();
             let is_doubtful =
                 matches!(kind, Some(ViolationKind::OutOfMemory | ViolationKind::Refused)) && self.depth > 0;
             !is_doubtful
         };
-        let answer = ran.filter(is_final).map_or(Answer::Failed, |ran| {
+        let answer = ran.filter(is_final).map_or(BranchReply::Failed, |ran| {
             let retry_with = ran.retry_with(&self.request.loops);
             let mut attempt = ran.attempt;
             attempt.costs.subtract(&self.reported);
-            Answer::Done { attempt: attempt.into(), retry_with, held_time: None }
+            BranchReply::Done { attempt: attempt.into(), retry_with, held_time: None }
         });
         if !self.is_abandoned {
             self.above.send(&answer);

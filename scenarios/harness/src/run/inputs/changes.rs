@@ -13,7 +13,7 @@ use crate::support::terminal::printable;
 const MAX_NAMED: usize = 8;
 
 #[derive(Default)]
-pub(crate) struct Changes {
+pub(crate) struct InputChanges {
     /// The files with another content.
     pub(crate) edited: BTreeSet<PathBuf>,
     /// The files that were read, and are gone.
@@ -76,9 +76,9 @@ impl Manifest {
     }
 }
 
-impl Changes {
-    pub(crate) fn since(manifest: &Manifest) -> Changes {
-        let mut changes = Changes::default();
+impl InputChanges {
+    pub(crate) fn since(manifest: &Manifest) -> InputChanges {
+        let mut changes = InputChanges::default();
         let of_files =
             manifest.answers.iter().filter(|(it, _)| !matches!(it.kind, Kind::Variable | Kind::Value));
         of_files.for_each(|(query, then)| changes.compare(query, then));

@@ -19,10 +19,10 @@ use std::sync::{MutexGuard, PoisonError};
 use stormglass_sim::inputs::{self, Answer, Kind, Metadata, Query};
 use tempfile::TempDir;
 
-pub(crate) use self::store::Store;
+pub(crate) use self::store::InputStore;
 pub use self::store::{FOLDER, Manifest, is_hash};
-pub(crate) use self::trust::Trust;
-use crate::support::claims::{Role, claim};
+pub(crate) use self::trust::TrustedStories;
+use crate::support::claims::{FileRole, claim};
 use crate::support::os;
 use crate::support::terminal::{print_note, printable};
 
@@ -40,15 +40,15 @@ const TRUSTED: &str = "STORMGLASS_WORKER_TRUSTED";
 const VARIABLE_MARK: &str = "environment variable ";
 
 #[derive(Default)]
-struct State {
+struct InputState {
     /// It has no name, so that nothing is left of a command that is killed.
     journal: Option<File>,
     replayed: Option<Manifest>,
     /// The folder with the content of a bundle.
     unpacked: Option<TempDir>,
     /// The latest copy of each file, which later findings share.
-    copies: BTreeMap<Query, Copied>,
-    trust: Trust,
+    copies: BTreeMap<Query, CopiedFile>,
+    trust: TrustedStories,
     /// Whether workers must enforce `trust` themselves, because they load a recorded story that
     /// this process has not checked.
     is_unchecked: bool,
@@ -57,19 +57,20 @@ struct State {
     announced: BTreeSet<String>,
 }
 
-struct Copied {
+struct CopiedFile {
     version: Metadata,
-    store: Store,
+    store: InputStore,
     answer: Option<Answer>,
 }
 
-fn state() -> MutexGuard<'static, State> {
+fn state() -> MutexGuard<'static, InputState> {
     #[expect(clippy::disallowed_types, reason = "commands run outside every world")]
-    static STATE: std::sync::LazyLock<std::sync::Mutex<State>> = std::sync::LazyLock::new(Default::default);
+    static STATE: std::sync::LazyLock<std::sync::Mutex<InputState>> =
+        std::sync::LazyLock::new(Default::default);
     STATE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl State {
+impl InputState {
     fn start(&mut self, replayed: Option<Manifest>) -> io::Result<()> {
         let journal = tempfile::tempfile()?;
         inputs::start(&os::shared_path(&journal)?, replayed.as_ref().map(Manifest::recording));
@@ -95,11 +96,11 @@ impl State {
     }
 
     /// Stores a file, once for each version. If that is impossible, says so.
-    fn copy(&mut self, store: &Store, query: &Query, version: Metadata) -> Option<Answer> {
+    fn copy(&mut self, store: &InputStore, query: &Query, version: Metadata) -> Option<Answer> {
         if self.copies.get(query).is_none_or(|copy| copy.version != version || copy.store != *store) {
             let warn = |why: &_| print_note(printable(&format!("{} is not recorded: {why}", query.name)));
             let answer = store.add_version(query, version).inspect_err(warn).ok();
-            self.copies.insert(query.clone(), Copied { version, store: store.clone(), answer });
+            self.copies.insert(query.clone(), CopiedFile { version, store: store.clone(), answer });
         }
         self.copies[query].answer.clone()
     }
@@ -131,12 +132,12 @@ pub(crate) fn replay_with(manifest: Manifest, unpacked: Option<TempDir>) -> io::
 /// are not added to the command's own journal.
 pub(crate) fn with_recorded<T>(manifest: Manifest, work: impl FnOnce() -> T) -> io::Result<T> {
     let trust = state().trust.clone();
-    let recorded = State {
+    let recorded = InputState {
         journal: Some(tempfile::tempfile()?),
         trust,
         is_unchecked: true,
         replayed: Some(manifest),
-        ..State::default()
+        ..InputState::default()
     };
     let own = std::mem::replace(&mut *state(), recorded);
     let result = work();
@@ -150,7 +151,7 @@ pub fn is_of_bundle() -> bool {
 }
 
 /// Sets which story may run commands on the host.
-pub(crate) fn set_trust(trust: Trust) {
+pub(crate) fn set_trust(trust: TrustedStories) {
     state().trust = trust;
 }
 
@@ -170,14 +171,14 @@ pub fn mark_variable(name: &str) {
 /// would overwrite one of them.
 pub(crate) fn claim_definition() -> Result<(), String> {
     inputs::kept_paths().iter().try_for_each(|path| {
-        claim(path, Role::Input).map_err(|error| printable(&format!("{}: {error}", path.display())))
+        claim(path, FileRole::Input).map_err(|error| printable(&format!("{}: {error}", path.display())))
     })
 }
 
 /// Removes the temporary files of the command.
 pub fn end() {
     inputs::read_for(None);
-    *state() = State::default();
+    *state() = InputState::default();
 }
 
 pub(crate) fn pass_to(worker: &mut Command) {
@@ -185,9 +186,9 @@ pub(crate) fn pass_to(worker: &mut Command) {
     worker.envs(state.journal.as_ref().and_then(|journal| Some((JOURNAL, os::shared_path(journal).ok()?))));
     worker.envs(state.replayed.as_ref().map(|manifest| (MANIFEST, manifest.path())));
     let trusted = match &state.trust {
-        Trust::Any => None,
-        Trust::Local(story) => Some(story.as_path()),
-        Trust::Nothing => Some(Path::new("")),
+        TrustedStories::Any => None,
+        TrustedStories::Local(story) => Some(story.as_path()),
+        TrustedStories::Nothing => Some(Path::new("")),
     };
     worker.envs(trusted.filter(|_| state.is_unchecked).map(|story| (TRUSTED, story)));
 }
@@ -195,7 +196,11 @@ pub(crate) fn pass_to(worker: &mut Command) {
 /// Takes over what the command has passed to this worker.
 pub(crate) fn join() -> io::Result<()> {
     if let Some(story) = std::env::var_os(TRUSTED) {
-        set_trust(if story.is_empty() { Trust::Nothing } else { Trust::Local(story.into()) });
+        set_trust(if story.is_empty() {
+            TrustedStories::Nothing
+        } else {
+            TrustedStories::Local(story.into())
+        });
     }
     let Some(journal) = std::env::var_os(JOURNAL) else { return Ok(()) };
     let manifest = std::env::var_os(MANIFEST).map(|path| Manifest::read(Path::new(&path))).transpose()?;
@@ -204,7 +209,7 @@ pub(crate) fn join() -> io::Result<()> {
 }
 
 /// Stores what the runs of a story have read so far. Returns the hash of the manifest.
-pub(crate) fn save(story: &str, store: &Store) -> io::Result<String> {
+pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
     let (mut state, mut answers) = (state(), BTreeMap::new());
     state.journal.as_ref().ok_or_else(|| io::Error::other("no temporary file can be created; set TMPDIR"))?;
     if inputs::has_gaps() {

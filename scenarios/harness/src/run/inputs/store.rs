@@ -24,13 +24,13 @@ const MAX_MANIFEST: u64 = 256 << 20;
 
 #[derive(Clone, PartialEq)]
 #[doc(hidden)]
-pub struct Store(PathBuf);
+pub struct InputStore(PathBuf);
 
 /// The inputs of one finding.
 #[derive(Clone)]
 #[doc(hidden)]
 pub struct Manifest {
-    pub store: Store,
+    pub store: InputStore,
     pub hash: String,
     /// The CPU model and kernel version of the host that made the recording.
     pub machine: String,
@@ -40,28 +40,28 @@ pub struct Manifest {
 }
 
 /// A file whose content is recorded.
-pub struct Content<'a> {
+pub struct RecordedFile<'a> {
     pub query: &'a Query,
     pub hash: &'a str,
     pub size: u64,
 }
 
 #[derive(Deserialize)]
-struct Header {
+struct ManifestHeader {
     format: u32,
 }
 
 #[derive(Serialize, Deserialize)]
-struct Stored {
+struct ManifestFile {
     format: u32,
     machine: String,
     /// Missing in the files of versions that ran executables only on x86-64.
     architecture: Option<String>,
-    inputs: Vec<Input>,
+    inputs: Vec<StoredInput>,
 }
 
 #[derive(Serialize, Deserialize)]
-struct Input {
+struct StoredInput {
     name: String,
     kind: Kind,
     answer: Answer,
@@ -101,9 +101,9 @@ fn arm_machine(processors: &str) -> Option<String> {
     Some(format!("CPU part {part} with pages of {page_size} and {bits}-bit addresses"))
 }
 
-impl Store {
-    pub fn next_to(finding: &Path) -> io::Result<Store> {
-        Ok(Store(std::path::absolute(finding)?.with_file_name(FOLDER)))
+impl InputStore {
+    pub fn next_to(finding: &Path) -> io::Result<InputStore> {
+        Ok(InputStore(std::path::absolute(finding)?.with_file_name(FOLDER)))
     }
 
     pub fn path(&self, hash: &str) -> PathBuf {
@@ -156,8 +156,9 @@ impl Store {
     }
 
     pub(super) fn add_manifest(&self, answers: BTreeMap<Query, Answer>) -> io::Result<String> {
-        let inputs = answers.into_iter().map(|(Query { name, kind }, answer)| Input { name, kind, answer });
-        let stored = Stored {
+        let inputs =
+            answers.into_iter().map(|(Query { name, kind }, answer)| StoredInput { name, kind, answer });
+        let stored = ManifestFile {
             format: FORMAT,
             machine: machine(),
             architecture: Some(ARCH.to_owned()),
@@ -196,21 +197,21 @@ impl Manifest {
             )));
         }
         let bytes = fs::read(path)?;
-        let Header { format } = from_bytes(&bytes)?;
+        let ManifestHeader { format } = from_bytes(&bytes)?;
         if format != FORMAT {
             return Err(io::Error::other(format!(
                 "its inputs have format {format}, this version reads format {FORMAT}"
             )));
         }
-        let Stored { machine, architecture, inputs, .. } = from_bytes(&bytes)?;
+        let ManifestFile { machine, architecture, inputs, .. } = from_bytes(&bytes)?;
         let manifest = Manifest {
-            store: Store(path.parent().unwrap_or(path).to_owned()),
+            store: InputStore(path.parent().unwrap_or(path).to_owned()),
             hash: path.file_name().unwrap_or_default().display().to_string(),
             machine,
             architecture: architecture.unwrap_or_else(|| "x86_64".to_owned()),
             answers: inputs
                 .into_iter()
-                .map(|Input { name, kind, answer }| (Query { name, kind }, answer))
+                .map(|StoredInput { name, kind, answer }| (Query { name, kind }, answer))
                 .collect(),
         };
         if let Some(content) = manifest.contents().find(|content| !is_hash(content.hash)) {
@@ -227,9 +228,9 @@ impl Manifest {
         Recording { answers: self.answers.clone(), folder: self.store.0.clone() }
     }
 
-    pub fn contents(&self) -> impl Iterator<Item = Content<'_>> {
+    pub fn contents(&self) -> impl Iterator<Item = RecordedFile<'_>> {
         self.answers.iter().filter_map(|(query, answer)| match answer {
-            Answer::Stored { hash, size } => Some(Content { query, hash, size: *size }),
+            Answer::Stored { hash, size } => Some(RecordedFile { query, hash, size: *size }),
             _ => None,
         })
     }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 /// The stories that may run commands on the host.
 #[derive(Clone, Default)]
-pub(crate) enum Trust {
+pub(crate) enum TrustedStories {
     /// Any story may, because the user chose the story or passed `--allow-host-commands`.
     #[default]
     Any,
@@ -14,26 +14,26 @@ pub(crate) enum Trust {
     Nothing,
 }
 
-impl Trust {
+impl TrustedStories {
     /// Decides how far to trust a finding whose story would be at `story` on the host. A story inside the
     /// finding's folder is assumed to have come with the finding, unless the user works in that folder.
-    pub(crate) fn of_finding(finding: &Path, story: &Path) -> Trust {
+    pub(crate) fn of_finding(finding: &Path, story: &Path) -> TrustedStories {
         let paths = [&finding.with_file_name("."), story, Path::new(".")];
         let [Ok(folder), Ok(story), Ok(current)] = paths.map(Path::canonicalize) else {
-            return Trust::Nothing;
+            return TrustedStories::Nothing;
         };
         let is_own =
             !story.starts_with(&folder) || current.starts_with(&folder) && story.starts_with(&current);
-        if is_own { Trust::Local(story) } else { Trust::Nothing }
+        if is_own { TrustedStories::Local(story) } else { TrustedStories::Nothing }
     }
 
     pub(super) fn covers(&self, text: &[u8], folder: &Path) -> bool {
         match self {
-            Trust::Any => true,
-            Trust::Local(path) => {
+            TrustedStories::Any => true,
+            TrustedStories::Local(path) => {
                 path.parent() == Some(folder) && std::fs::read(path).is_ok_and(|own| own == text)
             }
-            Trust::Nothing => false,
+            TrustedStories::Nothing => false,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The folder next to a campaign's state in which its workers record coverage.
 //!
-//! For each file of code it has `KEY.json` with an [`Entry`], and `KEY.code`, the copy with probes. The first worker
+//! For each file of code it has `KEY.json` with an [`ProgramCoverage`], and `KEY.code`, the copy with probes. The first worker
 //! that meets the file writes both.
 
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use std::sync::{Arc, PoisonError};
 use serde::{Deserialize, Serialize};
 use stormglass_sim::process::probes::{self, ProbedCopy};
 
-use super::{Coverage, LineReader, LineTable, Uncovered};
+use super::{LineReader, LineTable, NoCoverage, SourceCoverage};
 use crate::support::claims::refuse_link;
 use crate::support::os;
 use crate::support::terminal::{print_note, printable};
@@ -20,11 +20,11 @@ use crate::support::terminal::{print_note, printable};
 const FORMAT: u32 = 1;
 
 #[derive(Serialize, Deserialize)]
-struct Entry {
+struct ProgramCoverage {
     format: u32,
     /// The file name of a program; `None` for a library.
     program: Option<String>,
-    table: Result<LineTable, Uncovered>,
+    table: Result<LineTable, NoCoverage>,
 }
 
 /// Returns the folder of the campaign with this state.
@@ -97,12 +97,12 @@ fn copy_of(
             let table = reader(&reopen(file)?, program).and_then(|table| {
                 create_copy(&code, file, &table).map(|()| table).map_err(|error| {
                     _ = fs::remove_file(&code);
-                    Uncovered::Error(format!("cannot use a copy in the folder of --findings: {error}"))
+                    NoCoverage::Error(format!("cannot use a copy in the folder of --findings: {error}"))
                 })
             });
             let program = program.map(str::to_owned);
             let partial = entry.with_extension("partial");
-            fs::write(&partial, serde_json::to_vec(&Entry { format: FORMAT, program, table })?)?;
+            fs::write(&partial, serde_json::to_vec(&ProgramCoverage { format: FORMAT, program, table })?)?;
             fs::rename(partial, &entry)?;
         }
     }
@@ -129,20 +129,21 @@ fn open_once(path: PathBuf) -> io::Result<Arc<ProbedCopy>> {
 }
 
 /// Returns the coverage that a folder has recorded so far.
-pub(crate) fn read(folder: &Path) -> io::Result<Coverage> {
-    let mut coverage = Coverage::default();
+pub(crate) fn read(folder: &Path) -> io::Result<SourceCoverage> {
+    let mut coverage = SourceCoverage::default();
     for found in fs::read_dir(folder)? {
         let path = found?.path();
         if path.extension().is_none_or(|it| it != "json") {
             continue;
         }
-        let Entry { format: FORMAT, program, table } = serde_json::from_slice(&fs::read(&path)?)? else {
+        let ProgramCoverage { format: FORMAT, program, table } = serde_json::from_slice(&fs::read(&path)?)?
+        else {
             return Err(io::Error::other("another version of Stormglass has written it"));
         };
         match (table, program) {
             (Ok(table), _) => coverage.add(table, &ProbedCopy::reached(&path.with_extension("code"))?),
             (Err(why), Some(program)) => _ = coverage.not_covered.insert(program, why),
-            (Err(why @ Uncovered::Error(_)), None) => {
+            (Err(why @ NoCoverage::Error(_)), None) => {
                 _ = coverage.not_covered.insert("a library".into(), why)
             }
             (Err(_), None) => {}

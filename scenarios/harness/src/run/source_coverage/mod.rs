@@ -14,22 +14,22 @@ use serde::{Deserialize, Serialize};
 
 use crate::support::terminal::printable;
 pub use folder::content_of;
-pub use table::{Function, LineReader, LineTable, Statement, Uncovered};
+pub use table::{LineReader, LineTable, NoCoverage, SourceFunction, Statement};
 
 /// The first line of an LCOV file.
 pub(crate) const LCOV_HEADER: &str = "TN:stormglass\n";
 
 /// The lines and functions of all programs, and which of them ran.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Coverage {
+pub(crate) struct SourceCoverage {
     pub(crate) files: BTreeMap<String, SourceFile>,
     /// The programs that ran without coverage.
-    pub(crate) not_covered: BTreeMap<String, Uncovered>,
+    pub(crate) not_covered: BTreeMap<String, NoCoverage>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SourceFile {
-    lines: Lines,
+    lines: LineHits,
     pub(crate) functions: BTreeMap<String, FunctionCoverage>,
 }
 
@@ -44,7 +44,7 @@ pub(crate) struct FunctionCoverage {
 /// For each line with a statement, whether it ran.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "LineLists", into = "LineLists")]
-struct Lines(BTreeMap<u32, bool>);
+struct LineHits(BTreeMap<u32, bool>);
 
 /// Line numbers with spaces between them. An array would take a line of JSON for each.
 #[derive(Serialize, Deserialize)]
@@ -53,8 +53,8 @@ struct LineLists {
     missed: String,
 }
 
-impl From<Lines> for LineLists {
-    fn from(lines: Lines) -> LineLists {
+impl From<LineHits> for LineLists {
+    fn from(lines: LineHits) -> LineLists {
         let list = |wanted| {
             Vec::from_iter(
                 lines.0.iter().filter(|(_, ran)| **ran == wanted).map(|(line, _)| line.to_string()),
@@ -65,11 +65,11 @@ impl From<Lines> for LineLists {
     }
 }
 
-impl TryFrom<LineLists> for Lines {
+impl TryFrom<LineLists> for LineHits {
     type Error = std::num::ParseIntError;
 
-    fn try_from(lists: LineLists) -> Result<Lines, Self::Error> {
-        let mut lines = Lines::default();
+    fn try_from(lists: LineLists) -> Result<LineHits, Self::Error> {
+        let mut lines = LineHits::default();
         for (list, ran) in [(lists.ran, true), (lists.missed, false)] {
             for line in list.split_whitespace() {
                 lines.add(line.parse()?, ran);
@@ -79,7 +79,7 @@ impl TryFrom<LineLists> for Lines {
     }
 }
 
-impl Lines {
+impl LineHits {
     fn add(&mut self, line: u32, ran: bool) {
         *self.0.entry(line).or_default() |= ran;
     }
@@ -102,7 +102,7 @@ impl SourceFile {
     }
 }
 
-impl Coverage {
+impl SourceCoverage {
     /// Adds a program, given the ascending offsets that it has reached.
     fn add(&mut self, table: LineTable, reached: &[u32]) {
         let is_reached = |offset: &u32| reached.binary_search(offset).is_ok();
@@ -110,7 +110,7 @@ impl Coverage {
         for Statement { offset, file, line } in table.statements {
             files.get_mut(file as usize).into_iter().for_each(|it| it.lines.add(line, is_reached(&offset)));
         }
-        for Function { name, file, line, lines, entries } in table.functions {
+        for SourceFunction { name, file, line, lines, entries } in table.functions {
             if let Some(file) = files.get_mut(file as usize) {
                 file.add_function(
                     name,
@@ -133,7 +133,7 @@ impl Coverage {
     }
 
     /// Adds the coverage of another shard.
-    pub(crate) fn merged(mut self, other: Coverage) -> Coverage {
+    pub(crate) fn merged(mut self, other: SourceCoverage) -> SourceCoverage {
         other.files.into_iter().for_each(|(path, file)| self.add_file(path, file));
         self.not_covered.extend(other.not_covered);
         self

@@ -6,7 +6,7 @@ use std::fs::File;
 use serde::{Deserialize, Serialize};
 
 /// Reads the table of a file of code. It gets the file name of a program, and none for a library.
-pub type LineReader = fn(&File, Option<&str>) -> Result<LineTable, Uncovered>;
+pub type LineReader = fn(&File, Option<&str>) -> Result<LineTable, NoCoverage>;
 
 /// The statements and functions of a program or library.
 #[derive(Default, Serialize, Deserialize)]
@@ -16,7 +16,7 @@ pub struct LineTable {
     /// The statements. A line may have many.
     pub statements: Vec<Statement>,
     /// The functions, including those that are only inlined.
-    pub functions: Vec<Function>,
+    pub functions: Vec<SourceFunction>,
     /// The number of bytes at the start of the file that processes map.
     pub loaded_length: u64,
 }
@@ -35,7 +35,7 @@ pub struct Statement {
 
 /// A function of the source code.
 #[derive(Serialize, Deserialize)]
-pub struct Function {
+pub struct SourceFunction {
     /// Its demangled name.
     pub name: String,
     /// The index of its source file.
@@ -51,7 +51,7 @@ pub struct Function {
 /// The reason why a program has no coverage.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Uncovered {
+pub enum NoCoverage {
     /// Its machine code says nothing about the script that it runs.
     Interpreter,
     /// It is stripped, or was built without debug information.
@@ -60,12 +60,12 @@ pub enum Uncovered {
     Error(String),
 }
 
-impl fmt::Display for Uncovered {
+impl fmt::Display for NoCoverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Uncovered::Interpreter => "an interpreter",
-            Uncovered::NoLineTables => "stripped, or built without -g",
-            Uncovered::Error(why) => why,
+            NoCoverage::Interpreter => "an interpreter",
+            NoCoverage::NoLineTables => "stripped, or built without -g",
+            NoCoverage::Error(why) => why,
         })
     }
 }

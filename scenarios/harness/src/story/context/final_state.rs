@@ -5,7 +5,9 @@ use stormglass_sim::NodeId;
 use stormglass_sim::activity::{CaughtPanic, Ending, Phase};
 
 use super::RunContext;
-use crate::outcome::verdict::{Answers, End, NodeRecord, Panic, Process, Start, Subject, Touch};
+use crate::outcome::verdict::{
+    AnswerSummary, Execution, NodePanic, NodeRecord, PriorFault, Process, ProcessEnd, ProcessKind,
+};
 use crate::story::history::History;
 
 const SIGTERM: i32 = 15;
@@ -22,7 +24,7 @@ impl RunContext {
         let is_recorded =
             rules.covers_native_nodes() || world.all_nodes().any(|node| !self.clients.is_native(node));
         let nodes = world.all_nodes().filter(|_| is_recorded).map(|node| self.node_record(node)).collect();
-        let describe = |panic: CaughtPanic| Panic {
+        let describe = |panic: CaughtPanic| NodePanic {
             node: world.name(panic.node),
             message: panic.message,
             place: panic.place,
@@ -51,10 +53,10 @@ impl RunContext {
             if history.is_empty() {
                 return;
             }
-            Answers {
+            AnswerSummary {
                 answered: history.answered() as u64,
                 last_read: Some(Phase::Before),
-                ..Answers::default()
+                ..AnswerSummary::default()
             }
         };
         let outage = self.clients.calm_since().and_then(|calm| history.outage_since(calm));
@@ -70,7 +72,7 @@ impl RunContext {
     fn node_record(&self, node: NodeId) -> NodeRecord {
         let world = self.world;
         let name = world.name(node);
-        let subject = if self.clients.is_client(node) { Subject::Client } else { Subject::Node };
+        let subject = if self.clients.is_client(node) { ProcessKind::Client } else { ProcessKind::Node };
         let mut process = Process::new(&name, &name, subject, self.clients.expectation(node));
         process.node = Some(node);
         process.starts = world.endings(node).into_iter().map(|ending| self.start(node, ending)).collect();
@@ -88,26 +90,26 @@ impl RunContext {
         }
     }
 
-    fn start(&self, node: NodeId, ending: Ending) -> Start {
-        let touch = match ending.had_disk_fault {
-            _ if ending.was_damaged && self.faults.was_damaged(node, ending.at) => Some(Touch::Damage),
-            true => Some(Touch::DiskError),
-            false => self.faults.roster().was_leaving(node, ending.at).then_some(Touch::Removal),
+    fn start(&self, node: NodeId, ending: Ending) -> Execution {
+        let prior_fault = match ending.had_disk_fault {
+            _ if ending.was_damaged && self.faults.was_damaged(node, ending.at) => Some(PriorFault::Damage),
+            true => Some(PriorFault::DiskError),
+            false => self.faults.member_list().was_leaving(node, ending.at).then_some(PriorFault::Removal),
         };
         // If the program called `exit`, its error text begins with the exit status. Strip that.
         let error = ending.error.unwrap_or_default();
         let error = error.trim_start_matches(&ending.exit.to_string()).trim();
-        let mut end = End::new(ending.exit, error.lines().flat_map(|line| ["\n", line]).collect());
+        let mut end = ProcessEnd::new(ending.exit, error.lines().flat_map(|line| ["\n", line]).collect());
         end.symptoms.origin.message = error.lines().next_back().map(str::to_owned);
         end.stop_signal = ending.was_terminated.then_some(SIGTERM);
         // A program is allowed to exit after a disk fault.
         end.is_supervised = ending.had_disk_fault || self.clients.may_exit(node);
-        Start {
+        Execution {
             at: ending.started_at,
             lasted: ending.at - ending.started_at,
-            touch,
+            prior_fault,
             end: Some(end),
-            ..Start::default()
+            ..Execution::default()
         }
     }
 }

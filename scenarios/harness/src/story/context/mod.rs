@@ -23,15 +23,15 @@ use stormglass_sim::process::Usage;
 use self::clients::ClientTracker;
 use self::evidence::RunEvidence;
 use self::faults::FaultControl;
-pub(crate) use self::setup::{Course, RunSetup};
-use crate::outcome::Pass;
+pub(crate) use self::setup::{RunSetup, SeedAndSchedule};
+use crate::outcome::RunPass;
 use crate::support::versions::FormatSwitches;
 
 /// The inputs of a run, the settings that it has drawn, and the owners of its other state.
 pub struct RunContext {
     world: World,
     pub(crate) setup: Rc<RunSetup>,
-    settings: RefCell<BTreeMap<String, settings::Drawn>>,
+    settings: RefCell<BTreeMap<String, settings::DrawnSetting>>,
     pub faults: FaultControl,
     pub clients: Rc<ClientTracker>,
     pub evidence: Rc<RunEvidence>,
@@ -54,7 +54,7 @@ impl RunContext {
 
     /// Returns whether this run is a rehearsal, which has no storm.
     pub fn is_rehearsal(&self) -> bool {
-        matches!(self.setup.pass, Pass::Rehearsal { .. })
+        matches!(self.setup.pass, RunPass::Rehearsal { .. })
     }
 
     /// Notes that the test knows how to rehearse, if this run is to.

@@ -10,12 +10,12 @@ use crate::story::starts::SharedStarts;
 use crate::support::streams::RandomStream;
 
 /// A setting that a run has drawn.
-pub(crate) struct Drawn {
+pub(crate) struct DrawnSetting {
     pub(crate) values: Vec<String>,
     index: usize,
 }
 
-impl Drawn {
+impl DrawnSetting {
     pub(crate) fn value(&self) -> &str {
         &self.values[self.index]
     }
@@ -23,21 +23,21 @@ impl Drawn {
 
 /// A place in the order in which values are dealt: a seed, or a boot snapshot.
 #[derive(Clone, Copy)]
-struct Turn {
+struct SeedPosition {
     number: u64,
     /// The number of turns through which consecutive seeds cycle.
     cycle: u64,
 }
 
-impl Turn {
-    fn of(seed: u64, starts: Option<SharedStarts>) -> Turn {
+impl SeedPosition {
+    fn of(seed: u64, starts: Option<SharedStarts>) -> SeedPosition {
         let starts = starts.unwrap_or(SharedStarts { seeds: 1, interleaved: 1 });
         let cycle = starts.interleaved;
-        Turn { number: seed / starts.block() * cycle + seed % cycle, cycle }
+        SeedPosition { number: seed / starts.block() * cycle + seed % cycle, cycle }
     }
 
     /// Returns the position of the value that this turn gets of a setting with `count` values.
-    fn deal(self, name: &str, count: usize) -> usize {
+    fn assign(self, name: &str, count: usize) -> usize {
         // Each cycle begins a new round if one fits into it.
         let place =
             if count as u64 <= self.cycle { self.number % self.cycle } else { self.number } % count as u64;
@@ -59,7 +59,7 @@ fn mix(number: u64) -> u64 {
 }
 
 impl RunContext {
-    pub(crate) fn settings(&self) -> Ref<'_, BTreeMap<String, Drawn>> {
+    pub(crate) fn settings(&self) -> Ref<'_, BTreeMap<String, DrawnSetting>> {
         self.settings.borrow()
     }
 
@@ -76,23 +76,25 @@ impl RunContext {
                 0
             });
         }
-        let dealt = self.dealt_index(name, values);
-        let index = self.pinned_index(name, values).unwrap_or(dealt);
+        let assigned = self.assigned_index(name, values);
+        let index = self.pinned_index(name, values).unwrap_or(assigned);
         self.world.note(&format!("setting {name} = {}", values[index]));
-        self.settings.borrow_mut().insert(name.to_owned(), Drawn { values: values.to_vec(), index });
+        self.settings.borrow_mut().insert(name.to_owned(), DrawnSetting { values: values.to_vec(), index });
         index
     }
 
-    fn dealt_index(&self, name: &str, values: &[String]) -> usize {
+    fn assigned_index(&self, name: &str, values: &[String]) -> usize {
         let setup = &self.setup;
         let rules = &setup.options.settings;
-        let turn =
-            Turn::of(setup.random.get().seed, if setup.shares_start.get() { setup.starts } else { None });
-        let dealt = setup.options.switches().rotates_settings.then(|| turn.deal(name, values.len()));
+        let turn = SeedPosition::of(
+            setup.random.get().seed,
+            if setup.shares_start.get() { setup.starts } else { None },
+        );
+        let assigned = setup.options.switches().rotates_settings.then(|| turn.assign(name, values.len()));
         let [recalled, kept] = [&rules.recalled, &rules.kept].map(|all| {
             let value = all.get(name)?;
             // A list may have a value several times.
-            let index = dealt.into_iter().chain(0..values.len()).find(|index| values[*index] == *value);
+            let index = assigned.into_iter().chain(0..values.len()).find(|index| values[*index] == *value);
             if index.is_none() {
                 self.evidence
                     .note(format!("the finding has {name} = {value}, which the story no longer lists"));
@@ -101,7 +103,7 @@ impl RunContext {
         });
         // Each step to the next value is a decision that `shrink` can take back.
         let stream = RandomStream::Setting(name).open(self.world);
-        let preset = recalled.or(dealt);
+        let preset = recalled.or(assigned);
         let moves_on = |index: &usize| {
             let left = (values.len() - index) as u64;
             preset.map_or_else(
@@ -143,8 +145,9 @@ mod tests {
         for count in 1..=8 {
             for (starts, seeds) in [(None, 2 * count as u64 - 1), (snapshots, 15)] {
                 for from in (0..100).chain([u64::MAX - 99]) {
-                    let dealt = (from..from + seeds).map(|seed| Turn::of(seed, starts).deal("codec", count));
-                    assert_eq!(BTreeSet::from_iter(dealt).len(), count, "from {from}");
+                    let assigned = (from..from + seeds)
+                        .map(|seed| SeedPosition::of(seed, starts).assign("codec", count));
+                    assert_eq!(BTreeSet::from_iter(assigned).len(), count, "from {from}");
                 }
             }
         }
@@ -152,7 +155,7 @@ mod tests {
 
     #[test]
     fn two_settings_meet_in_all_combinations() {
-        let pairs = (0..60).map(|seed| ["a", "b"].map(|name| Turn::of(seed, None).deal(name, 3)));
+        let pairs = (0..60).map(|seed| ["a", "b"].map(|name| SeedPosition::of(seed, None).assign(name, 3)));
         assert_eq!(BTreeSet::from_iter(pairs).len(), 9);
     }
 }

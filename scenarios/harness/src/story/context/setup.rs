@@ -6,12 +6,12 @@ use std::cell::Cell;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;
 
-use crate::outcome::{Pass, RoleCounts, Rules};
+use crate::outcome::{RoleCounts, RunOptions, RunPass};
 use crate::story::starts::SharedStarts;
 
 /// What decides a run, or its start, besides overrides.
 #[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Course {
+pub(crate) struct SeedAndSchedule {
     pub(crate) seed: u64,
     pub(crate) schedule: Schedule,
 }
@@ -19,15 +19,15 @@ pub(crate) struct Course {
 /// The inputs of a run. The two cells change once, when the run leaves its boot snapshot.
 #[derive(Default)]
 pub(crate) struct RunSetup {
-    pub(crate) random: Cell<Course>,
+    pub(crate) random: Cell<SeedAndSchedule>,
     /// Whether other seeds have had the same run so far.
     pub(crate) shares_start: Cell<bool>,
     pub(crate) starts: Option<SharedStarts>,
-    pub(crate) options: Rules,
-    pub(crate) story: crate::story::edition::Rules,
+    pub(crate) options: RunOptions,
+    pub(crate) story: crate::story::edition::StoryRules,
     /// Whether a front end, such as that of story files, has built the story and records the evidence itself.
     pub(crate) has_front_end: bool,
-    pub(crate) pass: Pass,
+    pub(crate) pass: RunPass,
     pub(crate) role_counts: RoleCounts,
     pub(crate) wants_history: bool,
 }

@@ -22,7 +22,7 @@ thread_local! {
 
 /// A call of `check`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Call {
+pub(super) struct CheckCall {
     /// The name of its thread. A test harness names the thread after the test.
     pub(super) thread: Option<String>,
     /// The results of the earlier calls on that thread.
@@ -35,18 +35,18 @@ pub(super) struct Call {
     settings: String,
 }
 
-impl Call {
+impl CheckCall {
     /// Describes the `check` call that is about to run `story`, so that a re-executed test binary
     /// can recognise the same call.
     #[track_caller]
-    pub(super) fn begin(story: &Story) -> Call {
+    pub(super) fn begin(story: &Story) -> CheckCall {
         let path = story.function_path;
         let thread = std::thread::current().name().map(str::to_owned);
         let earlier = RESULTS.with_borrow(Vec::clone);
         if earlier.is_empty() {
             THREADS.lock().unwrap_or_else(PoisonError::into_inner).extend(thread.clone());
         }
-        Call {
+        CheckCall {
             thread,
             earlier,
             place: format!("{} {path}", Location::caller()),

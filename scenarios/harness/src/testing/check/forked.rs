@@ -4,15 +4,19 @@ use std::io::{Read, Seek};
 
 use stormglass_sim::{Seed, guard};
 
-use super::{Progress, Run, failure_message};
+use super::{CheckProgress, RunSeed, failure_message};
 use crate::outcome::RunResult;
-use crate::run::fork::{self, Forks};
-use crate::run::mode::{self, Attempt, ExecutionMode};
+use crate::run::fork::{self, ForkedRuns};
+use crate::run::mode::{self, ExecutionMode, RunAttempt};
 use crate::support::unguarded::LIKELY_CAUSE;
 use crate::testing::tally::fails_test;
 
 /// Runs the seeds until one fails. Returns the message of the failure.
-pub(super) fn check(mut progress: Progress, mut on_threads: bool, run: Run<'_>) -> Result<(), String> {
+pub(super) fn check(
+    mut progress: CheckProgress,
+    mut on_threads: bool,
+    run: RunSeed<'_>,
+) -> Result<(), String> {
     for seed in progress.seeds.iter() {
         let outcome = in_forks(seed, run, |forks| forks.as_needed(&mut on_threads));
         if fails_test(&outcome) {
@@ -25,11 +29,15 @@ pub(super) fn check(mut progress: Progress, mut on_threads: bool, run: Run<'_>) 
 
 /// Continues after a seed has not held outside of a fork. If that was a failure and does not repeat, all seeds run again, so that
 /// a failure that does repeat is reported instead.
-pub(super) fn check_after(first: &RunResult, progress: &Progress, run: Run<'_>) -> Result<(), String> {
+pub(super) fn check_after(
+    first: &RunResult,
+    progress: &CheckProgress,
+    run: RunSeed<'_>,
+) -> Result<(), String> {
     let seed = Seed(first.seed);
     let rest = |attempt| {
         check(
-            Progress { seeds: progress.seeds.starting_with(seed), ..progress.clone() },
+            CheckProgress { seeds: progress.seeds.starting_with(seed), ..progress.clone() },
             mode::needs_threads(attempt),
             run,
         )
@@ -59,7 +67,11 @@ pub(super) fn check_after(first: &RunResult, progress: &Progress, run: Run<'_>) 
 
 /// Continues the check in forks of this process, after a seed turned out to need a fork. The forks
 /// write their output to a file, since output captured inside a fork is lost when the fork exits.
-pub(super) fn check_here(first: &RunResult, progress: &Progress, run: Run<'_>) -> Result<(), String> {
+pub(super) fn check_here(
+    first: &RunResult,
+    progress: &CheckProgress,
+    run: RunSeed<'_>,
+) -> Result<(), String> {
     let Ok(mut file) = tempfile::tempfile() else { return check_after(first, progress, run) };
     let result = check_after(first, progress, &|seed, mode| {
         if !matches!(mode, ExecutionMode::Probe { .. }) {
@@ -75,13 +87,13 @@ pub(super) fn check_here(first: &RunResult, progress: &Progress, run: Run<'_>) -
     result
 }
 
-/// See [`Forks::examine`].
-pub(super) fn examine(attempt: Attempt, run: Run<'_>) -> RunResult {
+/// See [`ForkedRuns::examine`].
+pub(super) fn examine(attempt: RunAttempt, run: RunSeed<'_>) -> RunResult {
     in_forks(Seed(attempt.outcome.seed), run, |forks| forks.examine(attempt))
 }
 
 /// Runs a seed that has failed again. Returns the message of its failure.
-fn repeat(outcome: &RunResult, mut on_threads: bool, run: Run<'_>) -> String {
+fn repeat(outcome: &RunResult, mut on_threads: bool, run: RunSeed<'_>) -> String {
     let second = in_forks(Seed(outcome.seed), run, |forks| forks.as_needed(&mut on_threads));
     let mut message = failure_message(outcome);
     if (second.digest, second.verdict) != (outcome.digest, outcome.verdict) {
@@ -94,7 +106,7 @@ fn repeat(outcome: &RunResult, mut on_threads: bool, run: Run<'_>) -> String {
     message
 }
 
-fn in_forks(seed: Seed, run: Run<'_>, f: impl FnOnce(Forks<'_>) -> RunResult) -> RunResult {
+fn in_forks(seed: Seed, run: RunSeed<'_>, f: impl FnOnce(ForkedRuns<'_>) -> RunResult) -> RunResult {
     let lost = |verdict, violation| RunResult::lost("", seed.0, None, verdict, violation);
-    f(Forks { launch: &|fork| fork.launch(&|mode| run(seed, mode)), lost: &lost })
+    f(ForkedRuns { launch: &|fork| fork.launch(&|mode| run(seed, mode)), lost: &lost })
 }

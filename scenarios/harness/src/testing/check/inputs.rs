@@ -40,7 +40,7 @@ pub(super) fn fingerprint<F: ?Sized>(closure: &F, path: &str) -> Option<u64> {
     // Read through procfs, because Rust code must not read padding or variables that other threads write.
     let mut memory = File::open("/proc/self/mem").ok()?;
     let maps = std::fs::read_to_string("/proc/self/maps").ok()?;
-    let mappings: Vec<Mapping<'_>> = maps.lines().map(Mapping::parse).collect::<Option<_>>()?;
+    let mappings: Vec<MemoryMapping<'_>> = maps.lines().map(MemoryMapping::parse).collect::<Option<_>>()?;
     for value in values {
         let mut bytes = (value.len() <= MAX_SIZE).then(|| vec![0; value.len().next_multiple_of(WORD)])?;
         memory.seek(SeekFrom::Start(value.start as u64)).ok()?;
@@ -62,32 +62,32 @@ fn is_in_scope(variable: &str, path: &str) -> bool {
 
 /// A machine word, in a form that does not depend on where this program is loaded.
 #[derive(Hash)]
-enum Word {
+enum PortableWord {
     Number(usize),
     /// A pointer to a function or constant, stored as an offset within this executable.
     Constant(usize),
 }
 
-fn portable(word: usize, mappings: &[Mapping<'_>]) -> Option<Word> {
+fn portable(word: usize, mappings: &[MemoryMapping<'_>]) -> Option<PortableWord> {
     let containing = |address: usize| mappings.iter().find(|mapping| mapping.memory.contains(&address));
-    let Some(target) = containing(word) else { return Some(Word::Number(word)) };
+    let Some(target) = containing(word) else { return Some(PortableWord::Number(word)) };
     let program = containing(CALL.as_ptr().addr())?;
     let is_constant = !target.is_writable && target.inode == program.inode;
-    is_constant.then(|| Word::Constant(word.wrapping_sub(program.memory.start)))
+    is_constant.then(|| PortableWord::Constant(word.wrapping_sub(program.memory.start)))
 }
 
 /// A line of `/proc/self/maps`.
-struct Mapping<'a> {
+struct MemoryMapping<'a> {
     memory: Range<usize>,
     is_writable: bool,
     inode: &'a str,
 }
 
-impl Mapping<'_> {
-    fn parse(line: &str) -> Option<Mapping<'_>> {
+impl MemoryMapping<'_> {
+    fn parse(line: &str) -> Option<MemoryMapping<'_>> {
         let mut fields = line.split(' ');
         let (start, end) = fields.next()?.split_once('-')?;
-        Some(Mapping {
+        Some(MemoryMapping {
             memory: usize::from_str_radix(start, 16).ok()?..usize::from_str_radix(end, 16).ok()?,
             is_writable: fields.next()?.contains('w'),
             inode: fields.nth(2)?,

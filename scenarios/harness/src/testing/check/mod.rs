@@ -11,13 +11,13 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::{Seed, World, guard};
 
-use self::call::Call;
+use self::call::CheckCall;
 use super::seeds::{Seeds, VARIABLE};
 use super::tally;
-use crate::campaign::{Known, StoryTally};
+use crate::campaign::{KnownFailures, StoryTally};
 use crate::outcome::{RunResult, Verdict, Violation};
 use crate::report::{headline, witness};
-use crate::run::mode::{self, Attempt, ExecutionMode};
+use crate::run::mode::{self, ExecutionMode, RunAttempt};
 use crate::run::{self, fork};
 use crate::story::Story;
 use crate::support::terminal::printable;
@@ -79,14 +79,14 @@ impl Story {
     /// At the first seed that fails, and if most seeds have tested nothing.
     #[track_caller]
     pub fn check(&self, seeds: Seeds) {
-        let call = Call::begin(self);
+        let call = CheckCall::begin(self);
         let mut story = self.clone();
         story.rules.is_test = true;
         let run = |seed, mode| run_once(&story, seed, mode);
         let result = rerun::follow_request(&call, &run).unwrap_or_else(|| {
             check_all(
                 &call,
-                Progress { seeds: seeds.or_from_environment(), tally: StoryTally::new(self) },
+                CheckProgress { seeds: seeds.or_from_environment(), tally: StoryTally::new(self) },
                 &run,
             )
         });
@@ -97,7 +97,7 @@ impl Story {
     }
 }
 
-fn run_once(story: &Story, seed: Seed, mode: ExecutionMode) -> Attempt {
+fn run_once(story: &Story, seed: Seed, mode: ExecutionMode) -> RunAttempt {
     let story = story.clone();
     let ran = guard::on_watched_thread(seed.0, run::STACK, fork::STEP / 2, move || {
         run::for_check(&story, seed, &mode)
@@ -112,25 +112,25 @@ fn run_once(story: &Story, seed: Seed, mode: ExecutionMode) -> Attempt {
 
 /// The seeds of one `check` call, and a tally of the runs that have completed without failing.
 #[derive(Clone, Serialize, Deserialize)]
-struct Progress {
+struct CheckProgress {
     seeds: Seeds,
     tally: StoryTally,
 }
 
-impl Progress {
+impl CheckProgress {
     /// Returns the result of a `check` call in which no seed failed: an error if the runs tested
     /// too little.
     fn finish(self) -> Result<(), String> {
-        let result = tally::conclude(self.tally, &Known::default());
+        let result = tally::conclude(self.tally, &KnownFailures::default());
         tally::why_undecided(&result).map_or(Ok(()), |why| Err(format!("UNDECIDED: {why}")))
     }
 }
 
 /// Runs a seed in the calling process.
-type Run<'a> = &'a (dyn Fn(Seed, ExecutionMode) -> Attempt + Sync);
+type RunSeed<'a> = &'a (dyn Fn(Seed, ExecutionMode) -> RunAttempt + Sync);
 
 /// Runs the seeds until one fails. Returns the message of the failure.
-fn check_all(call: &Call, mut progress: Progress, run: Run<'_>) -> Result<(), String> {
+fn check_all(call: &CheckCall, mut progress: CheckProgress, run: RunSeed<'_>) -> Result<(), String> {
     let start = progress.clone();
     for seed in progress.seeds.iter() {
         let attempt = run(seed, ExecutionMode::Tasks);

@@ -17,19 +17,19 @@ use std::process::{Command, Stdio};
 use serde::{Deserialize, Serialize};
 use stormglass_sim::guard;
 
-use super::call::Call;
-use super::{CALL, Progress, REQUEST, Run, failure_message, forked};
+use super::call::CheckCall;
+use super::{CALL, CheckProgress, REQUEST, RunSeed, failure_message, forked};
 use crate::outcome::RunResult;
-use crate::run::mode::{self, Attempt};
+use crate::run::mode::{self, RunAttempt};
 use crate::testing::tally;
 
 /// What the child needs to run a call of `check` for its parent.
 #[derive(Serialize, Deserialize)]
-struct Request {
-    call: Call,
+struct RerunRequest {
+    call: CheckCall,
     /// The parent's seeds and its tally so far. The seeds are passed on because `Seeds::fresh`
     /// would draw different ones in the child.
-    progress: Progress,
+    progress: CheckProgress,
     /// The outcome of the first seed that has not held in the parent.
     first: Option<RunResult>,
 }
@@ -46,8 +46,8 @@ thread_local! {
 
 /// In a program that another one has started for a call on this thread: returns the result that an earlier call had there,
 /// and answers at that call, which ends the program. Returns `None` in all other cases.
-pub(super) fn follow_request(call: &Call, run: Run<'_>) -> Option<Result<(), String>> {
-    let request: Request = serde_json::from_str(&std::env::var(REQUEST).ok()?).ok()?;
+pub(super) fn follow_request(call: &CheckCall, run: RunSeed<'_>) -> Option<Result<(), String>> {
+    let request: RerunRequest = serde_json::from_str(&std::env::var(REQUEST).ok()?).ok()?;
     if request.call.thread != call.thread {
         return None;
     }
@@ -61,13 +61,13 @@ pub(super) fn follow_request(call: &Call, run: Run<'_>) -> Option<Result<(), Str
 }
 
 /// The output and the result of a child.
-struct Rerun {
+struct RerunOutput {
     output: String,
     errors: String,
     result: Result<(), String>,
 }
 
-impl Rerun {
+impl RerunOutput {
     /// Prints the child's output, and returns its result.
     fn accept(self) -> Result<(), String> {
         print!("{}", self.output);
@@ -79,7 +79,7 @@ impl Rerun {
 }
 
 /// Starts this test in a new program, which runs the request. Returns `None` if no such program can find the call.
-fn run_again(request: &Request) -> Result<Option<Rerun>, String> {
+fn run_again(request: &RerunRequest) -> Result<Option<RerunOutput>, String> {
     let call = &request.call;
     // A program that was started again starts no further one.
     if call.inputs.is_none() || VARIES.get() || !call.is_unambiguous() || std::env::var_os(CALL).is_some() {
@@ -115,19 +115,23 @@ fn run_again(request: &Request) -> Result<Option<Rerun>, String> {
             ));
         }
     };
-    Ok(Some(Rerun { output: between(&stdout).0.to_owned(), errors: errors.to_owned(), result }))
+    Ok(Some(RerunOutput { output: between(&stdout).0.to_owned(), errors: errors.to_owned(), result }))
 }
 
 /// Continues a call in forks after a seed has not held here: in those of another program if that can find the call.
 pub(super) fn continue_after(
-    call: &Call,
-    progress: &Progress,
-    first: Attempt,
-    run: Run<'_>,
+    call: &CheckCall,
+    progress: &CheckProgress,
+    first: RunAttempt,
+    run: RunSeed<'_>,
 ) -> Result<(), String> {
     let failure = Err(failure_message(&first.outcome));
     let again = |first: &RunResult| {
-        run_again(&Request { call: call.clone(), progress: progress.clone(), first: Some(first.clone()) })
+        run_again(&RerunRequest {
+            call: call.clone(),
+            progress: progress.clone(),
+            first: Some(first.clone()),
+        })
     };
     if call.test().is_some() {
         match again(&first.outcome) {
@@ -143,12 +147,12 @@ pub(super) fn continue_after(
         return failure;
     }
     let repeated = if call.test().is_none() { again(&first)? } else { None };
-    repeated.map_or_else(|| forked::check_here(&first, progress, run), Rerun::accept)
+    repeated.map_or_else(|| forked::check_here(&first, progress, run), RerunOutput::accept)
 }
 
 /// Repeats a passing seed in a fresh process, since the failure to replay may occur only there.
-pub(super) fn confirm_pass(call: &Call, progress: Progress) -> Result<(), String> {
-    match call.test().map(|_| run_again(&Request { call: call.clone(), progress, first: None })) {
+pub(super) fn confirm_pass(call: &CheckCall, progress: CheckProgress) -> Result<(), String> {
+    match call.test().map(|_| run_again(&RerunRequest { call: call.clone(), progress, first: None })) {
         Some(Ok(Some(repeated))) if repeated.result.is_err() => repeated.accept(),
         Some(Err(error)) => Err(format!(
             "The seed holds here, but the failure may need a program of its own, and the seed could not run there: {error}"
@@ -164,7 +168,7 @@ fn between(text: &str) -> (&str, Option<&str>) {
 }
 
 /// In the child: runs the requested call of `check`, reports its result, and exits.
-fn answer(request: &Request, run: Run<'_>) -> ! {
+fn answer(request: &RerunRequest, run: RunSeed<'_>) -> ! {
     print!("{BEGIN}");
     eprint!("{BEGIN}");
     let result = match &request.first {

@@ -2,12 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use super::progress::Progress;
+use super::progress::TestProgress;
 use super::{Settings, StoryTest};
-use crate::campaign::{Attachments, Baseline, Finding, Unit, Workers, write_atomically};
-use crate::diagnosis::shrink::{Effort, Minimal, Size, shrink};
+use crate::campaign::{Attachments, Reproduction, RunRequest, SavedRun, Workers, write_atomically};
+use crate::diagnosis::shrink::{Minimality, RunSize, ShrinkBudget, shrink};
 use crate::outcome::{RunResult, ViolationKind};
-use crate::report::html::Page;
+use crate::report::html::HtmlReport;
 use crate::report::{self, headline};
 use crate::run::mode;
 use crate::support::error::CommandError;
@@ -21,18 +21,18 @@ use crate::testing::seeds::VARIABLE;
 const BUDGET: u64 = 5000;
 
 /// A run that has failed.
-pub(super) struct Failure {
-    pub(super) unit: Unit,
+pub(super) struct FailedRun {
+    pub(super) request: RunRequest,
     pub(super) outcome: RunResult,
     /// The file of the corpus that describes it.
-    pub(super) kept: Option<Kept>,
+    pub(super) kept: Option<CorpusFinding>,
 }
 
-impl Failure {
+impl FailedRun {
     /// Returns the message of the test.
     pub(super) fn report(mut self, test: &StoryTest, settings: &Settings) -> Result<String, CommandError> {
         // Shrinking may move the failure to another seed.
-        let seed = self.unit.seed;
+        let seed = self.request.seed;
         let by_seed = format!("{VARIABLE}={seed} {} {}", test.program.cargo_test(), test.program.test());
         let mut lines =
             Vec::from_iter(report::other_failures(&self.outcome).map(|title| format!("also: {title}")));
@@ -84,43 +84,43 @@ impl Failure {
 
     /// Replaces the run by a smaller one, and saves it in the corpus. Returns the line that says so.
     fn reduce_and_keep(&mut self, settings: &Settings, lines: &mut Vec<String>) -> Option<String> {
-        let mut finding = Finding::new(self.outcome.clone(), self.unit.overrides.clone());
+        let mut finding = SavedRun::new(self.outcome.clone(), self.request.overrides.clone());
         let path = settings.corpus.join(finding.file_name());
-        let save = |finding: &Finding, baseline| {
+        let save = |finding: &SavedRun, baseline| {
             write_atomically(&path, &finding.text(Some(Attachments::of(baseline)))?)
         };
-        let mut saved = save(&finding, Baseline::default());
+        let mut saved = save(&finding, Reproduction::default());
         if self.outcome.verdict.is_failure() {
             // Report the failure before shrinking, in case the test runner kills the test meanwhile
             // and its captured output is lost.
             let place = if saved.is_ok() { format!(", see {}", path.display()) } else { String::new() };
-            let story = &self.unit.story;
-            let failure = self.message(self.unit.seed, &[]);
+            let story = &self.request.story;
+            let failure = self.message(self.request.seed, &[]);
             print_note(format!(
                 "{story} fails with seed {}{place}; shrinking it\n  {}",
-                self.unit.seed,
+                self.request.seed,
                 failure.trim_end()
             ));
-            let notes = Progress::start(story);
-            let mut progress = |size: &Size| notes.note(format_args!("shrunk to {size} so far"));
-            let effort = Effort {
+            let notes = TestProgress::start(story);
+            let mut progress = |size: &RunSize| notes.note(format_args!("shrunk to {size} so far"));
+            let effort = ShrinkBudget {
                 workers: Workers::with(settings.limits),
                 budget: BUDGET,
                 time: settings.shrink,
                 is_costly: false,
                 keeps_many_delays: true,
             };
-            match shrink(self.unit.clone(), &[], &effort, &mut progress) {
+            match shrink(self.request.clone(), &[], &effort, &mut progress) {
                 Ok(shrunk) => {
-                    let rest = match shrunk.minimal >= Minimal::Operations {
+                    let rest = match shrunk.minimal >= Minimality::Operations {
                         false => "; not minimal yet, raise the setting `shrink`",
                         true if shrunk.after.has_many_delays() => "; the command `shrink` may remove delays",
                         true => "",
                     };
-                    finding = Finding { summary: Some(format!("{}{rest}", shrunk.after)), ..shrunk.finding };
+                    finding = SavedRun { summary: Some(format!("{}{rest}", shrunk.after)), ..shrunk.finding };
                     saved = save(&finding, shrunk.baseline);
                     self.outcome = finding.expected.clone()?;
-                    self.unit = finding.unit();
+                    self.request = finding.request();
                 }
                 Err(_) => lines.push(format!(
                     "This does not repeat: some code gets time, random numbers or an order from outside of the world. `{}` \
@@ -134,7 +134,7 @@ impl Failure {
             Ok(()) => format!("kept:    {}, which runs first from now on", path.display()),
             Err(error) => format!("not kept in {}: {error}", path.display()),
         };
-        self.kept = Some(Kept { path, finding });
+        self.kept = Some(CorpusFinding { path, finding });
         Some(line)
     }
 
@@ -146,7 +146,8 @@ impl Failure {
         let folder = tempfile::tempdir()?;
         let file = folder.path().join("trace.jsonl");
         let follows = self.outcome.disputed_value.clone();
-        let traced = Unit { trace: Some(file.clone()), follows, lists_faults: true, ..self.unit.clone() };
+        let traced =
+            RunRequest { trace: Some(file.clone()), follows, lists_faults: true, ..self.request.clone() };
         let traced = settings.limits.pool(1).run_all(vec![traced])?.remove(0);
         // Only this run says where threads wait.
         if traced.digest.is_some() && traced.digest == self.outcome.digest {
@@ -158,18 +159,18 @@ impl Failure {
             .kept
             .as_ref()
             .map_or_else(|| self.outcome.reference(), |it| shell_word(&it.path.to_string_lossy()));
-        let page = Page {
+        let page = HtmlReport {
             reference: Some(&reference),
             trace: &trace,
             outcome: Some(&self.outcome),
             summary,
             replay: Some(replay),
-            ..Page::default()
+            ..HtmlReport::default()
         };
         let excerpt = page.cause().unwrap_or_default();
         lines.extend(excerpt.text.lines().map(|line| format!("  {line}")));
         lines.extend(excerpt.debug(&reference).map(|it| format!("debug:   {}", report::command(&it))));
-        let path = pages().join(format!("{}.html", self.unit.story.replace('/', ".")));
+        let path = pages().join(format!("{}.html", self.request.story.replace('/', ".")));
         let written = page
             .html()
             .and_then(|html| write_atomically(&path, html.as_bytes()).map_err(|it| it.to_string()));
@@ -191,7 +192,7 @@ fn pages() -> PathBuf {
 }
 
 /// A finding of the corpus.
-pub(super) struct Kept {
+pub(super) struct CorpusFinding {
     pub(super) path: PathBuf,
-    pub(super) finding: Finding,
+    pub(super) finding: SavedRun,
 }

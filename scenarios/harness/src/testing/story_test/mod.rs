@@ -85,9 +85,9 @@ impl StoryTest {
         let settings = &settings.map_err(CommandError::Usage)?;
         settings.validate().map_err(CommandError::Usage)?;
         match seeds::run(&self.to_story(settings), settings)? {
-            seeds::End::Holds => Ok(None),
-            seeds::End::Undecided(why) => Ok(Some(format!("UNDECIDED: {why}"))),
-            seeds::End::Fails(failure) => match crate::run::unsupported::reason(&failure.outcome) {
+            seeds::TestResult::Holds => Ok(None),
+            seeds::TestResult::Undecided(why) => Ok(Some(format!("UNDECIDED: {why}"))),
+            seeds::TestResult::Fails(failure) => match crate::run::unsupported::reason(&failure.outcome) {
                 // A test that should panic fails by returning.
                 Some(why) if self.should_panic => {
                     crate::support::terminal::print_note(format!("the test could not run: {why}"));

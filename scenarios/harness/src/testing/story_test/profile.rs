@@ -1,6 +1,7 @@
 //! Suggests the Cargo profile of the tutorials when a test is slow without it.
 
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use stormglass_sim::guard;
 
@@ -12,11 +13,11 @@ const PROFILE: &str = include_str!("profile.toml");
 const SLOW: f64 = 10.0;
 
 /// Whether the advice is yet to be given.
-struct Advice(AtomicBool);
+struct ProfileAdvice(AtomicBool);
 
-impl Advice {
-    const fn new(is_optimised: bool) -> Advice {
-        Advice(AtomicBool::new(!is_optimised))
+impl ProfileAdvice {
+    const fn new(is_optimised: bool) -> ProfileAdvice {
+        ProfileAdvice(AtomicBool::new(!is_optimised))
     }
 
     fn take(&self, cpu_seconds: f64) -> Option<String> {
@@ -31,7 +32,7 @@ impl Advice {
 
 /// Prints the profile if runs have taken this long without optimisation, once for all tests of the program.
 pub(super) fn suggest_if_slow(cpu_seconds: f64) {
-    static ADVICE: Advice = Advice::new(guard::IS_OPTIMISED);
+    static ADVICE: ProfileAdvice = ProfileAdvice::new(guard::IS_OPTIMISED);
     if let Some(advice) = ADVICE.take(cpu_seconds) {
         print_note(advice);
     }
@@ -43,8 +44,8 @@ mod tests {
 
     #[test]
     fn only_a_slow_unoptimised_test_gets_the_profile_and_only_once() {
-        assert_eq!(Advice::new(true).take(SLOW), None);
-        let advice = Advice::new(false);
+        assert_eq!(ProfileAdvice::new(true).take(SLOW), None);
+        let advice = ProfileAdvice::new(false);
         assert_eq!(advice.take(SLOW / 2.0), None);
         assert!(advice.take(SLOW).is_some_and(|text| text.ends_with(PROFILE)));
         assert_eq!(advice.take(SLOW), None);

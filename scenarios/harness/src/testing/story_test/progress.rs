@@ -10,14 +10,14 @@ use crate::support::wall::Stopwatch;
 /// The least real time between two notes.
 const INTERVAL: Duration = Duration::from_secs(30);
 
-pub(super) struct Progress<'a> {
+pub(super) struct TestProgress<'a> {
     story: &'a str,
     latest_note: Cell<Stopwatch>,
 }
 
-impl Progress<'_> {
-    pub(super) fn start(story: &str) -> Progress<'_> {
-        Progress { story, latest_note: Cell::new(Stopwatch::start()) }
+impl TestProgress<'_> {
+    pub(super) fn start(story: &str) -> TestProgress<'_> {
+        TestProgress { story, latest_note: Cell::new(Stopwatch::start()) }
     }
 
     /// Prints a note, unless the last one is recent.

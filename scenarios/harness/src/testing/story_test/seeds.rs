@@ -10,13 +10,13 @@ use std::sync::atomic::Ordering::Relaxed;
 use stormglass_checker::Sort;
 use stormglass_sim::Seed;
 
-use super::failure::{Failure, Kept};
-use super::progress::Progress;
+use super::failure::{CorpusFinding, FailedRun};
+use super::progress::TestProgress;
 use super::{Settings, profile, registry, story_name};
-use crate::campaign::tally::rehearsal::{self, Rehearsed};
+use crate::campaign::tally::rehearsal::{self, RehearsalSummary};
 use crate::campaign::{
-    Answer, Attachments, Finding, Known, Pool, SEARCH_TIME, Schedules, StoryTally, Unit, cores, tolerate,
-    verify,
+    Attachments, FixStatus, KnownFailures, Pool, RunRequest, SEARCH_TIME, SavedRun, Schedules, StoryTally,
+    cores, tolerate, verify,
 };
 use crate::outcome::RunResult;
 use crate::story::Story;
@@ -33,73 +33,73 @@ static HAS_REPORTED_FILES: AtomicBool = AtomicBool::new(false);
 const SHOW_REHEARSAL: &str = "STORMGLASS_REHEARSAL";
 
 /// The result of all runs.
-pub(super) enum End {
+pub(super) enum TestResult {
     Holds,
     /// No run has failed, but they show too little.
     Undecided(String),
-    Fails(Box<Failure>),
+    Fails(Box<FailedRun>),
 }
 
 /// Runs a story until it fails.
-pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandError> {
+pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, CommandError> {
     let began = Stopwatch::start();
     let mut pool = settings.limits.pool(cores());
-    let known = Known::default().with_those_of(story);
-    let of_seed = |seed| Schedules::default().unit(story, seed, None);
+    let known = KnownFailures::default().with_those_of(story);
+    let of_seed = |seed| Schedules::default().request(story, seed, None);
     let is_replay = std::env::var_os(VARIABLE).is_some();
     let mut corpus = if is_replay { Vec::new() } else { read_corpus(&settings.corpus, story)? };
     corpus.iter_mut().for_each(|kept| tolerate(&mut kept.finding, &known));
-    let reduced = corpus.iter().map(|kept| kept.finding.unit());
+    let reduced = corpus.iter().map(|kept| kept.finding.request());
     let mut unexplained = BTreeMap::new();
-    let mut compare = |unit: &Unit, outcome: &RunResult| {
-        let Kept { path, finding } = &corpus[unit.tag];
+    let mut compare = |request: &RunRequest, outcome: &RunResult| {
+        let CorpusFinding { path, finding } = &corpus[request.tag];
         unexplained.extend(finding.why_unexplained(path, outcome).map(|why| (path.clone(), why)));
     };
     if let Some(mut failure) = first_failure(&mut pool, reduced, &mut compare)? {
-        failure.kept = Some(corpus.swap_remove(failure.unit.tag));
-        return Ok(End::Fails(failure));
+        failure.kept = Some(corpus.swap_remove(failure.request.tag));
+        return Ok(TestResult::Fails(failure));
     }
     // After a change of the code, the whole run may still fail where the reduced one does not.
     let whole = corpus.iter().map(|kept| of_seed(kept.finding.seed));
-    let units = whole.chain(seeds(settings).map(of_seed));
+    let requests = whole.chain(seeds(settings).map(of_seed));
     let mut tally = StoryTally::new(story);
     if rehearsal::is_possible(story) && !is_replay {
-        let outcome = pool.run_all(vec![rehearsal::unit(story)])?.remove(0);
-        tally.rehearsal = Rehearsed::of(&outcome, crate::report::titles);
+        let outcome = pool.run_all(vec![rehearsal::request(story)])?.remove(0);
+        tally.rehearsal = RehearsalSummary::of(&outcome, crate::report::titles);
         if std::env::var_os(SHOW_REHEARSAL).is_some() || tally.needs_rehearsal() {
             print!("{}", anstream::adapter::strip_str(&crate::report::transcript(&outcome)));
         }
     }
-    let units = units.take(if tally.cannot_work() { 0 } else { usize::MAX });
-    let progress = Progress::start(story.name());
-    let mut count = |_: &Unit, outcome: &RunResult| {
+    let requests = requests.take(if tally.cannot_work() { 0 } else { usize::MAX });
+    let progress = TestProgress::start(story.name());
+    let mut count = |_: &RunRequest, outcome: &RunResult| {
         tally.count(outcome);
         progress.note(format_args!("{} seeds so far", tally.runs));
     };
-    if let Some(failure) = first_failure(&mut pool, units, &mut count)? {
+    if let Some(failure) = first_failure(&mut pool, requests, &mut count)? {
         // Show warnings on failure too: one may report a caught panic that caused the failure.
         if crate::run::unsupported::reason(&failure.outcome).is_none() {
             print_summary(&conclude(tally, &known), story, began.elapsed());
         }
-        return Ok(End::Fails(failure));
+        return Ok(TestResult::Fails(failure));
     }
     // After a code change, a saved finding gives a different run, which may miss a bug that is still there.
     // So similar runs are tried too.
-    for Kept { path, finding } in corpus.iter().filter(|kept| kept.finding.is_of_bug()) {
+    for CorpusFinding { path, finding } in corpus.iter().filter(|kept| kept.finding.is_of_bug()) {
         let baseline = Attachments::read(path).reproduction;
         let answer = verify(finding, &baseline, None, &mut pool, SEARCH_TIME, &|text| progress.note(text))?;
         match &answer {
-            Answer::NotSeen { .. } => println!("{}: {answer}", path.display()),
-            Answer::Undecided { .. } => print_note(format!(
+            FixStatus::NotSeen { .. } => println!("{}: {answer}", path.display()),
+            FixStatus::Undecided { .. } => print_note(format!(
                 "{}: {answer}. This does not fail the test, but the fix is not verified: run more seeds with \
                  STORMGLASS_SEEDS",
                 path.display()
             )),
             _ => print_note(format!("{}: {answer}", path.display())),
         }
-        if let Some(fresh @ Finding { expected: Some(outcome), .. }) = answer.finding() {
-            return Ok(End::Fails(Box::new(Failure {
-                unit: fresh.unit(),
+        if let Some(fresh @ SavedRun { expected: Some(outcome), .. }) = answer.finding() {
+            return Ok(TestResult::Fails(Box::new(FailedRun {
+                request: fresh.request(),
                 outcome: outcome.clone(),
                 kept: None,
             })));
@@ -107,11 +107,11 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<End, CommandErro
     }
     if let Some((path, why)) = unexplained.pop_first() {
         let advice = "restore what differs, or delete the file if the difference is the fix";
-        return Ok(End::Undecided(format!("{}: {why}\n  {advice}", path.display())));
+        return Ok(TestResult::Undecided(format!("{}: {why}\n  {advice}", path.display())));
     }
     let result = conclude(tally, &known);
     print_summary(&result, story, began.elapsed());
-    Ok(why_undecided(&result).map_or(End::Holds, End::Undecided))
+    Ok(why_undecided(&result).map_or(TestResult::Holds, TestResult::Undecided))
 }
 
 /// Returns the seeds of a test. If it has a time, they end after that, but not before the first.
@@ -130,26 +130,26 @@ fn seeds(settings: &Settings) -> impl Iterator<Item = u64> {
 /// Returns the first of the units that fails, however many workers run them. Its tag is its index.
 fn first_failure(
     pool: &mut Pool,
-    units: impl Iterator<Item = Unit>,
-    count: &mut dyn FnMut(&Unit, &RunResult),
-) -> Result<Option<Box<Failure>>, CommandError> {
-    let first = RefCell::<Option<Box<Failure>>>::default();
-    let mut units = units.enumerate().map(|(tag, unit)| Unit { tag, ..unit }).fuse();
-    let mut next = || if first.borrow().is_none() { units.next() } else { None };
+    requests: impl Iterator<Item = RunRequest>,
+    count: &mut dyn FnMut(&RunRequest, &RunResult),
+) -> Result<Option<Box<FailedRun>>, CommandError> {
+    let first = RefCell::<Option<Box<FailedRun>>>::default();
+    let mut requests = requests.enumerate().map(|(tag, request)| RunRequest { tag, ..request }).fuse();
+    let mut next = || if first.borrow().is_none() { requests.next() } else { None };
     let cpu_seconds = pool.cpu_seconds();
-    pool.drive(&mut next, &mut |unit, outcome| {
+    pool.drive(&mut next, &mut |request, outcome| {
         profile::suggest_if_slow(cpu_seconds.get());
-        count(unit, &outcome);
+        count(request, &outcome);
         let mut first = first.borrow_mut();
-        if fails_test(&outcome) && first.as_ref().is_none_or(|first| unit.tag < first.unit.tag) {
-            *first = Some(Box::new(Failure { unit: unit.clone(), outcome, kept: None }));
+        if fails_test(&outcome) && first.as_ref().is_none_or(|first| request.tag < first.request.tag) {
+            *first = Some(Box::new(FailedRun { request: request.clone(), outcome, kept: None }));
         }
     })?;
     Ok(first.into_inner())
 }
 
 /// Reads the findings of a story. Their names begin with that of the story.
-fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<Kept>, CommandError> {
+fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<CorpusFinding>, CommandError> {
     let unreadable = |error| CommandError::Usage(format!("{}: {error}", folder.display()));
     let entries = match std::fs::read_dir(folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
@@ -162,11 +162,16 @@ fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<Kept>, CommandError> 
         let path = entry.map_err(unreadable)?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let is_own = name.starts_with(&own);
-        match name.ends_with(".json").then(|| Finding::load(&path)) {
-            Some(Ok(finding)) if finding.story == story.name() => corpus.push(Kept { path, finding }),
+        match name.ends_with(".json").then(|| SavedRun::load(&path)) {
+            Some(Ok(finding)) if finding.story == story.name() => {
+                corpus.push(CorpusFinding { path, finding })
+            }
             // The test was renamed, and its files with it.
             Some(Ok(finding)) if is_own => {
-                corpus.push(Kept { path, finding: Finding { story: story.name().into(), ..finding } });
+                corpus.push(CorpusFinding {
+                    path,
+                    finding: SavedRun { story: story.name().into(), ..finding },
+                });
             }
             Some(Err(why)) if is_own => return Err(CommandError::Usage(why)),
             Some(Ok(finding)) if is_orphan(&name, &finding, story) => notes.push(format!(
@@ -187,7 +192,7 @@ fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<Kept>, CommandError> 
 }
 
 /// Returns whether a saved finding belongs to the same test program as `story`, but to none of its tests.
-fn is_orphan(file_name: &str, finding: &Finding, story: &Story) -> bool {
+fn is_orphan(file_name: &str, finding: &SavedRun, story: &Story) -> bool {
     let is_its_test = |name: String| {
         name == finding.story || file_name.starts_with(&format!("{}-", name.replace('/', ".")))
     };

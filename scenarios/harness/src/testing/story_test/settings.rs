@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use stormglass_sim::Schedule;
 
-use crate::campaign::{Known, Limits, Schedules, TimeBudget};
-use crate::story::edition::Rules;
-use crate::story::{Story, Threads};
+use crate::campaign::{KnownFailures, Limits, Schedules, TimeBudget};
+use crate::story::edition::StoryRules;
+use crate::story::{Story, ThreadPolicy};
 use crate::support::units::{date, duration};
 use crate::support::versions::Edition;
 
@@ -33,7 +33,7 @@ pub struct Settings {
     limit: Option<Duration>,
     epoch: Option<Duration>,
     native: bool,
-    rules: Rules,
+    rules: StoryRules,
     catches: Vec<&'static str>,
     tolerates: Vec<&'static str>,
     sometimes: Vec<&'static str>,
@@ -55,7 +55,7 @@ impl Default for Settings {
             limit: None,
             epoch: None,
             native: false,
-            rules: Rules { is_test: true, ..Rules::default() },
+            rules: StoryRules { is_test: true, ..StoryRules::default() },
             catches: Vec::new(),
             tolerates: Vec::new(),
             sometimes: Vec::new(),
@@ -88,7 +88,7 @@ impl Settings {
 
     /// The ids of the failures that do not fail the test.
     pub fn known(self, ids: impl IntoIterator<Item = &'static str>) -> Settings {
-        let check = |id| match Known::is_id(id) {
+        let check = |id| match KnownFailures::is_id(id) {
             true => Ok(id),
             false => Err(format!("{id:?} is not the id of a failure, which the failing test prints")),
         };
@@ -204,7 +204,7 @@ impl Settings {
         if matches!(self.schedules, Schedules::One(Schedule::Random | Schedule::Fifo)) {
             story = story.keeps_fair_schedule();
         }
-        story.with_threads(if self.native { Threads::Never } else { Threads::AfterTrial })
+        story.with_threads(if self.native { ThreadPolicy::Never } else { ThreadPolicy::AfterTrial })
     }
 }
 

@@ -10,7 +10,7 @@ use stormglass_checker::{Budget, ClientNames, Explainer};
 
 use crate::history::decision::linearizability;
 use crate::history::{
-    Anomaly, AnomalyClass, BuiltIn, CheckRules, Conclusion, Contradiction, Decision, Level, ModelName,
+    AnomalyClass, BuiltIn, CheckRules, CheckVerdict, Contradiction, Decision, FoundAnomaly, Level, ModelName,
 };
 use crate::workloads::kv::{self, KvOperation};
 use crate::workloads::list;
@@ -42,11 +42,11 @@ pub fn decide(rules: &CheckRules, history: &[Operation], clients: &ClientNames) 
         Ok(report) => report,
         Err(error) => {
             let failure = rules.malformed(format!("{}: {error}", history[error.operation]));
-            return Conclusion::Failed(failure.into()).into();
+            return CheckVerdict::Failed(failure.into()).into();
         }
     };
     let mut decision = Decision::of_workload(&report);
-    if let Conclusion::Violated(explanation) = &mut decision.conclusion {
+    if let CheckVerdict::Violated(explanation) = &mut decision.conclusion {
         let cycles = report.anomalies.iter().filter(|it| it.kind == Kind::NotIsolated);
         for &index in cycles.flat_map(|it| &it.operations).take(MAX_LISTED) {
             *explanation +=
@@ -59,7 +59,7 @@ pub fn decide(rules: &CheckRules, history: &[Operation], clients: &ClientNames) 
 impl Decision {
     pub fn of_workload(report: &workloads::Report) -> Decision {
         let violations = || report.anomalies.iter().filter(|it| it.is_violation);
-        let allowed = report.anomalies.iter().filter(|it| !it.is_violation).map(|it| Anomaly {
+        let allowed = report.anomalies.iter().filter(|it| !it.is_violation).map(|it| FoundAnomaly {
             kind: it.kind,
             cases: it.values.len(),
             sentence: it.sentence.clone(),
@@ -68,10 +68,10 @@ impl Decision {
         let phenomena = report.phenomena.iter().copied().map(AnomalyClass::Isolation);
         Decision {
             conclusion: match &report.verdict {
-                workloads::Verdict::Holds => Conclusion::Holds,
-                workloads::Verdict::Undecided(why) => Conclusion::Undecided(why.clone()),
+                workloads::Verdict::Holds => CheckVerdict::Holds,
+                workloads::Verdict::Undecided(why) => CheckVerdict::Undecided(why.clone()),
                 workloads::Verdict::Violated => {
-                    Conclusion::Violated(Vec::from_iter(violations().map(describe_anomaly)).join("\n"))
+                    CheckVerdict::Violated(Vec::from_iter(violations().map(describe_anomaly)).join("\n"))
                 }
             },
             classes: phenomena.chain(violations().map(|it| AnomalyClass::Workload(it.kind))).collect(),
@@ -104,7 +104,7 @@ fn weak_level(level: Level, history: &[KvOperation], clients: &ClientNames, budg
     let explainer = Explainer::new(&model, history).clients(clients.clone());
     let violated = |why, named| Decision {
         contradiction: Contradiction::among(named),
-        ..Conclusion::Violated(why).into()
+        ..CheckVerdict::Violated(why).into()
     };
     // Sequential consistency implies the guarantees, whose violations have the shorter explanations.
     let guarantees = if level == Level::Sequential { &Guarantee::ALL } else { level.guarantees() };
@@ -114,12 +114,12 @@ fn weak_level(level: Level, history: &[KvOperation], clients: &ClientNames, budg
         }
         _ if level == Level::Sequential => {}
         Sessions::Hold => return Decision::default(),
-        Sessions::Undecided(why) => return Conclusion::Undecided(why.to_string()).into(),
+        Sessions::Undecided(why) => return CheckVerdict::Undecided(why.to_string()).into(),
     }
     match consistency::sequential(&model, history, budget) {
         consistency::Verdict::Holds { .. } => Decision::default(),
         consistency::Verdict::Undecided { explored, why } => {
-            Conclusion::Undecided(why.after(explored)).into()
+            CheckVerdict::Undecided(why.after(explored)).into()
         }
         consistency::Verdict::Violated { explained, waiting } => {
             let names = Vec::from_iter(waiting.iter().take(MAX_LISTED).map(|index| explainer.name(*index)))

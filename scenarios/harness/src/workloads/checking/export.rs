@@ -8,8 +8,8 @@ use stormglass_checker::ClientNames;
 use stormglass_checker::workloads::Outcome;
 
 use super::scans::WrongScans;
-use super::{Circumstances, Completeness};
-use crate::history::line::{self, Parsed};
+use super::{CheckContext, Completeness};
+use crate::history::line::{self, ParsedOp};
 use crate::history::{CheckRules, Recorder};
 use crate::support::file_kind::HISTORY_HEADER;
 use crate::support::shell::shell_word;
@@ -55,7 +55,7 @@ pub struct HistoryNote {
 }
 
 /// Returns the file of a history.
-pub(crate) fn write(history: &Recorder, rules: &CheckRules, circumstances: &Circumstances) -> String {
+pub(crate) fn write(history: &Recorder, rules: &CheckRules, circumstances: &CheckContext) -> String {
     let WrongScans { extra_entry, unsorted } = WrongScans::of(history);
     let mut note = HistoryNote {
         complete: circumstances.completeness != Completeness::Unfinished,
@@ -121,8 +121,8 @@ impl HistoryNote {
         names
     }
 
-    pub fn circumstances(&self) -> Circumstances {
-        Circumstances {
+    pub fn circumstances(&self) -> CheckContext {
+        CheckContext {
             completeness: match (self.complete, self.may_lag) {
                 (false, _) => Completeness::Unfinished,
                 (true, true) => Completeness::MayLag,
@@ -143,7 +143,7 @@ impl HistoryNote {
         if failed.is_none() && (line.trim().is_empty() || line.trim_start().starts_with(['#', '/', ';'])) {
             return Ok(());
         }
-        let Parsed { client, mut operation } = line::parse(failed.unwrap_or(line))?;
+        let ParsedOp { client, mut operation } = line::parse(failed.unwrap_or(line))?;
         if let Some(at) = failed.and(operation.returned_at()) {
             operation.outcome = Outcome::Failed { at };
         }

@@ -24,9 +24,10 @@ use self::scans::WrongScans;
 use super::logs;
 use crate::history::dispute::{Contradiction, Dispute};
 use crate::history::{
-    Anomaly, CheckRules, Conclusion, Decision, Level, ModelName, Producer, Recorder, changes, read_back,
+    CheckRules, CheckVerdict, Decision, FoundAnomaly, Level, ModelName, Producer, Recorder, changes,
+    read_back,
 };
-use crate::outcome::{Failure, Identity, Verdict};
+use crate::outcome::{Failure, FailureSignature, Verdict};
 
 /// How far the clients had come when their history ended.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -42,7 +43,7 @@ pub enum Completeness {
 
 /// What a check must know besides the operations.
 #[derive(Default)]
-pub struct Circumstances {
+pub struct CheckContext {
     pub(crate) completeness: Completeness,
     pub(crate) storm_ended_at: Option<u64>,
     /// The time from which reads show the final state, even if some have no answer. Without it, the operations decide.
@@ -51,20 +52,20 @@ pub struct Circumstances {
     pub(crate) wrong_scans: WrongScans,
 }
 
-impl From<Completeness> for Circumstances {
-    fn from(completeness: Completeness) -> Circumstances {
-        Circumstances { completeness, ..Circumstances::default() }
+impl From<Completeness> for CheckContext {
+    fn from(completeness: Completeness) -> CheckContext {
+        CheckContext { completeness, ..CheckContext::default() }
     }
 }
 
 /// The result of [`check`].
 #[derive(Default)]
-pub struct Assessment {
+pub struct CheckResult {
     /// The checker's failures.
     pub failures: Vec<Failure>,
     /// The failures of final reads and scans, which the checker does not see.
     pub further: Vec<Failure>,
-    pub allowed: Vec<Anomaly>,
+    pub allowed: Vec<FoundAnomaly>,
     pub remarks: Vec<String>,
     pub(crate) is_decided: bool,
     pub(crate) dispute: Option<Dispute>,
@@ -74,12 +75,12 @@ pub struct Assessment {
 pub fn check(
     history: &Recorder,
     rules: &CheckRules,
-    circumstances: &Circumstances,
+    circumstances: &CheckContext,
     checker: &mut dyn FnMut(&[Operation]) -> Decision,
-) -> Assessment {
+) -> CheckResult {
     let is_complete = circumstances.completeness != Completeness::Unfinished;
     if rules.needs_complete_history() && !is_complete {
-        return Assessment::default();
+        return CheckResult::default();
     }
     let converted = rules.convert(&history.operations);
     let mut checked = Cow::Borrowed(&*converted);
@@ -89,7 +90,7 @@ pub fn check(
     let mut decision = checker(&checked);
     let has_scans = rules.model() == Some(ModelName::Kv) && rules.claims_linearizability();
     let mut dispute = None;
-    if let Conclusion::Violated(witness) = &decision.conclusion
+    if let CheckVerdict::Violated(witness) = &decision.conclusion
         && rules.producer != Producer::File
     {
         let named = std::mem::take(&mut decision.contradiction).described_by(witness);
@@ -101,10 +102,10 @@ pub fn check(
             false => Dispute::of_workload(&rules.as_reads_and_writes(&checked), named),
         });
     }
-    let is_unusable = matches!(decision.conclusion, Conclusion::Failed(_));
+    let is_unusable = matches!(decision.conclusion, CheckVerdict::Failed(_));
     let final_from =
         circumstances.final_from.or_else(|| final_reads_from(&history.operations, circumstances));
-    let mut assessment = Assessment { dispute, ..Assessment::of(decision, rules, final_from) };
+    let mut assessment = CheckResult { dispute, ..CheckResult::of(decision, rules, final_from) };
     if is_unusable {
         return assessment;
     }
@@ -151,8 +152,8 @@ impl CheckRules {
     }
 }
 
-impl Assessment {
-    fn of(decision: Decision, rules: &CheckRules, final_from: Option<u64>) -> Assessment {
+impl CheckResult {
+    fn of(decision: Decision, rules: &CheckRules, final_from: Option<u64>) -> CheckResult {
         let mut failures = decision.failures(rules, final_from);
         if rules.producer == Producer::StoryFile {
             // Older findings and known failures have a read of a refused write as `unexpected`.
@@ -162,7 +163,7 @@ impl Assessment {
         }
         let Decision { allowed, remarks, .. } = decision;
         let is_decided = failures.iter().all(|it| it.verdict == Verdict::Safety);
-        Assessment { failures, further: Vec::new(), allowed, remarks, is_decided, dispute: None }
+        CheckResult { failures, further: Vec::new(), allowed, remarks, is_decided, dispute: None }
     }
 
     /// Compares the final reads of a converted history with its acknowledged writes.
@@ -216,13 +217,13 @@ impl Assessment {
     }
 }
 
-fn identity_of(kind: Kind) -> Identity {
-    Identity::Anomaly { class: kind.to_string() }
+fn identity_of(kind: Kind) -> FailureSignature {
+    FailureSignature::Anomaly { class: kind.to_string() }
 }
 
 /// Returns the time from which reads show the final state. There is none while a client still waits
 /// for a final read, since its replica may have what the others lack.
-fn final_reads_from(history: &[Operation], circumstances: &Circumstances) -> Option<u64> {
+fn final_reads_from(history: &[Operation], circumstances: &CheckContext) -> Option<u64> {
     let is_complete = circumstances.completeness != Completeness::Unfinished;
     let mut reads = history.iter().filter(|operation| operation.is_final);
     let is_answered: BTreeMap<u64, bool> =

@@ -11,12 +11,12 @@ use stormglass_checker::models::kv::{Input, Kv, Output};
 use stormglass_checker::workloads::{Operation, Outcome};
 use stormglass_checker::{self as checker, Budget, ClientNames, Model, Next, Phrase, Returned};
 
-use super::Assessment;
+use super::CheckResult;
 use crate::history::access::canonical;
 use crate::history::dispute::{Contradiction, Dispute};
-use crate::history::index::{Index, NEVER};
+use crate::history::index::{HistoryIndex, NEVER};
 use crate::history::line::has_output;
-use crate::history::{CheckRules, Entry, Recorder, ScanRule};
+use crate::history::{CheckRules, IndexedOp, Recorder, ScanRule};
 use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
 use crate::workloads::kv::{KvOperation, for_model};
 use crate::workloads::store::{MAX_SCANNED, keys_of};
@@ -160,13 +160,13 @@ pub(crate) fn check_atomicity(
     parts: &[Operation],
     clients: &ClientNames,
     rules: &CheckRules,
-    assessment: &mut Assessment,
+    assessment: &mut CheckResult,
 ) {
     if !rules.scans.contains(&ScanRule::Atomic) {
         return;
     }
     let typed = Vec::from_iter(parts.iter().map(for_model));
-    let index = Index::new(&Entry::all_of(&Kv::default(), &typed));
+    let index = HistoryIndex::new(&IndexedOp::all_of(&Kv::default(), &typed));
     let is_kept = relevant_operations(&typed);
     let is_contested = |at: &usize| {
         let get = &typed[*at];

@@ -7,7 +7,7 @@ use stormglass_checker::Sort;
 use stormglass_sim::activity::ConnectionEnd;
 
 use super::bystanders::{is_idle, verb};
-use super::{Diagnosis, Observation, Sign};
+use super::{Diagnosis, Observation, ObservationKind};
 use crate::output::shown;
 
 /// Until a connection has been broken for this long, its reset may still be in flight.
@@ -59,10 +59,10 @@ impl Diagnosis {
     fn half_open(&self, end: &ConnectionEnd) -> Option<Observation> {
         let broken_at = self.half_open_since(end)?;
         let sign = match self.is_stranded(end) {
-            false => Sign::OtherHalfOpen,
-            true if is_idle(end) => Sign::IdleHalfOpen,
-            true if end.requests + end.pushes >= MIN_TRAFFIC => Sign::BusyHalfOpen,
-            true => Sign::AwaitedHalfOpen,
+            false => ObservationKind::OtherHalfOpen,
+            true if is_idle(end) => ObservationKind::IdleHalfOpen,
+            true if end.requests + end.pushes >= MIN_TRAFFIC => ObservationKind::BusyHalfOpen,
+            true => ObservationKind::AwaitedHalfOpen,
         };
         let mut state = "waits on a half-open connection".to_owned();
         state.extend(self.role_of(end.peer).map(|peer| format!(" to {peer}")));
@@ -70,7 +70,7 @@ impl Diagnosis {
         let verb = if end.is_awaited { "waits on" } else { "holds" };
         Some(Observation {
             sign,
-            state: (sign <= Sign::AwaitedHalfOpen).then_some(state),
+            state: (sign <= ObservationKind::AwaitedHalfOpen).then_some(state),
             node: end.node,
             what: format!("{} {verb} a half-open {}", self.owner(end)?, self.connection(end)),
             since: format!(
@@ -109,7 +109,7 @@ impl Diagnosis {
             format!("similar requests: {}, the last at {}", end.similar.count, moment(end.used_at));
         since.extend(end.broken_at.map(|time| format!("; the connection ended at {}", moment(time))));
         Some(Observation {
-            sign: Sign::Abandoned,
+            sign: ObservationKind::Abandoned,
             // Requests also cease because the workload has ended.
             state: None,
             node: end.node,

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use stormglass_harness::internal::Origin;
-use stormglass_harness::internal::verdict::End;
+use stormglass_harness::internal::ErrorOrigin;
+use stormglass_harness::internal::verdict::ProcessEnd;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{Exit, Stream};
 
-use super::{Diagnosis, Observation, Sign};
+use super::{Diagnosis, Observation, ObservationKind};
 use crate::output::{Uncaught, is_programming_error, shown, without_colors};
 
 /// The number of exceptions after which one is dropped for each new one.
@@ -32,7 +32,7 @@ enum Ended {
         /// Whether it has handled requests.
         has_served: bool,
     },
-    Program(Origin),
+    Program(ErrorOrigin),
 }
 
 impl Diagnosis {
@@ -54,7 +54,7 @@ impl Diagnosis {
     }
 
     /// Examines the exit of a node's program. An error with a stack trace counts as an exception.
-    pub(in crate::story_file::run) fn program_ended(&self, node: NodeId, end: &End) {
+    pub(in crate::story_file::run) fn program_ended(&self, node: NodeId, end: &ProcessEnd) {
         let origin = &end.symptoms.origin;
         if matches!(end.exit, Exit::Code(1..)) && origin.message.is_some() && !origin.frames.is_empty() {
             self.add(node, Ended::Program(origin.clone()));
@@ -87,17 +87,17 @@ impl Diagnosis {
         let describe = |&Exception { node, start, at, ref ended }: &Exception| {
             let name = self.world.name(node);
             let sign = match ended {
-                Ended::Program(_) if at == self.world.now() => Sign::FatalException,
+                Ended::Program(_) if at == self.world.now() => ObservationKind::FatalException,
                 Ended::Thread { is_transient, has_served, .. } if start == self.world.starts(node) => {
                     match *is_transient || *has_served && self.has_dropped_request(node, at, &ends) {
-                        true => Sign::FailedRequest,
+                        true => ObservationKind::FailedRequest,
                         false if self.world.fault_marks().first().is_some_and(|it| at < it.at) => {
-                            Sign::EarlyDeadThread
+                            ObservationKind::EarlyDeadThread
                         }
-                        false => Sign::DeadThread,
+                        false => ObservationKind::DeadThread,
                     }
                 }
-                _ => Sign::PastException,
+                _ => ObservationKind::PastException,
             };
             let text = match ended {
                 Ended::Program(origin) => format!("{name}{}", cause(origin)),
@@ -109,7 +109,7 @@ impl Diagnosis {
             Observation {
                 sign,
                 state: match ended {
-                    Ended::Thread { report, .. } if sign == Sign::DeadThread => Some(loss(report)),
+                    Ended::Thread { report, .. } if sign == ObservationKind::DeadThread => Some(loss(report)),
                     _ => None,
                 },
                 node,
@@ -128,7 +128,7 @@ fn loss(report: &Uncaught) -> String {
     format!("has lost {} to {}", report.subject(), error.unwrap_or("an exception"))
 }
 
-fn cause(origin: &Origin) -> String {
+fn cause(origin: &ErrorOrigin) -> String {
     let function = origin.frames.iter().take(1).map(|function| format!(" in {function}"));
     function.chain(origin.message.iter().map(|message| format!(": {message}"))).collect()
 }

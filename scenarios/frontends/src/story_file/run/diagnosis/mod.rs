@@ -10,8 +10,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_checker::Sort;
-use stormglass_harness::internal::verdict::End;
-use stormglass_harness::internal::{Clue, Failure, Identity, Origin, span};
+use stormglass_harness::internal::verdict::ProcessEnd;
+use stormglass_harness::internal::{Clue, ErrorOrigin, Failure, FailureSignature, span};
 use stormglass_harness::{Stage, Verdict};
 use stormglass_sim::activity::FaultMark;
 use stormglass_sim::process::Exit;
@@ -32,7 +32,7 @@ const MAX_CLUES: usize = 20;
 
 /// What an observation is, from the most telling to the least.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Sign {
+enum ObservationKind {
     /// An exception is ending a node's program right now.
     FatalException,
     /// A program waits for data on a connection that it has used repeatedly, and that its server no longer has.
@@ -57,7 +57,7 @@ enum Sign {
 
 #[derive(Clone)]
 struct Observation {
-    sign: Sign,
+    sign: ObservationKind,
     node: NodeId,
     what: String,
     since: String,
@@ -134,7 +134,7 @@ impl Diagnosis {
 
     fn clues(&self, failure: &Failure) -> Vec<Clue> {
         let of_stop = match failure.identity {
-            Identity::Exit { code, .. } => self.snapshot_of_stop(code),
+            FailureSignature::Exit { code, .. } => self.snapshot_of_stop(code),
             _ => None,
         };
         let has_stopped = of_stop.is_some() || failure.verdict == Verdict::Liveness;
@@ -142,9 +142,11 @@ impl Diagnosis {
         let Some(strongest) = all.first().map(|it| it.sign) else { return Vec::new() };
         // The weaker signs also occur in healthy systems, or are effects of the stronger ones.
         let is_telling = |sign| match sign {
-            _ if strongest == Sign::FatalException => sign == strongest,
-            Sign::Abandoned | Sign::OtherHalfOpen => has_stopped && strongest >= Sign::Abandoned,
-            Sign::PastException => false,
+            _ if strongest == ObservationKind::FatalException => sign == strongest,
+            ObservationKind::Abandoned | ObservationKind::OtherHalfOpen => {
+                has_stopped && strongest >= ObservationKind::Abandoned
+            }
+            ObservationKind::PastException => false,
             _ => true,
         };
         // One clue of each kind comes first, so that many of one kind hide no other.
@@ -161,7 +163,7 @@ impl Diagnosis {
 
     /// Adds the state of the application to the identity of a client that reports it as stopped.
     /// A client sees the same for all causes, so one of them would otherwise hide the fix of another.
-    pub(super) fn identify_stop(&self, end: &mut End) {
+    pub(super) fn identify_stop(&self, end: &mut ProcessEnd) {
         let Exit::Code(code) = end.exit else { return };
         let Some(snapshot) = self.snapshot_of_stop(code).filter(|_| !self.setup.application.is_empty())
         else {
@@ -171,7 +173,7 @@ impl Diagnosis {
         let state = own.find_map(|it| Some(format!("{} {}", self.role_of(it.node)?, it.state?)));
         let origin = &mut end.symptoms.origin;
         end.symptoms.former_origin =
-            Some(Origin { context: snapshot.former_state, last_line: None, ..origin.clone() });
+            Some(ErrorOrigin { context: snapshot.former_state, last_line: None, ..origin.clone() });
         origin.context = state;
     }
 

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use stormglass_harness::internal::cluster::{Action, Changes, Move, Outcome, Perform, reads_like_error};
+use stormglass_harness::internal::cluster::{
+    Action, ActionEnd, MemberChange, MembershipHooks, PerformAction, reads_like_error,
+};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{Exit, Program, Stream};
@@ -35,24 +37,24 @@ pub(super) struct Finished {
 }
 
 impl Finished {
-    fn outcome(&self) -> Outcome {
+    fn outcome(&self) -> ActionEnd {
         match self.exit {
-            None => Outcome::TimedOut,
-            Some(Exit::Stopped) => Outcome::Unknown,
-            Some(exit) if exit.is_success() => Outcome::Done,
-            Some(exit) if self.last_line.is_empty() => Outcome::Failed(format!("ended with {exit}")),
-            Some(exit) => Outcome::Failed(format!("ended with {exit}: {}", self.last_line)),
+            None => ActionEnd::TimedOut,
+            Some(Exit::Stopped) => ActionEnd::Unknown,
+            Some(exit) if exit.is_success() => ActionEnd::Done,
+            Some(exit) if self.last_line.is_empty() => ActionEnd::Failed(format!("ended with {exit}")),
+            Some(exit) => ActionEnd::Failed(format!("ended with {exit}: {}", self.last_line)),
         }
     }
 
     /// Returns the outcome in a strict test, where a command also fails if its stdout starts with an error message.
     ///
     /// The exit code is not enough: `redis-cli` and `curl` exit with 0 even if the server returns an error.
-    fn strict_outcome(&self) -> Outcome {
+    fn strict_outcome(&self) -> ActionEnd {
         let output = String::from_utf8_lossy(&self.output);
         match (self.outcome(), output.trim().lines().next()) {
-            (Outcome::Done, Some(line)) if reads_like_error(line) => {
-                Outcome::Failed(format!("printed an error, despite exit code 0: {line}"))
+            (ActionEnd::Done, Some(line)) if reads_like_error(line) => {
+                ActionEnd::Failed(format!("printed an error, despite exit code 0: {line}"))
             }
             (outcome, _) => outcome,
         }
@@ -123,7 +125,7 @@ pub(super) fn declare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
     for name in names {
         let all = all.clone();
         // Killing a command could leave its work half done, so it has no timeout.
-        let perform: Perform = Rc::new(move |id, _| {
+        let perform: PerformAction = Rc::new(move |id, _| {
             let node = all.get(id);
             Box::pin(async move {
                 let finished = node.execute(&node.member.commands[name], None).await;
@@ -147,9 +149,9 @@ pub(super) fn declare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
     }
 }
 
-fn changes(all: Nodes) -> Changes {
+fn changes(all: Nodes) -> MembershipHooks {
     let nodes = all.clone();
-    let request = Rc::new(move |direction, id| -> Perform {
+    let request = Rc::new(move |direction, id| -> PerformAction {
         let nodes = nodes.clone();
         Rc::new(move |asked, limit| Box::pin(change(nodes.get(id), direction, nodes.get(asked), limit)))
     });
@@ -158,14 +160,14 @@ fn changes(all: Nodes) -> Changes {
         node.has_joined.set(true);
         node.install();
     });
-    Changes { request, prepare }
+    MembershipHooks { request, prepare }
 }
 
-async fn change(node: Rc<Node>, direction: Move, asked: Rc<Node>, limit: Duration) -> Outcome {
+async fn change(node: Rc<Node>, direction: MemberChange, asked: Rc<Node>, limit: Duration) -> ActionEnd {
     let commands = node.member.membership.as_ref().expect("only nodes with `membership` change");
-    let command = if direction == Move::Join { &commands.join } else { &commands.leave };
+    let command = if direction == MemberChange::Join { &commands.join } else { &commands.leave };
     let finished = asked.execute(command, Some(limit)).await;
-    if direction == Move::Join && node.run.stage.context().faults.is_kept_down(node.id) {
+    if direction == MemberChange::Join && node.run.stage.context().faults.is_kept_down(node.id) {
         node.join_environment.replace(assignments(&String::from_utf8_lossy(&finished.output)));
     }
     finished.outcome()

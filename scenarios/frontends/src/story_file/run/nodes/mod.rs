@@ -11,8 +11,8 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, join, join_all, select};
-use stormglass_harness::internal::cluster::{Monitor, Server};
-use stormglass_harness::internal::verdict::{COMPANION_STAYS, End, ProcessLog};
+use stormglass_harness::internal::cluster::{InvariantMonitor, Server};
+use stormglass_harness::internal::verdict::{COMPANION_STAYS, ProcessEnd, ProcessLog};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::process::{Exit, Program, Stream};
 use stormglass_sim::time::{sleep, timeout};
@@ -56,7 +56,7 @@ pub(super) struct Node {
     has_finished: Cell<bool>,
     logs: Logs,
     /// The monitors of the invariants, which all nodes share.
-    pub(super) monitors: Rc<[Monitor]>,
+    pub(super) monitors: Rc<[InvariantMonitor]>,
     /// The reason why the node is not ready yet, while the story waits for the node.
     obstacle: RefCell<Option<String>>,
     /// For each command of its `failover` that has run, whether it has ever exited with 0.
@@ -134,8 +134,9 @@ impl Server for Node {
 impl Node {
     /// Starts the nodes, and tells the storm about their commands.
     pub(super) fn start_all(run: &Rc<Run>) -> Rc<[Rc<Node>]> {
-        let monitors =
-            Rc::from_iter(run.setup.invariants.iter().map(|it| Monitor::new(&run.stage, it.clone())));
+        let monitors = Rc::from_iter(
+            run.setup.invariants.iter().map(|it| InvariantMonitor::new(&run.stage, it.clone())),
+        );
         let nodes: Rc<[Rc<Node>]> =
             (0..run.setup.nodes.len()).map(|position| Node::start(run, position, &monitors)).collect();
         nodes.iter().for_each(|node| drop(task::spawn(node.clone().supervise(nodes.clone()))));
@@ -171,7 +172,7 @@ impl Node {
         nodes
     }
 
-    fn start(run: &Rc<Run>, position: usize, monitors: &Rc<[Monitor]>) -> Rc<Node> {
+    fn start(run: &Rc<Run>, position: usize, monitors: &Rc<[InvariantMonitor]>) -> Rc<Node> {
         let member = &run.setup.nodes[position];
         let logs = Logs::new(run, member);
         let node = Rc::new_cyclic(|me| Node {
@@ -331,14 +332,14 @@ impl Node {
 
     /// Adds to a process's exit record whether a fault asked it to stop and whether it is restarted
     /// automatically. After a requested stop, the node's `stop-code` counts as exit code 0.
-    fn end(&self, end: End) -> End {
+    fn end(&self, end: ProcessEnd) -> ProcessEnd {
         let was_asked = matches!(
             self.run.stage.context().faults.fault_of(self.id),
             Some(Kind::Restarts | Kind::Upgrades)
         );
         let signal = self.member.base.as_ref().map_or(SIGTERM, |base| base.container.stop_signal);
         let has_stop_code = self.member.stop_code.is_some_and(|code| end.exit == Exit::Code(code as i32));
-        End {
+        ProcessEnd {
             exit: if was_asked && has_stop_code { Exit::Code(0) } else { end.exit },
             stop_signal: was_asked.then_some(signal),
             is_supervised: self.restarts_after(end.exit) && self.is_set_up.get(),
@@ -350,7 +351,7 @@ impl Node {
         }
     }
 
-    fn ended(&self, end: End) {
+    fn ended(&self, end: ProcessEnd) {
         let exit = end.exit;
         let end = self.end(end);
         // A requested stop never counts as quitting, because the storm restarts the node

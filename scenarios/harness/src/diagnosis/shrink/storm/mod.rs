@@ -9,15 +9,15 @@ mod variations;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use self::variations::Sample;
-use super::candidates::{Goal, Record};
-use super::search::{Done, Search};
-use super::{OtherFailure, Size};
-use crate::campaign::{Finding, Unit, seed_of};
-use crate::faults::Applied;
-use crate::outcome::{Failure, Identity, Lineage, Verdict, ViolationKind};
+use self::variations::FailingStorm;
+use super::candidates::{RecordedRun, ShrinkGoal};
+use super::search::{PassResult, Shrinker};
+use super::{OtherFailure, RunSize};
+use crate::campaign::{RunRequest, SavedRun, seed_of};
+use crate::faults::AppliedFault;
+use crate::outcome::{Failure, FailureSignature, RunOrigin, Verdict, ViolationKind};
 use crate::support::error::CommandError;
-use crate::support::rng::Dice;
+use crate::support::rng::SmallRng;
 
 const FAULT_FREE_SEEDS: usize = 3;
 const BISECTIONS: usize = 4;
@@ -36,111 +36,115 @@ const FEW_OPERATIONS: usize = 8;
 
 /// What a phase of the search reduces.
 #[derive(Clone, Copy)]
-enum Phase {
+enum ShrinkPhase {
     Faults,
     Operations,
 }
 
 /// The smallest runs so far.
-struct Smallest {
-    goal: Goal,
+struct SmallestRuns {
+    goal: ShrinkGoal,
     max_operations: usize,
     /// It has the original failure, and no more operations than the original run.
-    own: Sample,
+    own: FailingStorm,
     /// It has fewer faults than `own`, but another failure or too many operations.
-    other: Option<Sample>,
+    other: Option<FailingStorm>,
 }
 
 struct StormSearch<'a, 'b> {
-    search: &'a mut Search<'b>,
-    smallest: Smallest,
+    search: &'a mut Shrinker<'b>,
+    smallest: SmallestRuns,
     /// The hashes of the units that have run.
     tried: BTreeSet<u64>,
-    dice: Dice,
+    rng: SmallRng,
     /// The part of the whole budget that this search plans with.
     share: f64,
 }
 
-impl Search<'_> {
+impl Shrinker<'_> {
     /// Shrinks the last storm with a strategy, within this share of the budget.
-    pub(super) fn shrink_storm(&mut self, share: f64) -> Done {
+    pub(super) fn shrink_storm(&mut self, share: f64) -> PassResult {
         self.pin_scripts()?;
         let Some(own) = self.sample() else { return Ok(()) };
-        let smallest =
-            Smallest { goal: self.candidates.goal(), max_operations: self.max_operations, own, other: None };
-        let dice = Dice(self.outcome.digest.unwrap_or_default());
-        let tried = BTreeSet::from([hash(&smallest.own.record.unit)]);
-        let mut storm = StormSearch { search: self, smallest, tried, dice, share };
+        let smallest = SmallestRuns {
+            goal: self.candidates.goal(),
+            max_operations: self.max_operations,
+            own,
+            other: None,
+        };
+        let rng = SmallRng(self.outcome.digest.unwrap_or_default());
+        let tried = BTreeSet::from([hash(&smallest.own.record.request)]);
+        let mut storm = StormSearch { search: self, smallest, tried, rng, share };
         storm.remove_all_faults()?;
         storm.bisect_length()?;
-        storm.try_units(vec![storm.smallest.of_all().without_background()])?;
-        storm.vary(Phase::Faults)?;
-        storm.vary(Phase::Operations)?;
+        storm.try_requests(vec![storm.smallest.of_all().without_background()])?;
+        storm.vary(ShrinkPhase::Faults)?;
+        storm.vary(ShrinkPhase::Operations)?;
         self.other = storm.smallest.into_other_failure();
-        self.max_faults = Size::of(&self.decisions).faults();
+        self.max_faults = RunSize::of(&self.decisions).faults();
         Ok(())
     }
 
     /// Lets the faults of a walk wait for times instead of writes. Otherwise removing any write would move them.
-    pub(super) fn detach_from_writes(&mut self) -> Done {
-        if !self.outcome.steps.iter().any(Applied::follows_progress) {
+    pub(super) fn detach_from_writes(&mut self) -> PassResult {
+        if !self.outcome.steps.iter().any(AppliedFault::follows_progress) {
             return Ok(());
         }
         let Some(current) = self.sample() else { return Ok(()) };
-        let units = Vec::from_iter((0..TIMED_SEEDS).map(|seed| current.at_fixed_times(seed)));
+        let requests = Vec::from_iter((0..TIMED_SEEDS).map(|seed| current.at_fixed_times(seed)));
         let goal = self.candidates.goal();
         let mut found = None;
-        self.candidates.first_accepted(&units, 1.0, &mut |record| {
-            found =
-                Sample::new(record).filter(|it| it.has(&goal) && it.size.faults() <= current.size.faults());
+        self.candidates.first_accepted(&requests, 1.0, &mut |record| {
+            found = FailingStorm::new(record)
+                .filter(|it| it.has(&goal) && it.size.faults() <= current.size.faults());
             found.is_some()
         })?;
         found.map_or(Ok(()), |sample| self.switch_to(&sample.record))
     }
 
     /// Replaces the planners with their scripts, so that removing one fault does not change the others.
-    fn pin_scripts(&mut self) -> Done {
+    fn pin_scripts(&mut self) -> PassResult {
         if self.candidates.is_exhausted() {
             return Ok(());
         }
-        let pinned = self.unit().with_scripts(&self.outcome.scripts);
+        let pinned = self.request().with_scripts(&self.outcome.scripts);
         let before = std::mem::replace(&mut self.overrides, pinned.overrides.clone());
         *self.candidates.subject() = pinned;
         if self.overrides == before { Ok(()) } else { self.refresh() }
     }
 
-    fn unit(&mut self) -> Unit {
-        Unit { overrides: self.overrides.clone(), ..self.candidates.subject().clone() }
+    fn request(&mut self) -> RunRequest {
+        RunRequest { overrides: self.overrides.clone(), ..self.candidates.subject().clone() }
     }
 
     /// Returns the current run, unless it has no script or the budget is used up.
-    fn sample(&mut self) -> Option<Sample> {
+    fn sample(&mut self) -> Option<FailingStorm> {
         if self.candidates.is_exhausted() || !self.overrides.redraws.is_empty() {
             return None;
         }
-        Sample::new(Record {
-            unit: self.unit(),
+        FailingStorm::new(RecordedRun {
+            request: self.request(),
             outcome: self.outcome.clone(),
             decisions: self.decisions.clone(),
         })
     }
 
-    fn switch_to(&mut self, record: &Record) -> Done {
+    fn switch_to(&mut self, record: &RecordedRun) -> PassResult {
         self.candidates.switch_to(record)?;
-        self.overrides.clone_from(&record.unit.overrides);
+        self.overrides.clone_from(&record.request.overrides);
         self.refresh()
     }
 }
 
 impl StormSearch<'_, '_> {
-    fn remove_all_faults(&mut self) -> Done {
+    fn remove_all_faults(&mut self) -> PassResult {
         let own = &self.smallest.own;
         let seeds = if own.size.faults() > 0 { FAULT_FREE_SEEDS } else { 0 };
-        self.try_units((0..seeds).map(|seed| own.without_faults(seed)).collect()).map(drop)
+        self.try_requests((0..seeds).map(|seed| own.without_faults(seed)).collect()).map(drop)
     }
 
     /// Ends the storm soon after the damage is done.
-    fn bisect_length(&mut self) -> Done {
+    fn bisect_length(&mut self) -> PassResult {
         let mut too_short = Duration::ZERO;
         for _ in 0..BISECTIONS {
             let smallest = self.smallest.of_all();
@@ -148,7 +152,7 @@ impl StormSearch<'_, '_> {
                 break;
             }
             let middle = (too_short + smallest.length()) / 2;
-            if !self.try_units(vec![smallest.ending_at(middle)])? {
+            if !self.try_requests(vec![smallest.ending_at(middle)])? {
                 too_short = middle;
             }
         }
@@ -156,53 +160,54 @@ impl StormSearch<'_, '_> {
     }
 
     /// Tries random variations until the phase has used its budget, or several rounds have found nothing.
-    fn vary(&mut self, phase: Phase) -> Done {
+    fn vary(&mut self, phase: ShrinkPhase) -> PassResult {
         let mut idle_rounds = 0;
         loop {
-            let Smallest { own, other, max_operations, .. } = &self.smallest;
-            let has_work = |sample: &&Sample| idle_rounds < phase.max_idle_rounds(&sample.size);
+            let SmallestRuns { own, other, max_operations, .. } = &self.smallest;
+            let has_work = |sample: &&FailingStorm| idle_rounds < phase.max_idle_rounds(&sample.size);
             // The other run is preferred while it is large too, since it is closer to a useful result.
-            let preferred =
-                other.iter().filter(|it| it.size.faults() > FEW_FAULTS || matches!(phase, Phase::Operations));
+            let preferred = other
+                .iter()
+                .filter(|it| it.size.faults() > FEW_FAULTS || matches!(phase, ShrinkPhase::Operations));
             let all = [own].into_iter().chain(other).chain(preferred.flat_map(|it| [it; 3]));
             let parents = Vec::from_iter(all.filter(has_work));
             let deadline = self.share * phase.deadline(&self.smallest);
             if parents.is_empty() || self.search.candidates.spent() >= deadline {
                 return Ok(());
             }
-            let dice = &mut self.dice;
+            let rng = &mut self.rng;
             let variation = |_| {
-                let parent = dice.pick(&parents)?;
+                let parent = rng.pick(&parents)?;
                 Some(match phase {
-                    Phase::Faults
+                    ShrinkPhase::Faults
                         if parent.size.operations <= *max_operations
                             || parent.size.faults() > 2 * FEW_FAULTS
-                            || dice.percent(60) =>
+                            || rng.percent(60) =>
                     {
-                        parent.with_fewer_faults(dice)
+                        parent.with_fewer_faults(rng)
                     }
-                    _ => parent.with_fewer_operations(dice),
+                    _ => parent.with_fewer_operations(rng),
                 })
             };
-            let units = (0..ROUND).filter_map(variation).collect();
-            idle_rounds = if self.try_until(units, deadline)? { 0 } else { idle_rounds + 1 };
+            let requests = (0..ROUND).filter_map(variation).collect();
+            idle_rounds = if self.try_until(requests, deadline)? { 0 } else { idle_rounds + 1 };
         }
     }
 
-    fn try_units(&mut self, units: Vec<Unit>) -> Result<bool, CommandError> {
-        self.try_until(units, 1.0)
+    fn try_requests(&mut self, requests: Vec<RunRequest>) -> Result<bool, CommandError> {
+        self.try_until(requests, 1.0)
     }
 
     /// Runs the units that are new, until one is kept. Returns whether one is.
-    fn try_until(&mut self, mut units: Vec<Unit>, deadline: f64) -> Result<bool, CommandError> {
-        units.retain(|unit| self.tried.insert(hash(unit)));
+    fn try_until(&mut self, mut requests: Vec<RunRequest>, deadline: f64) -> Result<bool, CommandError> {
+        requests.retain(|request| self.tried.insert(hash(request)));
         let before = self.smallest.own.rank();
         let kept = self
             .search
             .candidates
-            .first_accepted(&units, deadline, &mut |record| self.smallest.offer(record))?;
+            .first_accepted(&requests, deadline, &mut |record| self.smallest.offer(record))?;
         let Some(kept) = kept else { return Ok(false) };
-        units[kept + 1..].iter().for_each(|skipped| _ = self.tried.remove(&hash(skipped)));
+        requests[kept + 1..].iter().for_each(|skipped| _ = self.tried.remove(&hash(skipped)));
         if self.smallest.own.rank() < before {
             self.search.switch_to(&self.smallest.own.record)?;
         }
@@ -210,36 +215,36 @@ impl StormSearch<'_, '_> {
     }
 }
 
-impl Phase {
+impl ShrinkPhase {
     /// Returns after how many rounds without success a run is left alone. A larger run has more variations.
-    fn max_idle_rounds(self, size: &Size) -> usize {
+    fn max_idle_rounds(self, size: &RunSize) -> usize {
         match self {
-            Phase::Faults if size.faults() > FEW_FAULTS => 32,
-            Phase::Faults => size.faults().saturating_sub(1),
-            Phase::Operations => (size.operations / FEW_OPERATIONS).min(3),
+            ShrinkPhase::Faults if size.faults() > FEW_FAULTS => 32,
+            ShrinkPhase::Faults => size.faults().saturating_sub(1),
+            ShrinkPhase::Operations => (size.operations / FEW_OPERATIONS).min(3),
         }
     }
 
     /// Returns the part of the budget at which the phase ends. The later passes only help a run with few faults.
-    fn deadline(self, smallest: &Smallest) -> f64 {
+    fn deadline(self, smallest: &SmallestRuns) -> f64 {
         match self {
-            Phase::Faults if smallest.of_all().size.faults() > FEW_FAULTS + 1 => 0.9,
-            Phase::Faults if smallest.own.size.faults() > FEW_FAULTS => 0.7,
-            Phase::Faults => 0.55,
-            Phase::Operations if smallest.own.size.faults() > FEW_FAULTS + 1 => 1.0,
-            Phase::Operations => 0.85,
+            ShrinkPhase::Faults if smallest.of_all().size.faults() > FEW_FAULTS + 1 => 0.9,
+            ShrinkPhase::Faults if smallest.own.size.faults() > FEW_FAULTS => 0.7,
+            ShrinkPhase::Faults => 0.55,
+            ShrinkPhase::Operations if smallest.own.size.faults() > FEW_FAULTS + 1 => 1.0,
+            ShrinkPhase::Operations => 0.85,
         }
     }
 }
 
-impl Smallest {
-    fn of_all(&self) -> &Sample {
+impl SmallestRuns {
+    fn of_all(&self) -> &FailingStorm {
         self.other.as_ref().unwrap_or(&self.own)
     }
 
     /// Keeps a run if it is smaller than the one of its kind, and returns whether it is.
-    fn offer(&mut self, record: Record) -> bool {
-        let Some(sample) = Sample::new(record) else { return false };
+    fn offer(&mut self, record: RecordedRun) -> bool {
+        let Some(sample) = FailingStorm::new(record) else { return false };
         let is_same = sample.has(&self.goal);
         if is_same && sample.size.operations <= self.max_operations && sample.rank() < self.own.rank() {
             self.other.take_if(|other| other.size.faults() >= sample.size.faults());
@@ -256,24 +261,24 @@ impl Smallest {
     }
 
     fn into_other_failure(self) -> Option<OtherFailure> {
-        let Sample { record: Record { unit, mut outcome, .. }, size, .. } =
+        let FailingStorm { record: RecordedRun { request, mut outcome, .. }, size, .. } =
             self.other.filter(|it| it.size.operations <= self.max_operations)?;
         // The original seed does not have this failure.
-        outcome.lineage = Lineage::Altered;
+        outcome.lineage = RunOrigin::Altered;
         Some(OtherFailure {
-            finding: Finding { until_ns: unit.until_ns, ..Finding::new(outcome, unit.overrides) },
+            finding: SavedRun { until_ns: request.until_ns, ..SavedRun::new(outcome, request.overrides) },
             size,
         })
     }
 }
 
 /// Returns whether a run has a new failure that a short storm cannot explain. A test's own check may just demand more work.
-fn shows_bug(Record { unit, outcome, .. }: &Record) -> bool {
+fn shows_bug(RecordedRun { request, outcome, .. }: &RecordedRun) -> bool {
     let is_of_test = |failure: &Failure| match &failure.identity {
-        Identity::Check { violation, .. } => violation.kind() == ViolationKind::Claim,
-        identity => matches!(identity, Identity::Test { .. } | Identity::Unexplained { .. }),
+        FailureSignature::Check { violation, .. } => violation.kind() == ViolationKind::Claim,
+        identity => matches!(identity, FailureSignature::Test { .. } | FailureSignature::Unexplained { .. }),
     };
-    unit.max_events.is_none_or(|max| outcome.events <= max)
+    request.max_events.is_none_or(|max| outcome.events <= max)
         && !outcome.is_cut_short()
         && outcome
             .failures
@@ -281,6 +286,6 @@ fn shows_bug(Record { unit, outcome, .. }: &Record) -> bool {
             .is_some_and(|it| it.verdict == Verdict::Safety && !is_of_test(it) && !outcome.rules.knows(it))
 }
 
-fn hash(unit: &Unit) -> u64 {
-    seed_of(&serde_json::to_string(unit).unwrap_or_default())
+fn hash(request: &RunRequest) -> u64 {
+    seed_of(&serde_json::to_string(request).unwrap_or_default())
 }

@@ -6,60 +6,60 @@ use std::time::Duration;
 
 use stormglass_sim::chance::Decision;
 
-use crate::campaign::{Recipe, Unit};
-use crate::diagnosis::shrink::candidates::{Goal, Record};
-use crate::diagnosis::shrink::part::{Part, Size, is_fault, is_operation};
+use crate::campaign::{RunRequest, SimilarRuns};
+use crate::diagnosis::shrink::candidates::{RecordedRun, ShrinkGoal};
+use crate::diagnosis::shrink::part::{RunPart, RunSize, is_fault, is_operation};
 use crate::diagnosis::shrink::search::keep_only;
-use crate::faults::shorten::{Gaps, bridge, close_gaps, widen};
-use crate::faults::{Applied, Script};
-use crate::support::rng::Dice;
+use crate::faults::shorten::{MaxIntervals, bridge, close_gaps, widen};
+use crate::faults::{AppliedFault, Script};
+use crate::support::rng::SmallRng;
 use crate::support::streams::{RandomStream, WORKLOAD_PHASES};
 
 /// The most faults that a variation picks. The last ones usually do the damage, and a few before them prepare it.
 const WINDOW: usize = 8;
 
 /// A failing run whose unit has the scripts of its storms. Only the last storm is varied.
-pub(super) struct Sample {
-    pub(super) record: Record,
-    pub(super) size: Size,
-    recipe: Recipe,
+pub(super) struct FailingStorm {
+    pub(super) record: RecordedRun,
+    pub(super) size: RunSize,
+    similar: SimilarRuns,
     script: Script,
     /// The faults of whole nodes and links that took effect in this storm.
-    steps: Vec<Applied>,
+    steps: Vec<AppliedFault>,
 }
 
 /// The order of runs, the smallest first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Rank {
+pub(super) struct StormSize {
     faults: usize,
     operations: usize,
 }
 
-impl Sample {
+impl FailingStorm {
     /// Returns `None` if the run had no storm with a strategy.
-    pub(super) fn new(mut record: Record) -> Option<Sample> {
-        let Record { unit, outcome, decisions } = &mut record;
+    pub(super) fn new(mut record: RecordedRun) -> Option<FailingStorm> {
+        let RecordedRun { request, outcome, decisions } = &mut record;
         let storm = outcome.scripts.len().checked_sub(1)?;
         // Scripts that the unit already has must stay, because its overrides count their steps.
-        if unit.rules.steps.is_some() || unit.rules.scripts.len() <= storm {
-            *unit = unit.clone().with_scripts(&outcome.scripts);
+        if request.rules.steps.is_some() || request.rules.scripts.len() <= storm {
+            *request = request.clone().with_scripts(&outcome.scripts);
         }
-        unit.rules.scripts.truncate(storm + 1);
-        Some(Sample {
-            size: Size::of(decisions),
-            recipe: Recipe::new(unit.clone(), decisions, Vec::new()),
-            script: unit.rules.scripts.last()?.clone(),
+        request.rules.scripts.truncate(storm + 1);
+        Some(FailingStorm {
+            size: RunSize::of(decisions),
+            similar: SimilarRuns::new(request.clone(), decisions, Vec::new()),
+            script: request.rules.scripts.last()?.clone(),
             steps: outcome.steps.iter().filter(|it| it.storm == storm).cloned().collect(),
             record,
         })
     }
 
-    pub(super) fn has(&self, goal: &Goal) -> bool {
-        goal.matches_within(&self.record.outcome, self.record.unit.max_events)
+    pub(super) fn has(&self, goal: &ShrinkGoal) -> bool {
+        goal.matches_within(&self.record.outcome, self.record.request.max_events)
     }
 
-    pub(super) fn rank(&self) -> Rank {
-        Rank { faults: self.size.faults(), operations: self.size.operations }
+    pub(super) fn rank(&self) -> StormSize {
+        StormSize { faults: self.size.faults(), operations: self.size.operations }
     }
 
     /// Returns the length of the storm, or of the run if that ended sooner.
@@ -67,16 +67,16 @@ impl Sample {
         self.script.lasts.min(self.record.outcome.at())
     }
 
-    pub(super) fn ending_at(&self, time: Duration) -> Unit {
-        edited(self.record.unit.clone(), |script| script.end_at(time))
+    pub(super) fn ending_at(&self, time: Duration) -> RunRequest {
+        edited(self.record.request.clone(), |script| script.end_at(time))
     }
 
-    pub(super) fn without_background(&self) -> Unit {
-        edited(self.record.unit.clone(), |script| script.retain_background(|| false))
+    pub(super) fn without_background(&self) -> RunRequest {
+        edited(self.record.request.clone(), |script| script.retain_background(|| false))
     }
 
     /// The seed 0 stands for the run's own. Healthy servers are the most costly to run, so other seeds get less time.
-    pub(super) fn without_faults(&self, seed: usize) -> Unit {
+    pub(super) fn without_faults(&self, seed: usize) -> RunRequest {
         edited(self.with_steps(Vec::new(), seed), |script| {
             script.retain_background(|| false);
             script.final_restart = None;
@@ -84,73 +84,77 @@ impl Sample {
         })
     }
 
-    pub(super) fn at_fixed_times(&self, seed: usize) -> Unit {
-        let mut unit = self.with_steps(self.steps.clone(), seed);
-        unit.rules.steps.iter_mut().flatten().for_each(Applied::forget_progress);
-        unit
+    pub(super) fn at_fixed_times(&self, seed: usize) -> RunRequest {
+        let mut request = self.with_steps(self.steps.clone(), seed);
+        request.rules.steps.iter_mut().flatten().for_each(AppliedFault::forget_progress);
+        request
     }
 
-    pub(super) fn with_fewer_faults(&self, dice: &mut Dice) -> Unit {
-        match dice.below(100) {
-            0..25 => self.moved_forward(self.window(dice), dice),
-            25..60 => self.moved_forward(self.related(dice), dice),
-            60..80 => self.moved_forward(self.thinned(dice), dice),
+    pub(super) fn with_fewer_faults(&self, rng: &mut SmallRng) -> RunRequest {
+        match rng.below(100) {
+            0..25 => self.moved_forward(self.window(rng), rng),
+            25..60 => self.moved_forward(self.related(rng), rng),
+            60..80 => self.moved_forward(self.thinned(rng), rng),
             // A run that depends on many small faults is hard to vary, and a frequent bug has simpler ones.
             80..90 if self.size.faults() > self.steps.len() + WINDOW => {
-                self.recipe.plain(below(dice, u32::MAX as usize))
+                self.similar.plain(below(rng, u32::MAX as usize))
             }
-            80..85 => self.ending_sooner(dice),
+            80..85 => self.ending_sooner(rng),
             // The run stays the same up to the first removed fault, so a lucky beginning is kept.
             _ => self.without(is_fault, |count| {
-                let start = count.saturating_sub(1 + below(dice, count.min(WINDOW)));
-                start..count.min(start + 1 + below(dice, count.div_ceil(4).min(3)))
+                let start = count.saturating_sub(1 + below(rng, count.min(WINDOW)));
+                start..count.min(start + 1 + below(rng, count.div_ceil(4).min(3)))
             }),
         }
     }
 
-    pub(super) fn with_fewer_operations(&self, dice: &mut Dice) -> Unit {
-        match dice.below(100) {
-            0..10 => self.ending_sooner(dice),
-            10..50 => self.with_lighter_load(dice),
+    pub(super) fn with_fewer_operations(&self, rng: &mut SmallRng) -> RunRequest {
+        match rng.below(100) {
+            0..10 => self.ending_sooner(rng),
+            10..50 => self.with_lighter_load(rng),
             _ => self.without(is_operation, |count| {
-                let length = (count * (1 + below(dice, 5))).div_ceil(8);
-                let starts = [0, below(dice, count - length), count - length, count - length];
-                let start = dice.pick(&starts).unwrap_or(0);
+                let length = (count * (1 + below(rng, 5))).div_ceil(8);
+                let starts = [0, below(rng, count - length), count - length, count - length];
+                let start = rng.pick(&starts).unwrap_or(0);
                 start..start + length
             }),
         }
     }
 
-    fn ending_sooner(&self, dice: &mut Dice) -> Unit {
-        self.ending_at(self.length() / 10 * (5 + dice.below(5) as u32))
+    fn ending_sooner(&self, rng: &mut SmallRng) -> RunRequest {
+        self.ending_at(self.length() / 10 * (5 + rng.below(5) as u32))
     }
 
     /// Calms some consecutive decisions of a kind. `choose` gets their number.
-    fn without(&self, is_of_kind: fn(&Decision) -> bool, choose: impl FnOnce(usize) -> Range<usize>) -> Unit {
-        let Record { unit, decisions, .. } = &self.record;
+    fn without(
+        &self,
+        is_of_kind: fn(&Decision) -> bool,
+        choose: impl FnOnce(usize) -> Range<usize>,
+    ) -> RunRequest {
+        let RecordedRun { request, decisions, .. } = &self.record;
         let taken = decisions.iter().filter(|it| it.value != it.calm);
         let mut kept = Vec::from_iter(taken.clone().filter(|it| is_of_kind(it)).cloned());
         let all = kept.clone();
         kept.drain(choose(all.len()));
         let streams = BTreeSet::from_iter(all.iter().map(|it| &it.stream));
         kept.extend(taken.filter(|it| streams.contains(&it.stream) && !is_of_kind(it)).cloned());
-        Unit { overrides: keep_only(&unit.overrides, &all, &kept), ..unit.clone() }
+        RunRequest { overrides: keep_only(&request.overrides, &all, &kept), ..request.clone() }
     }
 
-    fn with_lighter_load(&self, dice: &mut Dice) -> Unit {
-        let mut unit = self.moved_forward(self.steps.clone(), dice);
+    fn with_lighter_load(&self, rng: &mut SmallRng) -> RunRequest {
+        let mut request = self.moved_forward(self.steps.clone(), rng);
         let clients = RandomStream::Clients.to_string();
-        for client in self.record.decisions.iter().filter(|it| it.stream == clients && dice.percent(50)) {
-            unit.overrides.set(client.stream.clone(), client.index, client.calm);
+        for client in self.record.decisions.iter().filter(|it| it.stream == clients && rng.percent(50)) {
+            request.overrides.set(client.stream.clone(), client.index, client.calm);
         }
-        if dice.percent(50) {
-            unit.overrides.points.remove(WORKLOAD_PHASES);
-            unit.overrides.calm(WORKLOAD_PHASES);
+        if rng.percent(50) {
+            request.overrides.points.remove(WORKLOAD_PHASES);
+            request.overrides.calm(WORKLOAD_PHASES);
         }
-        if dice.percent(70) {
-            unit.rules.steps.iter_mut().flatten().for_each(Applied::forget_progress);
+        if rng.percent(70) {
+            request.rules.steps.iter_mut().flatten().for_each(AppliedFault::forget_progress);
         }
-        edited(unit, |script| script.final_restart = self.script.final_restart)
+        edited(request, |script| script.final_restart = self.script.final_restart)
     }
 
     /// Returns whether the run has faults other than its steps and its final restart.
@@ -159,59 +163,59 @@ impl Sample {
     }
 
     /// Draws how many steps a variation keeps, so that it has fewer faults.
-    fn draw_count(&self, dice: &mut Dice) -> usize {
+    fn draw_count(&self, rng: &mut SmallRng) -> usize {
         let most = self.steps.len().saturating_sub(usize::from(!self.has_background_faults()));
         let most = most.min(self.size.faults().saturating_sub(1)).min(WINDOW);
-        most.min(1 + below(dice, most).max(below(dice, most.min(4))))
+        most.min(1 + below(rng, most).max(below(rng, most.min(4))))
     }
 
     /// Picks consecutive steps, mostly the last ones.
-    fn window(&self, dice: &mut Dice) -> Vec<Applied> {
-        let count = self.draw_count(dice);
+    fn window(&self, rng: &mut SmallRng) -> Vec<AppliedFault> {
+        let count = self.draw_count(rng);
         let latest = self.steps.len() - count;
-        let start = if dice.percent(60) { latest } else { below(dice, latest + 1) };
+        let start = if rng.percent(60) { latest } else { below(rng, latest + 1) };
         self.steps[start..start + count].to_vec()
     }
 
     /// Picks one of the last steps, and preferably steps that are near it, last long, or strike the same server.
-    fn related(&self, dice: &mut Dice) -> Vec<Applied> {
-        let count = self.draw_count(dice);
+    fn related(&self, rng: &mut SmallRng) -> Vec<AppliedFault> {
+        let count = self.draw_count(rng);
         if count == 0 {
             return Vec::new();
         }
-        let pivot = dice.skewed(self.steps.len());
+        let common_server = rng.skewed(self.steps.len());
         let mut lots = Vec::new();
         for (index, step) in self.steps.iter().enumerate() {
             let reasons = [
-                step.targets.iter().any(|it| self.steps[pivot].targets.contains(it)),
+                step.targets.iter().any(|it| self.steps[common_server].targets.contains(it)),
                 step.end.saturating_sub(step.at) > self.beat() / 2,
                 step.is_triggered(),
-                step.end >= self.steps[pivot].at,
-                index.abs_diff(pivot) < WINDOW,
+                step.end >= self.steps[common_server].at,
+                index.abs_diff(common_server) < WINDOW,
             ];
             lots.extend(std::iter::repeat_n(
                 index,
                 reasons.map(|it| if it { 3 } else { 1 }).iter().product(),
             ));
         }
-        let mut chosen = BTreeSet::from([pivot]);
+        let mut chosen = BTreeSet::from([common_server]);
         while chosen.len() < count {
-            chosen.extend(dice.pick(&lots));
+            chosen.extend(rng.pick(&lots));
         }
         chosen.into_iter().map(|index| self.steps[index].clone()).collect()
     }
 
     /// Leaves out all steps of one kind, or up to a third of all.
-    fn thinned(&self, dice: &mut Dice) -> Vec<Applied> {
+    fn thinned(&self, rng: &mut SmallRng) -> Vec<AppliedFault> {
         let mut steps = self.steps.clone();
-        if steps.len() > WINDOW / 2 && dice.percent(30) {
-            let kind = steps[below(dice, steps.len())].kind;
+        if steps.len() > WINDOW / 2 && rng.percent(30) {
+            let kind = steps[below(rng, steps.len())].kind;
             steps.retain(|it| it.kind != kind);
             return steps;
         }
         let least = usize::from(!self.has_background_faults());
-        for _ in 0..steps.len().min(least + below(dice, steps.len() / 3 + 1)) {
-            steps.remove(below(dice, steps.len()));
+        for _ in 0..steps.len().min(least + below(rng, steps.len() / 3 + 1)) {
+            steps.remove(below(rng, steps.len()));
         }
         steps
     }
@@ -222,12 +226,12 @@ impl Sample {
     }
 
     /// Returns a run whose storm ends with these steps. Mostly it begins with them too, and has no other faults.
-    fn moved_forward(&self, mut steps: Vec<Applied>, dice: &mut Dice) -> Unit {
+    fn moved_forward(&self, mut steps: Vec<AppliedFault>, rng: &mut SmallRng) -> RunRequest {
         let beat = self.beat();
-        let is_bridged = steps.len() < self.steps.len() && dice.percent(35) && bridge(&mut steps, beat);
-        let stretch = if !is_bridged && dice.percent(20) { 2 } else { 1 };
-        let mut draw = |percents: &[u32]| beat / 100 * dice.pick(percents).unwrap_or(100);
-        let gaps = Gaps {
+        let is_bridged = steps.len() < self.steps.len() && rng.percent(35) && bridge(&mut steps, beat);
+        let stretch = if !is_bridged && rng.percent(20) { 2 } else { 1 };
+        let mut draw = |percents: &[u32]| beat / 100 * rng.pick(percents).unwrap_or(100);
+        let gaps = MaxIntervals {
             stretch,
             before_first: draw(&[25, 50, 50, 100, 300]),
             between_faults: draw(&[50, 100, 200]),
@@ -237,26 +241,26 @@ impl Sample {
         let tail = draw(&[30, 80]);
         // Some failures need what servers only do after a while, such as taking a snapshot.
         let is_similar = self.steps.len() <= WINDOW || 2 * steps.len() > self.steps.len();
-        let keeps_times = dice.percent(if is_similar { 25 } else { 10 });
+        let keeps_times = rng.percent(if is_similar { 25 } else { 10 });
         if !keeps_times {
             close_gaps(&mut steps, gaps);
         }
-        if dice.percent(25) {
+        if rng.percent(25) {
             widen(&mut steps, beat / 3);
         }
         let end = steps.iter().map(|it| it.end).max().unwrap_or(self.length() / 2) + tail;
         // A restart at the end can stand in for the crashes that only showed what was wrong on a disk.
-        let may_restart = self.record.unit.rules.strategy.final_restart > 0
+        let may_restart = self.record.request.rules.strategy.final_restart > 0
             && self.steps.iter().any(|it| it.kind.restarts());
         let has_room_for_restart = steps.len() + 1 < self.size.faults();
-        let keeps_rates = self.has_background_faults() && dice.percent(self.percent_with_rates());
-        let seed = if dice.percent(40) { 0 } else { below(dice, u32::MAX as usize) };
+        let keeps_rates = self.has_background_faults() && rng.percent(self.percent_with_rates());
+        let seed = if rng.percent(40) { 0 } else { below(rng, u32::MAX as usize) };
         edited(self.with_steps(steps, seed), |script| {
             script.end_at(end);
-            script.retain_background(|| keeps_rates && dice.percent(70));
+            script.retain_background(|| keeps_rates && rng.percent(70));
             script.final_restart = script
                 .final_restart
-                .or((may_restart && dice.percent(50)).then_some(0))
+                .or((may_restart && rng.percent(50)).then_some(0))
                 .filter(|_| has_room_for_restart);
         })
     }
@@ -273,32 +277,34 @@ impl Sample {
     }
 
     /// Returns a run with the same settings, clients and operations. The seed 0 stands for the run's own.
-    fn with_steps(&self, steps: Vec<Applied>, seed: usize) -> Unit {
-        let Record { unit: own, outcome, .. } = &self.record;
-        let mut unit = self.recipe.with_other_seed(seed);
+    fn with_steps(&self, steps: Vec<AppliedFault>, seed: usize) -> RunRequest {
+        let RecordedRun { request: own, outcome, .. } = &self.record;
+        let mut request = self.similar.with_other_seed(seed);
         if seed == 0 {
-            unit.seed = own.seed;
+            request.seed = own.seed;
         }
-        let is_of_story = |stream: &String| Part::of(stream) == Part::Story;
-        unit.overrides
+        let is_of_story = |stream: &String| RunPart::of(stream) == RunPart::Story;
+        request
+            .overrides
             .calm_streams
             .extend(own.overrides.calm_streams.iter().filter(|it| is_of_story(it)).cloned());
-        unit.overrides
+        request
+            .overrides
             .points
             .extend(own.overrides.points.clone().into_iter().filter(|(it, _)| is_of_story(it)));
         let earlier = outcome.steps.iter().filter(|it| it.storm + 1 < outcome.scripts.len());
-        unit.with_steps(earlier.cloned().chain(steps).collect())
+        request.with_steps(earlier.cloned().chain(steps).collect())
     }
 }
 
 /// Changes the script of the last storm.
-fn edited(mut unit: Unit, edit: impl FnOnce(&mut Script)) -> Unit {
-    if let Some(script) = unit.rules.scripts.last_mut() {
+fn edited(mut request: RunRequest, edit: impl FnOnce(&mut Script)) -> RunRequest {
+    if let Some(script) = request.rules.scripts.last_mut() {
         edit(script);
     }
-    unit
+    request
 }
 
-fn below(dice: &mut Dice, limit: usize) -> usize {
-    dice.below(limit as u64) as usize
+fn below(rng: &mut SmallRng, limit: usize) -> usize {
+    rng.below(limit as u64) as usize
 }

@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use super::{LocalCandidates, check, search};
-use crate::campaign::Unit;
-use crate::diagnosis::shrink::Cost;
+use crate::campaign::RunRequest;
+use crate::diagnosis::shrink::CandidateCost;
 use crate::run::mode::ExecutionMode;
 use crate::run::on_fresh_thread;
 use crate::story::lies::Lies;
@@ -48,14 +48,18 @@ async fn answers(stage: Stage) {
 #[test]
 fn a_lasting_lie_is_one() {
     let story = Story::new("test/answers", "c", answers);
-    let unit = |seed| Unit::new(story.name(), seed, None);
+    let request = |seed| RunRequest::new(story.name(), seed, None);
     let fails = |seed: &u64| {
-        on_fresh_thread(&story, &unit(*seed), ExecutionMode::Tasks, None).attempt.outcome.verdict.is_failure()
+        on_fresh_thread(&story, &request(*seed), ExecutionMode::Tasks, None)
+            .attempt
+            .outcome
+            .verdict
+            .is_failure()
     };
     let mut lies = Vec::new();
     for seed in (0..30).filter(fails).take(5) {
-        let mut here = LocalCandidates::new(story.clone(), unit(seed));
-        let Ok(shrunk) = search(&mut here, Cost::Low, &mut |_| ()) else {
+        let mut here = LocalCandidates::new(story.clone(), request(seed));
+        let Ok(shrunk) = search(&mut here, CandidateCost::Low, &mut |_| ()) else {
             panic!("a run in this process cannot fail to start")
         };
         assert_eq!(shrunk.after.to_string(), "one lie");
@@ -67,15 +71,19 @@ fn a_lasting_lie_is_one() {
 #[test]
 fn a_failure_is_reduced_to_the_fewest_lies() {
     let story = Story::new("test/numbers", "c", numbers);
-    let unit = |seed| Unit::new(story.name(), seed, None);
+    let request = |seed| RunRequest::new(story.name(), seed, None);
     let fails = |seed: &u64| {
-        on_fresh_thread(&story, &unit(*seed), ExecutionMode::Tasks, None).attempt.outcome.verdict.is_failure()
+        on_fresh_thread(&story, &request(*seed), ExecutionMode::Tasks, None)
+            .attempt
+            .outcome
+            .verdict
+            .is_failure()
     };
     let failing: Vec<u64> = (0..30).filter(fails).collect();
     assert!((5..25).contains(&failing.len()), "{failing:?}");
     for seed in failing.into_iter().take(3) {
-        let mut here = LocalCandidates::new(story.clone(), unit(seed));
-        let Ok(shrunk) = search(&mut here, Cost::Low, &mut |_| ()) else {
+        let mut here = LocalCandidates::new(story.clone(), request(seed));
+        let Ok(shrunk) = search(&mut here, CandidateCost::Low, &mut |_| ()) else {
             panic!("a run in this process cannot fail to start")
         };
         assert_eq!(check(&mut here, &shrunk), Ok(()));

@@ -14,10 +14,10 @@ use stormglass_sim::chance::{Decision, DecisionListener, Overrides, Redraw};
 use stormglass_sim::task::spawn;
 use stormglass_sim::time::sleep;
 
-use super::candidates::{Candidates, Goal, Record};
-use super::part::{Part, is_independent};
-use super::{Cost, Minimal, Shrunk, Size, search};
-use crate::campaign::Unit;
+use super::candidates::{Candidates, RecordedRun, ShrinkGoal};
+use super::part::{RunPart, is_independent};
+use super::{CandidateCost, Minimality, RunSize, ShrinkResult, search};
+use crate::campaign::RunRequest;
 use crate::outcome::{RunResult, Verdict};
 use crate::run::mode::ExecutionMode;
 use crate::run::on_fresh_thread;
@@ -42,7 +42,7 @@ async fn two_failures(stage: Stage) {
 
 /// A mistake in the reduction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Mistake {
+enum ShrinkerBug {
     None,
     AcceptsOtherFailures,
     AcceptsPassingRuns,
@@ -61,9 +61,9 @@ const MAX_EVENTS: u64 = 100_000;
 /// Runs candidates in this process.
 struct LocalCandidates {
     story: Story,
-    unit: Unit,
-    failure: Goal,
-    mistake: Mistake,
+    request: RunRequest,
+    failure: ShrinkGoal,
+    mistake: ShrinkerBug,
     runs: u64,
     left: u64,
     reserved: u64,
@@ -71,46 +71,54 @@ struct LocalCandidates {
 
 impl LocalCandidates {
     /// Creates the candidates for the failure of this unit.
-    fn new(story: Story, unit: Unit) -> LocalCandidates {
+    fn new(story: Story, request: RunRequest) -> LocalCandidates {
         let Ok(failure) =
-            Goal::of(&on_fresh_thread(&story, &unit, ExecutionMode::Tasks, None).attempt.outcome)
+            ShrinkGoal::of(&on_fresh_thread(&story, &request, ExecutionMode::Tasks, None).attempt.outcome)
         else {
             panic!("it fails")
         };
-        LocalCandidates { story, unit, failure, mistake: Mistake::None, runs: 0, left: BUDGET, reserved: 0 }
+        LocalCandidates {
+            story,
+            request,
+            failure,
+            mistake: ShrinkerBug::None,
+            runs: 0,
+            left: BUDGET,
+            reserved: 0,
+        }
     }
 
     fn run(&mut self, overrides: &Overrides) -> (RunResult, Vec<Decision>) {
         self.runs += 1;
         self.left = self.left.saturating_sub(1);
-        let unit = Unit { overrides: overrides.clone(), ..self.unit.clone() };
+        let request = RunRequest { overrides: overrides.clone(), ..self.request.clone() };
         let decisions: Arc<Mutex<Vec<Decision>>> = Arc::default();
         let received = decisions.clone();
         let listener = DecisionListener::new(move |decision| received.lock().unwrap().push(decision.clone()));
-        let completed = on_fresh_thread(&self.story, &unit, ExecutionMode::Tasks, Some(listener));
+        let completed = on_fresh_thread(&self.story, &request, ExecutionMode::Tasks, Some(listener));
         (completed.attempt.outcome, std::mem::take(&mut decisions.lock().unwrap()))
     }
 }
 
 impl Candidates for LocalCandidates {
-    fn subject(&mut self) -> &mut Unit {
-        &mut self.unit
+    fn subject(&mut self) -> &mut RunRequest {
+        &mut self.request
     }
 
-    fn goal(&self) -> Goal {
+    fn goal(&self) -> ShrinkGoal {
         self.failure.clone()
     }
 
     fn first_accepted(
         &mut self,
-        _: &[Unit],
+        _: &[RunRequest],
         _: f64,
-        _: &mut dyn FnMut(Record) -> bool,
+        _: &mut dyn FnMut(RecordedRun) -> bool,
     ) -> Result<Option<usize>, CommandError> {
         unreachable!("these stories have no storm")
     }
 
-    fn switch_to(&mut self, _: &Record) -> Result<(), CommandError> {
+    fn switch_to(&mut self, _: &RecordedRun) -> Result<(), CommandError> {
         unreachable!("these stories have no storm")
     }
 
@@ -122,37 +130,37 @@ impl Candidates for LocalCandidates {
         let accepts = |here: &mut LocalCandidates, overrides: &Overrides| {
             let outcome = here.run(overrides).0;
             match here.mistake {
-                Mistake::AcceptsOtherFailures => outcome.verdict.is_failure(),
-                Mistake::AcceptsPassingRuns => true,
-                Mistake::RemovesNothing => false,
-                _ => here.failure.matches_within(&outcome, here.unit.max_events),
+                ShrinkerBug::AcceptsOtherFailures => outcome.verdict.is_failure(),
+                ShrinkerBug::AcceptsPassingRuns => true,
+                ShrinkerBug::RemovesNothing => false,
+                _ => here.failure.matches_within(&outcome, here.request.max_events),
             }
         };
         let left = (self.left() as usize).min(count);
         let found = (0..left).find(|nth| accepts(self, &candidate(*nth)));
-        let removes_next = self.mistake == Mistake::RemovesTheNext;
+        let removes_next = self.mistake == ShrinkerBug::RemovesTheNext;
         Ok(found.map(|found| if removes_next { (found + 1) % count } else { found }))
     }
 
     fn record(&mut self, overrides: &Overrides) -> Result<(RunResult, Vec<Decision>), CommandError> {
         let (outcome, decisions) = self.run(overrides);
-        let is_complete = self.unit.max_events.is_none_or(|max| outcome.events <= max);
+        let is_complete = self.request.max_events.is_none_or(|max| outcome.events <= max);
         assert!(is_complete || outcome.verdict != Verdict::Safety, "it was cut off");
         Ok((outcome, decisions))
     }
 
     fn end_at(&mut self, overrides: &Overrides, until_ns: u64) -> Result<bool, CommandError> {
-        let before = self.unit.until_ns.replace(until_ns);
+        let before = self.request.until_ns.replace(until_ns);
         let outcome = self.run(overrides).0;
-        let fails = self.failure.matches(&outcome) || self.mistake == Mistake::EndsTooEarly;
+        let fails = self.failure.matches(&outcome) || self.mistake == ShrinkerBug::EndsTooEarly;
         if !fails {
-            self.unit.until_ns = before;
+            self.request.until_ns = before;
         }
         Ok(fails)
     }
 
     fn limit_events(&mut self, events: Option<u64>) {
-        self.unit.max_events = events.or(Some(MAX_EVENTS));
+        self.request.max_events = events.or(Some(MAX_EVENTS));
     }
 
     fn spent(&self) -> f64 {
@@ -172,39 +180,40 @@ impl Candidates for LocalCandidates {
     }
 }
 
-fn unit() -> Unit {
-    Unit::new("test/two_failures", 1, None)
+fn request() -> RunRequest {
+    RunRequest::new("test/two_failures", 1, None)
 }
 
-fn shrink(mistake: Mistake) -> (LocalCandidates, Shrunk) {
+fn shrink(mistake: ShrinkerBug) -> (LocalCandidates, ShrinkResult) {
     shrink_from(mistake, Overrides::default())
 }
 
-fn shrink_from(mistake: Mistake, overrides: Overrides) -> (LocalCandidates, Shrunk) {
+fn shrink_from(mistake: ShrinkerBug, overrides: Overrides) -> (LocalCandidates, ShrinkResult) {
     let story = Story::new("test/two_failures", "c", two_failures);
-    let mut here = LocalCandidates { mistake, ..LocalCandidates::new(story, unit()) };
-    here.unit.overrides = overrides;
-    let Ok(mut shrunk) = search(&mut here, Cost::Low, &mut |_| ()) else {
+    let mut here = LocalCandidates { mistake, ..LocalCandidates::new(story, request()) };
+    here.request.overrides = overrides;
+    let Ok(mut shrunk) = search(&mut here, CandidateCost::Low, &mut |_| ()) else {
         panic!("a run in this process cannot fail to start")
     };
-    if mistake == Mistake::OmitsADecision {
+    if mistake == ShrinkerBug::OmitsADecision {
         shrunk.finding.overrides.points.values_mut().for_each(|points| _ = points.pop_first());
     }
     (here, shrunk)
 }
 
 /// Checks a result: the run must have the same failure, and not without any one of its faults and steps.
-fn check(here: &mut LocalCandidates, shrunk: &Shrunk) -> Result<(), String> {
+fn check(here: &mut LocalCandidates, shrunk: &ShrinkResult) -> Result<(), String> {
     let overrides = &shrunk.finding.overrides;
     let (outcome, decisions) = here.run(overrides);
     if !here.failure.matches(&outcome) {
         return Err(format!("it has another failure: {:?}", outcome.signature()));
     }
-    if shrunk.after != Size::of(&decisions) {
-        return Err(format!("the size is {}, but the run has {}", shrunk.after, Size::of(&decisions)));
+    if shrunk.after != RunSize::of(&decisions) {
+        return Err(format!("the size is {}, but the run has {}", shrunk.after, RunSize::of(&decisions)));
     }
-    let is_single =
-        |decision: &&Decision| Part::of(&decision.stream).has_single_decisions() && is_independent(decision);
+    let is_single = |decision: &&Decision| {
+        RunPart::of(&decision.stream).has_single_decisions() && is_independent(decision)
+    };
     for decision in decisions.iter().filter(is_single).filter(|decision| decision.value != decision.calm) {
         let mut less = overrides.clone();
         less.set(decision.stream.clone(), decision.index, decision.calm);
@@ -218,27 +227,28 @@ fn check(here: &mut LocalCandidates, shrunk: &Shrunk) -> Result<(), String> {
 
 #[test]
 fn the_result_has_the_same_failure_and_nothing_unnecessary() {
-    let (mut here, shrunk) = shrink(Mistake::None);
+    let (mut here, shrunk) = shrink(ShrinkerBug::None);
     assert_eq!(check(&mut here, &shrunk), Ok(()));
     assert_eq!(shrunk.after.to_string(), "one crash, two operations");
-    assert!(shrunk.minimal == Minimal::Everything && shrunk.runs < 60, "{} runs", shrunk.runs);
+    assert!(shrunk.minimal == Minimality::Everything && shrunk.runs < 60, "{} runs", shrunk.runs);
 }
 
 /// Findings of earlier versions, and those of `explain`, have redraws.
 #[test]
 fn a_run_with_a_redraw_is_reduced_as_far() {
     let story = Story::new("test/two_failures", "c", two_failures);
-    let Ok(failure) = Goal::of(&on_fresh_thread(&story, &unit(), ExecutionMode::Tasks, None).attempt.outcome)
+    let Ok(failure) =
+        ShrinkGoal::of(&on_fresh_thread(&story, &request(), ExecutionMode::Tasks, None).attempt.outcome)
     else {
         panic!("it fails")
     };
     let redrawn = |salt| Overrides { redraws: vec![Redraw { after: 9, salt }], ..Overrides::default() };
     let fails = |salt: &u64| {
-        let unit = Unit { overrides: redrawn(*salt), ..unit() };
-        failure.matches(&on_fresh_thread(&story, &unit, ExecutionMode::Tasks, None).attempt.outcome)
+        let request = RunRequest { overrides: redrawn(*salt), ..request() };
+        failure.matches(&on_fresh_thread(&story, &request, ExecutionMode::Tasks, None).attempt.outcome)
     };
     for salt in (0..).filter(fails).take(5) {
-        let (mut here, shrunk) = shrink_from(Mistake::None, redrawn(salt));
+        let (mut here, shrunk) = shrink_from(ShrinkerBug::None, redrawn(salt));
         assert_eq!(check(&mut here, &shrunk), Ok(()));
         assert_eq!(shrunk.after.to_string(), "one crash, two operations");
         assert!(shrunk.finding.overrides.redraws.is_empty());
@@ -277,16 +287,16 @@ const NEEDED: usize = 116;
 #[test]
 fn without_budget_for_the_schedule_the_environment_is_still_reduced() {
     let story = Story::new("test/needed", "c", many_choices);
-    let unit = Unit { story: "test/needed".into(), ..unit() };
-    let mut here = LocalCandidates { left: 400, ..LocalCandidates::new(story, unit) };
-    let Ok(shrunk) = search(&mut here, Cost::Low, &mut |_| ()) else { panic!("it runs here") };
-    assert_eq!(shrunk.minimal, Minimal::Operations, "{} runs", shrunk.runs);
+    let request = RunRequest { story: "test/needed".into(), ..request() };
+    let mut here = LocalCandidates { left: 400, ..LocalCandidates::new(story, request) };
+    let Ok(shrunk) = search(&mut here, CandidateCost::Low, &mut |_| ()) else { panic!("it runs here") };
+    assert_eq!(shrunk.minimal, Minimality::Operations, "{} runs", shrunk.runs);
     assert_eq!(shrunk.after.to_string(), format!("{NEEDED} choices of the schedule"));
 }
 
 #[test]
 fn mistakes_in_the_reduction_are_detected() {
-    use Mistake::*;
+    use ShrinkerBug::*;
     for mistake in [
         AcceptsOtherFailures,
         AcceptsPassingRuns,

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use stormglass_sim::time::sleep;
 
-use super::super::Search;
+use super::super::Shrinker;
 use super::super::shorter_run::MAX_SINGLE_DECISIONS;
-use super::{Goal, LocalCandidates, MAX_EVENTS, first_task, unit};
-use crate::campaign::Unit;
+use super::{LocalCandidates, MAX_EVENTS, ShrinkGoal, first_task, request};
+use crate::campaign::RunRequest;
 use crate::outcome::{Verdict, Violation};
 use crate::run::mode::ExecutionMode;
 use crate::run::on_fresh_thread;
@@ -44,10 +44,10 @@ const fn mix(at: u64, with: u64) -> u64 {
 #[test]
 fn a_shorter_run_is_found_where_single_decisions_cannot_be_calmed() {
     let story = Story::new("test/chaotic", "c", chaotic);
-    let unit = Unit { story: "test/chaotic".into(), seed: 466, ..unit() };
-    let mut here = LocalCandidates::new(story, unit);
+    let request = RunRequest { story: "test/chaotic".into(), seed: 466, ..request() };
+    let mut here = LocalCandidates::new(story, request);
     let progress = &mut |_: &_| ();
-    let Ok(mut search) = Search::new(&mut here, progress) else { panic!("it runs here") };
+    let Ok(mut search) = Shrinker::new(&mut here, progress) else { panic!("it runs here") };
     let (long, remaining) = (search.outcome.at_ns, search.remaining());
     let original = search.redraw_point();
     let Ok(()) = search.find_shorter(&original) else { panic!("one in thirty fails, of two hundred") };
@@ -56,11 +56,11 @@ fn a_shorter_run_is_found_where_single_decisions_cannot_be_calmed() {
         "{remaining}: {long} became {}",
         search.outcome.at_ns
     );
-    let Search { overrides, decisions, .. } = search;
+    let Shrinker { overrides, decisions, .. } = search;
     assert!(overrides.redraws.is_empty(), "each decision has an override");
     let (outcome, again) = here.run(&overrides);
     assert!(here.failure.matches(&outcome) && again == decisions);
-    assert_eq!(here.unit.max_events, Some(MAX_EVENTS), "a later failure is the same failure, too");
+    assert_eq!(here.request.max_events, Some(MAX_EVENTS), "a later failure is the same failure, too");
 }
 
 /// Like `chaotic`, but the violation is found after the run.
@@ -84,15 +84,16 @@ async fn checked_at_end(stage: Stage) {
 #[test]
 fn a_run_that_was_cut_off_does_not_count_as_shorter() {
     let story = Story::new("test/checked", "c", checked_at_end);
-    let unit = |seed| Unit { story: "test/checked".into(), seed, max_events: Some(MAX_EVENTS), ..unit() };
-    let ran = |seed: u64| on_fresh_thread(&story, &unit(seed), ExecutionMode::Tasks, None).attempt.outcome;
-    let seed = (0..).find(|seed| Goal::of(&ran(*seed)).is_ok()).unwrap();
-    let mut here = LocalCandidates::new(story.clone(), unit(seed));
+    let request =
+        |seed| RunRequest { story: "test/checked".into(), seed, max_events: Some(MAX_EVENTS), ..request() };
+    let ran = |seed: u64| on_fresh_thread(&story, &request(seed), ExecutionMode::Tasks, None).attempt.outcome;
+    let seed = (0..).find(|seed| ShrinkGoal::of(&ran(*seed)).is_ok()).unwrap();
+    let mut here = LocalCandidates::new(story.clone(), request(seed));
     let progress = &mut |_: &_| ();
-    let Ok(mut search) = Search::new(&mut here, progress) else { panic!("it runs here") };
+    let Ok(mut search) = Shrinker::new(&mut here, progress) else { panic!("it runs here") };
     let original = search.redraw_point();
     assert!(search.remaining() > MAX_SINGLE_DECISIONS && search.find_shorter(&original).is_ok());
-    let Search { overrides, outcome, .. } = search;
+    let Shrinker { overrides, outcome, .. } = search;
     assert_eq!(here.run(&overrides).0.events, outcome.events, "as many without a limit");
 }
 
@@ -100,11 +101,11 @@ fn a_run_that_was_cut_off_does_not_count_as_shorter() {
 #[test]
 fn no_shorter_run_is_sought_if_the_run_does_not_end() {
     let story = Story::new("test/endless", "c", endless);
-    let unit = Unit { story: "test/endless".into(), max_events: Some(MAX_EVENTS), ..unit() };
-    let mut here = LocalCandidates::new(story, unit);
+    let request = RunRequest { story: "test/endless".into(), max_events: Some(MAX_EVENTS), ..request() };
+    let mut here = LocalCandidates::new(story, request);
     let progress = &mut |_: &_| ();
-    let Ok(mut search) = Search::new(&mut here, progress) else { panic!("it runs here") };
+    let Ok(mut search) = Shrinker::new(&mut here, progress) else { panic!("it runs here") };
     let original = search.redraw_point();
     assert!(search.remaining() > MAX_SINGLE_DECISIONS && search.find_shorter(&original).is_ok());
-    assert_eq!((here.runs, here.unit.max_events), (1, Some(MAX_EVENTS)));
+    assert_eq!((here.runs, here.request.max_events), (1, Some(MAX_EVENTS)));
 }

@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use stormglass_checker::Sort;
 
-use super::key_lines::Window;
-use super::log_entries::Entry;
-use super::spans::{Answer, Outage, Span, What};
-use super::steps::{Look, Run, Step};
-use super::trace::{Kind, Trace};
-use super::trail::{Subject, Trail, disputed_trail, ending_trail, is_failure_of_client, trails};
+use super::key_lines::TimeWindow;
+use super::log_entries::LogEntry;
+use super::spans::{OutageKind, Span, SpanEnd, SpanKind};
+use super::steps::{ParsedRun, ReportStep, StepKind};
+use super::trace::{EventKind, Trace};
+use super::trail::{Trail, TrailSubject, disputed_trail, ending_trail, is_failure_of_client, trails};
 use super::words::{cut, without_hex};
-use crate::outcome::{Identity, RunResult};
+use crate::outcome::{FailureSignature, RunResult};
 
 /// The maximum number of log entries in a report.
 const MAX_ENTRIES: usize = 30_000;
@@ -25,11 +25,11 @@ const MAX_OPERATIONS: usize = 4000;
 const FOLDED: f64 = 0.5;
 
 #[derive(Default, Serialize)]
-pub(super) struct Cluster {
-    bars: Vec<Bar>,
+pub(super) struct ClusterView {
+    bars: Vec<LaneBar>,
     /// The indices in `logs` of the lines that matter.
     key_lines: Vec<usize>,
-    logs: Vec<Entry>,
+    logs: Vec<LogEntry>,
     /// The number of log entries omitted because there were more than `MAX_ENTRIES`.
     left_out: usize,
     pub(super) trails: Vec<Trail>,
@@ -40,7 +40,7 @@ pub(super) struct Cluster {
 
 /// An interval in the lane of a node. Times are nanoseconds.
 #[derive(Serialize)]
-struct Bar {
+struct LaneBar {
     node: usize,
     from: u64,
     until: u64,
@@ -50,16 +50,22 @@ struct Bar {
     text: String,
 }
 
-impl Cluster {
+impl ClusterView {
     /// `passing` is a run of the same story that holds.
-    pub(super) fn of(run: &Run<'_, '_>, passing: Option<&Trace<'_>>, outcome: Option<&RunResult>) -> Cluster {
+    pub(super) fn of(
+        run: &ParsedRun<'_, '_>,
+        passing: Option<&Trace<'_>>,
+        outcome: Option<&RunResult>,
+    ) -> ClusterView {
         let identities = &outcome.map(RunResult::identities).unwrap_or_default();
         let mut logs = super::log_entries::entries(run.trace);
         let at = |event: usize| run.trace.events[event].at;
         let first_fault =
-            run.spans.iter().find(|span| span.what == What::Fault && span.first <= run.past.end);
-        let window =
-            Window { first_fault: first_fault.map_or(0, |span| at(span.first)), violation: at(run.past.end) };
+            run.spans.iter().find(|span| span.what == SpanKind::Fault && span.first <= run.past.end);
+        let window = TimeWindow {
+            first_fault: first_fault.map_or(0, |span| at(span.first)),
+            violation: at(run.past.end),
+        };
         let mut trails = trails(run, &logs, identities);
         let is_explained_by_trail =
             trails.iter().any(|trail| trail.value.is_some()) && is_failure_of_client(run, identities);
@@ -70,7 +76,7 @@ impl Cluster {
             trails.retain(|trail| trail.value.is_some() || trail.title.is_some());
             trails.insert(0, ending);
         }
-        if let Some(Identity::Test { .. }) = identities.first() {
+        if let Some(FailureSignature::Test { .. }) = identities.first() {
             // Exclude the test runner's output from the key lines, because the headline already
             // shows the important part.
             logs.iter_mut().filter(|it| it.node == run.past.node).for_each(|it| it.is_shown_elsewhere = true);
@@ -91,25 +97,27 @@ impl Cluster {
             logs.order_by_key(|entry| entry.event);
         }
         let key_lines = (0..logs.len()).filter(|index| chosen.contains(&logs[*index].event)).collect();
-        Cluster { bars: bars(run), key_lines, logs, left_out, trails, is_explained_by_trail }
+        ClusterView { bars: bars(run), key_lines, logs, left_out, trails, is_explained_by_trail }
     }
 
     /// Returns only the lanes and the trail of a violated history, for a run that is explained by its messages.
-    pub(super) fn without_logs(run: &Run<'_, '_>, outcome: Option<&RunResult>) -> Cluster {
+    pub(super) fn without_logs(run: &ParsedRun<'_, '_>, outcome: Option<&RunResult>) -> ClusterView {
         let trail = disputed_trail(run, &super::log_entries::entries(run.trace), outcome);
-        Cluster { bars: bars(run), trails: Vec::from_iter(trail), ..Cluster::default() }
+        ClusterView { bars: bars(run), trails: Vec::from_iter(trail), ..ClusterView::default() }
     }
 
-    pub(super) fn trail(&self, subject: Subject) -> Option<&Trail> {
+    pub(super) fn trail(&self, subject: TrailSubject) -> Option<&Trail> {
         self.trails.iter().find(|trail| trail.subject == subject)
     }
 
     /// Puts the chosen lines among the first steps, in place of other lines and of bytes.
-    pub(super) fn weigh(&self, trace: &Trace<'_>, steps: &mut Vec<Step>) {
-        let entry = |step: &Step| self.logs.binary_search_by_key(&step.first, |entry| entry.event).ok();
-        let is_log = |step: &Step| step.look == Look::Note && trace.events[step.first].kind == Kind::Log;
+    pub(super) fn weigh(&self, trace: &Trace<'_>, steps: &mut Vec<ReportStep>) {
+        let entry = |step: &ReportStep| self.logs.binary_search_by_key(&step.first, |entry| entry.event).ok();
+        let is_log = |step: &ReportStep| {
+            step.look == StepKind::Note && trace.events[step.first].kind == EventKind::Log
+        };
         steps.retain(|step| !is_log(step) || entry(step).is_some());
-        let clients = BTreeSet::from_iter(trace.of_kind(Kind::Client).map(|(_, event)| event.node));
+        let clients = BTreeSet::from_iter(trace.of_kind(EventKind::Client).map(|(_, event)| event.node));
         let mut losses = 0.0;
         for step in steps.iter_mut().rev() {
             if let Some(index) = entry(step).filter(|_| is_log(step)) {
@@ -119,46 +127,50 @@ impl Cluster {
             }
             let plain = without_hex(&step.text);
             match step.look {
-                Look::Message | Look::Disk if plain != step.text => step.score = step.score.min(FOLDED),
-                Look::Message | Look::Disk => step.score /= 5.0,
-                Look::Operation if !step.is_wrong => step.score /= 3.0,
-                // An adapter is stopped at each timeout, which its unanswered operation already shows.
-                Look::Note if trace.events[step.first].kind == Kind::Node && clients.contains(&step.node) => {
+                StepKind::Message | StepKind::Disk if plain != step.text => {
                     step.score = step.score.min(FOLDED)
                 }
-                Look::State => step.score /= 1.25,
-                Look::Fault
-                    if trace.events[step.first].kind == Kind::Clock && clients.contains(&step.node) =>
+                StepKind::Message | StepKind::Disk => step.score /= 5.0,
+                StepKind::Operation if !step.is_wrong => step.score /= 3.0,
+                // An adapter is stopped at each timeout, which its unanswered operation already shows.
+                StepKind::Note
+                    if trace.events[step.first].kind == EventKind::Node && clients.contains(&step.node) =>
+                {
+                    step.score = step.score.min(FOLDED)
+                }
+                StepKind::State => step.score /= 1.25,
+                StepKind::Fault
+                    if trace.events[step.first].kind == EventKind::Clock && clients.contains(&step.node) =>
                 {
                     step.score /= 2.0
                 }
-                Look::Loss if step.score > FOLDED => {
+                StepKind::Loss if step.score > FOLDED => {
                     losses += 1.0;
                     step.score /= losses;
                 }
                 _ => {}
             }
-            if step.look != Look::Violation {
+            if step.look != StepKind::Violation {
                 step.text = plain;
             }
         }
         let Some(trail) = self.trails.first().filter(|_| self.is_explained_by_trail) else { return };
-        for step in steps.iter_mut().filter(|step| step.look != Look::Violation) {
+        for step in steps.iter_mut().filter(|step| step.look != StepKind::Violation) {
             let is_in_trail = trail.rows.iter().any(|row| row.is_shown && row.event == step.first);
             step.score = match step.look {
-                Look::Fault if is_in_trail => 12.0,
+                StepKind::Fault if is_in_trail => 12.0,
                 _ if is_in_trail => 8.0,
-                Look::Note => step.score.min(FOLDED),
+                StepKind::Note => step.score.min(FOLDED),
                 _ => step.score.min(2.0),
             };
         }
     }
 }
 
-fn bars(run: &Run<'_, '_>) -> Vec<Bar> {
-    let Run { trace, spans, past, .. } = run;
+fn bars(run: &ParsedRun<'_, '_>) -> Vec<LaneBar> {
+    let ParsedRun { trace, spans, past, .. } = run;
     let end = trace.events.len() - 1;
-    let bar = |span: &Span, look, last: usize| Bar {
+    let bar = |span: &Span, look, last: usize| LaneBar {
         node: span.node,
         from: trace.events[span.first].at,
         until: trace.events[last].at,
@@ -174,20 +186,20 @@ fn bars(run: &Run<'_, '_>) -> Vec<Bar> {
     for (index, span) in spans.iter().enumerate() {
         let is_wrong = past.explained.as_ref().is_some_and(|found| found.contradiction.contains(&index));
         let look = match (span.what, span.answer) {
-            (What::Fault, _) if span.outage == Some(Outage::Down) => "down",
-            (What::Fault, _) => "fault",
-            (What::Operation, _) if is_wrong => "contradicts",
-            (What::Operation, _) if missing.contains(&index) => "missing",
-            (What::Operation, _) if index % stride != 0 => continue,
-            (What::Operation, Answer::Returned) => "succeeded",
-            (What::Operation, Answer::Failed) => "refused",
-            (What::Operation, Answer::Unknown) => "unanswered",
-            (What::State, _) if span.is_leader => "leader",
-            (What::State | What::Exit, _) => continue,
+            (SpanKind::Fault, _) if span.outage == Some(OutageKind::Down) => "down",
+            (SpanKind::Fault, _) => "fault",
+            (SpanKind::Operation, _) if is_wrong => "contradicts",
+            (SpanKind::Operation, _) if missing.contains(&index) => "missing",
+            (SpanKind::Operation, _) if index % stride != 0 => continue,
+            (SpanKind::Operation, SpanEnd::Returned) => "succeeded",
+            (SpanKind::Operation, SpanEnd::Failed) => "refused",
+            (SpanKind::Operation, SpanEnd::Unknown) => "unanswered",
+            (SpanKind::State, _) if span.is_leader => "leader",
+            (SpanKind::State | SpanKind::Exit, _) => continue,
         };
         bars.push(bar(span, look, span.last.unwrap_or(end)));
         // A partition is told of the nodes on one side; their lanes name the other.
-        if let Some(bar) = bars.last_mut().filter(|_| span.outage == Some(Outage::CutOff)) {
+        if let Some(bar) = bars.last_mut().filter(|_| span.outage == Some(OutageKind::CutOff)) {
             bar.label = span.text.trim_start_matches("is ").to_owned();
         }
     }
@@ -195,16 +207,16 @@ fn bars(run: &Run<'_, '_>) -> Vec<Bar> {
 }
 
 /// Returns the intervals in which the nodes ran.
-fn lives(trace: &Trace<'_>) -> Vec<Bar> {
+fn lives(trace: &Trace<'_>) -> Vec<LaneBar> {
     let end = trace.events.last().map_or(0, |event| event.at);
-    let mut bars: Vec<Bar> = Vec::new();
+    let mut bars: Vec<LaneBar> = Vec::new();
     let mut running = BTreeMap::new();
-    for (index, event) in trace.of_kind(Kind::Node) {
+    for (index, event) in trace.of_kind(EventKind::Node) {
         match &*trace.detail(index).what {
             "start" | "restart" => {
                 running.insert(event.node, bars.len());
                 let (label, text) = (String::new(), "is up".to_owned());
-                bars.push(Bar { node: event.node, from: event.at, until: end, look: "up", label, text });
+                bars.push(LaneBar { node: event.node, from: event.at, until: end, look: "up", label, text });
             }
             "exit" | "crash" | "power off" => {
                 running.remove(&event.node).into_iter().for_each(|bar| bars[bar].until = event.at);

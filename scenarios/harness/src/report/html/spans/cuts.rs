@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::{Outage, Span, What};
+use super::{OutageKind, Span, SpanKind};
 use crate::report::html::trace::Trace;
 use crate::report::html::words::list;
 
 /// The cut links of a run.
 #[derive(Default)]
-pub(super) struct Cuts {
+pub(super) struct CutLinks {
     /// The event that cut each link, by its ends.
     open: BTreeMap<(usize, usize), usize>,
     /// The links that were cut and restored at the same two times, with the first and the last event.
@@ -22,7 +22,7 @@ struct Partition {
     links: Vec<(usize, usize)>,
 }
 
-impl Cuts {
+impl CutLinks {
     /// Records the change of a link from the node of the event.
     pub(super) fn change(&mut self, trace: &Trace<'_>, index: usize, to: usize, what: &str) {
         let link = (trace.events[index].node, to);
@@ -69,8 +69,8 @@ impl Cuts {
                 links.retain(|(from, to)| *from != node && *to != node);
                 spans.push(Span {
                     last,
-                    outage: Some(Outage::CutOff),
-                    ..Span::new(What::Fault, node, first, text, "cut off")
+                    outage: Some(OutageKind::CutOff),
+                    ..Span::new(SpanKind::Fault, node, first, text, "cut off")
                 });
             }
         }

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cuts::{losses, most_affected};
-use super::{Outage, Span, What};
-use crate::faults::Injected;
+use super::{OutageKind, Span, SpanKind};
+use crate::faults::InjectedFault;
 use crate::outcome::RunResult;
-use crate::report::html::trace::{Kind, Trace};
+use crate::report::html::trace::{EventKind, Trace};
 use crate::weather::Kind as FaultKind;
 
 /// The events between which one direction of a link was cut.
@@ -18,25 +18,25 @@ struct CutLink {
 }
 
 #[derive(Default)]
-pub(super) struct Partitions {
+pub(super) struct InjectedPartitions {
     pub(super) spans: Vec<Span>,
     /// The link events that they account for.
     pub(super) events: BTreeSet<usize>,
 }
 
 #[derive(Default)]
-pub(super) struct Record {
-    faults: Vec<Injected>,
+pub(super) struct InjectedSpans {
+    faults: Vec<InjectedFault>,
 }
 
-impl Record {
-    pub(super) fn of(outcome: Option<&RunResult>) -> Record {
-        Record { faults: outcome.map(|it| it.faults.clone()).unwrap_or_default() }
+impl InjectedSpans {
+    pub(super) fn of(outcome: Option<&RunResult>) -> InjectedSpans {
+        InjectedSpans { faults: outcome.map(|it| it.faults.clone()).unwrap_or_default() }
     }
 
     /// Gives a name and an end to the faults of which the trace has only a note.
     pub(super) fn add_ends(&self, trace: &Trace<'_>, spans: &mut [Span]) {
-        for span in spans.iter_mut().filter(|it| trace.events[it.first].kind == Kind::Note) {
+        for span in spans.iter_mut().filter(|it| trace.events[it.first].kind == EventKind::Note) {
             let at = trace.events[span.first].at;
             let may_name = |name: &String| trace.node(name).is_none_or(|node| node == span.node);
             let own = self
@@ -53,8 +53,8 @@ impl Record {
         }
     }
 
-    pub(super) fn partitions(&self, trace: &Trace<'_>) -> Partitions {
-        let (links, mut found) = (cut_links(trace), Partitions::default());
+    pub(super) fn partitions(&self, trace: &Trace<'_>) -> InjectedPartitions {
+        let (links, mut found) = (cut_links(trace), InjectedPartitions::default());
         let at = |event: usize| trace.events[event].at;
         for fault in self.faults.iter().filter(|fault| fault.kind == FaultKind::Partitions) {
             let from = fault.storm_began_ns + fault.at_ns;
@@ -80,11 +80,11 @@ impl Record {
             };
             let ends = Vec::from_iter(own.iter().map(|it| it.ends));
             for &node in &sides[usize::from(sides[1].len() < sides[0].len())] {
-                let span = Span::new(What::Fault, node, first, losses(trace, node, &ends), "cut off");
+                let span = Span::new(SpanKind::Fault, node, first, losses(trace, node, &ends), "cut off");
                 if !span.text.is_empty() && until > from {
                     found.spans.push(Span {
                         last: event_at(trace, until),
-                        outage: Some(Outage::CutOff),
+                        outage: Some(OutageKind::CutOff),
                         ..span
                     });
                 }
@@ -100,7 +100,7 @@ fn event_at(trace: &Trace<'_>, time: u64) -> Option<usize> {
 
 fn cut_links(trace: &Trace<'_>) -> Vec<CutLink> {
     let (mut links, mut open) = (Vec::new(), BTreeMap::new());
-    for (index, event) in trace.of_kind(Kind::Link) {
+    for (index, event) in trace.of_kind(EventKind::Link) {
         let detail = trace.detail(index);
         let ends = (event.node, trace.node(&detail.to).unwrap_or(0));
         if detail.what == "cut" {

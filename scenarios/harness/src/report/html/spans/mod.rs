@@ -7,16 +7,16 @@ use std::collections::BTreeMap;
 
 use stormglass_checker::Sort;
 
-use self::cuts::Cuts;
-use self::injected::Record;
-use super::trace::{Detail, Kind, Trace};
+use self::cuts::CutLinks;
+use self::injected::InjectedSpans;
+use super::trace::{EventDetail, EventKind, Trace};
 use super::words::{clock_fault, disk_fault, first_word};
 use crate::outcome::RunResult;
 use crate::report::with_aliases;
 use crate::story::context::evidence::for_reports::LEADER;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum What {
+pub(super) enum SpanKind {
     /// A node that is down, paused or has a wrong clock; links that are cut; a fault of a disk.
     Fault,
     /// A state that a protocol reported.
@@ -29,7 +29,7 @@ pub(super) enum What {
 
 /// How a fault makes a node unreachable. The report ranks and draws such faults specially.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outage {
+pub(super) enum OutageKind {
     /// The node has crashed or lost its power.
     Down,
     CutOff,
@@ -40,7 +40,7 @@ pub(super) const FAULT_NOTE: &str = "fault: ";
 
 /// How an operation ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum SpanEnd {
     Returned,
     /// It had no effect, and is not in the history that is checked.
     Failed,
@@ -50,8 +50,8 @@ pub(super) enum Answer {
 /// Something that lasts from one event to another, or to the end of the run.
 #[derive(Debug)]
 pub(super) struct Span {
-    pub(super) what: What,
-    pub(super) outage: Option<Outage>,
+    pub(super) what: SpanKind,
+    pub(super) outage: Option<OutageKind>,
     pub(super) node: usize,
     pub(super) first: usize,
     pub(super) last: Option<usize>,
@@ -61,7 +61,7 @@ pub(super) struct Span {
     pub(super) short: String,
     /// The client and the number of an operation.
     pub(super) client: Option<(u64, u64)>,
-    pub(super) answer: Answer,
+    pub(super) answer: SpanEnd,
     /// Whether it is a state in which the node leads.
     pub(super) is_leader: bool,
     /// The lane in which it is drawn. States with different names have different lanes.
@@ -70,7 +70,7 @@ pub(super) struct Span {
 
 impl Span {
     /// Creates a span without an end.
-    pub(super) fn new(what: What, node: usize, first: usize, text: String, short: &str) -> Span {
+    pub(super) fn new(what: SpanKind, node: usize, first: usize, text: String, short: &str) -> Span {
         Span {
             what,
             outage: None,
@@ -80,7 +80,7 @@ impl Span {
             text,
             short: short.to_owned(),
             client: None,
-            answer: Answer::Unknown,
+            answer: SpanEnd::Unknown,
             is_leader: false,
             lane: 0,
         }
@@ -89,19 +89,19 @@ impl Span {
 
 /// Returns all spans of a run, in the order in which they began.
 pub(super) fn spans(trace: &Trace<'_>, outcome: Option<&RunResult>) -> Vec<Span> {
-    let record = Record::of(outcome);
+    let record = InjectedSpans::of(outcome);
     let recorded = record.partitions(trace);
-    let mut reader = Reader { trace, spans: Vec::new(), open: BTreeMap::new(), names: Vec::new() };
-    let mut cuts = Cuts::default();
+    let mut reader = SpanReader { trace, spans: Vec::new(), open: BTreeMap::new(), names: Vec::new() };
+    let mut cuts = CutLinks::default();
     for (index, event) in trace.events.iter().enumerate() {
         match event.kind {
-            Kind::Node => reader.node(index),
-            Kind::Clock => reader.clock(index),
-            Kind::Disk => reader.disk(index),
-            Kind::Note => reader.note(index),
-            Kind::State => reader.state(index),
-            Kind::Client => reader.operation(index),
-            Kind::Link if !recorded.events.contains(&index) => {
+            EventKind::Node => reader.node(index),
+            EventKind::Clock => reader.clock(index),
+            EventKind::Disk => reader.disk(index),
+            EventKind::Note => reader.note(index),
+            EventKind::State => reader.state(index),
+            EventKind::Client => reader.operation(index),
+            EventKind::Link if !recorded.events.contains(&index) => {
                 let detail = trace.detail(index);
                 cuts.change(trace, index, trace.node(&detail.to).unwrap_or(0), &detail.what);
             }
@@ -118,7 +118,7 @@ pub(super) fn spans(trace: &Trace<'_>, outcome: Option<&RunResult>) -> Vec<Span>
 
 /// The subject of a span. A node has at most one open span per topic.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Topic {
+enum SpanSubject {
     Life,
     Pause,
     Drift,
@@ -128,24 +128,24 @@ enum Topic {
     Operation(u64, u64),
 }
 
-struct Reader<'a, 'b> {
+struct SpanReader<'a, 'b> {
     trace: &'b Trace<'a>,
     spans: Vec<Span>,
-    open: BTreeMap<(usize, Topic), usize>,
+    open: BTreeMap<(usize, SpanSubject), usize>,
     /// The names of states, in the order of their lanes.
     names: Vec<String>,
 }
 
-impl Reader<'_, '_> {
-    fn begin(&mut self, what: What, index: usize, topic: Topic, text: String, short: &str) {
+impl SpanReader<'_, '_> {
+    fn begin(&mut self, what: SpanKind, index: usize, topic: SpanSubject, text: String, short: &str) {
         let node = self.trace.events[index].node;
         self.end(index, &topic);
-        let outage = (topic == Topic::Life).then_some(Outage::Down);
+        let outage = (topic == SpanSubject::Life).then_some(OutageKind::Down);
         self.open.insert((node, topic), self.spans.len());
         self.spans.push(Span { outage, ..Span::new(what, node, index, text, short) });
     }
 
-    fn end(&mut self, index: usize, topic: &Topic) {
+    fn end(&mut self, index: usize, topic: &SpanSubject) {
         if let Some(span) = self.open.remove(&(self.trace.events[index].node, topic.clone())) {
             self.spans[span].last = Some(index);
         }
@@ -153,23 +153,24 @@ impl Reader<'_, '_> {
 
     fn moment(&mut self, index: usize, text: String, short: &str) {
         let node = self.trace.events[index].node;
-        let moment = Span::new(What::Fault, node, index, text, short);
+        let moment = Span::new(SpanKind::Fault, node, index, text, short);
         self.spans.push(Span { last: Some(index), ..moment });
     }
 
     fn node(&mut self, index: usize) {
         let detail = self.trace.detail(index);
         let down = match &*detail.what {
-            "start" | "restart" => return self.end(index, &Topic::Life),
-            "resume" => return self.end(index, &Topic::Pause),
+            "start" | "restart" => return self.end(index, &SpanSubject::Life),
+            "resume" => return self.end(index, &SpanSubject::Pause),
             "pause" => {
-                return self.begin(What::Fault, index, Topic::Pause, "is paused".into(), "paused");
+                return self.begin(SpanKind::Fault, index, SpanSubject::Pause, "is paused".into(), "paused");
             }
             "terminate" => return self.moment(index, "is asked to end".into(), "asked to end"),
             "wipe" => return self.moment(index, "loses its disk".into(), "lost its disk"),
             "exit" => {
-                self.end(index, &Topic::State(LEADER.to_owned()));
-                let exit = Span::new(What::Exit, self.trace.events[index].node, index, "exits".into(), "");
+                self.end(index, &SpanSubject::State(LEADER.to_owned()));
+                let exit =
+                    Span::new(SpanKind::Exit, self.trace.events[index].node, index, "exits".into(), "");
                 return self.spans.push(Span { last: Some(index), ..exit });
             }
             "crash" => "crashes",
@@ -180,7 +181,7 @@ impl Reader<'_, '_> {
         let node = self.trace.events[index].node;
         let spans = &mut self.spans;
         // A crash point stops the process first, and cuts the power in the same instant. That is one fault.
-        if let Some(crash) = self.open.get(&(node, Topic::Life)).map(|span| &mut spans[*span])
+        if let Some(crash) = self.open.get(&(node, SpanSubject::Life)).map(|span| &mut spans[*span])
             && self.trace.events[crash.first].at == self.trace.events[index].at
         {
             if detail.what == "power off" {
@@ -190,13 +191,13 @@ impl Reader<'_, '_> {
             return;
         }
         self.open.retain(|(of, topic), span| {
-            let ends = *of == node && matches!(topic, Topic::State(_) | Topic::Pause);
+            let ends = *of == node && matches!(topic, SpanSubject::State(_) | SpanSubject::Pause);
             if ends {
                 spans[*span].last = Some(index);
             }
             !ends
         });
-        self.begin(What::Fault, index, Topic::Life, down.into(), "down");
+        self.begin(SpanKind::Fault, index, SpanSubject::Life, down.into(), "down");
     }
 
     fn note(&mut self, index: usize) {
@@ -212,16 +213,16 @@ impl Reader<'_, '_> {
         let what = self.trace.detail(index).what;
         let Some((text, short)) = clock_fault(&what) else {
             let topic = match first_word(&what) {
-                "Drift" => Topic::Drift,
-                "Offset" => Topic::Offset,
-                _ => Topic::Freeze,
+                "Drift" => SpanSubject::Drift,
+                "Offset" => SpanSubject::Offset,
+                _ => SpanSubject::Freeze,
             };
             return self.end(index, &topic);
         };
         match first_word(&what) {
-            "Drift" => self.begin(What::Fault, index, Topic::Drift, text, short),
-            "Offset" => self.begin(What::Fault, index, Topic::Offset, text, short),
-            "Freeze" => self.begin(What::Fault, index, Topic::Freeze, text, short),
+            "Drift" => self.begin(SpanKind::Fault, index, SpanSubject::Drift, text, short),
+            "Offset" => self.begin(SpanKind::Fault, index, SpanSubject::Offset, text, short),
+            "Freeze" => self.begin(SpanKind::Fault, index, SpanSubject::Freeze, text, short),
             _ => self.moment(index, text, short),
         }
     }
@@ -239,8 +240,8 @@ impl Reader<'_, '_> {
     }
 
     fn state(&mut self, index: usize) {
-        let Detail { name, value, .. } = self.trace.detail(index);
-        let topic = Topic::State(name.clone().into_owned());
+        let EventDetail { name, value, .. } = self.trace.detail(index);
+        let topic = SpanSubject::State(name.clone().into_owned());
         if value.is_empty() {
             return self.end(index, &topic);
         }
@@ -248,25 +249,25 @@ impl Reader<'_, '_> {
             self.names.push(name.into_owned());
             self.names.len() - 1
         });
-        self.begin(What::State, index, topic, value.clone().into_owned(), &value);
+        self.begin(SpanKind::State, index, topic, value.clone().into_owned(), &value);
         let span = self.spans.last_mut().expect("it was added");
         (span.lane, span.is_leader) = (lane, first_word(&value) == LEADER);
     }
 
     fn operation(&mut self, index: usize) {
-        let Detail { client, number, what, message, .. } = self.trace.detail(index);
+        let EventDetail { client, number, what, message, .. } = self.trace.detail(index);
         // A client without numbers has one operation at a time.
         let key = (client, number.unwrap_or(0));
-        let topic = Topic::Operation(key.0, key.1);
+        let topic = SpanSubject::Operation(key.0, key.1);
         if what == "return" || what == "fail" {
             let node = self.trace.events[index].node;
             if let Some(span) = self.open.get(&(node, topic.clone())) {
                 self.spans[*span].text = with_aliases(&message);
-                self.spans[*span].answer = if what == "fail" { Answer::Failed } else { Answer::Returned };
+                self.spans[*span].answer = if what == "fail" { SpanEnd::Failed } else { SpanEnd::Returned };
             }
             self.end(index, &topic);
         } else if what == "call" {
-            self.begin(What::Operation, index, topic, with_aliases(&message), "");
+            self.begin(SpanKind::Operation, index, topic, with_aliases(&message), "");
             self.spans.last_mut().expect("it was added").client = Some(key);
         }
     }

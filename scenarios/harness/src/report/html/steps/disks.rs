@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{FileUse, Look, Run, Step};
-use crate::report::html::trace::{Detail, Kind};
+use super::{FileUse, ParsedRun, ReportStep, StepKind};
+use crate::report::html::trace::{EventDetail, EventKind};
 use crate::support::value_text::{cut, without_runs};
 
 /// The most operations in a step, and the longest time between two of them, in nanoseconds.
@@ -15,19 +15,19 @@ const LOSSES: usize = 4;
 
 /// Returns the report's rows about disks: one for each piece of data lost in a power loss, and one
 /// for each uninterrupted series of a node's disk operations.
-pub(super) fn disk_steps(run: &Run<'_, '_>) -> Vec<Step> {
+pub(super) fn disk_steps(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
     let trace = run.trace;
-    let mut steps: Vec<Step> = Vec::new();
+    let mut steps: Vec<ReportStep> = Vec::new();
     // The step that each node may continue, with the number of its operations.
     let mut open: BTreeMap<usize, (usize, usize)> = BTreeMap::new();
     let mut prepared = BTreeMap::new();
     for (index, event) in trace.events.iter().enumerate() {
-        if matches!(event.kind, Kind::Log | Kind::Node)
-            || event.kind == Kind::Send && !trace.detail(index).payload.is_empty()
+        if matches!(event.kind, EventKind::Log | EventKind::Node)
+            || event.kind == EventKind::Send && !trace.detail(index).payload.is_empty()
         {
             open.remove(&event.node);
         }
-        if event.kind != Kind::Disk {
+        if event.kind != EventKind::Disk {
             continue;
         }
         let (detail, name) = (trace.detail(index), trace.called(event.node));
@@ -45,7 +45,10 @@ pub(super) fn disk_steps(run: &Run<'_, '_>) -> Vec<Step> {
                 // file.
                 let path = loss.split(' ').next().unwrap_or_default().to_owned();
                 let files = vec![FileUse { path, is_created: false }];
-                steps.push(Step { files, ..Step::new(Look::Loss, index, event.node, text, score) });
+                steps.push(ReportStep {
+                    files,
+                    ..ReportStep::new(StepKind::Loss, index, event.node, text, score)
+                });
             }
         }
         // Each process gets this folder, and the sync that keeps it.
@@ -69,7 +72,7 @@ pub(super) fn disk_steps(run: &Run<'_, '_>) -> Vec<Step> {
             steps[*step].text.extend([if is_second_half { " " } else { "; " }, &text]);
         } else {
             open.insert(event.node, (steps.len(), 1));
-            steps.push(Step::new(Look::Disk, index, event.node, format!("{name}: {text}"), 0.5));
+            steps.push(ReportStep::new(StepKind::Disk, index, event.node, format!("{name}: {text}"), 0.5));
         }
         let is_created = detail.op == "create_dir" || detail.op == "open" && detail.message == "created";
         steps[open[&event.node].0].files.push(FileUse { path: detail.path.to_string(), is_created });
@@ -78,8 +81,8 @@ pub(super) fn disk_steps(run: &Run<'_, '_>) -> Vec<Step> {
 }
 
 /// Describes an operation, unless it says nothing.
-pub(in crate::report) fn operation(detail: &Detail<'_>) -> Option<String> {
-    let Detail { op, path, payload, message, error, len, .. } = detail;
+pub(in crate::report) fn operation(detail: &EventDetail<'_>) -> Option<String> {
+    let EventDetail { op, path, payload, message, error, len, .. } = detail;
     let path = cut(path, 80);
     let data =
         if payload.starts_with('"') { cut(&without_runs(payload), 50) } else { format!("({len} bytes)") };

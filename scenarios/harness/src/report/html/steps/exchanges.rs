@@ -4,57 +4,57 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_checker::Sort as _;
 
-use super::{Look, Run, Step, rarity};
+use super::{ParsedRun, ReportStep, StepKind, rarity};
 use crate::outcome::ViolationKind;
-use crate::report::html::messages::{Exchange, Message};
-use crate::report::html::segments::Role;
-use crate::report::html::spans::What;
+use crate::report::html::messages::{Exchange, TracedMessage};
+use crate::report::html::segments::SegmentRole;
+use crate::report::html::spans::SpanKind;
 use crate::report::html::words::{cut, list, time};
 use crate::support::value_text::{self, without_runs};
 
 /// Returns a step for each exchange.
-pub(in crate::report) fn exchange_steps(run: &Run<'_, '_>) -> Vec<Step> {
-    let traffic = Traffic::of(run);
+pub(in crate::report) fn exchange_steps(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
+    let traffic = TrafficStats::of(run);
     let exchanges = run.messages.exchanges.iter().enumerate();
     exchanges.map(|(index, exchange)| traffic.step(index, exchange)).collect()
 }
 
 /// What makes one exchange more important than others.
-struct Traffic<'a, 'b, 'c> {
-    run: &'c Run<'a, 'b>,
+struct TrafficStats<'a, 'b, 'c> {
+    run: &'c ParsedRun<'a, 'b>,
     /// The exchanges on the chain of causes, numbered from the violation back.
     on_chain: BTreeMap<usize, usize>,
     /// The nodes that call operations.
     callers: BTreeSet<usize>,
     /// The class of each exchange and its novelty: 3 if its node had sent none of this kind since the last
     /// fault, 1.5 if none of this size.
-    sorts: Vec<(Sort, f64)>,
-    often: BTreeMap<Sort, usize>,
+    sorts: Vec<(ExchangeClass, f64)>,
+    often: BTreeMap<ExchangeClass, usize>,
     /// The number of messages lost at random.
     accidents: usize,
     /// Whether the violation is one of liveness.
     stalls: bool,
 }
 
-impl<'a, 'b, 'c> Traffic<'a, 'b, 'c> {
-    fn of(run: &'c Run<'a, 'b>) -> Self {
+impl<'a, 'b, 'c> TrafficStats<'a, 'b, 'c> {
+    fn of(run: &'c ParsedRun<'a, 'b>) -> Self {
         let of_sort = |what| run.spans.iter().filter(move |span| span.what == what);
-        let faults: Vec<usize> = of_sort(What::Fault).map(|span| span.first).collect();
+        let faults: Vec<usize> = of_sort(SpanKind::Fault).map(|span| span.first).collect();
         let mut known = BTreeSet::new();
-        let mut often: BTreeMap<Sort, usize> = BTreeMap::new();
+        let mut often: BTreeMap<ExchangeClass, usize> = BTreeMap::new();
         let mut sorts = Vec::new();
         for exchange in &run.messages.exchanges {
-            let sort = Sort::of(run, exchange);
+            let sort = ExchangeClass::of(run, exchange);
             let era = faults.partition_point(|fault| *fault < run.messages.all[exchange.requests[0]].sent);
             let is_new = known.insert((sort.from, sort.kind, era, None));
             let is_other = known.insert((sort.from, sort.kind, era, Some(sort.bytes)));
             *often.entry(sort).or_default() += 1;
             sorts.push((sort, f64::from(u8::from(is_new) + u8::from(is_other)) * 1.5));
         }
-        Traffic {
+        TrafficStats {
             run,
             on_chain: ranks(run),
-            callers: of_sort(What::Operation).map(|span| span.node).collect(),
+            callers: of_sort(SpanKind::Operation).map(|span| span.node).collect(),
             sorts,
             often,
             accidents: run.messages.all.iter().filter(|message| message.is_accident()).count(),
@@ -67,17 +67,17 @@ impl<'a, 'b, 'c> Traffic<'a, 'b, 'c> {
         }
     }
 
-    fn step(&self, index: usize, exchange: &Exchange) -> Step {
+    fn step(&self, index: usize, exchange: &Exchange) -> ReportStep {
         let run = self.run;
         let messages = run.messages.of_exchange(exchange);
-        let all: Vec<&Message> = messages.iter().map(|message| &run.messages.all[*message]).collect();
-        let is_odd = |message: &&Message| {
+        let all: Vec<&TracedMessage> = messages.iter().map(|message| &run.messages.all[*message]).collect();
+        let is_odd = |message: &&TracedMessage| {
             message.is_accident() || message.is_copy || run.messages.is_late(run.trace, message)
         };
         let is_remarkable = all.iter().any(is_odd);
         let (first, from) = (all[0].sent, all[0].from);
         let score = if first > run.past.end { 0.0 } else { self.score(index, exchange, &all, is_remarkable) };
-        let mut step = Step::new(Look::Message, first, from, sentence(run, exchange), score);
+        let mut step = ReportStep::new(StepKind::Message, first, from, sentence(run, exchange), score);
         let ends =
             all.iter().flat_map(|message| [message.arrived, message.lost.as_ref().map(|loss| loss.at)]);
         step.last = ends.flatten().max().unwrap_or(first);
@@ -89,7 +89,7 @@ impl<'a, 'b, 'c> Traffic<'a, 'b, 'c> {
         step
     }
 
-    fn score(&self, index: usize, exchange: &Exchange, all: &[&Message], is_remarkable: bool) -> f64 {
+    fn score(&self, index: usize, exchange: &Exchange, all: &[&TracedMessage], is_remarkable: bool) -> f64 {
         let ((sort, novelty), count) = (self.sorts[index], self.sorts.len());
         let (alike, is_reduced) = (self.often[&sort] - 1, self.run.is_reduced);
         let mut score = novelty * (0.3 + 0.7 * index as f64 / count as f64);
@@ -108,24 +108,24 @@ impl<'a, 'b, 'c> Traffic<'a, 'b, 'c> {
         // The operation is more informative than its ordinary request.
         let is_ordinary = self.callers.contains(&all[0].from) && !is_remarkable && rank.is_none();
         // A reset only follows from a timeout or a crash.
-        if is_ordinary || all[0].role == Role::Reset && rank.is_none() { score * 0.25 } else { score }
+        if is_ordinary || all[0].role == SegmentRole::Reset && rank.is_none() { score * 0.25 } else { score }
     }
 }
 
 /// A class of exchanges that look the same to a reader.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Sort {
+struct ExchangeClass {
     from: usize,
     kind: usize,
     bytes: u64,
     receivers: usize,
 }
 
-impl Sort {
-    fn of(run: &Run<'_, '_>, exchange: &Exchange) -> Sort {
+impl ExchangeClass {
+    fn of(run: &ParsedRun<'_, '_>, exchange: &Exchange) -> ExchangeClass {
         let first = &run.messages.all[exchange.requests[0]];
         let bytes = exchange.requests.iter().map(|request| run.messages.all[*request].bytes).max();
-        Sort {
+        ExchangeClass {
             from: first.from,
             kind: first.kind,
             bytes: bytes.unwrap_or(0),
@@ -135,7 +135,7 @@ impl Sort {
 }
 
 /// Returns the exchanges on the chain of causes, numbered from the violation back.
-fn ranks(run: &Run<'_, '_>) -> BTreeMap<usize, usize> {
+fn ranks(run: &ParsedRun<'_, '_>) -> BTreeMap<usize, usize> {
     let mut of_sending = BTreeMap::new();
     for (index, exchange) in run.messages.exchanges.iter().enumerate() {
         for message in run.messages.of_exchange(exchange) {
@@ -155,9 +155,9 @@ const REQUEST: usize = 150;
 const ANSWER: usize = 100;
 
 /// Returns the beginning of what a message says.
-fn payload(run: &Run<'_, '_>, message: &Message, most: usize) -> String {
+fn payload(run: &ParsedRun<'_, '_>, message: &TracedMessage, most: usize) -> String {
     match run.trace.detail(message.sent).payload {
-        text if message.role != Role::Call => cut(&without_runs(&text), most),
+        text if message.role != SegmentRole::Call => cut(&without_runs(&text), most),
         text if text == "null" => String::new(),
         text => essence(&value_text::payload(without_sender(&text), most)).to_owned(),
     }
@@ -186,12 +186,12 @@ fn only_name(payload: &str) -> Option<&str> {
 }
 
 /// Returns what the calls of an exchange said: a request, and the different answers.
-fn said(run: &Run<'_, '_>, exchange: &Exchange) -> String {
-    let mut requests: Vec<&Message> =
+fn said(run: &ParsedRun<'_, '_>, exchange: &Exchange) -> String {
+    let mut requests: Vec<&TracedMessage> =
         exchange.requests.iter().map(|request| &run.messages.all[*request]).collect();
     // The one that led to the failure comes first.
     requests.order_by_key(|request| !run.past.chain.contains(&request.sent));
-    if requests[0].role != Role::Call {
+    if requests[0].role != SegmentRole::Call {
         return String::new();
     }
     let mut answers: Vec<(String, Vec<&str>)> = Vec::new();
@@ -213,43 +213,46 @@ fn said(run: &Run<'_, '_>, exchange: &Exchange) -> String {
 }
 
 /// Says what a node did by sending a message to some others.
-fn action(run: &Run<'_, '_>, message: &Message, to: &str) -> String {
+fn action(run: &ParsedRun<'_, '_>, message: &TracedMessage, to: &str) -> String {
     let (kind, data) = (&run.messages.kinds[message.kind], || payload(run, message, REQUEST));
     match message.role {
-        Role::Data if !data().is_empty() => match message.answer.map(|answer| &run.messages.all[answer]) {
-            Some(answer) if run.trace.called(answer.from) == to => {
-                format!("sends {} to {to} → {}", data(), payload(run, answer, ANSWER))
+        SegmentRole::Data if !data().is_empty() => {
+            match message.answer.map(|answer| &run.messages.all[answer]) {
+                Some(answer) if run.trace.called(answer.from) == to => {
+                    format!("sends {} to {to} → {}", data(), payload(run, answer, ANSWER))
+                }
+                _ => format!("sends {} to {to}", data()),
             }
-            _ => format!("sends {} to {to}", data()),
-        },
-        Role::Call | Role::Data => format!("sends {kind} to {to}"),
-        Role::Resent => format!("sends {} to {to} again", data()),
-        Role::Connect => format!("tries to connect to {to}"),
-        Role::Refusal => format!(
+        }
+        SegmentRole::Call | SegmentRole::Data => format!("sends {kind} to {to}"),
+        SegmentRole::Resent => format!("sends {} to {to} again", data()),
+        SegmentRole::Connect => format!("tries to connect to {to}"),
+        SegmentRole::Refusal => format!(
             "refuses a connection from {to}: nothing listens on port {}",
             run.trace.detail(message.sent).from_port
         ),
-        Role::Reset => format!("resets its connection with {to}"),
-        Role::Control => format!("sends a control packet to {to}"),
+        SegmentRole::Reset => format!("resets its connection with {to}"),
+        SegmentRole::Control => format!("sends a control packet to {to}"),
     }
 }
 
 /// Says what was sent to whom, and what became of it.
-fn sentence(run: &Run<'_, '_>, exchange: &Exchange) -> String {
+fn sentence(run: &ParsedRun<'_, '_>, exchange: &Exchange) -> String {
     let (trace, messages) = (run.trace, run.messages);
-    let requests: Vec<&Message> = exchange.requests.iter().map(|request| &messages.all[*request]).collect();
-    let answer = |request: &Message| request.answer.map(|answer| &messages.all[answer]);
-    let names = |some: &[&Message]| {
+    let requests: Vec<&TracedMessage> =
+        exchange.requests.iter().map(|request| &messages.all[*request]).collect();
+    let answer = |request: &TracedMessage| request.answer.map(|answer| &messages.all[answer]);
+    let names = |some: &[&TracedMessage]| {
         let mut names: Vec<&str> = some.iter().map(|message| trace.called(message.to)).collect();
         names.order();
         list(&names)
     };
-    let all_that = |test: &dyn Fn(&Message) -> bool| -> Vec<&Message> {
+    let all_that = |test: &dyn Fn(&TracedMessage) -> bool| -> Vec<&TracedMessage> {
         requests.iter().copied().filter(|request| test(request)).collect()
     };
     let is_one = requests.iter().all(|request| request.to == requests[0].to);
     let mut parts = Vec::new();
-    let mut say = |some: &[&Message], one: &str, many: &str| {
+    let mut say = |some: &[&TracedMessage], one: &str, many: &str| {
         if !some.is_empty() {
             parts.push(if is_one { one.to_owned() } else { format!("{many} {}", names(some)) });
         }
@@ -259,7 +262,7 @@ fn sentence(run: &Run<'_, '_>, exchange: &Exchange) -> String {
     let is_down = lost.iter().all(|request| request.lost.as_ref().is_some_and(|loss| loss.why == "NodeDown"));
     let one = match () {
         // TCP has sent it again.
-        () if lost.iter().all(|request| request.role == Role::Data && request.answer.is_some()) => {
+        () if lost.iter().all(|request| request.role == SegmentRole::Data && request.answer.is_some()) => {
             "it is lost at first"
         }
         () if is_down => "it is lost, because the receiver is down",
@@ -267,8 +270,9 @@ fn sentence(run: &Run<'_, '_>, exchange: &Exchange) -> String {
     };
     say(&lost, one, "lost on the way to");
     let late = all_that(&|request| messages.is_late(trace, request));
-    let longest =
-        |some: &[&Message]| time(some.iter().filter_map(|one| messages.delay(trace, one)).max().unwrap_or(0));
+    let longest = |some: &[&TracedMessage]| {
+        time(some.iter().filter_map(|one| messages.delay(trace, one)).max().unwrap_or(0))
+    };
     let took = longest(&late);
     say(&late, &format!("it arrives after {took}"), &format!("it takes {took} to reach"));
     say(
@@ -290,7 +294,8 @@ fn sentence(run: &Run<'_, '_>, exchange: &Exchange) -> String {
             && had_time
     });
     say(&silent, "no answer", "no answer from");
-    let is_answered = |request: &&Message| answer(request).is_some_and(|answer| answer.arrived.is_some());
+    let is_answered =
+        |request: &&TracedMessage| answer(request).is_some_and(|answer| answer.arrived.is_some());
     if parts.is_empty() && !is_one && requests.iter().all(is_answered) {
         parts.push("all answer".into());
     }

@@ -16,9 +16,9 @@ use self::exchanges::exchange_steps;
 use self::preemptions::switch_steps;
 use self::relevance::weigh;
 use super::messages::Messages;
-use super::past::Past;
-use super::spans::{Answer, FAULT_NOTE, Outage, Span, What};
-use super::trace::{Kind, Trace};
+use super::past::CausalPast;
+use super::spans::{FAULT_NOTE, OutageKind, Span, SpanEnd, SpanKind};
+use super::trace::{EventKind, Trace};
 use super::words::{cut, list, time};
 use crate::outcome::Violation;
 use crate::report::with_aliases;
@@ -26,7 +26,7 @@ use crate::support::value_text::{sentence, without_runs};
 
 /// The kind of a step, which decides how it is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Look {
+pub(super) enum StepKind {
     Message,
     Fault,
     /// What a power loss took from a disk.
@@ -44,7 +44,7 @@ pub(super) enum Look {
 
 /// Something that happened, in one sentence. Events are given by index.
 #[derive(Debug)]
-pub(super) struct Step {
+pub(super) struct ReportStep {
     pub(super) first: usize,
     pub(super) last: usize,
     pub(super) node: usize,
@@ -54,7 +54,7 @@ pub(super) struct Step {
     /// What its calls and their answers said.
     pub(super) said: String,
     pub(super) score: f64,
-    pub(super) look: Look,
+    pub(super) look: StepKind,
     /// A short label for an interval.
     pub(super) short: String,
     /// The lane in which it is drawn. States with different names have different lanes.
@@ -67,7 +67,7 @@ pub(super) struct Step {
     pub(super) place: Option<(usize, usize)>,
     /// Whether it is an operation that contradicts others.
     pub(super) is_wrong: bool,
-    pub(super) outage: Option<Outage>,
+    pub(super) outage: Option<OutageKind>,
     /// The files that this step accesses or, for a power loss, that lose data.
     pub(super) files: Vec<FileUse>,
 }
@@ -78,9 +78,9 @@ pub(super) struct FileUse {
     pub(super) is_created: bool,
 }
 
-impl Step {
-    pub(super) fn new(look: Look, first: usize, node: usize, text: String, score: f64) -> Step {
-        Step {
+impl ReportStep {
+    pub(super) fn new(look: StepKind, first: usize, node: usize, text: String, score: f64) -> ReportStep {
+        ReportStep {
             first,
             last: first,
             node,
@@ -102,11 +102,11 @@ impl Step {
 }
 
 /// What the steps of a run are made from.
-pub(super) struct Run<'a, 'b> {
+pub(super) struct ParsedRun<'a, 'b> {
     pub(super) trace: &'b Trace<'a>,
     pub(super) messages: &'b Messages,
     pub(super) spans: &'b [Span],
-    pub(super) past: &'b Past,
+    pub(super) past: &'b CausalPast,
     pub(super) violation: Option<&'b Violation>,
     /// The lines of its witness, as readers get them.
     pub(super) witness: &'b [String],
@@ -115,7 +115,7 @@ pub(super) struct Run<'a, 'b> {
 }
 
 /// Returns the steps in the order of their first events.
-pub(super) fn steps(run: &Run<'_, '_>) -> Vec<Step> {
+pub(super) fn steps(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
     let mut steps = exchange_steps(run);
     steps.extend(span_steps(run));
     steps.extend(notes(run));
@@ -124,7 +124,7 @@ pub(super) fn steps(run: &Run<'_, '_>) -> Vec<Step> {
     steps.extend(calls_of_the_test(run));
     if let Some(violation) = run.violation {
         let text = cut(run.witness.first().unwrap_or(&violation.claim), 240);
-        steps.push(Step::new(Look::Violation, run.past.end, run.past.node, text, f64::MAX));
+        steps.push(ReportStep::new(StepKind::Violation, run.past.end, run.past.node, text, f64::MAX));
     }
     steps.order_by_key(|step| (step.first, step.look));
     if run.past.explained.is_some() {
@@ -146,14 +146,14 @@ fn recency(index: usize, all: usize, scale: f64) -> f64 {
     1.0 / (1.0 + (all - index) as f64 / scale)
 }
 
-fn span_steps(run: &Run<'_, '_>) -> Vec<Step> {
-    let Run { trace, spans, past, .. } = run;
+fn span_steps(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
+    let ParsedRun { trace, spans, past, .. } = run;
     let places = places(run);
-    let mut often: BTreeMap<(What, &str), usize> = BTreeMap::new();
+    let mut often: BTreeMap<(SpanKind, &str), usize> = BTreeMap::new();
     for span in *spans {
         *often.entry((span.what, &span.text)).or_default() += 1;
     }
-    let operations = spans.iter().filter(|span| span.what == What::Operation).count();
+    let operations = spans.iter().filter(|span| span.what == SpanKind::Operation).count();
     let mut seen = 0;
     let step = |(index, span): (usize, &Span)| {
         let name = trace.called(span.node);
@@ -161,33 +161,34 @@ fn span_steps(run: &Run<'_, '_>) -> Vec<Step> {
         let explained = past.explained.as_ref();
         let is_wrong = explained.is_some_and(|explained| explained.contradiction.contains(&index));
         let (look, text, score) = match span.what {
-            What::Fault => {
+            SpanKind::Fault => {
                 let score = if run.is_reduced { 9.0 } else { 4.0 };
-                (Look::Fault, describe_fault(run, span), score)
+                (StepKind::Fault, describe_fault(run, span), score)
             }
-            What::Exit => (Look::Note, format!("{name} {}", span.text), 2.0),
-            What::State => {
+            SpanKind::Exit => (StepKind::Note, format!("{name} {}", span.text), 2.0),
+            SpanKind::State => {
                 let rare = rarity(often[&(span.what, &*span.text)] - 1, 2.0);
-                (Look::State, format!("{name}: {}", span.text), 3.0 * rare + notable(&span.text))
+                (StepKind::State, format!("{name}: {}", span.text), 3.0 * rare + notable(&span.text))
             }
-            What::Operation => {
+            SpanKind::Operation => {
                 seen += 1;
                 let result = match span.answer {
-                    Answer::Returned => "",
-                    Answer::Failed => ", without effect",
-                    Answer::Unknown => ", without an answer",
+                    SpanEnd::Returned => "",
+                    SpanEnd::Failed => ", without effect",
+                    SpanEnd::Unknown => ", without an answer",
                 };
                 let evidence = if is_wrong { 12.0 } else { 0.0 };
                 let score = 0.8 + 3.7 * recency(seen, operations, 1.5) + evidence;
                 let label = explained.filter(|_| is_wrong).map(|it| it.label(index)).unwrap_or_default();
                 (
-                    Look::Operation,
+                    StepKind::Operation,
                     format!("{name}: {label}{}{result}", cut(&sentence(&span.text), 160)),
                     score,
                 )
             }
         };
-        let mut step = Step::new(look, span.first, span.node, text, if is_before { score } else { 0.1 });
+        let mut step =
+            ReportStep::new(look, span.first, span.node, text, if is_before { score } else { 0.1 });
         step.last = span.last.unwrap_or(trace.events.len() - 1);
         step.short.clone_from(&span.short);
         step.lane = span.lane;
@@ -196,7 +197,7 @@ fn span_steps(run: &Run<'_, '_>) -> Vec<Step> {
         step.is_wrong = is_wrong;
         step
     };
-    let mut steps: Vec<Step> = Vec::new();
+    let mut steps: Vec<ReportStep> = Vec::new();
     for step in spans.iter().enumerate().map(step) {
         let mut together = steps.iter_mut().rev().take_while(|other| other.first == step.first);
         match together.find(|other| other.text == step.text) {
@@ -208,12 +209,12 @@ fn span_steps(run: &Run<'_, '_>) -> Vec<Step> {
 }
 
 /// Describes a fault with its duration.
-pub(super) fn describe_fault(run: &Run<'_, '_>, span: &Span) -> String {
+pub(super) fn describe_fault(run: &ParsedRun<'_, '_>, span: &Span) -> String {
     fault(run, span) + &until(run.trace, span)
 }
 
 /// Describes a fault. The nodes on one side of a partition share a sentence.
-fn fault(run: &Run<'_, '_>, span: &Span) -> String {
+fn fault(run: &ParsedRun<'_, '_>, span: &Span) -> String {
     let from = run.spans.partition_point(|other| other.first < span.first);
     let together = run.spans[from..].iter().take_while(|other| other.first == span.first);
     let names: Vec<&str> =
@@ -229,7 +230,7 @@ fn fault(run: &Run<'_, '_>, span: &Span) -> String {
 }
 
 /// Returns the position of each operation in the linearization. Each takes effect as early as it can.
-fn places(run: &Run<'_, '_>) -> BTreeMap<usize, (usize, usize)> {
+fn places(run: &ParsedRun<'_, '_>) -> BTreeMap<usize, (usize, usize)> {
     let Some(explained) = &run.past.explained else { return BTreeMap::new() };
     let mut latest = 0;
     let place = |(number, span): (usize, &usize)| {
@@ -250,7 +251,7 @@ pub(super) fn until(trace: &Trace<'_>, span: &Span) -> String {
     let start = trace.events[span.first].at;
     match span.last {
         // A note states its own duration.
-        _ if trace.events[span.first].kind == Kind::Note => String::new(),
+        _ if trace.events[span.first].kind == EventKind::Note => String::new(),
         None => " until the end".into(),
         Some(last) if last == span.first => String::new(),
         Some(last) if trace.events[last].at == start => " and starts again at once".into(),
@@ -266,27 +267,29 @@ fn clues(text: &str) -> BTreeSet<&str> {
 
 /// Returns the steps for logs, notes and errors: first those that are rare or share a number with the
 /// witness.
-fn notes(run: &Run<'_, '_>) -> Vec<Step> {
+fn notes(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
     let wanted = clues(run.violation.map_or("", |violation| &violation.witness));
-    let is_note = |kind| matches!(kind, Kind::Log | Kind::Note | Kind::Error | Kind::Property);
+    let is_note =
+        |kind| matches!(kind, EventKind::Log | EventKind::Note | EventKind::Error | EventKind::Property);
     let events = run.trace.events.iter().enumerate().filter(|(_, event)| is_note(event.kind));
     let read = events.map(|(index, event)| {
         let detail = run.trace.detail(index);
         let text = match event.kind {
-            Kind::Property => format!("for the first time: {}", detail.name),
-            Kind::Error => format!("ends with an error: {}", detail.exit_reason()),
+            EventKind::Property => format!("for the first time: {}", detail.name),
+            EventKind::Error => format!("ends with an error: {}", detail.exit_reason()),
             _ => without_runs(without_date(&detail.logged())),
         };
         (index, event, text)
     });
-    let read: Vec<_> =
-        read.filter(|(_, event, text)| event.kind != Kind::Note || !text.starts_with(FAULT_NOTE)).collect();
+    let read: Vec<_> = read
+        .filter(|(_, event, text)| event.kind != EventKind::Note || !text.starts_with(FAULT_NOTE))
+        .collect();
     let mut often: BTreeMap<&str, usize> = BTreeMap::new();
     for (_, _, text) in &read {
         *often.entry(super::words::first_word(text)).or_default() += 1;
     }
     let on_chain: BTreeSet<usize> = run.past.chain.iter().copied().collect();
-    let step = |(number, (index, event, text)): (usize, &(usize, &super::trace::Event, String))| {
+    let step = |(number, (index, event, text)): (usize, &(usize, &super::trace::TraceEvent, String))| {
         let rare = rarity(often[super::words::first_word(text)] - 1, 2.0);
         let shared = clues(text).intersection(&wanted).count().min(2) as f64;
         let is_caused = event.cause.is_some_and(|cause| on_chain.contains(&cause));
@@ -294,23 +297,23 @@ fn notes(run: &Run<'_, '_>) -> Vec<Step> {
         if is_caused {
             score += 1.5;
         }
-        if event.kind == Kind::Error {
+        if event.kind == EventKind::Error {
             score += 6.0;
         } else if ["WARN", "ERROR", "FATAL", "panicked"].iter().any(|word| text.contains(word)) {
             score += 4.0 * rare;
         } else if !text.starts_with("DEBUG") && !text.starts_with("TRACE") {
             score += 1.5 * rare;
         }
-        if event.kind == Kind::Note && event.node != 0 {
+        if event.kind == EventKind::Note && event.node != 0 {
             // What the test does to a node: a fault.
             let text = format!("{} {}", run.trace.called(event.node), cut(text, 200));
             let score = if run.is_reduced { 9.0 } else { 4.0 };
-            return Step::new(Look::Fault, *index, event.node, text, score);
+            return ReportStep::new(StepKind::Fault, *index, event.node, text, score);
         }
-        let is_dull = matches!(event.kind, Kind::Property | Kind::Note);
+        let is_dull = matches!(event.kind, EventKind::Property | EventKind::Note);
         let score = if is_dull { 0.3 } else { score };
         let text = format!("{}: {}", run.trace.called(event.node), cut(text, 200));
-        Step::new(Look::Note, *index, event.node, text, score)
+        ReportStep::new(StepKind::Note, *index, event.node, text, score)
     };
     read.iter().enumerate().map(step).collect()
 }
@@ -326,14 +329,18 @@ fn without_date(line: &str) -> &str {
 }
 
 /// Returns the test's direct calls into a node that led to the violation. They are not messages.
-fn calls_of_the_test(run: &Run<'_, '_>) -> Vec<Step> {
-    let Run { trace, past, messages, .. } = run;
+fn calls_of_the_test(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
+    let ParsedRun { trace, past, messages, .. } = run;
     let pairs = past.chain.windows(2).filter_map(|pair| {
         let [index, cause] = [pair[0], pair[1]].map(|index| &trace.events[index]);
-        let is_call =
-            (index.kind, cause.kind) == (Kind::Run, Kind::Run) && index.node != 0 && cause.node == 0;
-        let starts_it =
-            || trace.events[pair[1]..pair[0]].iter().any(|it| it.kind == Kind::Node && it.node == index.node);
+        let is_call = (index.kind, cause.kind) == (EventKind::Run, EventKind::Run)
+            && index.node != 0
+            && cause.node == 0;
+        let starts_it = || {
+            trace.events[pair[1]..pair[0]]
+                .iter()
+                .any(|it| it.kind == EventKind::Node && it.node == index.node)
+        };
         if !is_call || cause.at == 0 || starts_it() {
             return None;
         }
@@ -344,7 +351,7 @@ fn calls_of_the_test(run: &Run<'_, '_>) -> Vec<Step> {
             String::new()
         };
         let text = format!("the test calls {}{late}", trace.called(index.node));
-        let mut step = Step::new(Look::Call, pair[1], 0, text, 8.0);
+        let mut step = ReportStep::new(StepKind::Call, pair[1], 0, text, 8.0);
         step.last = pair[0];
         Some(step)
     });

@@ -1,20 +1,21 @@
 //! The steps for preemptions: where a thread was interrupted, and where another one continued.
 
-use super::{Look, Run, Step};
-use crate::report::html::trace::Kind;
+use super::{ParsedRun, ReportStep, StepKind};
+use crate::report::html::trace::EventKind;
 
 /// The number of preemptions before the end that rank like faults, unless the run is reduced to a [`FEW`].
 const RECENT: usize = 3;
 const FEW: usize = 6;
 
-pub(super) fn switch_steps(run: &Run<'_, '_>) -> Vec<Step> {
-    let mut steps: Vec<Step> = Vec::new();
-    for (index, event) in run.trace.events.iter().enumerate().filter(|(_, event)| event.kind == Kind::Thread)
+pub(super) fn switch_steps(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
+    let mut steps: Vec<ReportStep> = Vec::new();
+    for (index, event) in
+        run.trace.events.iter().enumerate().filter(|(_, event)| event.kind == EventKind::Thread)
     {
         let detail = run.trace.detail(index);
         if detail.what == "preempted" {
             let text = format!("{}: {}", run.trace.called(event.node), detail.message);
-            steps.push(Step::new(Look::Note, index, event.node, text, 0.2));
+            steps.push(ReportStep::new(StepKind::Note, index, event.node, text, 0.2));
         } else if let Some(step) = steps.iter_mut().rfind(|step| step.node == event.node) {
             step.text = format!("{}; {}", step.text, detail.message);
         }

@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{FileUse, Look, Run, Step, rarity, retries, values};
-use crate::report::html::files::Files;
-use crate::report::html::spans::Outage;
-use crate::report::html::trace::Kind;
+use super::{FileUse, ParsedRun, ReportStep, StepKind, rarity, retries, values};
+use crate::report::html::files::FileActivity;
+use crate::report::html::spans::OutageKind;
+use crate::report::html::trace::EventKind;
 
 /// The number of faults of one kind that are shown without another reason.
 const FAULTS: usize = 3;
 
 /// Changes the scores of steps, which are in the order of their first events.
-pub(super) fn weigh(run: &Run<'_, '_>, steps: &mut [Step]) {
+pub(super) fn weigh(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
     let end = steps.partition_point(|step| step.first <= run.past.end);
     let (steps, later) = steps.split_at_mut(end);
     later.iter_mut().for_each(|step| step.score = step.score.min(0.1));
@@ -29,7 +29,7 @@ pub(super) fn weigh(run: &Run<'_, '_>, steps: &mut [Step]) {
 }
 
 /// Raises the first and the latest steps with each value that the witness names.
-fn by_values(steps: &mut [Step], wanted: &[&str]) {
+fn by_values(steps: &mut [ReportStep], wanted: &[&str]) {
     let mut found: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (index, step) in steps.iter().enumerate() {
         let may_have = |value: &&&str| step.text.contains(**value) || step.said.contains(**value);
@@ -52,7 +52,7 @@ fn by_values(steps: &mut [Step], wanted: &[&str]) {
 }
 
 /// Raises what the operations that contradict each other caused, above all shortly before their answers.
-fn by_operations(run: &Run<'_, '_>, steps: &mut [Step]) {
+fn by_operations(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
     let Some(explained) = &run.past.explained else { return };
     let events = &run.trace.events;
     for span in explained.contradiction.iter().take(6).map(|span| &run.spans[*span]) {
@@ -62,12 +62,13 @@ fn by_operations(run: &Run<'_, '_>, steps: &mut [Step]) {
             index.checked_sub(first).and_then(|at| is_caused.get(at)) == Some(&true)
         };
         for index in first..=last {
-            let is_own = events[index].node == span.node && events[index].kind == Kind::Send;
+            let is_own = events[index].node == span.node && events[index].kind == EventKind::Send;
             is_caused[index - first] =
                 is_own || events[index].cause.is_some_and(|cause| within(&is_caused, cause));
         }
-        let is_part = |step: &&mut Step| {
-            matches!(step.look, Look::Message | Look::Disk | Look::Note) && within(&is_caused, step.first)
+        let is_part = |step: &&mut ReportStep| {
+            matches!(step.look, StepKind::Message | StepKind::Disk | StepKind::Note)
+                && within(&is_caused, step.first)
         };
         for (rank, step) in steps.iter_mut().rev().filter(is_part).enumerate() {
             step.score += 5.0 / (1.0 + rank as f64 / 6.0);
@@ -76,19 +77,20 @@ fn by_operations(run: &Run<'_, '_>, steps: &mut [Step]) {
 }
 
 /// Raises the last things that the deciding node logged, wrote and exchanged.
-fn by_node(run: &Run<'_, '_>, steps: &mut [Step]) {
+fn by_node(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
     let node = run.past.decided_by;
     if run.violation.is_none() || node == 0 {
         return;
     }
-    for look in [Look::Note, Look::Disk, Look::Message] {
+    for look in [StepKind::Note, StepKind::Disk, StepKind::Message] {
         let receives =
-            |step: &Step| step.messages.iter().any(|message| run.messages.all[*message].to == node);
-        let is_its =
-            |step: &&mut Step| step.look == look && step.score > 0.3 && (step.node == node || receives(step));
+            |step: &ReportStep| step.messages.iter().any(|message| run.messages.all[*message].to == node);
+        let is_its = |step: &&mut ReportStep| {
+            step.look == look && step.score > 0.3 && (step.node == node || receives(step))
+        };
         // Of each kind of message only the latest.
         let mut kinds = BTreeSet::new();
-        let is_new = |step: &&mut Step| {
+        let is_new = |step: &&mut ReportStep| {
             step.messages.first().is_none_or(|first| kinds.insert(run.messages.all[*first].kind))
         };
         for (rank, step) in steps.iter_mut().rev().filter(is_its).filter(is_new).take(5).enumerate() {
@@ -98,13 +100,13 @@ fn by_node(run: &Run<'_, '_>, steps: &mut [Step]) {
 }
 
 /// Raises what has truncated, replaced or deleted a file that the failing node then reads.
-fn by_files(run: &Run<'_, '_>, steps: &mut [Step]) {
+fn by_files(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
     let Some(violation) = run.violation.filter(|_| run.past.explained.is_none()) else { return };
-    let files = Files::of(run.trace, run.past.node, run.past.end);
+    let files = FileActivity::of(run.trace, run.past.node, run.past.end);
     for discard in files.suspect_reads(&violation.witness).into_iter().filter_map(|it| files.last_discard(it))
     {
-        let has_it = |step: &&mut Step| {
-            step.look == Look::Disk
+        let has_it = |step: &&mut ReportStep| {
+            step.look == StepKind::Disk
                 && step.node == run.past.node
                 && (step.first..=step.last).contains(&discard.event)
         };
@@ -113,8 +115,8 @@ fn by_files(run: &Run<'_, '_>, steps: &mut [Step]) {
 }
 
 /// Raises the last messages before the failure, and the last lines that were logged.
-fn by_recency(steps: &mut [Step]) {
-    for (look, weight) in [(Look::Message, 2.0), (Look::Note, 3.5)] {
+fn by_recency(steps: &mut [ReportStep]) {
+    for (look, weight) in [(StepKind::Message, 2.0), (StepKind::Note, 3.5)] {
         let latest = steps.iter_mut().rev().filter(|step| step.look == look && step.score > 0.3);
         for (rank, step) in latest.take(16).enumerate() {
             step.score += weight / (1.0 + rank as f64 / 6.0);
@@ -123,31 +125,33 @@ fn by_recency(steps: &mut [Step]) {
 }
 
 /// Raises what a node did first after a crash, and what it had done to the files that it lost.
-fn by_restarts(steps: &mut [Step]) {
-    let is_down = |step: &Step| step.outage == Some(Outage::Down);
+fn by_restarts(steps: &mut [ReportStep]) {
+    let is_down = |step: &ReportStep| step.outage == Some(OutageKind::Down);
     let crashes: Vec<usize> =
         (0..steps.len()).rev().filter(|index| is_down(&steps[*index])).take(FAULTS).collect();
     for index in crashes {
         let (node, restart, weight) = (steps[index].node, steps[index].last, steps[index].score / 2.0);
-        for look in [Look::Note, Look::Disk] {
-            let is_next = |step: &&mut Step| step.node == node && step.look == look && step.first > restart;
+        for look in [StepKind::Note, StepKind::Disk] {
+            let is_next =
+                |step: &&mut ReportStep| step.node == node && step.look == look && step.first > restart;
             steps[index..].iter_mut().find(is_next).into_iter().for_each(|step| step.score += weight);
         }
     }
     let losses: Vec<usize> =
-        (0..steps.len()).rev().filter(|index| steps[*index].look == Look::Loss).take(FAULTS).collect();
+        (0..steps.len()).rev().filter(|index| steps[*index].look == StepKind::Loss).take(FAULTS).collect();
     for index in losses {
         let (earlier, [loss, ..]) = steps.split_at_mut(index) else { continue };
         let Some(FileUse { path, .. }) = loss.files.first() else {
             continue;
         };
-        let is_on_disk = |step: &&mut Step| step.look == Look::Disk && step.node == loss.node;
+        let is_on_disk = |step: &&mut ReportStep| step.look == StepKind::Disk && step.node == loss.node;
         let mut touched = earlier
             .iter_mut()
             .rev()
             .filter(is_on_disk)
             .filter(|step| step.files.iter().any(|file| file.path == *path));
-        let creates = |step: &&mut Step| step.files.iter().any(|file| file.is_created && file.path == *path);
+        let creates =
+            |step: &&mut ReportStep| step.files.iter().any(|file| file.is_created && file.path == *path);
         for step in touched.next().into_iter().chain(touched.find(creates)) {
             step.score += loss.score / 3.0;
         }
@@ -155,15 +159,15 @@ fn by_restarts(steps: &mut [Step]) {
 }
 
 /// Lowers what a later step repeats, and faults of which there are many.
-fn by_repetition(run: &Run<'_, '_>, steps: &mut [Step]) {
+fn by_repetition(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
     let mut texts: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     let mut faults: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     let is_involved = |node: usize| run.past.chain.iter().any(|event| run.trace.events[*event].node == node);
     let (mut clocks, mut moments) = (BTreeSet::new(), BTreeSet::new());
-    for Step { first, look, text, said, score, short, node, outage, .. } in steps.iter_mut().rev() {
+    for ReportStep { first, look, text, said, score, short, node, outage, .. } in steps.iter_mut().rev() {
         // Of the errors of a clock, the latest counts.
-        if *look == Look::Fault
-            && run.trace.events[*first].kind == Kind::Clock
+        if *look == StepKind::Fault
+            && run.trace.events[*first].kind == EventKind::Clock
             && !clocks.insert((*node, &**short))
         {
             *score /= 6.0;
@@ -172,19 +176,19 @@ fn by_repetition(run: &Run<'_, '_>, steps: &mut [Step]) {
         // One partition produces several simultaneous steps if its nodes lose different links.
         // Lower the score of all but one.
         let at = run.trace.events[*first].at;
-        if *outage == Some(Outage::CutOff) && !moments.insert(at) {
+        if *outage == Some(OutageKind::CutOff) && !moments.insert(at) {
             *score /= 4.0;
             continue;
         }
         let count = match look {
-            Look::Fault => faults.entry((short, "")),
-            Look::Message | Look::Disk | Look::Note => texts.entry((text, said)),
+            StepKind::Fault => faults.entry((short, "")),
+            StepKind::Message | StepKind::Disk | StepKind::Note => texts.entry((text, said)),
             _ => continue,
         };
         let later = *count.and_modify(|count| *count += 1).or_default();
         match look {
-            Look::Fault if later < FAULTS || later < 3 * FAULTS && is_involved(*node) => {}
-            Look::Fault => *score /= 3.0,
+            StepKind::Fault if later < FAULTS || later < 3 * FAULTS && is_involved(*node) => {}
+            StepKind::Fault => *score /= 3.0,
             _ => *score /= 1.0 + later.min(4) as f64 / 4.0,
         }
     }

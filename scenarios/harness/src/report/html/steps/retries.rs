@@ -1,17 +1,17 @@
 //! Requests that a client sends again although they had arrived. A server may then execute one operation twice.
 
-use super::{Look, Run, Step, values};
-use crate::report::html::messages::Message;
-use crate::report::html::spans::{Span, What};
+use super::{ParsedRun, ReportStep, StepKind, values};
+use crate::report::html::messages::TracedMessage;
+use crate::report::html::spans::{Span, SpanKind};
 use crate::report::html::words::time;
 
 /// The score of the steps that show a retry: above that of the operations that contradict each other.
 const SCORE: f64 = 20.0;
 
 /// Marks and raises the latest retry of a request with a value that the witness names, its first attempt, and what both wrote.
-pub(super) fn raise(run: &Run<'_, '_>, steps: &mut [Step], wanted: &[&str]) {
+pub(super) fn raise(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep], wanted: &[&str]) {
     let is_about_value = |span: &&Span| {
-        span.what == What::Operation && values(&span.text).iter().any(|value| wanted.contains(value))
+        span.what == SpanKind::Operation && values(&span.text).iter().any(|value| wanted.contains(value))
     };
     let mut operations = run.spans.iter().rev().filter(is_about_value);
     let Some(Retry { first, last, value }) = operations.find_map(|span| retry(run, steps, span, wanted))
@@ -27,8 +27,8 @@ pub(super) fn raise(run: &Run<'_, '_>, steps: &mut [Step], wanted: &[&str]) {
         text.extend([if has_remarks { "; " } else { ": " }, remark]);
         let request = &run.messages.all[steps[index].messages[0]];
         steps[index].score += SCORE;
-        let is_its_write = |step: &&mut Step| {
-            step.look == Look::Disk
+        let is_its_write = |step: &&mut ReportStep| {
+            step.look == StepKind::Disk
                 && step.node == request.to
                 && request.arrived.is_some_and(|arrived| step.first > arrived)
                 && values(&step.text).contains(value)
@@ -47,12 +47,18 @@ struct Retry<'a> {
 }
 
 /// Finds in an operation a request that has arrived twice, unless the server had turned it down the first time.
-fn retry<'a>(run: &Run<'_, '_>, steps: &[Step], span: &Span, wanted: &[&'a str]) -> Option<Retry<'a>> {
+fn retry<'a>(
+    run: &ParsedRun<'_, '_>,
+    steps: &[ReportStep],
+    span: &Span,
+    wanted: &[&'a str],
+) -> Option<Retry<'a>> {
     let begin = steps.partition_point(|step| step.first < span.first);
     let end = steps.partition_point(|step| step.first <= span.last.unwrap_or(usize::MAX));
-    let is_request = |index: &usize| steps[*index].look == Look::Message && steps[*index].node == span.node;
+    let is_request =
+        |index: &usize| steps[*index].look == StepKind::Message && steps[*index].node == span.node;
     let message = |index: usize| &run.messages.all[steps[index].messages[0]];
-    let payload = |request: &Message| run.trace.detail(request.sent).payload;
+    let payload = |request: &TracedMessage| run.trace.detail(request.sent).payload;
     let value = |index| {
         let payload = payload(message(index));
         wanted.iter().copied().find(|value| values(&payload).contains(value))
@@ -60,7 +66,7 @@ fn retry<'a>(run: &Run<'_, '_>, steps: &[Step], span: &Span, wanted: &[&'a str])
     let requests: Vec<usize> =
         (begin..end).filter(is_request).filter(|index| value(*index).is_some()).collect();
     let last = *requests.iter().rfind(|index| message(**index).arrived.is_some())?;
-    let answer = |request: &Message| request.answer.map(|answer| &run.messages.all[answer]);
+    let answer = |request: &TracedMessage| request.answer.map(|answer| &run.messages.all[answer]);
     let is_first_attempt = |pair: &&[usize]| {
         let (request, next) = (message(pair[0]), message(pair[1]));
         let is_late = answer(request).and_then(|answer| answer.arrived).is_none_or(|at| at > next.sent);

@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::report::html::log_entries::Entry;
-use crate::report::html::segments::Role;
-use crate::report::html::steps::Run;
-use crate::report::html::trace::Detail;
-use crate::support::log_line::Level;
+use crate::report::html::log_entries::LogEntry;
+use crate::report::html::segments::SegmentRole;
+use crate::report::html::steps::ParsedRun;
+use crate::report::html::trace::EventDetail;
+use crate::support::log_line::LogLevel;
 
 /// TCP segments are joined into one message if they are at most this many nanoseconds apart.
 const SEGMENT_GAP: u64 = 1_000_000;
@@ -19,16 +19,16 @@ const BODY_GAP: u64 = 100_000_000;
 const MAX_LENGTH: usize = 4000;
 
 /// Something that a node wrote: a log entry, or a network message reassembled from its segments.
-pub(super) struct Action {
+pub(super) struct NodeOutput {
     pub(super) event: usize,
     pub(super) node: usize,
     pub(super) text: String,
-    pub(super) level: Level,
-    pub(super) transfer: Option<Transfer>,
+    pub(super) level: LogLevel,
+    pub(super) transfer: Option<MessageTransfer>,
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Transfer {
+pub(super) struct MessageTransfer {
     pub(super) to: usize,
     /// The event at which the message's last segment arrived, perhaps after retransmissions.
     pub(super) arrived: Option<usize>,
@@ -38,7 +38,7 @@ pub(super) struct Transfer {
     pub(super) request: Option<usize>,
 }
 
-impl Action {
+impl NodeOutput {
     /// Returns the event at which `node` logged this entry, or sent or received this message.
     pub(super) fn event_on(&self, node: usize) -> Option<usize> {
         if self.node == node { Some(self.event) } else { self.transfer.filter(|it| it.to == node)?.arrived }
@@ -46,15 +46,15 @@ impl Action {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Socket {
+struct NodePort {
     node: usize,
     port: u64,
 }
 
 /// Returns all actions up to the failure: first the network messages, then the log entries.
-pub(super) fn actions(run: &Run<'_, '_>, logs: &[Entry]) -> Vec<Action> {
+pub(super) fn actions(run: &ParsedRun<'_, '_>, logs: &[LogEntry]) -> Vec<NodeOutput> {
     let mut actions = messages(run);
-    actions.extend(logs.iter().filter(|entry| entry.event <= run.past.end).map(|entry| Action {
+    actions.extend(logs.iter().filter(|entry| entry.event <= run.past.end).map(|entry| NodeOutput {
         event: entry.event,
         node: entry.node,
         // For a JSON log entry, include the raw line, because ids may be in fields other than the
@@ -69,33 +69,35 @@ pub(super) fn actions(run: &Run<'_, '_>, logs: &[Entry]) -> Vec<Action> {
     actions
 }
 
-fn messages(run: &Run<'_, '_>) -> Vec<Action> {
+fn messages(run: &ParsedRun<'_, '_>) -> Vec<NodeOutput> {
     let at = |event: usize| run.trace.events[event].at;
-    let mut actions: Vec<Action> = Vec::new();
+    let mut actions: Vec<NodeOutput> = Vec::new();
     // `latest` maps each direction of a connection to its most recent action. `lost` maps each lost
     // segment to the action that contains it.
-    let mut latest: BTreeMap<[Socket; 2], usize> = BTreeMap::new();
+    let mut latest: BTreeMap<[NodePort; 2], usize> = BTreeMap::new();
     let mut lost = BTreeMap::new();
     // The `[client, server]` sockets of each connection. The side that sends data first is assumed
     // to be the client.
     let mut clients = BTreeSet::new();
     let all = run.messages.all.iter().filter(|it| it.sent <= run.past.end && !it.is_copy);
-    for message in all.filter(|it| matches!(it.role, Role::Data | Role::Resent | Role::Reset)) {
+    for message in
+        all.filter(|it| matches!(it.role, SegmentRole::Data | SegmentRole::Resent | SegmentRole::Reset))
+    {
         let detail = run.trace.detail(message.sent);
-        let from = Socket { node: message.from, port: detail.from_port };
-        let to = Socket { node: message.to, port: detail.to_port };
-        if message.role == Role::Resent {
+        let from = NodePort { node: message.from, port: detail.from_port };
+        let to = NodePort { node: message.to, port: detail.to_port };
+        if message.role == SegmentRole::Resent {
             let first = detail.seq.unwrap_or(0);
             for (_, index) in
                 lost.range(([from, to], first)..([from, to], first.saturating_add(message.bytes)))
             {
-                let action: &mut Action = &mut actions[*index];
+                let action: &mut NodeOutput = &mut actions[*index];
                 action.transfer.iter_mut().for_each(|it| it.arrived = it.arrived.or(message.arrived));
             }
             continue;
         }
         let opposite = latest.get(&[to, from]).copied();
-        if message.role == Role::Reset {
+        if message.role == SegmentRole::Reset {
             if let Some(transfer) = opposite.and_then(|index| actions[index].transfer.as_mut()) {
                 transfer.is_rejected |= transfer.arrived.map(at) == Some(at(message.sent));
             }
@@ -113,13 +115,14 @@ fn messages(run: &Run<'_, '_>) -> Vec<Action> {
         if index == actions.len() {
             let request = opposite
                 .filter(|index| !clients.contains(&[from, to]) && Some(index) > latest.get(&[from, to]));
-            let transfer = Some(Transfer { to: message.to, arrived: None, is_rejected: false, request });
+            let transfer =
+                Some(MessageTransfer { to: message.to, arrived: None, is_rejected: false, request });
             let text = String::new();
-            actions.push(Action {
+            actions.push(NodeOutput {
                 event: message.sent,
                 node: message.from,
                 text,
-                level: Level::Info,
+                level: LogLevel::Info,
                 transfer,
             });
         }
@@ -139,7 +142,7 @@ fn max_gap(text: &str) -> u64 {
     if is_http { BODY_GAP } else { SEGMENT_GAP }
 }
 
-fn text<'a>(detail: &'a Detail<'_>) -> &'a str {
+fn text<'a>(detail: &'a EventDetail<'_>) -> &'a str {
     let is_byte = |word: &str| word.len() == 2 && u8::from_str_radix(word, 16).is_ok();
     let is_dump = detail.payload.split(' ').next().is_some_and(is_byte);
     if is_dump || !detail.text.is_empty() { &detail.text } else { detail.payload.trim_matches('"') }

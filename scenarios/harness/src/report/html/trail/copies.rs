@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_checker::Sort;
 
-use super::rows::{Rank, Row};
-use crate::report::html::messages::Message;
-use crate::report::html::segments::Role;
-use crate::report::html::steps::Run;
-use crate::report::html::trace::{Kind, Sighting};
+use super::rows::{Row, RowRank};
+use crate::report::html::messages::TracedMessage;
+use crate::report::html::segments::SegmentRole;
+use crate::report::html::steps::ParsedRun;
+use crate::report::html::trace::{EventKind, ValueMatch};
 use crate::report::html::words::list;
 
 const NO_OTHER: &str = "it is found in no other file there";
@@ -19,19 +19,19 @@ const NO_OTHER: &str = "it is found in no other file there";
 pub(super) const LOST_WITH_UNLINKED: &str = "is lost with the unlinked";
 
 /// The files of one server that have the value, by inode.
-type Files<'a> = BTreeMap<u64, &'a Sighting>;
+type FilesWithValue<'a> = BTreeMap<u64, &'a ValueMatch>;
 
-pub(super) struct Copies<'a> {
-    run: &'a Run<'a, 'a>,
+pub(super) struct ValueCopies<'a> {
+    run: &'a ParsedRun<'a, 'a>,
     /// The value as the report calls it.
     pub(super) name: &'a str,
-    pub(super) messages: Vec<&'a Message>,
-    pub(super) files: Vec<&'a Sighting>,
+    pub(super) messages: Vec<&'a TracedMessage>,
+    pub(super) files: Vec<&'a ValueMatch>,
 }
 
 /// The disk operation that has changed a file.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Cause {
+enum DiskChange {
     Wipe,
     PowerLoss,
     Rename,
@@ -42,12 +42,12 @@ enum Cause {
     Unknown,
 }
 
-impl<'a> Copies<'a> {
+impl<'a> ValueCopies<'a> {
     /// `since` is the time of the value's write. An earlier match is a coincidence.
-    pub(super) fn of(run: &'a Run<'a, 'a>, name: &'a str, since: u64) -> Copies<'a> {
+    pub(super) fn of(run: &'a ParsedRun<'a, 'a>, name: &'a str, since: u64) -> ValueCopies<'a> {
         // The times of a history are slightly ahead of those of the trace.
-        let is_early = |it: &&Sighting| run.trace.events[it.event].at < since.saturating_sub(1000);
-        let all = &run.trace.sightings;
+        let is_early = |it: &&ValueMatch| run.trace.events[it.event].at < since.saturating_sub(1000);
+        let all = &run.trace.value_matches;
         let early = BTreeSet::from_iter(all.iter().filter(is_early).map(|it| (it.node, it.inode)));
         let files =
             all.iter().filter(|it| it.inode.is_some() && !early.contains(&(it.node, it.inode))).collect();
@@ -55,11 +55,11 @@ impl<'a> Copies<'a> {
             all.iter().filter(|it| it.inode.is_none() && !is_early(it)).map(|it| it.event),
         );
         let messages = run.messages.all.iter().filter(|it| sends.contains(&it.sent)).collect();
-        Copies { run, name, messages, files }
+        ValueCopies { run, name, messages, files }
     }
 
-    pub(super) fn files_at(&self, node: usize, event: usize) -> Files<'a> {
-        let mut files = Files::new();
+    pub(super) fn files_at(&self, node: usize, event: usize) -> FilesWithValue<'a> {
+        let mut files = FilesWithValue::new();
         self.files
             .iter()
             .filter(|it| it.node == node && it.event < event)
@@ -117,7 +117,7 @@ impl<'a> Copies<'a> {
 
     /// Returns a row for the first arrival and the first loss on each link to one of `servers`.
     pub(super) fn transfers(&self, servers: &BTreeSet<usize>) -> Vec<Row> {
-        let Copies { run, name, .. } = self;
+        let ValueCopies { run, name, .. } = self;
         let mut messages = Vec::from_iter(self.messages.iter().filter(|it| servers.contains(&it.to)));
         messages.order_by_key(|it| it.arrived.unwrap_or(it.sent));
         let (mut links, mut reached, mut rows) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
@@ -133,7 +133,8 @@ impl<'a> Copies<'a> {
                 .rfind(|it| !is_stored && it.node == message.to && it.event < event)
                 .map(|it| it.event);
             let is_new = links.insert((from, to, message.arrived.is_some(), removed_at));
-            let is_retry = is_request && !is_new && message.role != Role::Resent && message.arrived.is_some();
+            let is_retry =
+                is_request && !is_new && message.role != SegmentRole::Resent && message.arrived.is_some();
             if !is_new && !is_retry {
                 continue;
             }
@@ -141,12 +142,12 @@ impl<'a> Copies<'a> {
                 let rank = match is_request {
                     // Another process of the same node, such as a gateway, has passed it on.
                     _ if from == to && rows.iter().any(|row: &Row| row.node == message.to) => {
-                        Rank::Repetition
+                        RowRank::Repetition
                     }
                     // A server that does nothing else with a request has probably redirected it.
-                    true => Rank::Mention,
-                    false if !is_stored && reached.insert((to, removed_at)) => Rank::Notable,
-                    false => Rank::Repetition,
+                    true => RowRank::Mention,
+                    false if !is_stored && reached.insert((to, removed_at)) => RowRank::Notable,
+                    false => RowRank::Repetition,
                 };
                 let again = if is_retry { " again" } else { "" };
                 rows.push(Row::new(
@@ -169,7 +170,7 @@ impl<'a> Copies<'a> {
                     // The fault may have begun while the message was in flight.
                     loss.at,
                     message.from,
-                    Rank::Notable,
+                    RowRank::Notable,
                     format!("sends {name} to {to}, {fate}"),
                 ));
             }
@@ -179,16 +180,16 @@ impl<'a> Copies<'a> {
 
     /// Returns a row for each change of a file that has the value.
     pub(super) fn changes(&self) -> Vec<Row> {
-        let (mut disks, mut rows) = (BTreeMap::<usize, Files<'_>>::new(), Vec::new());
+        let (mut disks, mut rows) = (BTreeMap::<usize, FilesWithValue<'_>>::new(), Vec::new());
         let mut unlinked = BTreeSet::new();
         for together in self.files.chunk_by(|one, next| (one.event, one.node) == (next.event, next.node)) {
             let files = disks.entry(together[0].node).or_default();
             let before = files.clone();
             together.iter().for_each(|file| apply(files, file));
-            let is_orphan = |it: &&&Sighting| it.unlinked != 0 && unlinked.insert((it.node, it.inode));
+            let is_orphan = |it: &&&ValueMatch| it.unlinked != 0 && unlinked.insert((it.node, it.inode));
             rows.extend(together.iter().filter(is_orphan).filter_map(|it| self.unlinking(it, files)));
             match self.cause(together[0]) {
-                Cause::PowerLoss => rows.extend(self.power_loss(together[0], &before, files)),
+                DiskChange::PowerLoss => rows.extend(self.power_loss(together[0], &before, files)),
                 _ => rows.extend(together.iter().filter_map(|file| self.change(file, &before, files))),
             }
         }
@@ -196,10 +197,11 @@ impl<'a> Copies<'a> {
     }
 
     /// Returns the rename or deletion that took the name of a file which is still open, unless the value is in another.
-    fn unlinking(&self, file: &Sighting, files: &Files<'_>) -> Option<Row> {
+    fn unlinking(&self, file: &ValueMatch, files: &FilesWithValue<'_>) -> Option<Row> {
         let trace = self.run.trace;
-        let is_own =
-            |event: &usize| trace.events[*event].kind == Kind::Disk && trace.events[*event].node == file.node;
+        let is_own = |event: &usize| {
+            trace.events[*event].kind == EventKind::Disk && trace.events[*event].node == file.node
+        };
         let row = (0..=file.event).rev().filter(is_own).find_map(|event| {
             let detail =
                 Some(trace.detail(event)).filter(|it| it.path == file.path && it.error.is_empty())?;
@@ -210,15 +212,21 @@ impl<'a> Copies<'a> {
                 "remove_file" => format!("deletes {}, but keeps it open", file_name(file)),
                 _ => return None,
             };
-            Some(Row::new(self.run, event, file.node, Rank::Removal, text))
+            Some(Row::new(self.run, event, file.node, RowRank::Removal, text))
         });
         row.filter(|_| files.values().all(|it| it.unlinked != 0))
     }
 
     /// Tells in one row what a power loss has done to all copies on a server.
-    fn power_loss(&self, first: &Sighting, before: &Files<'_>, after: &Files<'_>) -> Option<Row> {
-        let names =
-            |files: &[&Sighting]| Vec::from_iter(files.iter().take(3).map(|it| file_name(it))).join(" and ");
+    fn power_loss(
+        &self,
+        first: &ValueMatch,
+        before: &FilesWithValue<'_>,
+        after: &FilesWithValue<'_>,
+    ) -> Option<Row> {
+        let names = |files: &[&ValueMatch]| {
+            Vec::from_iter(files.iter().take(3).map(|it| file_name(it))).join(" and ")
+        };
         let dropped =
             Vec::from_iter(before.iter().filter(|(inode, _)| !after.contains_key(inode)).map(|(_, it)| *it));
         let (name, lost, kept) =
@@ -226,7 +234,7 @@ impl<'a> Copies<'a> {
         let row = |rank, text| Row::new(self.run, first.event, first.node, rank, text);
         if dropped.is_empty() {
             let text = format!("the bytes of {name} in {kept} survive the power loss");
-            return (!after.is_empty() && !is_durable(before)).then(|| row(Rank::Notable, text));
+            return (!after.is_empty() && !is_durable(before)).then(|| row(RowRank::Notable, text));
         }
         let text = if dropped.iter().all(|it| it.unlinked != 0) {
             format!("{name} {LOST_WITH_UNLINKED} {lost}")
@@ -239,11 +247,17 @@ impl<'a> Copies<'a> {
         };
         let rest =
             if after.is_empty() { NO_OTHER.to_owned() } else { format!("its bytes survive in {kept}") };
-        let rank = if is_durable(before) && is_durable(after) { Rank::Repetition } else { Rank::Removal };
+        let rank =
+            if is_durable(before) && is_durable(after) { RowRank::Repetition } else { RowRank::Removal };
         Some(Row { remarks: vec![rest], ..row(rank, text) })
     }
 
-    fn change(&self, file: &Sighting, before: &Files<'_>, after: &Files<'_>) -> Option<Row> {
+    fn change(
+        &self,
+        file: &ValueMatch,
+        before: &FilesWithValue<'_>,
+        after: &FilesWithValue<'_>,
+    ) -> Option<Row> {
         let (name, path, cause) = (self.name, file_name(file), self.cause(file));
         let path = if file.unlinked == 0 { path } else { format!("the unlinked {path}") };
         let row = |is_news, text| {
@@ -251,7 +265,7 @@ impl<'a> Copies<'a> {
                 self.run,
                 file.event,
                 file.node,
-                if is_news { Rank::Notable } else { Rank::Repetition },
+                if is_news { RowRank::Notable } else { RowRank::Repetition },
                 text,
             )
         };
@@ -267,12 +281,14 @@ impl<'a> Copies<'a> {
                 Some(other) => format!("the remaining copy, in {}, is not durable", file_name(other)),
             };
             let rank = match cause {
-                _ if is_last => Rank::Removal,
+                _ if is_last => RowRank::Removal,
                 // The remaining copy may be one that the server never reads.
-                Cause::Rename | Cause::Truncation if after.values().all(|it| it.path != old.path) => {
-                    Rank::Notable
+                DiskChange::Rename | DiskChange::Truncation
+                    if after.values().all(|it| it.path != old.path) =>
+                {
+                    RowRank::Notable
                 }
-                _ => Rank::Repetition,
+                _ => RowRank::Repetition,
             };
             return Some(Row { rank, remarks: vec![rest], ..row(true, removal(cause, name, old)) });
         }
@@ -281,62 +297,66 @@ impl<'a> Copies<'a> {
             _ if file.unlinked != 0 => format!("syncs {path}"),
             _ if file.durable == 0 => format!("syncs {path}, whose directory entry is not durable yet"),
             _ if old.synced != 0 => format!("the directory entry of {path} becomes durable"),
-            Cause::Sync if after.len() > 1 => format!("syncs the copy in {path}"),
-            Cause::Sync => format!("syncs {path}"),
+            DiskChange::Sync if after.len() > 1 => format!("syncs the copy in {path}"),
+            DiskChange::Sync => format!("syncs {path}"),
             _ => format!("the kernel writes {path} back"),
         };
         Some(row(!is_durable(before), text))
     }
 
     /// Finds the cause among the disk events that directly precede a sighting.
-    fn cause(&self, file: &Sighting) -> Cause {
+    fn cause(&self, file: &ValueMatch) -> DiskChange {
         let trace = self.run.trace;
         let is_near = |index: &usize| {
             let event = &trace.events[*index];
-            event.kind == Kind::Disk && event.node == file.node && event.at == trace.events[file.event].at
+            event.kind == EventKind::Disk
+                && event.node == file.node
+                && event.at == trace.events[file.event].at
         };
         let cause = |index| {
             let detail = trace.detail(index);
             match &*detail.op {
-                "wipe" => Cause::Wipe,
-                "power_loss" => Cause::PowerLoss,
-                "sync_everything" => Cause::Sync,
+                "wipe" => DiskChange::Wipe,
+                "power_loss" => DiskChange::PowerLoss,
+                "sync_everything" => DiskChange::Sync,
                 // A file may be truncated through a hard link, which has another path.
                 "set_len" | "open"
                     if file.readable == 0
                         && index == file.event
                         && (detail.op == "set_len" || detail.message == "truncated") =>
                 {
-                    Cause::Truncation
+                    DiskChange::Truncation
                 }
-                _ if detail.path != file.path => Cause::Unknown,
-                "sync_file" => Cause::Sync,
-                _ if file.readable != 0 => Cause::Unknown,
-                "rename_to" => Cause::Rename,
-                "remove_file" => Cause::Deletion,
-                "set_len" | "open" => Cause::Truncation,
-                "write" => Cause::Write,
-                _ => Cause::Unknown,
+                _ if detail.path != file.path => DiskChange::Unknown,
+                "sync_file" => DiskChange::Sync,
+                _ if file.readable != 0 => DiskChange::Unknown,
+                "rename_to" => DiskChange::Rename,
+                "remove_file" => DiskChange::Deletion,
+                "set_len" | "open" => DiskChange::Truncation,
+                "write" => DiskChange::Write,
+                _ => DiskChange::Unknown,
             }
         };
-        (0..=file.event).rev().take_while(is_near).map(cause).min().unwrap_or(Cause::Unknown)
+        (0..=file.event).rev().take_while(is_near).map(cause).min().unwrap_or(DiskChange::Unknown)
     }
 }
 
-fn removal(cause: Cause, name: &str, file: &Sighting) -> String {
+fn removal(cause: DiskChange, name: &str, file: &ValueMatch) -> String {
     let path = file_name(file);
     match cause {
-        Cause::Wipe => format!("loses {path}, which had {name}, with its disk"),
-        Cause::Rename => format!("replaces {path}, which had {name}, by a rename"),
-        Cause::Deletion => format!("deletes {path}, which had {name}"),
-        Cause::Truncation => format!("truncates {path}, which removes {name}"),
-        Cause::Write => format!("overwrites {name} in {path}"),
+        DiskChange::Wipe => format!("loses {path}, which had {name}, with its disk"),
+        DiskChange::Rename => format!("replaces {path}, which had {name}, by a rename"),
+        DiskChange::Deletion => format!("deletes {path}, which had {name}"),
+        DiskChange::Truncation => format!("truncates {path}, which removes {name}"),
+        DiskChange::Write => format!("overwrites {name} in {path}"),
         _ if file.unlinked != 0 => format!("{name} {LOST_WITH_UNLINKED} {path}"),
-        Cause::PowerLoss | Cause::Sync | Cause::Unknown => format!("{name} is no longer found in {path}"),
+        DiskChange::PowerLoss | DiskChange::Sync | DiskChange::Unknown => {
+            format!("{name} is no longer found in {path}")
+        }
     }
 }
 
-fn apply<'a>(files: &mut Files<'a>, file: &'a Sighting) {
+fn apply<'a>(files: &mut FilesWithValue<'a>, file: &'a ValueMatch) {
     let inode = file.inode.unwrap_or_default();
     if file.readable == 0 {
         files.remove(&inode);
@@ -345,12 +365,12 @@ fn apply<'a>(files: &mut Files<'a>, file: &'a Sighting) {
     }
 }
 
-fn is_durable(files: &Files<'_>) -> bool {
+fn is_durable(files: &FilesWithValue<'_>) -> bool {
     files.values().any(|file| file.durable != 0)
 }
 
 /// Returns the name of a file; of a long one, only the end.
-pub(super) fn file_name(file: &Sighting) -> String {
+pub(super) fn file_name(file: &ValueMatch) -> String {
     let name = file.path.rsplit('/').next().unwrap_or_default();
     match name.char_indices().nth_back(12).filter(|_| name.len() > 30) {
         Some((start, _)) => format!("…{}", &name[start..]),

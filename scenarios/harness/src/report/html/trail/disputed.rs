@@ -7,19 +7,19 @@ use std::ops::RangeInclusive;
 
 use stormglass_checker::Sort;
 
-use super::copies::{Copies, LOST_WITH_UNLINKED};
+use super::copies::{LOST_WITH_UNLINKED, ValueCopies};
 use super::duplicates::duplications;
-use super::operations::{Operation, has_content, operations, servers};
-use super::rows::{Rank, Row};
-use super::{Subject, Trail, values};
-use crate::history::dispute::{Dispute, Disputed};
-use crate::outcome::{Profile, RunResult};
-use crate::report::html::explained::Explained;
-use crate::report::html::key_lines::{self, Window};
-use crate::report::html::log_entries::Entry;
-use crate::report::html::spans::{Outage, Span, What};
-use crate::report::html::steps::{Run, describe_fault};
-use crate::report::html::trace::Kind;
+use super::operations::{DisputedOp, has_content, operations, servers};
+use super::rows::{Row, RowRank};
+use super::{Trail, TrailSubject, values};
+use crate::history::dispute::{Dispute, DisputedValue};
+use crate::outcome::{RunResult, StoryKind};
+use crate::report::html::explained::LocatedDispute;
+use crate::report::html::key_lines::{self, TimeWindow};
+use crate::report::html::log_entries::LogEntry;
+use crate::report::html::spans::{OutageKind, Span, SpanKind};
+use crate::report::html::steps::{ParsedRun, describe_fault};
+use crate::report::html::trace::EventKind;
 use crate::report::html::words::cut;
 use crate::report::with_aliases;
 
@@ -35,8 +35,8 @@ const MAX_JOINED: usize = 130;
 const NEAR: u64 = 200_000_000;
 
 /// The part of a run in which the anomaly arose.
-struct Scene<'a> {
-    run: &'a Run<'a, 'a>,
+struct AnomalyPeriod<'a> {
+    run: &'a ParsedRun<'a, 'a>,
     /// The events from the write to the first wrong read.
     events: RangeInclusive<usize>,
     /// The servers that answered these two operations, or that lost a copy.
@@ -46,63 +46,63 @@ struct Scene<'a> {
 }
 
 /// Rows of one kind, the most telling first. The first `reserved` are preferred to the further rows of other kinds.
-struct Group {
+struct RowGroup {
     rows: Vec<Row>,
     reserved: usize,
 }
 
 pub(in crate::report) fn disputed_trail(
-    run: &Run<'_, '_>,
-    logs: &[Entry],
+    run: &ParsedRun<'_, '_>,
+    logs: &[LogEntry],
     outcome: Option<&RunResult>,
 ) -> Option<Trail> {
     // The history may be wrong besides the failure that the report is about.
-    let explained = &Explained::of(run.trace, run.spans)?;
+    let explained = &LocatedDispute::of(run.trace, run.spans)?;
     let disputed = explained.dispute.disputed.as_ref();
     let name = disputed.map(|it| cut(&with_aliases(&it.value), 40)).unwrap_or_default();
-    let copies = Copies::of(run, &name, disputed.map_or(0, |it| it.since));
+    let copies = ValueCopies::of(run, &name, disputed.map_or(0, |it| it.since));
     let operations = operations(run, explained, &copies, &name);
     let servers = servers(run);
     let mut steps = copies.transfers(&servers);
     steps.extend(copies.changes());
-    let scene = Scene::of(run, &operations, &steps)?;
+    let period = AnomalyPeriod::of(run, &operations, &steps)?;
     let is_duplicated = disputed.is_some_and(|it| it.reads.iter().any(|read| read.occurrences > 1));
     let wrong_read = operations.iter().find(|it| it.is_first_wrong && is_duplicated);
     let duplications = wrong_read
         .map(|it| duplications(run, &copies, &servers, it.row.event, it.server))
         .unwrap_or_default();
     steps.retain(|step| duplications.iter().all(|it| it.event != step.event));
-    let mut repeats = Vec::from_iter(steps.extract_if(.., |row| row.rank == Rank::Repetition));
+    let mut repeats = Vec::from_iter(steps.extract_if(.., |row| row.rank == RowRank::Repetition));
     let mut steps = joined(run, steps, &barriers(run, &operations, &duplications));
-    let mut removals = Vec::from_iter(steps.extract_if(.., |row| row.rank == Rank::Removal));
+    let mut removals = Vec::from_iter(steps.extract_if(.., |row| row.rank == RowRank::Removal));
     removals.iter_mut().for_each(|row| row.remarks.extend(warning_near(logs, row)));
-    steps.order_by_key(|row| (row.rank == Rank::Mention, !scene.events.contains(&row.event)));
-    let mut faults = scene.faults(&servers);
+    steps.order_by_key(|row| (row.rank == RowRank::Mention, !period.events.contains(&row.event)));
+    let mut faults = period.faults(&servers);
     repeats.extend(faults.extract_if(.., |fault| removals.iter().any(|it| names_fault(it, fault))));
-    let mut lines = scene.log_lines(logs);
+    let mut lines = period.log_lines(logs);
     lines.retain(|line| !removals.iter().flat_map(|it| &it.remarks).any(|it| *it == line.text));
-    for row in removals.iter_mut().chain(lines.iter_mut().filter(|it| it.rank == Rank::Notable)) {
-        row.remarks.extend(scene.last_sender(row, &servers));
+    for row in removals.iter_mut().chain(lines.iter_mut().filter(|it| it.rank == RowRank::Notable)) {
+        row.remarks.extend(period.last_sender(row, &servers));
     }
     let subject = subject(run, disputed, &removals);
-    let is_central = |it: &Operation<'_>| {
-        it.is_write || it.row.rank == Rank::Contradiction && (it.is_reading || disputed.is_none())
+    let is_central = |it: &DisputedOp<'_>| {
+        it.is_write || it.row.rank == RowRank::Contradiction && (it.is_reading || disputed.is_none())
     };
     let (central, others): (Vec<_>, Vec<_>) = operations.into_iter().partition(is_central);
     let [central, others] = [central, others].map(|it| Vec::from_iter(it.into_iter().map(|it| it.row)));
     let mut rows = choose([
-        Group { rows: central, reserved: SHOWN },
-        Group { rows: duplications, reserved: 3 },
-        Group { rows: removals, reserved: 5 },
-        Group { rows: steps, reserved: 3 },
-        Group { rows: faults, reserved: 2 },
-        Group { rows: scene.elections(), reserved: 2 },
-        Group { rows: lines, reserved: 1 },
-        Group { rows: others, reserved: 1 },
+        RowGroup { rows: central, reserved: SHOWN },
+        RowGroup { rows: duplications, reserved: 3 },
+        RowGroup { rows: removals, reserved: 5 },
+        RowGroup { rows: steps, reserved: 3 },
+        RowGroup { rows: faults, reserved: 2 },
+        RowGroup { rows: period.elections(), reserved: 2 },
+        RowGroup { rows: lines, reserved: 1 },
+        RowGroup { rows: others, reserved: 1 },
     ]);
     rows.extend(repeats);
     rows.truncate(MAX_ROWS);
-    rows.order_by_key(|row| (row.event, row.rank != Rank::Fault));
+    rows.order_by_key(|row| (row.event, row.rank != RowRank::Fault));
     // Advice on changing the workload does not help someone who is looking at a planted bug.
     let profile = outcome.filter(|it| it.bug.is_none()).map(|it| it.profile);
     let note = note(&explained.dispute, &copies, &name, profile);
@@ -111,7 +111,7 @@ pub(in crate::report) fn disputed_trail(
         rows,
         subject,
         title: Some(title(run, disputed, &name)),
-        has_copies: !run.trace.sightings.is_empty(),
+        has_copies: !run.trace.value_matches.is_empty(),
         note,
     })
 }
@@ -122,22 +122,22 @@ fn names_fault(removal: &Row, fault: &Row) -> bool {
 }
 
 /// Decides whether a violated history has to do with the failure, if that is another one.
-fn subject(run: &Run<'_, '_>, disputed: Option<&Disputed>, removals: &[Row]) -> Subject {
-    let is_named = |it: &Disputed| {
+fn subject(run: &ParsedRun<'_, '_>, disputed: Option<&DisputedValue>, removals: &[Row]) -> TrailSubject {
+    let is_named = |it: &DisputedValue| {
         it.is_distinctive && run.violation.is_some_and(|why| values::find(&why.witness, &it.value).is_some())
     };
     let is_related = run.past.explained.is_some()
         || disputed.is_some_and(is_named)
         || removals.iter().any(|it| it.node == run.past.node);
-    if is_related { Subject::Dispute } else { Subject::UnrelatedDispute }
+    if is_related { TrailSubject::Dispute } else { TrailSubject::UnrelatedDispute }
 }
 
-fn title(run: &Run<'_, '_>, disputed: Option<&Disputed>, name: &str) -> String {
+fn title(run: &ParsedRun<'_, '_>, disputed: Option<&DisputedValue>, name: &str) -> String {
     let title = match disputed {
         Some(it) if it.value != name && it.is_distinctive => {
             format!("What happened to {name}, short for {}", it.value)
         }
-        Some(Disputed { key: Some(key), .. }) => {
+        Some(DisputedValue { key: Some(key), .. }) => {
             format!("What happened to the value {name} of key {}", cut(key, 40))
         }
         Some(_) => format!("What happened to the value {name}"),
@@ -147,9 +147,9 @@ fn title(run: &Run<'_, '_>, disputed: Option<&Disputed>, name: &str) -> String {
 }
 
 /// Returns all rows, beginning with those that are shown. After their reserved rows, the groups take turns.
-fn choose<const N: usize>(groups: [Group; N]) -> Vec<Row> {
+fn choose<const N: usize>(groups: [RowGroup; N]) -> Vec<Row> {
     let mut ranked = Vec::new();
-    for Group { rows, reserved } in groups {
+    for RowGroup { rows, reserved } in groups {
         ranked.extend((1_usize..).map(|place| place.saturating_sub(reserved)).zip(rows));
     }
     ranked.order_by_key(|(turn, _)| *turn);
@@ -157,21 +157,21 @@ fn choose<const N: usize>(groups: [Group; N]) -> Vec<Row> {
 }
 
 /// Returns the events of the rows that a later step may be an effect of.
-fn barriers(run: &Run<'_, '_>, operations: &[Operation<'_>], duplications: &[Row]) -> BTreeSet<usize> {
-    let changes = run.spans.iter().filter(|it| it.what == What::Fault || it.is_leader).map(|it| it.first);
+fn barriers(run: &ParsedRun<'_, '_>, operations: &[DisputedOp<'_>], duplications: &[Row]) -> BTreeSet<usize> {
+    let changes = run.spans.iter().filter(|it| it.what == SpanKind::Fault || it.is_leader).map(|it| it.first);
     operations.iter().map(|it| &it.row).chain(duplications).map(|row| row.event).chain(changes).collect()
 }
 
 /// Joins the consecutive steps of each server. A joined step appears earlier than it happened, so it must not pass
 /// its cause: one of the `barriers`, or for a message any step of another server.
-fn joined(run: &Run<'_, '_>, mut steps: Vec<Row>, barriers: &BTreeSet<usize>) -> Vec<Row> {
+fn joined(run: &ParsedRun<'_, '_>, mut steps: Vec<Row>, barriers: &BTreeSet<usize>) -> Vec<Row> {
     steps.order_by_key(|row| row.event);
     let mut rows: Vec<Row> = Vec::new();
     for step in steps {
-        let may_pass_sender = run.trace.events[step.event].kind == Kind::Deliver
+        let may_pass_sender = run.trace.events[step.event].kind == EventKind::Deliver
             && rows.last().is_some_and(|it| it.node != step.node);
         let continues = |row: &&mut Row| {
-            row.rank.max(step.rank) != Rank::Removal
+            row.rank.max(step.rank) != RowRank::Removal
                 && step.at.abs_diff(row.at) <= TOGETHER
                 && row.text.len() + step.text.len() <= MAX_JOINED
                 && !may_pass_sender
@@ -188,24 +188,28 @@ fn joined(run: &Run<'_, '_>, mut steps: Vec<Row>, barriers: &BTreeSet<usize>) ->
     rows
 }
 
-fn warning_near(logs: &[Entry], row: &Row) -> Option<String> {
+fn warning_near(logs: &[LogEntry], row: &Row) -> Option<String> {
     let near = logs.iter().filter(|it| it.node == row.node && it.at.abs_diff(row.at) <= NEAR);
     near.filter(|it| key_lines::tells_of_loss(it)).min_by_key(|it| it.at.abs_diff(row.at)).map(quoted)
 }
 
-fn quoted(entry: &Entry) -> String {
+fn quoted(entry: &LogEntry) -> String {
     format!("logs: {}", cut(&entry.message, 140))
 }
 
-impl<'a> Scene<'a> {
-    fn of(run: &'a Run<'a, 'a>, operations: &[Operation<'_>], steps: &[Row]) -> Option<Scene<'a>> {
+impl<'a> AnomalyPeriod<'a> {
+    fn of(
+        run: &'a ParsedRun<'a, 'a>,
+        operations: &[DisputedOp<'_>],
+        steps: &[Row],
+    ) -> Option<AnomalyPeriod<'a>> {
         let has_wrong_read = operations.iter().any(|it| it.is_first_wrong);
         let central = operations.iter().filter(|it| it.is_write || it.is_first_wrong || !has_wrong_read);
-        let removals = steps.iter().filter(|row| row.rank == Rank::Removal);
+        let removals = steps.iter().filter(|row| row.rank == RowRank::Removal);
         // What makes a single operation wrong may go back to the first fault.
         let start = central.clone().map(|it| it.span.first).min().filter(|_| central.clone().count() > 1);
-        let first_fault = run.spans.iter().find(|it| it.what == What::Fault).map(|it| it.first);
-        Some(Scene {
+        let first_fault = run.spans.iter().find(|it| it.what == SpanKind::Fault).map(|it| it.first);
+        Some(AnomalyPeriod {
             run,
             events: start.or(first_fault).unwrap_or(0)..=central.clone().map(|it| it.row.event).max()?,
             suspects: central
@@ -229,11 +233,12 @@ impl<'a> Scene<'a> {
 
     fn faults(&self, servers: &BTreeSet<usize>) -> Vec<Row> {
         let run = self.run;
-        let earlier = run.spans.iter().filter(|it| it.what == What::Fault && it.first <= *self.events.end());
+        let earlier =
+            run.spans.iter().filter(|it| it.what == SpanKind::Fault && it.first <= *self.events.end());
         let is_over = |it: &Span| it.last.is_some_and(|last| last < *self.events.start());
         let is_outage = |it: &Span| match run.trace.events[it.first].kind {
-            Kind::Node => true,
-            Kind::Note => it.last != Some(it.first),
+            EventKind::Node => true,
+            EventKind::Note => it.last != Some(it.first),
             _ => it.outage.is_some(),
         };
         // The state of a server at the write may stem from its last outage before it.
@@ -244,26 +249,26 @@ impl<'a> Scene<'a> {
             earlier.filter(|it| run.is_reduced || !is_over(it) || last_outages.contains(&it.first)),
         );
         faults.order_by_key(|it| {
-            let is_related = self.suspects.contains(&it.node) || it.outage == Some(Outage::CutOff);
+            let is_related = self.suspects.contains(&it.node) || it.outage == Some(OutageKind::CutOff);
             (!servers.contains(&it.node), is_over(it), !is_outage(it), !is_related, self.distance(it))
         });
         let rows = faults
             .into_iter()
-            .map(|it| Row::new(run, it.first, it.node, Rank::Fault, describe_fault(run, it)));
+            .map(|it| Row::new(run, it.first, it.node, RowRank::Fault, describe_fault(run, it)));
         let mut seen = BTreeSet::new();
         rows.filter(|row| seen.insert(row.text.clone())).collect()
     }
 
     /// Names the server whose message came right before a row, since it may have given the order.
     fn last_sender(&self, row: &Row, servers: &BTreeSet<usize>) -> Option<String> {
-        let Run { trace, messages, .. } = self.run;
+        let ParsedRun { trace, messages, .. } = self.run;
         let of_peers = messages.all.iter().filter(|it| {
             it.to == row.node && it.from != it.to && servers.contains(&it.from) && has_content(it)
         });
         let last = of_peers.filter(|it| it.arrived < Some(row.event)).max_by_key(|it| it.arrived)?;
         let arrived = last.arrived.filter(|it| self.at(*it).abs_diff(row.at) <= TOGETHER)?;
         let mut since = trace.events[arrived..].iter().take_while(|it| it.at <= row.at);
-        let was_stopped = since.any(|it| it.kind == Kind::Node && it.node == row.node);
+        let was_stopped = since.any(|it| it.kind == EventKind::Node && it.node == row.node);
         (!was_stopped).then(|| format!("right after a message from {}", trace.called(last.from)))
     }
 
@@ -277,14 +282,14 @@ impl<'a> Scene<'a> {
         leaders.drain(..earlier - usize::from(deposes_suspect));
         leaders.order_by_key(|it| self.distance(it));
         let row = |it: &Span| {
-            Row::new(self.run, it.first, it.node, Rank::Mention, format!("is now the {}", it.text))
+            Row::new(self.run, it.first, it.node, RowRank::Mention, format!("is now the {}", it.text))
         };
         leaders.into_iter().map(row).collect()
     }
 
-    fn log_lines(&self, logs: &[Entry]) -> Vec<Row> {
+    fn log_lines(&self, logs: &[LogEntry]) -> Vec<Row> {
         let window =
-            Window { first_fault: self.at(*self.events.start()), violation: self.at(*self.events.end()) };
+            TimeWindow { first_fault: self.at(*self.events.start()), violation: self.at(*self.events.end()) };
         let logs = &logs[..logs.partition_point(|it| it.event <= *self.events.end())];
         let mut lines =
             Vec::from_iter(key_lines::choose(logs, &[], window).into_iter().map(|index| &logs[index]));
@@ -296,13 +301,13 @@ impl<'a> Scene<'a> {
             lines.extend(loss.filter(|loss| lines.iter().all(|it| it.event != loss.event)));
         }
         lines.order_by_key(|it| Reverse((key_lines::names_loss(it), self.suspects.contains(&it.node))));
-        let row = |it: &Entry| Row {
+        let row = |it: &LogEntry| Row {
             level: it.level,
             ..Row::new(
                 self.run,
                 it.event,
                 it.node,
-                if key_lines::tells_of_loss(it) { Rank::Notable } else { Rank::Mention },
+                if key_lines::tells_of_loss(it) { RowRank::Notable } else { RowRank::Mention },
                 quoted(it),
             )
         };
@@ -311,12 +316,17 @@ impl<'a> Scene<'a> {
 }
 
 /// Says which half of the trail is missing, and why.
-fn note(dispute: &Dispute, copies: &Copies<'_>, name: &str, profile: Option<Profile>) -> Option<String> {
+fn note(
+    dispute: &Dispute,
+    copies: &ValueCopies<'_>,
+    name: &str,
+    profile: Option<StoryKind>,
+) -> Option<String> {
     if !dispute.disputed.as_ref().filter(|it| it.write.is_some())?.is_distinctive {
         let setting = match profile? {
-            Profile::Cluster => "values = \"distinctive\" in [workload]",
-            Profile::Linked | Profile::Executables => "Workload::distinctive_values()",
-            Profile::Command | Profile::Maelstrom => return None,
+            StoryKind::StoryFile => "values = \"distinctive\" in [workload]",
+            StoryKind::Linked | StoryKind::Executables => "Workload::distinctive_values()",
+            StoryKind::Command | StoryKind::Maelstrom => return None,
         };
         return Some(format!(
             "To follow a value through messages and files, write long, unique values: {setting}"

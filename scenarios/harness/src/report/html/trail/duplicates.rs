@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_checker::Sort;
 
-use super::copies::{Copies, file_name};
-use super::rows::{Rank, Row};
-use crate::report::html::segments::Role;
-use crate::report::html::steps::Run;
-use crate::report::html::trace::Kind;
+use super::copies::{ValueCopies, file_name};
+use super::rows::{Row, RowRank};
+use crate::report::html::segments::SegmentRole;
+use crate::report::html::steps::ParsedRun;
+use crate::report::html::trace::EventKind;
 
 /// Returns the steps before the event `read`, beginning with those of the server that answered it.
 pub(super) fn duplications(
-    run: &Run<'_, '_>,
-    copies: &Copies<'_>,
+    run: &ParsedRun<'_, '_>,
+    copies: &ValueCopies<'_>,
     servers: &BTreeSet<usize>,
     read: usize,
     reader: Option<usize>,
@@ -35,7 +35,11 @@ struct SecondArrivals {
     transfers: Vec<Row>,
 }
 
-fn second_arrivals(run: &Run<'_, '_>, copies: &Copies<'_>, servers: &BTreeSet<usize>) -> SecondArrivals {
+fn second_arrivals(
+    run: &ParsedRun<'_, '_>,
+    copies: &ValueCopies<'_>,
+    servers: &BTreeSet<usize>,
+) -> SecondArrivals {
     let mut arrivals =
         Vec::from_iter(copies.messages.iter().filter(|it| servers.contains(&it.to) && it.from != it.to));
     arrivals.order_by_key(|it| it.arrived);
@@ -47,7 +51,7 @@ fn second_arrivals(run: &Run<'_, '_>, copies: &Copies<'_>, servers: &BTreeSet<us
         let detail = run.trace.detail(message.sent);
         // TCP discards a segment that it already has.
         let is_first = segments.insert((message.from, message.to, detail.from_port));
-        if !is_first && detail.seq.is_some() && (message.role == Role::Resent || message.is_copy) {
+        if !is_first && detail.seq.is_some() && (message.role == SegmentRole::Resent || message.is_copy) {
             continue;
         }
         let is_request = !servers.contains(&message.from);
@@ -58,7 +62,7 @@ fn second_arrivals(run: &Run<'_, '_>, copies: &Copies<'_>, servers: &BTreeSet<us
             remarks: vec![
                 if message.is_copy { "the network has duplicated the message" } else { remark }.to_owned(),
             ],
-            ..Row::new(run, arrived, message.to, Rank::Notable, text)
+            ..Row::new(run, arrived, message.to, RowRank::Notable, text)
         };
         match *count {
             2.. if is_request => requests.push(row("the client has sent it again")),
@@ -69,24 +73,24 @@ fn second_arrivals(run: &Run<'_, '_>, copies: &Copies<'_>, servers: &BTreeSet<us
     SecondArrivals { requests, transfers }
 }
 
-fn second_writes(run: &Run<'_, '_>, copies: &Copies<'_>) -> Vec<Row> {
+fn second_writes(run: &ParsedRun<'_, '_>, copies: &ValueCopies<'_>) -> Vec<Row> {
     let mut nodes = BTreeSet::new();
     let usual = copies.files.first().map_or(1, |first| first.copies);
     let files = copies.files.iter().filter(|it| it.copies > usual && nodes.insert(it.node));
     let text = |file| format!("writes {} to {} a second time", copies.name, file_name(file));
-    files.map(|it| Row::new(run, it.event, it.node, Rank::Notable, text(it))).collect()
+    files.map(|it| Row::new(run, it.event, it.node, RowRank::Notable, text(it))).collect()
 }
 
 /// Returns the last restart of each server that may have loaded the value twice, as from a snapshot and a log.
-fn restarts_with_two_files(run: &Run<'_, '_>, copies: &Copies<'_>) -> impl Iterator<Item = Row> {
+fn restarts_with_two_files(run: &ParsedRun<'_, '_>, copies: &ValueCopies<'_>) -> impl Iterator<Item = Row> {
     let mut rows = BTreeMap::new();
-    for (event, it) in run.trace.of_kind(Kind::Node).filter(|(event, _)| *event < run.past.end) {
+    for (event, it) in run.trace.of_kind(EventKind::Node).filter(|(event, _)| *event < run.past.end) {
         if run.trace.detail(event).what == "restart"
             && let [one, other, ..] = Vec::from_iter(copies.files_at(it.node, event).into_values())[..]
         {
             let text =
                 format!("restarts with {} in both {} and {}", copies.name, file_name(one), file_name(other));
-            rows.insert(it.node, Row::new(run, event, it.node, Rank::Notable, text));
+            rows.insert(it.node, Row::new(run, event, it.node, RowRank::Notable, text));
         }
     }
     rows.into_values()

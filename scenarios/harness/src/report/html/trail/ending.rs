@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 use stormglass_checker::Sort;
 
 use super::operations::servers;
-use super::rows::{Rank, Row};
-use super::server::Server;
-use super::{Subject, Trail, is_failure_of_client};
-use crate::outcome::{Identity, Profile, RunResult};
-use crate::report::html::log_entries::Entry;
-use crate::report::html::spans::{Span, What};
-use crate::report::html::steps::{Run, describe_fault};
-use crate::report::html::trace::Kind;
+use super::rows::{Row, RowRank};
+use super::server::ServerRows;
+use super::{Trail, TrailSubject, is_failure_of_client};
+use crate::outcome::{FailureSignature, RunResult, StoryKind};
+use crate::report::html::log_entries::LogEntry;
+use crate::report::html::spans::{Span, SpanKind};
+use crate::report::html::steps::{ParsedRun, describe_fault};
+use crate::report::html::trace::EventKind;
 
 /// The most faults, and the most stops whose circumstances are shown.
 const FAULTS: usize = 6;
@@ -32,26 +32,28 @@ const TOGETHER: u64 = 50_000_000;
 const MAX_JOINED: usize = 240;
 
 pub(in crate::report) fn ending_trail(
-    run: &Run<'_, '_>,
-    logs: &[Entry],
+    run: &ParsedRun<'_, '_>,
+    logs: &[LogEntry],
     outcome: &RunResult,
 ) -> Option<Trail> {
     let identities = outcome.identities();
     let is_of_program = match identities.first()? {
-        Identity::Assertion { .. } | Identity::Signal { .. } | Identity::Sanitizer { .. } => true,
-        Identity::Exit { .. } => !is_failure_of_client(run, &identities),
+        FailureSignature::Assertion { .. }
+        | FailureSignature::Signal { .. }
+        | FailureSignature::Sanitizer { .. } => true,
+        FailureSignature::Exit { .. } => !is_failure_of_client(run, &identities),
         _ => false,
     };
     let failed = run.past.node;
-    if !is_of_program || failed == 0 || outcome.profile == Profile::Command {
+    if !is_of_program || failed == 0 || outcome.profile == StoryKind::Command {
         return None;
     }
     let mut nodes = servers(run);
     nodes.insert(failed);
-    let servers = Vec::from_iter(nodes.iter().map(|node| Server::new(run, logs, *node, &nodes)));
+    let servers = Vec::from_iter(nodes.iter().map(|node| ServerRows::new(run, logs, *node, &nodes)));
     let mut rows = faults(run, &nodes);
     rows.extend(small_faults(run));
-    let mut stops = Vec::from_iter(servers.iter().flat_map(Server::stops));
+    let mut stops = Vec::from_iter(servers.iter().flat_map(ServerRows::stops));
     stops.order_by_key(|stop| (Reverse(stop.weight), Reverse(stop.event)));
     rows.extend(stops.into_iter().take(STOPS).flat_map(|stop| stop.rows));
     for server in &servers {
@@ -66,9 +68,9 @@ pub(in crate::report) fn ending_trail(
     let mut seen = BTreeSet::new();
     rows.retain(|row| seen.insert((row.event, row.text.clone())));
     let place = stack(run).map(|frames| format!(" in {frames}")).unwrap_or_default();
-    rows.push(Row::new(run, run.past.end, failed, Rank::Contradiction, format!("fails{place}")));
+    rows.push(Row::new(run, run.past.end, failed, RowRank::Contradiction, format!("fails{place}")));
     Some(Trail {
-        subject: Subject::Ending,
+        subject: TrailSubject::Ending,
         title: Some(format!("What led to the failure on {}", run.trace.called(failed))),
         rows: joined(rows),
         ..Trail::default()
@@ -76,31 +78,34 @@ pub(in crate::report) fn ending_trail(
 }
 
 /// Returns the latest faults. Those of clients and of clocks come only if there is room.
-fn faults(run: &Run<'_, '_>, servers: &BTreeSet<usize>) -> Vec<Row> {
+fn faults(run: &ParsedRun<'_, '_>, servers: &BTreeSet<usize>) -> Vec<Row> {
     let kind = |span: &Span| run.trace.events[span.first].kind;
     let mut faults = Vec::from_iter(
-        run.spans.iter().rev().filter(|it| it.what == What::Fault && it.first <= run.past.end),
+        run.spans.iter().rev().filter(|it| it.what == SpanKind::Fault && it.first <= run.past.end),
     );
-    faults.order_by_key(|it| (!servers.contains(&it.node), kind(it) == Kind::Clock, kind(it) == Kind::Disk));
+    faults.order_by_key(|it| {
+        (!servers.contains(&it.node), kind(it) == EventKind::Clock, kind(it) == EventKind::Disk)
+    });
     let mut seen = BTreeSet::new();
-    let rows =
-        faults.into_iter().map(|it| Row::new(run, it.first, it.node, Rank::Fault, describe_fault(run, it)));
+    let rows = faults
+        .into_iter()
+        .map(|it| Row::new(run, it.first, it.node, RowRank::Fault, describe_fault(run, it)));
     rows.filter(|row| seen.insert(row.text.clone())).take(FAULTS).collect()
 }
 
-fn small_faults(run: &Run<'_, '_>) -> impl Iterator<Item = Row> {
+fn small_faults(run: &ParsedRun<'_, '_>) -> impl Iterator<Item = Row> {
     let trace = run.trace;
     let losses = run.messages.all.iter().filter(|it| it.is_accident()).map(|it| {
         Row::new(
             run,
             it.sent,
             it.from,
-            Rank::Notable,
+            RowRank::Notable,
             format!("a message to {} is lost", trace.called(it.to)),
         )
     });
-    let preemptions = trace.of_kind(Kind::Thread).filter(|_| run.is_reduced).map(|(event, it)| {
-        Row::new(run, event, it.node, Rank::Notable, trace.detail(event).message.into_owned())
+    let preemptions = trace.of_kind(EventKind::Thread).filter(|_| run.is_reduced).map(|(event, it)| {
+        Row::new(run, event, it.node, RowRank::Notable, trace.detail(event).message.into_owned())
     });
     let end = run.past.end;
     let groups = [Vec::from_iter(losses.take(FEW + 1)), Vec::from_iter(preemptions.take(FEW + 1))];
@@ -108,16 +113,16 @@ fn small_faults(run: &Run<'_, '_>) -> impl Iterator<Item = Row> {
 }
 
 /// Describes the stack of the failing thread, the innermost function first.
-fn stack(run: &Run<'_, '_>) -> Option<String> {
-    let Run { trace, past, .. } = run;
+fn stack(run: &ParsedRun<'_, '_>) -> Option<String> {
+    let ParsedRun { trace, past, .. } = run;
     let is_recent = |event: &usize| trace.events[*event].at + TOGETHER >= trace.events[past.end].at;
     let own = |kind| {
         trace.of_kind(kind).filter(|(_, it)| it.node == past.node).map(|(event, _)| event).filter(is_recent)
     };
-    let stacks = Vec::from_iter(own(Kind::Stack).filter(|event| *event < past.end));
+    let stacks = Vec::from_iter(own(EventKind::Stack).filter(|event| *event < past.end));
     let last = *stacks.last()?;
     // A step runs one thread, so its system calls tell which of several stacks is meant.
-    let call = own(Kind::Syscall).find(|call| trace.events[*call].cause == trace.events[last].cause);
+    let call = own(EventKind::Syscall).find(|call| trace.events[*call].cause == trace.events[last].cause);
     let running = call.and_then(|call| trace.detail(call).thread).map(|id| id.to_string());
     let mut texts = stacks.iter().rev().map(|event| trace.detail(*event).value);
     let text = texts.find(|text| running.is_none() || text.lines().next() == running.as_deref())?;
@@ -129,7 +134,7 @@ fn joined(all: Vec<Row>) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
     for next in all {
         let continues = |row: &&mut Row| {
-            [row.rank, next.rank] == [Rank::Step; 2]
+            [row.rank, next.rank] == [RowRank::Step; 2]
                 && row.node == next.node
                 && next.at.abs_diff(row.at) <= TOGETHER
                 && row.text.len() + next.text.len() <= MAX_JOINED

@@ -19,16 +19,16 @@ mod values;
 use serde::Serialize;
 use stormglass_checker::Sort;
 
-use self::actions::{Action, Transfer, actions};
+use self::actions::{MessageTransfer, NodeOutput, actions};
 pub(super) use self::disputed::disputed_trail;
 pub(super) use self::ending::ending_trail;
 pub(super) use self::operations::answering_server;
 pub(super) use self::rows::Row;
 use self::rows::rows;
-use super::log_entries::Entry;
-use super::segments::Role;
-use super::steps::Run;
-use crate::outcome::{Identity, Verdict};
+use super::log_entries::LogEntry;
+use super::segments::SegmentRole;
+use super::steps::ParsedRun;
+use crate::outcome::{FailureSignature, Verdict};
 
 /// The maximum number of values to search for in logs and messages.
 const MAX_CANDIDATES: usize = 40;
@@ -45,7 +45,7 @@ const LAST_LINES: usize = 3;
 /// What a trail is about.
 #[derive(Clone, Copy, Default, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Subject {
+pub(super) enum TrailSubject {
     /// A value in the message of the failure.
     #[default]
     NamedValue,
@@ -59,7 +59,7 @@ pub(super) enum Subject {
 
 #[derive(Default, Serialize)]
 pub(super) struct Trail {
-    pub(super) subject: Subject,
+    pub(super) subject: TrailSubject,
     /// The value being followed. If the failure names no value, this is `None` and the trail shows
     /// only the last faults.
     pub(super) value: Option<String>,
@@ -74,7 +74,11 @@ pub(super) struct Trail {
 
 /// Returns a trail for each value in the failure messages that can be traced through the run, the
 /// most promising one first.
-pub(super) fn trails(run: &Run<'_, '_>, logs: &[Entry], identities: &[Identity]) -> Vec<Trail> {
+pub(super) fn trails(
+    run: &ParsedRun<'_, '_>,
+    logs: &[LogEntry],
+    identities: &[FailureSignature],
+) -> Vec<Trail> {
     let candidates = candidates(run, logs, identities);
     let is_of_client = is_failure_of_client(run, identities);
     if candidates.is_empty() && !is_of_client {
@@ -92,43 +96,52 @@ pub(super) fn trails(run: &Run<'_, '_>, logs: &[Entry], identities: &[Identity])
 
 /// Returns whether the failure was reported by a client: a test runner, or a program that has not
 /// answered any request from another node.
-pub(super) fn is_failure_of_client(run: &Run<'_, '_>, identities: &[Identity]) -> bool {
+pub(super) fn is_failure_of_client(run: &ParsedRun<'_, '_>, identities: &[FailureSignature]) -> bool {
     let serves = || {
-        run.messages.all.iter().any(|it| it.from == run.past.node && it.is_answer && it.role == Role::Data)
+        run.messages
+            .all
+            .iter()
+            .any(|it| it.from == run.past.node && it.is_answer && it.role == SegmentRole::Data)
     };
     match identities.first() {
-        Some(Identity::Test { .. }) => true,
-        Some(Identity::Exit { .. } | Identity::Assertion { .. }) => !serves(),
+        Some(FailureSignature::Test { .. }) => true,
+        Some(FailureSignature::Exit { .. } | FailureSignature::Assertion { .. }) => !serves(),
         _ => false,
     }
 }
 
 /// Returns the values named in the run's failure messages. Takes one from each failure in turn, so
 /// that a single failure cannot use up the limit.
-fn candidates<'a>(run: &Run<'_, 'a>, logs: &'a [Entry], identities: &'a [Identity]) -> Vec<&'a str> {
+fn candidates<'a>(
+    run: &ParsedRun<'_, 'a>,
+    logs: &'a [LogEntry],
+    identities: &'a [FailureSignature],
+) -> Vec<&'a str> {
     let witness = run.violation.map_or("", |violation| &violation.witness);
     let of_last_lines = || {
         let lines = logs.iter().rev().filter(|it| it.node == run.past.node).take(LAST_LINES);
         lines.flat_map(|entry| values::of_assertion(&entry.message)).collect()
     };
-    let of_identity = |identity: &'a Identity| match identity {
-        Identity::Test { name, assertion, .. } => values::of_assertion(assertion.as_ref().unwrap_or(name)),
-        Identity::Exit { origin, .. } => {
+    let of_identity = |identity: &'a FailureSignature| match identity {
+        FailureSignature::Test { name, assertion, .. } => {
+            values::of_assertion(assertion.as_ref().unwrap_or(name))
+        }
+        FailureSignature::Exit { origin, .. } => {
             let found = origin.message.as_deref().map(values::of_assertion).unwrap_or_default();
             if found.is_empty() && is_failure_of_client(run, identities) { of_last_lines() } else { found }
         }
-        Identity::Signal { origin, .. } => {
+        FailureSignature::Signal { origin, .. } => {
             values::of_assertion(origin.message.as_deref().unwrap_or_default())
         }
-        Identity::Assertion { message } => {
+        FailureSignature::Assertion { message } => {
             let mut all = values::of_assertion(witness);
             all.order_by_key(|value| !values::is_id(value) || values::find(message, value).is_none());
             all
         }
         // In a checker's message, short words name clients, transactions and anomalies rather than values.
-        Identity::Anomaly { .. }
-        | Identity::History { .. }
-        | Identity::Check { verdict: Verdict::Safety, .. } => {
+        FailureSignature::Anomaly { .. }
+        | FailureSignature::History { .. }
+        | FailureSignature::Check { verdict: Verdict::Safety, .. } => {
             values::words(witness).filter(|word| word.len() > 4 && values::is_id(word)).collect()
         }
         _ => Vec::new(),
@@ -145,7 +158,7 @@ fn candidates<'a>(run: &Run<'_, 'a>, logs: &'a [Entry], identities: &'a [Identit
 
 /// Builds the trail of `value`. Returns `None` if it is mentioned too often, or nowhere except in
 /// the failing program's own log.
-fn follow(run: &Run<'_, '_>, actions: &[Action], value: &str) -> Option<Trail> {
+fn follow(run: &ParsedRun<'_, '_>, actions: &[NodeOutput], value: &str) -> Option<Trail> {
     let failed = run.past.node;
     let mut mentions = Vec::from_iter(actions.iter().filter(|it| values::find(&it.text, value).is_some()));
     mentions.order_by_key(|action| action.event);
@@ -157,9 +170,9 @@ fn follow(run: &Run<'_, '_>, actions: &[Action], value: &str) -> Option<Trail> {
     }
     // Ignore the final reads when choosing which faults to suspect: they reveal that the value is
     // wrong, but not when it went wrong.
-    let is_read = |it: &&&Action| {
+    let is_read = |it: &&&NodeOutput| {
         let is_listing =
-            |transfer: Transfer| transfer.request.is_some() && values::has_sibling(&it.text, value);
+            |transfer: MessageTransfer| transfer.request.is_some() && values::has_sibling(&it.text, value);
         it.transfer.is_some_and(|transfer| transfer.to == failed || is_listing(transfer))
     };
     let work = &mentions[..mentions.len() - mentions.iter().rev().take_while(is_read).count()];

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use super::copies::Copies;
-use super::rows::{Rank, Row};
-use crate::history::dispute::Reading;
-use crate::report::html::explained::Explained;
-use crate::report::html::messages::Message;
-use crate::report::html::segments::Role;
-use crate::report::html::spans::{Answer, Span, What};
-use crate::report::html::steps::Run;
-use crate::report::html::trace::Kind;
+use super::copies::ValueCopies;
+use super::rows::{Row, RowRank};
+use crate::history::dispute::ReadEvidence;
+use crate::report::html::explained::LocatedDispute;
+use crate::report::html::messages::TracedMessage;
+use crate::report::html::segments::SegmentRole;
+use crate::report::html::spans::{Span, SpanEnd, SpanKind};
+use crate::report::html::steps::ParsedRun;
+use crate::report::html::trace::EventKind;
 use crate::report::html::words::{cut, list, time};
 use crate::report::with_aliases;
 
@@ -20,7 +20,7 @@ const MAX_NAMED: usize = 4;
 /// A row gives the duration of an operation that took at least this many nanoseconds.
 const SLOW: u64 = 100_000_000;
 
-pub(super) struct Operation<'a> {
+pub(super) struct DisputedOp<'a> {
     pub(super) span: &'a Span,
     pub(super) server: Option<usize>,
     /// Whether it writes the disputed value, and whether it reads its key.
@@ -31,28 +31,29 @@ pub(super) struct Operation<'a> {
 }
 
 /// Returns the nodes that are not only clients.
-pub(super) fn servers(run: &Run<'_, '_>) -> BTreeSet<usize> {
+pub(super) fn servers(run: &ParsedRun<'_, '_>) -> BTreeSet<usize> {
     let mut servers = BTreeSet::from_iter(1..run.trace.nodes.len());
-    run.trace.of_kind(Kind::Client).for_each(|(_, event)| _ = servers.remove(&event.node));
-    servers
-        .extend(run.messages.all.iter().filter(|it| it.is_answer && it.role == Role::Data).map(|it| it.from));
+    run.trace.of_kind(EventKind::Client).for_each(|(_, event)| _ = servers.remove(&event.node));
+    servers.extend(
+        run.messages.all.iter().filter(|it| it.is_answer && it.role == SegmentRole::Data).map(|it| it.from),
+    );
     servers
 }
 
 /// Returns the write and the reads of the disputed value, which is called `name`, and the operations that the check names.
 pub(super) fn operations<'a>(
-    run: &'a Run<'_, '_>,
-    explained: &Explained,
-    copies: &Copies<'_>,
+    run: &'a ParsedRun<'_, '_>,
+    explained: &LocatedDispute,
+    copies: &ValueCopies<'_>,
     name: &str,
-) -> Vec<Operation<'a>> {
+) -> Vec<DisputedOp<'a>> {
     let disputed = explained.dispute.disputed.as_ref();
     let span_of = |operation: usize| explained.spans.get(&operation).copied();
     let write = disputed.and_then(|it| span_of(it.write?));
     let readings = disputed.map_or(&[][..], |it| &it.reads);
     let mut chosen = BTreeSet::from_iter(explained.contradiction.iter().rev().take(MAX_NAMED).copied());
     let is_extra =
-        |it: &&Reading| it.is_first_wrong || !explained.dispute.named.operations.contains(&it.operation);
+        |it: &&ReadEvidence| it.is_first_wrong || !explained.dispute.named.operations.contains(&it.operation);
     chosen.extend(readings.iter().filter(is_extra).filter_map(|it| span_of(it.operation)));
     chosen.extend(write.into_iter().chain([explained.culprit]));
     let servers = servers(run);
@@ -67,11 +68,11 @@ pub(super) fn operations<'a>(
         };
         let reply = reply(run, span, servers.contains(&span.node));
         let server = reply.map(|it| it.from).or_else(|| noted_server(run, span));
-        let end = span.last.filter(|_| span.answer != Answer::Unknown).unwrap_or(span.first);
+        let end = span.last.filter(|_| span.answer != SpanEnd::Unknown).unwrap_or(span.first);
         let rank = if is_first_wrong || explained.contradiction.contains(&index) {
-            Rank::Contradiction
+            RowRank::Contradiction
         } else {
-            Rank::Operation
+            RowRank::Operation
         };
         let mut row = Row::new(run, end, span.node, rank, explained.label(index) + &text);
         let decided = reply.map_or(end, |reply| reply.sent);
@@ -80,17 +81,17 @@ pub(super) fn operations<'a>(
         row.remarks.extend(
             reply.filter(|_| is_write || is_first_wrong).and_then(|it| consulted(run, span, it, &servers)),
         );
-        if is_write && span.answer != Answer::Unknown {
+        if is_write && span.answer != SpanEnd::Unknown {
             row.remarks.extend(copies.census(decided, &servers));
         } else if is_first_wrong {
             row.remarks.extend(server.and_then(|server| copies.state_of(server, decided)));
         }
-        Operation { span, server, is_write, is_reading: reading.is_some(), is_first_wrong, row }
+        DisputedOp { span, server, is_write, is_reading: reading.is_some(), is_first_wrong, row }
     };
     chosen.into_iter().map(operation).collect()
 }
 
-fn describe(reading: &Reading, key: Option<&str>, name: &str) -> String {
+fn describe(reading: &ReadEvidence, key: Option<&str>, name: &str) -> String {
     let key = key.map(|key| format!(" {}", cut(key, 40))).unwrap_or_default();
     let excerpt = with_aliases(&reading.excerpt);
     let remark = match reading.occurrences {
@@ -103,27 +104,27 @@ fn describe(reading: &Reading, key: Option<&str>, name: &str) -> String {
 }
 
 /// Returns the server that has answered an operation, if that is certain.
-pub(in crate::report) fn answering_server(run: &Run<'_, '_>, span: &Span) -> Option<usize> {
+pub(in crate::report) fn answering_server(run: &ParsedRun<'_, '_>, span: &Span) -> Option<usize> {
     reply(run, span, servers(run).contains(&span.node)).map(|it| it.from).or_else(|| noted_server(run, span))
 }
 
 /// Returns the server that the client itself has noted. An embedded library answers without a message.
-fn noted_server(Run { trace, .. }: &Run<'_, '_>, span: &Span) -> Option<usize> {
-    let end = span.last.filter(|_| span.answer == Answer::Returned)?;
+fn noted_server(ParsedRun { trace, .. }: &ParsedRun<'_, '_>, span: &Span) -> Option<usize> {
+    let end = span.last.filter(|_| span.answer == SpanEnd::Returned)?;
     let noted =
-        trace.events[..end].iter().rposition(|it| it.kind == Kind::Answerer && it.node == span.node)?;
+        trace.events[..end].iter().rposition(|it| it.kind == EventKind::Answerer && it.node == span.node)?;
     trace.node(&trace.detail(noted).value)
 }
 
 /// Returns the message that completed an operation, unless other traffic of the client's node makes that uncertain.
-fn reply<'a>(run: &'a Run<'_, '_>, span: &Span, is_on_server: bool) -> Option<&'a Message> {
-    let during = span.first..span.last.filter(|_| span.answer != Answer::Unknown)?;
+fn reply<'a>(run: &'a ParsedRun<'_, '_>, span: &Span, is_on_server: bool) -> Option<&'a TracedMessage> {
+    let during = span.first..span.last.filter(|_| span.answer != SpanEnd::Unknown)?;
     let arrivals = run.messages.all.iter().filter(|it| {
         it.to == span.node && has_content(it) && it.arrived.is_some_and(|at| during.contains(&at))
     });
     let last = arrivals.clone().max_by_key(|it| it.arrived)?;
     let overlaps = |it: &&Span| {
-        it.what == What::Operation
+        it.what == SpanKind::Operation
             && it.node == span.node
             && it.first < during.end
             && it.last > Some(during.start)
@@ -138,18 +139,18 @@ fn reply<'a>(run: &'a Run<'_, '_>, span: &Span, is_on_server: bool) -> Option<&'
 }
 
 /// Returns the first transmission of a segment, at which the server had already decided.
-fn original<'a>(run: &'a Run<'_, '_>, message: &'a Message) -> &'a Message {
-    let segment = |it: &Message| {
+fn original<'a>(run: &'a ParsedRun<'_, '_>, message: &'a TracedMessage) -> &'a TracedMessage {
+    let segment = |it: &TracedMessage| {
         let detail = run.trace.detail(it.sent);
         (detail.to_port, detail.seq)
     };
-    let is_same = |it: &&Message| {
-        it.role == Role::Data
+    let is_same = |it: &&TracedMessage| {
+        it.role == SegmentRole::Data
             && (it.from, it.to) == (message.from, message.to)
             && it.sent < message.sent
             && segment(it) == segment(message)
     };
-    if message.role == Role::Resent {
+    if message.role == SegmentRole::Resent {
         run.messages.all.iter().rfind(is_same).unwrap_or(message)
     } else {
         message
@@ -157,7 +158,12 @@ fn original<'a>(run: &'a Run<'_, '_>, message: &'a Message) -> &'a Message {
 }
 
 /// Says which servers the sender of a reply heard from after the request had arrived.
-fn consulted(run: &Run<'_, '_>, span: &Span, reply: &Message, servers: &BTreeSet<usize>) -> Option<String> {
+fn consulted(
+    run: &ParsedRun<'_, '_>,
+    span: &Span,
+    reply: &TracedMessage,
+    servers: &BTreeSet<usize>,
+) -> Option<String> {
     let arrivals = run.messages.all.iter().filter(|it| {
         it.to == reply.from
             && has_content(it)
@@ -171,16 +177,16 @@ fn consulted(run: &Run<'_, '_>, span: &Span, reply: &Message, servers: &BTreeSet
     (servers.len() > 1).then(|| format!("since the request it had heard from {peers}"))
 }
 
-pub(super) fn has_content(message: &Message) -> bool {
-    matches!(message.role, Role::Call | Role::Data | Role::Resent)
+pub(super) fn has_content(message: &TracedMessage) -> bool {
+    matches!(message.role, SegmentRole::Call | SegmentRole::Data | SegmentRole::Resent)
 }
 
-fn outcome(run: &Run<'_, '_>, span: &Span, is_write: bool) -> String {
+fn outcome(run: &ParsedRun<'_, '_>, span: &Span, is_write: bool) -> String {
     let mut text = match span.answer {
-        Answer::Unknown => return "called now; its outcome is unknown".to_owned(),
-        Answer::Failed => "reported as failed",
-        Answer::Returned if is_write => "acknowledged",
-        Answer::Returned => "answered",
+        SpanEnd::Unknown => return "called now; its outcome is unknown".to_owned(),
+        SpanEnd::Failed => "reported as failed",
+        SpanEnd::Returned if is_write => "acknowledged",
+        SpanEnd::Returned => "answered",
     }
     .to_owned();
     let at = |event: usize| run.trace.events[event].at;
@@ -190,7 +196,7 @@ fn outcome(run: &Run<'_, '_>, span: &Span, is_write: bool) -> String {
 }
 
 /// Says how a server relates to the latest known leader at an event.
-fn role(run: &Run<'_, '_>, server: usize, event: usize) -> &'static str {
+fn role(run: &ParsedRun<'_, '_>, server: usize, event: usize) -> &'static str {
     // Numbered servers whose names differ otherwise, such as `a1` and `b1`, belong to groups with their own leaders.
     let group = |node| {
         let name = run.trace.called(node).to_string();

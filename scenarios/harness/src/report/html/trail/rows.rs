@@ -7,12 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use stormglass_checker::Sort;
 
-use super::actions::Action;
-use super::suspects::Suspect;
+use super::actions::NodeOutput;
+use super::suspects::SuspectedFault;
 use super::values::find;
-use crate::report::html::steps::{Run, describe_fault};
+use crate::report::html::steps::{ParsedRun, describe_fault};
 use crate::report::html::words::{cut, time};
-use crate::support::log_line::Level;
+use crate::support::log_line::LogLevel;
 
 /// The maximum number of rows that are visible when the report opens; about one screenful.
 const SHOWN: usize = 17;
@@ -43,14 +43,14 @@ pub(in crate::report) struct Row {
     pub(in crate::report) is_shown: bool,
     #[serde(skip)]
     pub(in crate::report) event: usize,
-    pub(super) level: Level,
-    pub(super) rank: Rank,
+    pub(super) level: LogLevel,
+    pub(super) rank: RowRank,
 }
 
 /// Why a row is in a trail, from the least important reason to the most important one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Rank {
+pub(super) enum RowRank {
     /// The row repeats the text of an earlier row from the same node.
     Repetition,
     /// The row is a reply that repeats the value from its request.
@@ -71,17 +71,17 @@ pub(super) enum Rank {
 
 /// Builds the rows of a trail in chronological order. `mentions` must be in that order too.
 pub(super) fn rows(
-    run: &Run<'_, '_>,
-    actions: &[Action],
-    mentions: &[&Action],
-    suspects: &[Suspect<'_>],
+    run: &ParsedRun<'_, '_>,
+    actions: &[NodeOutput],
+    mentions: &[&NodeOutput],
+    suspects: &[SuspectedFault<'_>],
     value: Option<&str>,
 ) -> Vec<Row> {
     let at = |event: usize| run.trace.events[event].at;
     let mut rows = BTreeMap::new();
     for (index, mention) in mentions.iter().enumerate() {
         let mut row = Row::of(run, mention, value);
-        let is_same = |other: &&&Action| {
+        let is_same = |other: &&&NodeOutput| {
             other.node == mention.node
                 && other.text == mention.text
                 && other.transfer.map(|it| it.to) == row.to
@@ -91,13 +91,13 @@ pub(super) fn rows(
         let request = mention.transfer.and_then(|transfer| transfer.request);
         let is_echo = request.zip(value).is_some_and(|(it, value)| find(&actions[it].text, value).is_some());
         row.rank = match earlier {
-            _ if index == 0 || index + 1 == mentions.len() => Rank::Notable,
-            2.. => Rank::Repetition,
-            _ if !row.remarks.is_empty() => Rank::Notable,
-            _ if is_echo => Rank::Echo,
-            _ if total > 1 && row.to.is_some() => Rank::Notable,
-            1 => Rank::Repetition,
-            0 => Rank::Mention,
+            _ if index == 0 || index + 1 == mentions.len() => RowRank::Notable,
+            2.. => RowRank::Repetition,
+            _ if !row.remarks.is_empty() => RowRank::Notable,
+            _ if is_echo => RowRank::Echo,
+            _ if total > 1 && row.to.is_some() => RowRank::Notable,
+            1 => RowRank::Repetition,
+            0 => RowRank::Mention,
         };
         row.remarks.extend((total > 1).then(|| format!("{} of {total} times", earlier + 1)));
         rows.insert(mention.event, row);
@@ -111,7 +111,7 @@ pub(super) fn rows(
     // Add errors that a node logged just after mentioning the value. They are probably related,
     // although a stack trace rarely contains the value itself.
     let mut errors = BTreeSet::new();
-    for error in actions.iter().filter(|it| it.level >= Level::Error && it.node != run.past.node) {
+    for error in actions.iter().filter(|it| it.level >= LogLevel::Error && it.node != run.past.node) {
         let is_near = |event: usize| event < error.event && at(error.event).abs_diff(at(event)) <= ERROR_GAP;
         if mentions.iter().any(|mention| mention.node == error.node && is_near(mention.event))
             && errors.insert(&error.text)
@@ -119,19 +119,19 @@ pub(super) fn rows(
             rows.entry(error.event).or_insert_with(|| Row::of(run, error, value));
         }
     }
-    for Suspect { fault, node, .. } in suspects {
-        let before = |action: &&Action| action.event_on(*node).filter(|event| *event < fault.first);
+    for SuspectedFault { fault, node, .. } in suspects {
+        let before = |action: &&NodeOutput| action.event_on(*node).filter(|event| *event < fault.first);
         let steps = actions.iter().filter(|it| it.text.len() >= MIN_STEP && before(it).is_some());
         if let Some(step) = steps.max_by_key(before) {
             let row = rows.entry(step.event).or_insert_with(|| Row::of(run, step, value));
-            row.rank = Rank::LastStep;
+            row.rank = RowRank::LastStep;
             row.remarks.push(format!("last event of {} before the fault", run.trace.called(*node)));
             row.remarks.dedup();
         }
         let text = describe_fault(run, fault);
         let action =
-            Action { event: fault.first, node: fault.node, text, level: Level::Info, transfer: None };
-        rows.insert(fault.first, Row { rank: Rank::Fault, ..Row::of(run, &action, None) });
+            NodeOutput { event: fault.first, node: fault.node, text, level: LogLevel::Info, transfer: None };
+        rows.insert(fault.first, Row { rank: RowRank::Fault, ..Row::of(run, &action, None) });
     }
     let mut rows = Vec::from_iter(rows.into_values());
     let distance = |row: &Row| suspects.iter().map(|it| at(it.fault.first).abs_diff(row.at)).min();
@@ -142,7 +142,13 @@ pub(super) fn rows(
 }
 
 impl Row {
-    pub(super) fn new(run: &Run<'_, '_>, event: usize, node: usize, rank: Rank, text: String) -> Row {
+    pub(super) fn new(
+        run: &ParsedRun<'_, '_>,
+        event: usize,
+        node: usize,
+        rank: RowRank,
+        text: String,
+    ) -> Row {
         let at = run.trace.events[event].at;
         Row {
             at,
@@ -152,12 +158,12 @@ impl Row {
             text,
             remarks: Vec::new(),
             is_shown: false,
-            level: Level::Info,
+            level: LogLevel::Info,
             rank,
         }
     }
 
-    fn of(run: &Run<'_, '_>, action: &Action, value: Option<&str>) -> Row {
+    fn of(run: &ParsedRun<'_, '_>, action: &NodeOutput, value: Option<&str>) -> Row {
         let at = run.trace.events[action.event].at;
         let fate = action.transfer.and_then(|transfer| match transfer.arrived {
             None => Some("never arrived".to_owned()),
@@ -171,7 +177,7 @@ impl Row {
             to: action.transfer.map(|transfer| transfer.to),
             remarks: Vec::from_iter(fate),
             level: action.level,
-            ..Row::new(run, action.event, action.node, Rank::Mention, excerpt(&action.text, value))
+            ..Row::new(run, action.event, action.node, RowRank::Mention, excerpt(&action.text, value))
         }
     }
 }

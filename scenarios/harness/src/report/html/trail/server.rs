@@ -6,16 +6,16 @@ use std::ops::Range;
 use stormglass_checker::Sort;
 
 use super::operations::answering_server;
-use super::rows::{Rank, Row};
-use crate::report::html::files::{Effect, FileOperation, Files};
+use super::rows::{Row, RowRank};
+use crate::report::html::files::{FileActivity, FileEffect, FileOperation};
 use crate::report::html::key_lines::tells_of_loss;
-use crate::report::html::log_entries::Entry;
-use crate::report::html::messages::Message;
-use crate::report::html::segments::Role;
-use crate::report::html::spans::{Answer, Outage, Span, What};
+use crate::report::html::log_entries::LogEntry;
+use crate::report::html::messages::TracedMessage;
+use crate::report::html::segments::SegmentRole;
+use crate::report::html::spans::{OutageKind, Span, SpanEnd, SpanKind};
 use crate::report::html::steps::disks::operation;
-use crate::report::html::steps::{Run, describe_fault};
-use crate::report::html::trace::Kind;
+use crate::report::html::steps::{ParsedRun, describe_fault};
+use crate::report::html::trace::EventKind;
 use crate::report::html::words::{cut, time, without_hex};
 
 /// The most disk operations that are shown in a row.
@@ -35,39 +35,39 @@ const WORK: u64 = 30_000_000;
 /// The working directory of the nodes of a story file, which rows leave out.
 const FOLDER: &str = " /story/";
 
-pub(super) struct Server<'a> {
-    run: &'a Run<'a, 'a>,
+pub(super) struct ServerRows<'a> {
+    run: &'a ParsedRun<'a, 'a>,
     pub(super) node: usize,
-    files: Files,
-    logs: Vec<&'a Entry>,
+    files: FileActivity,
+    logs: Vec<&'a LogEntry>,
     /// Its messages from and to other servers.
-    messages: Vec<&'a Message>,
+    messages: Vec<&'a TracedMessage>,
 }
 
 /// A crash, a power loss or an exit, with what came right before and after it.
-pub(super) struct Stop {
+pub(super) struct ServerStop {
     pub(super) event: usize,
     /// The number of signs that it has to do with the failure.
     pub(super) weight: usize,
     pub(super) rows: Vec<Row>,
 }
 
-impl<'a> Server<'a> {
+impl<'a> ServerRows<'a> {
     pub(super) fn new(
-        run: &'a Run<'a, 'a>,
-        logs: &'a [Entry],
+        run: &'a ParsedRun<'a, 'a>,
+        logs: &'a [LogEntry],
         node: usize,
         servers: &BTreeSet<usize>,
-    ) -> Server<'a> {
-        let is_with_peer = |it: &&Message| {
-            matches!(it.role, Role::Data | Role::Resent)
+    ) -> ServerRows<'a> {
+        let is_with_peer = |it: &&TracedMessage| {
+            matches!(it.role, SegmentRole::Data | SegmentRole::Resent)
                 && (it.from == node) != (it.to == node)
                 && servers.is_superset(&[it.from, it.to].into())
         };
-        Server {
+        ServerRows {
             run,
             node,
-            files: Files::of(run.trace, node, run.past.end),
+            files: FileActivity::of(run.trace, node, run.past.end),
             logs: logs
                 .iter()
                 .filter(|it| it.node == node && it.event < run.past.end && !it.is_shown_elsewhere)
@@ -99,7 +99,7 @@ impl<'a> Server<'a> {
         rows.extend(self.last_answer(&life));
         // What it has written in a partition may be unknown to the others.
         let is_cut = |it: &&Span| {
-            it.node == self.node && it.outage == Some(Outage::CutOff) && life.contains(&it.first)
+            it.node == self.node && it.outage == Some(OutageKind::CutOff) && life.contains(&it.first)
         };
         if let Some(partition) = self.run.spans.iter().rfind(is_cut) {
             rows.extend(self.last_changes(&(partition.first..partition.last.unwrap_or(end))));
@@ -110,7 +110,7 @@ impl<'a> Server<'a> {
     /// Returns the last operation that the server has answered, if it is among the last ones of all.
     fn last_answer(&self, events: &Range<usize>) -> Option<Row> {
         let has_returned =
-            |it: &&Span| it.answer == Answer::Returned && it.last.is_some_and(|at| events.contains(&at));
+            |it: &&Span| it.answer == SpanEnd::Returned && it.last.is_some_and(|at| events.contains(&at));
         let mut returned = Vec::from_iter(self.run.spans.iter().filter(has_returned));
         returned.order_by_key(|it| it.last);
         let last = returned
@@ -119,15 +119,15 @@ impl<'a> Server<'a> {
             .take(LAST_ANSWERS)
             .find(|it| answering_server(self.run, it) == Some(self.node))?;
         let (server, called) = (self.run.trace.called(self.node), time(self.at(last.first)));
-        let row = Row::new(self.run, last.last?, last.node, Rank::Operation, cut(&last.text, 80));
+        let row = Row::new(self.run, last.last?, last.node, RowRank::Operation, cut(&last.text, 80));
         Some(Row { remarks: vec![format!("called at {called}, answered by {server}")], ..row })
     }
 
-    pub(super) fn stops(&self) -> Vec<Stop> {
+    pub(super) fn stops(&self) -> Vec<ServerStop> {
         let is_stop = |it: &&Span| {
             it.node == self.node
                 && self.at(it.first) < self.at(self.run.past.end)
-                && (it.outage == Some(Outage::Down) || it.what == What::Exit)
+                && (it.outage == Some(OutageKind::Down) || it.what == SpanKind::Exit)
         };
         self.run
             .spans
@@ -140,7 +140,7 @@ impl<'a> Server<'a> {
     }
 
     /// Returns `None` if the server has not started again, since what it left behind then had no effect.
-    fn stop(&self, span: &Span) -> Option<Stop> {
+    fn stop(&self, span: &Span) -> Option<ServerStop> {
         let event = span.first;
         let restart = self.starts().find(|start| (event..self.run.past.end).contains(start))?;
         let life = self.start_before(event)..event;
@@ -155,8 +155,8 @@ impl<'a> Server<'a> {
         let signs = [is_interrupted, !losses.is_empty(), complaint.is_some(), is_failing, is_last];
 
         let mut rows = vec![match span.what {
-            What::Exit => self.row(event, Rank::Notable, span.text.clone()),
-            _ => self.row(event, Rank::Fault, describe_fault(self.run, span)),
+            SpanKind::Exit => self.row(event, RowRank::Notable, span.text.clone()),
+            _ => self.row(event, RowRank::Fault, describe_fault(self.run, span)),
         }];
         rows.extend(
             changes
@@ -165,7 +165,7 @@ impl<'a> Server<'a> {
                 .chain(self.last_exchange(&life))
                 .chain(self.last_lines(event, 1)),
         );
-        rows.push(self.row(restart, Rank::Step, "restarts".to_owned()));
+        rows.push(self.row(restart, RowRank::Step, "restarts".to_owned()));
         let lines = &recovery[complaint.unwrap_or(0)..];
         rows.extend(
             lines.iter().take(if complaint.is_some() { FIRST_LINES } else { 1 }).map(|it| self.log_row(it)),
@@ -174,15 +174,15 @@ impl<'a> Server<'a> {
         if let (Some(_), [first, second, ..]) = (complaint, lines) {
             rows.extend(self.last_changes(&(first.event..second.event)));
         }
-        Some(Stop { event, weight: signs.into_iter().filter(|sign| *sign).count(), rows })
+        Some(ServerStop { event, weight: signs.into_iter().filter(|sign| *sign).count(), rows })
     }
 
     /// Returns what a power loss took from the files that the server reads afterwards, and how they were written.
     fn losses(&self, downtime: Range<usize>) -> Vec<Row> {
         let trace = self.run.trace;
         let mut rows = Vec::new();
-        for event in
-            downtime.filter(|it| trace.events[*it].kind == Kind::Disk && trace.events[*it].node == self.node)
+        for event in downtime
+            .filter(|it| trace.events[*it].kind == EventKind::Disk && trace.events[*it].node == self.node)
         {
             let detail = trace.detail(event);
             // Each line begins with the path of a file.
@@ -193,7 +193,7 @@ impl<'a> Server<'a> {
                 .filter_map(|it| it.split_once(' '));
             for (path, loss) in lines.filter(|(path, _)| self.files.is_read_after(path, event)).take(LOSSES) {
                 let text = format!("power loss: {path} {}", cut(&without_hex(loss), 160));
-                rows.push(self.row(event, Rank::Removal, text.replace(FOLDER, " ")));
+                rows.push(self.row(event, RowRank::Removal, text.replace(FOLDER, " ")));
                 rows.extend(self.files.history(path, event).into_iter().filter_map(|it| self.disk_row(it)));
             }
         }
@@ -202,27 +202,32 @@ impl<'a> Server<'a> {
 
     /// Returns the last piece of work on the disk, the latest operation first.
     fn last_changes(&self, events: &Range<usize>) -> Vec<Row> {
-        let changes =
-            self.files.0.iter().rev().filter(|it| events.contains(&it.event) && it.effect != Effect::Reads);
+        let changes = self
+            .files
+            .0
+            .iter()
+            .rev()
+            .filter(|it| events.contains(&it.event) && it.effect != FileEffect::Reads);
         let mut rows = Vec::from_iter(changes.filter_map(|it| self.disk_row(it)).take(OPERATIONS));
         let end = rows.first().map_or(0, |last| last.at);
         // On a slow disk the work takes longer, but the server is silent meanwhile.
         let sent = self
             .messages
             .iter()
-            .rfind(|it| it.from == self.node && it.role == Role::Data && it.sent < events.end);
+            .rfind(|it| it.from == self.node && it.role == SegmentRole::Data && it.sent < events.end);
         rows.retain(|row| row.at + WORK >= end || sent.is_some_and(|it| it.sent < row.event));
         rows
     }
 
     /// Returns the last message to another server, and the one that it probably answers.
     fn last_exchange(&self, events: &Range<usize>) -> Vec<Row> {
-        let is_sent =
-            |it: &&&Message| it.from == self.node && it.role == Role::Data && events.contains(&it.sent);
+        let is_sent = |it: &&&TracedMessage| {
+            it.from == self.node && it.role == SegmentRole::Data && events.contains(&it.sent)
+        };
         let Some(last) = self.messages.iter().rfind(is_sent) else { return Vec::new() };
         let text = format!("sends {} to {}", self.content(last), self.run.trace.called(last.to));
         let request = self.last_arrival(&(events.start..last.sent));
-        request.into_iter().chain([self.row(last.sent, Rank::Step, text)]).collect()
+        request.into_iter().chain([self.row(last.sent, RowRank::Step, text)]).collect()
     }
 
     /// Returns the message that arrived right before the end of these events.
@@ -233,10 +238,10 @@ impl<'a> Server<'a> {
             .filter(|it| it.to == self.node && it.arrived.is_some_and(|at| events.contains(&at)));
         let last = arrivals.max_by_key(|it| it.arrived)?;
         let text = format!("receives {} from {}", self.content(last), self.run.trace.called(last.from));
-        Some(self.row(last.arrived?, Rank::Step, text)).filter(|row| row.at + WORK >= self.at(events.end))
+        Some(self.row(last.arrived?, RowRank::Step, text)).filter(|row| row.at + WORK >= self.at(events.end))
     }
 
-    fn content(&self, message: &Message) -> String {
+    fn content(&self, message: &TracedMessage) -> String {
         match self.run.trace.detail(message.sent).payload {
             text if text.starts_with('"') => cut(&text, 60),
             _ => format!("a packet of {} bytes", message.bytes),
@@ -245,7 +250,8 @@ impl<'a> Server<'a> {
 
     fn starts(&self) -> impl Iterator<Item = usize> {
         let trace = self.run.trace;
-        let own = trace.of_kind(Kind::Node).filter(|(_, it)| it.node == self.node).map(|(event, _)| event);
+        let own =
+            trace.of_kind(EventKind::Node).filter(|(_, it)| it.node == self.node).map(|(event, _)| event);
         own.filter(|event| matches!(&*trace.detail(*event).what, "start" | "restart"))
     }
 
@@ -259,17 +265,17 @@ impl<'a> Server<'a> {
             Some(from) => format!("rename {from} {}", text?),
             None => text.unwrap_or_else(|| format!("read {}", step.path)),
         };
-        Some(self.row(step.event, Rank::Step, text.replace(FOLDER, " ")))
+        Some(self.row(step.event, RowRank::Step, text.replace(FOLDER, " ")))
     }
 
-    fn log_row(&self, entry: &Entry) -> Row {
+    fn log_row(&self, entry: &LogEntry) -> Row {
         Row {
             level: entry.level,
-            ..self.row(entry.event, Rank::Mention, format!("logs: {}", cut(&entry.message, 160)))
+            ..self.row(entry.event, RowRank::Mention, format!("logs: {}", cut(&entry.message, 160)))
         }
     }
 
-    fn row(&self, event: usize, rank: Rank, text: String) -> Row {
+    fn row(&self, event: usize, rank: RowRank, text: String) -> Row {
         Row::new(self.run, event, self.node, rank, text)
     }
 

@@ -7,13 +7,13 @@ use std::ops::Range;
 
 use stormglass_checker::Sort;
 
-use super::actions::Action;
+use super::actions::NodeOutput;
 use super::values::has_sibling;
-use crate::report::html::messages::Message;
-use crate::report::html::segments::Role;
-use crate::report::html::spans::{Outage, Span, What};
-use crate::report::html::steps::Run;
-use crate::report::html::trace::Kind;
+use crate::report::html::messages::TracedMessage;
+use crate::report::html::segments::SegmentRole;
+use crate::report::html::spans::{OutageKind, Span, SpanKind};
+use crate::report::html::steps::ParsedRun;
+use crate::report::html::trace::EventKind;
 
 /// The maximum number of faults in a trail.
 const MAX_FAULTS: usize = 3;
@@ -27,7 +27,7 @@ const BLOCKS_WORK: f64 = 2.0;
 const DISTURBS_WORK: f64 = 1.0;
 const COINCIDES: f64 = 0.2;
 
-pub(super) struct Suspect<'a> {
+pub(super) struct SuspectedFault<'a> {
     pub(super) fault: &'a Span,
     /// The affected node. The trail shows the last thing that it did before the fault.
     pub(super) node: usize,
@@ -36,57 +36,54 @@ pub(super) struct Suspect<'a> {
 
 /// The period in which a node is assumed to process a value. It begins when the node mentions the
 /// value, and ends when it mentions a similar one, goes down, or `MAX_WORK` has passed.
-struct Work {
+struct ProcessingPeriod {
     node: usize,
     events: Range<usize>,
 }
 
 /// A message that was not delivered because of a partition or because its receiver was down.
-struct Blocked {
+struct BlockedMessage {
     ends: [usize; 2],
     event: usize,
-    outage: Outage,
+    outage: OutageKind,
 }
 
-fn blocked_messages(run: &Run<'_, '_>) -> Vec<Blocked> {
-    let blocked = |message: &Message| {
+fn blocked_messages(run: &ParsedRun<'_, '_>) -> Vec<BlockedMessage> {
+    let blocked = |message: &TracedMessage| {
         let ends = [message.from, message.to];
         match &message.lost {
             Some(loss) if matches!(&*loss.why, "Partition" | "CutInFlight") => {
-                Some(Blocked { ends, event: loss.at, outage: Outage::CutOff })
+                Some(BlockedMessage { ends, event: loss.at, outage: OutageKind::CutOff })
             }
             Some(loss) if !message.is_accident() => {
-                Some(Blocked { ends, event: loss.at, outage: Outage::Down })
+                Some(BlockedMessage { ends, event: loss.at, outage: OutageKind::Down })
             }
-            _ => matches!(message.role, Role::Refusal | Role::Reset).then_some(Blocked {
-                ends,
-                event: message.sent,
-                outage: Outage::Down,
-            }),
+            _ => matches!(message.role, SegmentRole::Refusal | SegmentRole::Reset)
+                .then_some(BlockedMessage { ends, event: message.sent, outage: OutageKind::Down }),
         }
     };
     run.messages.all.iter().filter_map(blocked).collect()
 }
 
-fn faults<'a>(run: &Run<'_, 'a>) -> impl Iterator<Item = &'a Span> {
+fn faults<'a>(run: &ParsedRun<'_, 'a>) -> impl Iterator<Item = &'a Span> {
     let end = run.past.end;
-    run.spans.iter().filter(move |span| span.what == What::Fault && span.first <= end)
+    run.spans.iter().filter(move |span| span.what == SpanKind::Fault && span.first <= end)
 }
 
 /// Returns the last faults before the failure, preferring those that took a node down.
-pub(super) fn latest<'a>(run: &Run<'_, 'a>) -> Vec<Suspect<'a>> {
-    let score = |fault: &Span| if fault.outage == Some(Outage::Down) { ENDS_WORK } else { BLOCKS_WORK };
-    best(faults(run).map(|fault| Suspect { fault, node: fault.node, score: score(fault) }).collect())
+pub(super) fn latest<'a>(run: &ParsedRun<'_, 'a>) -> Vec<SuspectedFault<'a>> {
+    let score = |fault: &Span| if fault.outage == Some(OutageKind::Down) { ENDS_WORK } else { BLOCKS_WORK };
+    best(faults(run).map(|fault| SuspectedFault { fault, node: fault.node, score: score(fault) }).collect())
 }
 
 /// Returns the faults that most likely disrupted the processing of `value`, judging by how soon
 /// they followed a mention of it.
 pub(super) fn of_value<'a>(
-    run: &Run<'_, 'a>,
-    actions: &[Action],
-    mentions: &[&Action],
+    run: &ParsedRun<'_, 'a>,
+    actions: &[NodeOutput],
+    mentions: &[&NodeOutput],
     value: &str,
-) -> Vec<Suspect<'a>> {
+) -> Vec<SuspectedFault<'a>> {
     let work = work(run, actions, mentions, value);
     let at = |event: usize| run.trace.events[event].at;
     // Closeness is 1 right after the node mentions the value, and 0.5 one second later.
@@ -99,21 +96,21 @@ pub(super) fn of_value<'a>(
     let suspect = |fault: &'a Span| {
         let during = fault.first..=fault.last.unwrap_or(run.past.end);
         let weight = match fault.outage {
-            Some(Outage::Down) => ENDS_WORK,
-            None if run.trace.events[fault.first].kind != Kind::Clock => DISTURBS_WORK,
+            Some(OutageKind::Down) => ENDS_WORK,
+            None if run.trace.events[fault.first].kind != EventKind::Clock => DISTURBS_WORK,
             _ => COINCIDES,
         };
         let mut suspect =
-            Suspect { fault, node: fault.node, score: weight * closeness(fault.node, fault.first) };
-        let is_its = |it: &&Blocked| {
+            SuspectedFault { fault, node: fault.node, score: weight * closeness(fault.node, fault.first) };
+        let is_its = |it: &&BlockedMessage| {
             fault.outage == Some(it.outage) && it.ends.contains(&fault.node) && during.contains(&it.event)
         };
-        for &Blocked { ends, event, .. } in blocked.iter().filter(is_its) {
+        for &BlockedMessage { ends, event, .. } in blocked.iter().filter(is_its) {
             for node in ends {
                 let score = BLOCKS_WORK * closeness(node, event);
                 if score > suspect.score {
-                    let node = if fault.outage == Some(Outage::CutOff) { node } else { fault.node };
-                    suspect = Suspect { fault, node, score };
+                    let node = if fault.outage == Some(OutageKind::CutOff) { node } else { fault.node };
+                    suspect = SuspectedFault { fault, node, score };
                 }
             }
         }
@@ -121,7 +118,7 @@ pub(super) fn of_value<'a>(
             && mentions.iter().any(|it| it.event >= fault.first);
         // Also suspect any later crash of a node that handled the value, since a crash can lose
         // data that was stored long before.
-        let may_lose = fault.outage == Some(Outage::Down)
+        let may_lose = fault.outage == Some(OutageKind::Down)
             && work.iter().any(|it| it.node == fault.node && it.events.start < fault.first);
         suspect.score += COINCIDES * f64::from(coincides || may_lose);
         // In a shrunk run, raise every fault's score, since the failure probably needs all that
@@ -132,7 +129,7 @@ pub(super) fn of_value<'a>(
     best(faults(run).map(suspect).collect())
 }
 
-fn best(mut suspects: Vec<Suspect<'_>>) -> Vec<Suspect<'_>> {
+fn best(mut suspects: Vec<SuspectedFault<'_>>) -> Vec<SuspectedFault<'_>> {
     suspects.order_by_key(|suspect| Reverse(suspect.fault.first));
     suspects.sort_by(|a, b| b.score.total_cmp(&a.score));
     let least = suspects.first().map_or(0.0, |best| best.score / 4.0);
@@ -144,18 +141,23 @@ fn best(mut suspects: Vec<Suspect<'_>>) -> Vec<Suspect<'_>> {
     suspects
 }
 
-fn work(run: &Run<'_, '_>, actions: &[Action], mentions: &[&Action], value: &str) -> Vec<Work> {
+fn work(
+    run: &ParsedRun<'_, '_>,
+    actions: &[NodeOutput],
+    mentions: &[&NodeOutput],
+    value: &str,
+) -> Vec<ProcessingPeriod> {
     let events = &run.trace.events;
     let siblings = Vec::from_iter(actions.iter().filter(|action| has_sibling(&action.text, value)));
     let mut all = Vec::new();
     for node in 0..run.trace.nodes.len() {
-        let stops = faults(run).filter(|it| it.node == node && it.outage == Some(Outage::Down));
+        let stops = faults(run).filter(|it| it.node == node && it.outage == Some(OutageKind::Down));
         let turns = siblings.iter().filter_map(|action| action.event_on(node));
         let ends = BTreeSet::from_iter(turns.chain(stops.map(|fault| fault.first + 1)));
         for start in mentions.iter().filter_map(|mention| mention.event_on(node)) {
             let expiry = events.partition_point(|it| it.at.saturating_sub(events[start].at) <= MAX_WORK);
             let end = ends.range(start + 1..).next().map_or(expiry, |end| expiry.min(*end));
-            all.push(Work { node, events: start..end });
+            all.push(ProcessingPeriod { node, events: start..end });
         }
     }
     all

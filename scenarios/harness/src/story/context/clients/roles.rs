@@ -6,7 +6,7 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 
 use super::ClientTracker;
-use crate::outcome::verdict::{Expectation, State};
+use crate::outcome::verdict::{Expectation, ProgramState};
 
 impl ClientTracker {
     pub(crate) fn runs_indefinitely(&self, node: NodeId) {
@@ -86,23 +86,23 @@ impl ClientTracker {
         }
     }
 
-    pub(crate) fn program_state(&self, node: NodeId) -> State {
+    pub(crate) fn program_state(&self, node: NodeId) -> ProgramState {
         let world = self.world;
         let has_ended = world.endings(node).last().is_some_and(|ending| ending.start == world.starts(node));
         if has_ended || self.state.borrow().finished.contains(&node) {
-            State::Ended
+            ProgramState::Ended
         } else if !world.is_up(node) || self.has_client_task(node) && world.starts(node) > 1 {
             // A restarted client counts as stopped, because its task is not started again.
-            State::Stopped
+            ProgramState::Stopped
         } else {
-            State::Running
+            ProgramState::Running
         }
     }
 
     pub(crate) fn running(&self, expectation: Expectation) -> impl Iterator<Item = NodeId> {
         let nodes = self.world.all_nodes();
         nodes.filter(move |node| {
-            self.expectation(*node) == expectation && self.program_state(*node) == State::Running
+            self.expectation(*node) == expectation && self.program_state(*node) == ProgramState::Running
         })
     }
 
@@ -126,7 +126,8 @@ impl ClientTracker {
     /// Returns whether all clients run indefinitely, and none has had an answer since the storm.
     pub(crate) fn awaits_answer(&self) -> bool {
         let is_waiting = |node| {
-            self.expectation(node) == Expectation::Workload && self.program_state(node) == State::Running
+            self.expectation(node) == Expectation::Workload
+                && self.program_state(node) == ProgramState::Running
         };
         self.state.borrow().answers_at_calm.is_some_and(|before| before == self.answers())
             && self.client_nodes().next().is_some()

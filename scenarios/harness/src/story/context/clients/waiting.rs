@@ -7,7 +7,7 @@ use stormglass_sim::time::{sleep, timeout};
 use stormglass_sim::{NodeId, Schedule};
 
 use super::ClientTracker;
-use crate::outcome::verdict::{Expectation, State};
+use crate::outcome::verdict::{Expectation, ProgramState};
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::units::span;
 
@@ -27,7 +27,7 @@ const GRACE: Duration = Duration::from_secs(1);
 
 /// What a story waits for.
 #[derive(Clone, Copy)]
-enum Goal<'a> {
+enum WaitGoal<'a> {
     Clients,
     Condition(&'a dyn Fn() -> bool),
 }
@@ -42,7 +42,8 @@ impl ClientTracker {
     }
 
     pub(crate) async fn await_all(&self, within: Duration) {
-        self.wait_for(within, "every client finishes", Goal::Clients, &|| self.unfinished(), &Vec::new).await;
+        self.wait_for(within, "every client finishes", WaitGoal::Clients, &|| self.unfinished(), &Vec::new)
+            .await;
     }
 
     /// The non-generic body of [`converges`](crate::Stage::converges), so that it is compiled once. `stuck`
@@ -55,14 +56,14 @@ impl ClientTracker {
         describe: &dyn Fn() -> String,
         stuck: &dyn Fn() -> Vec<String>,
     ) {
-        self.wait_for(within, claim, Goal::Condition(condition), describe, stuck).await;
+        self.wait_for(within, claim, WaitGoal::Condition(condition), describe, stuck).await;
     }
 
     async fn wait_for(
         &self,
         within: Duration,
         claim: &str,
-        goal: Goal<'_>,
+        goal: WaitGoal<'_>,
         describe: &dyn Fn() -> String,
         stuck: &dyn Fn() -> Vec<String>,
     ) {
@@ -88,20 +89,20 @@ impl ClientTracker {
         state.longest_wait = Some(state.longest_wait.unwrap_or_default().max(took));
     }
 
-    fn has_reached(&self, goal: Goal<'_>) -> bool {
+    fn has_reached(&self, goal: WaitGoal<'_>) -> bool {
         match goal {
-            Goal::Clients => {
+            WaitGoal::Clients => {
                 self.state.borrow().unfinished_clients().next().is_none()
                     && self.unfinished_programs().is_empty()
             }
-            Goal::Condition(condition) => condition(),
+            WaitGoal::Condition(condition) => condition(),
         }
     }
 
     /// Sleeps until the next poll that can find a goal reached, or the time `left` used up.
-    async fn next_poll(&self, goal: Goal<'_>, left: Duration) {
+    async fn next_poll(&self, goal: WaitGoal<'_>, left: Duration) {
         let began = self.world.now();
-        if matches!(goal, Goal::Clients) && self.skips_polls() {
+        if matches!(goal, WaitGoal::Clients) && self.skips_polls() {
             let clients = poll_fn(|cx| self.state.borrow_mut().poll_clients(cx));
             _ = timeout(left.min(LONGEST_SLEEP), clients).await;
         }
@@ -143,7 +144,7 @@ impl ClientTracker {
     async fn administrators_finish(&self, limit: Duration) {
         let administrators = self.state.borrow().administrators.clone();
         let is_busy = |node: &NodeId| {
-            self.expectation(*node) == Expectation::Job && self.program_state(*node) == State::Running
+            self.expectation(*node) == Expectation::Job && self.program_state(*node) == ProgramState::Running
         };
         self.run_while(DEADLINE, limit, &|| administrators.iter().any(is_busy)).await;
         for node in administrators.into_iter().filter(is_busy) {

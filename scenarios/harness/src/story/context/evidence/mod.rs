@@ -16,7 +16,7 @@ use stormglass_sim::{NodeId, World};
 use super::RunSetup;
 use crate::history::dispute::Dispute;
 use crate::outcome::verdict::{self, Evidence};
-use crate::outcome::{Clue, EventCounts, Examination, Failure, Gap, Verdict, Violation};
+use crate::outcome::{Clue, EventCounts, Examination, Failure, MissingEvidence, Verdict, Violation};
 
 /// The maximum number of failures to which the step that ends a run may add more.
 const MAX_FAILURES: usize = 20;
@@ -108,7 +108,7 @@ impl RunEvidence {
     }
 
     /// Records that the run lacks this evidence for a pass.
-    pub fn add_gap(&self, gap: Gap) {
+    pub fn add_gap(&self, gap: MissingEvidence) {
         self.record(|facts| facts.add_gap(gap));
     }
 

@@ -5,7 +5,7 @@ use std::future::pending;
 use futures::future::{LocalBoxFuture, join_all};
 
 use super::RunEvidence;
-use crate::outcome::verdict::{Subject, keeps_failing};
+use crate::outcome::verdict::{ProcessKind, keeps_failing};
 use crate::outcome::{Failure, Verdict, Violation};
 
 impl RunEvidence {
@@ -39,7 +39,7 @@ impl RunEvidence {
 
     /// Returns the nodes that keep failing, and the processes with these names. Clients and the
     /// replicas of a failing node are left out, since they probably wait for it.
-    fn suspects(&self, stuck: &[String]) -> Vec<Suspect> {
+    fn suspects(&self, stuck: &[String]) -> Vec<StuckProcess> {
         let now = self.world.now();
         let state = &mut *self.state.borrow_mut();
         let processes = &mut state.collected.facts.processes;
@@ -50,9 +50,9 @@ impl RunEvidence {
         let failing = Vec::from_iter(processes.iter().filter(|it| keeps_failing(it)));
         let mut suspects = Vec::new();
         for (index, process) in processes.iter().enumerate() {
-            let is_explained = failing
-                .iter()
-                .any(|it| process.subject == Subject::Client || it.identity_role == process.identity_role);
+            let is_explained = failing.iter().any(|it| {
+                process.subject == ProcessKind::Client || it.identity_role == process.identity_role
+            });
             let error = if keeps_failing(process) {
                 process.last_exit_message()
             } else if stuck.contains(&process.name) && !is_explained {
@@ -62,21 +62,21 @@ impl RunEvidence {
                 continue;
             };
             let last_line = process.last_exit_line().filter(|_| keeps_failing(process));
-            suspects.push(Suspect { role: process.identity_role.clone(), error, last_line });
+            suspects.push(StuckProcess { role: process.identity_role.clone(), error, last_line });
         }
         suspects
     }
 }
 
 /// A process that is stuck.
-struct Suspect {
+struct StuckProcess {
     role: String,
     error: Option<String>,
     last_line: Option<String>,
 }
 
 /// Returns a failure for each suspect. One that printed no error is left out if another of its role did.
-fn failures(claim: &str, witness: String, suspects: Vec<Suspect>) -> Vec<Failure> {
+fn failures(claim: &str, witness: String, suspects: Vec<StuckProcess>) -> Vec<Failure> {
     let failure = Failure::new(Verdict::Liveness, Violation::new("converges", claim, witness));
     if suspects.is_empty() {
         return vec![failure];

@@ -12,11 +12,11 @@ use futures::FutureExt;
 use stormglass_sim::{NodeId, World};
 
 use super::{ClientTracker, RunEvidence, RunSetup};
-use crate::faults::actions::{Action, Actions, Changes};
+use crate::faults::actions::{Action, Actions, MembershipHooks};
 use crate::faults::administrator::Administrator;
-use crate::faults::log::Record;
-use crate::faults::membership::{Membership, Roster};
-use crate::faults::state::{Failover, Hooks, Progress, Shared};
+use crate::faults::log::FaultLog;
+use crate::faults::membership::{MemberList, Membership};
+use crate::faults::state::{Failover, FaultHooks, StormState, WorkloadProgress};
 use crate::weather::Kind;
 
 /// The owner of a run's faults. It shares their state only with the injectors and administrators that it creates.
@@ -27,7 +27,7 @@ pub struct FaultControl {
     setup: Rc<RunSetup>,
     evidence: Rc<RunEvidence>,
     clients: Rc<ClientTracker>,
-    storm: Rc<RefCell<Shared>>,
+    storm: Rc<RefCell<StormState>>,
     storm_ended_at: Cell<Option<Duration>>,
 }
 
@@ -41,11 +41,11 @@ impl FaultControl {
         Self { world, setup, evidence, clients, storm: Rc::default(), storm_ended_at: Cell::default() }
     }
 
-    fn with<R>(&self, act: impl FnOnce(&mut Shared) -> R) -> R {
+    fn with<R>(&self, act: impl FnOnce(&mut StormState) -> R) -> R {
         act(&mut self.storm.borrow_mut())
     }
 
-    pub(crate) fn hooks(&self, set: impl FnOnce(&mut Hooks)) {
+    pub(crate) fn hooks(&self, set: impl FnOnce(&mut FaultHooks)) {
         self.with(|storm| set(&mut storm.hooks));
     }
 
@@ -53,7 +53,7 @@ impl FaultControl {
         self.with(|storm| act(&mut storm.actions))
     }
 
-    pub(crate) fn progress<R>(&self, act: impl FnOnce(&mut Progress) -> R) -> R {
+    pub(crate) fn progress<R>(&self, act: impl FnOnce(&mut WorkloadProgress) -> R) -> R {
         self.with(|storm| act(&mut storm.progress))
     }
 
@@ -141,7 +141,7 @@ impl FaultControl {
     }
 
     /// Lets these servers leave and join their cluster.
-    pub fn set_membership(&self, rules: Membership, servers: &[NodeId], changes: Changes) {
+    pub fn set_membership(&self, rules: Membership, servers: &[NodeId], changes: MembershipHooks) {
         self.administrator().manage(rules, servers, changes);
     }
 
@@ -152,11 +152,11 @@ impl FaultControl {
 
     /// Returns whether the cluster may just have removed a server.
     pub fn is_leaving(&self, server: NodeId) -> bool {
-        self.roster().was_leaving(server, self.world.now())
+        self.member_list().was_leaving(server, self.world.now())
     }
 
-    pub(crate) fn roster(&self) -> Rc<Roster> {
-        self.with(|storm| storm.topology.roster.clone())
+    pub(crate) fn member_list(&self) -> Rc<MemberList> {
+        self.with(|storm| storm.topology.member_list.clone())
     }
 
     pub(crate) fn administrator(&self) -> Administrator {
@@ -168,12 +168,12 @@ impl FaultControl {
         self.with(|storm| output.clone_into(&mut storm.actions.output));
     }
 
-    pub(crate) fn log(&self) -> Ref<'_, Record> {
+    pub(crate) fn log(&self) -> Ref<'_, FaultLog> {
         Ref::map(self.storm.borrow(), |storm| &storm.record)
     }
 
     /// Takes the log when the run is over, and drops the rest of the state.
-    pub(crate) fn take_log(&self) -> Record {
+    pub(crate) fn take_log(&self) -> FaultLog {
         self.storm.take().record
     }
 }

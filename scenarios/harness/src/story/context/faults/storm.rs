@@ -10,13 +10,13 @@ use stormglass_sim::activity::{Phase, include_native_nodes};
 
 use super::FaultControl;
 use crate::faults::inject::Injector;
-use crate::faults::log::Missed;
+use crate::faults::log::SkipReason;
 use crate::faults::plan::ending::{FinalRestart, final_outage};
 use crate::faults::plan::repeat::stretch;
-use crate::faults::plan::timeline::{Timed, Timeline};
-use crate::faults::plan::{Context, Plan};
+use crate::faults::plan::timeline::{TimedFault, Timeline};
+use crate::faults::plan::{PlanInputs, StormPlan};
 use crate::faults::topology::Topology;
-use crate::outcome::Gap;
+use crate::outcome::MissingEvidence;
 use crate::support::fault_table::FaultName;
 use crate::support::streams::happens;
 use crate::weather::{Kind, Strike, Target, Weather};
@@ -39,11 +39,11 @@ impl FaultControl {
             let has_workload = self.with(|it| it.has_workload);
             let checks_progress = self.with(|it| it.progress.is_checked);
             let actions = &self.with(|it| Vec::from_iter(it.actions.all.keys().cloned()));
-            let context = Context { world, weather, topology, actions, has_workload, checks_progress };
+            let context = PlanInputs { world, weather, topology, actions, has_workload, checks_progress };
             self.with(|storm| storm.record.enabled.extend(Kind::all().filter(|kind| weather.has(*kind))));
             let plan = self.plan(&context, dependencies);
             let context =
-                Context { topology: &topology.clone().sparing(world, &plan.script.spared), ..context };
+                PlanInputs { topology: &topology.clone().sparing(world, &plan.script.spared), ..context };
             let restart = plan.script.final_restart.and_then(|first| FinalRestart::new(&context, first));
             self.with(|storm| storm.final_restart = restart);
             self.follow(plan, context.topology, Some(&weather)).await;
@@ -56,8 +56,8 @@ impl FaultControl {
         })
     }
 
-    fn plan(&self, context: &Context<'_>, dependencies: &[NodeId]) -> Plan {
-        let (Context { world, weather, topology, .. }, rules) = (context, &self.setup.options);
+    fn plan(&self, context: &PlanInputs<'_>, dependencies: &[NodeId]) -> StormPlan {
+        let (PlanInputs { world, weather, topology, .. }, rules) = (context, &self.setup.options);
         if self.setup.story.edition.has_fault_strategies {
             include_native_nodes();
         }
@@ -65,17 +65,17 @@ impl FaultControl {
         if !self.setup.story.edition.has_fault_strategies
             && !topology.servers.iter().any(|it| world.is_executable(*it))
         {
-            let mut plan = Plan::without_strategy(context);
+            let mut plan = StormPlan::without_strategy(context);
             plan.script.final_restart = final_restart;
             return plan;
         }
         // A finding makes these draws too, because some of its tries copy them.
-        let mut plan = Plan::for_dependencies(context, rules.strategy, dependencies)
-            .unwrap_or_else(|| Plan::with_strategy(context, rules.strategy));
+        let mut plan = StormPlan::for_dependencies(context, rules.strategy, dependencies)
+            .unwrap_or_else(|| StormPlan::with_strategy(context, rules.strategy));
         plan.script.final_restart = final_restart.filter(|_| !plan.script.has_own_length);
         let number = self.with(|storm| storm.record.scripts.len());
         if let Some(script) = rules.scripts.get(number) {
-            plan = Plan::of_script(script.clone(), weather);
+            plan = StormPlan::of_script(script.clone(), weather);
         }
         if let Some(mut faults) = rules.steps.clone() {
             faults.retain(|it| it.storm == number && weather.may_repeat(it.kind));
@@ -87,12 +87,13 @@ impl FaultControl {
     }
 
     pub(crate) async fn inject(&self, strikes: Vec<Strike>, servers: &[NodeId], clients: &[NodeId]) {
-        self.follow(Plan::of_timeline(self.timed(strikes)), &self.topology(servers, clients), None).await;
+        self.follow(StormPlan::of_timeline(self.timed(strikes)), &self.topology(servers, clients), None)
+            .await;
         self.end_storm();
     }
 
-    fn timed(&self, strikes: Vec<Strike>) -> Vec<Timed> {
-        strikes.into_iter().map(|strike| Timed::fixed(self.world, strike)).collect()
+    fn timed(&self, strikes: Vec<Strike>) -> Vec<TimedFault> {
+        strikes.into_iter().map(|strike| TimedFault::fixed(self.world, strike)).collect()
     }
 
     fn topology(&self, servers: &[NodeId], clients: &[NodeId]) -> Topology {
@@ -105,7 +106,7 @@ impl FaultControl {
 
     fn follow<'a>(
         &self,
-        plan: Plan,
+        plan: StormPlan,
         topology: &Topology,
         weather: Option<&'a Weather>,
     ) -> LocalBoxFuture<'a, ()> {
@@ -125,8 +126,8 @@ impl FaultControl {
     fn end_storm(&self) {
         for missed in self.with(|storm| std::mem::take(&mut storm.record.missed)) {
             let gap = match missed {
-                Missed::Line(text) => Gap::TriggerUnmatched { text },
-                Missed::Role(role) => Gap::RoleVacant { role: role.into() },
+                SkipReason::Line(text) => MissingEvidence::TriggerUnmatched { text },
+                SkipReason::Role(role) => MissingEvidence::RoleVacant { role: role.into() },
             };
             self.evidence.add_gap(gap);
         }
