@@ -51,9 +51,9 @@ pub(crate) struct BudgetGate {
 
 impl BudgetGate {
     /// `stories` have runs if the campaign was resumed.
-    pub(crate) fn new(plan: &CampaignPlan, stories: Vec<StoryCost>, now: TimeSpent) -> BudgetGate {
+    pub(crate) fn new(plan: &CampaignPlan, stories: Vec<StoryCost>, now: TimeSpent) -> Self {
         let repeated = stories.iter().filter(|story| story.has_second_run);
-        BudgetGate {
+        Self {
             real_budget: plan.time_ms.map(Duration::from_millis),
             cpu_budget: plan.cpu_budget_ms.map(Duration::from_millis),
             reserved: repeated.fold(TimeSpent::default(), |sum, story| sum + story.mean()),

@@ -41,9 +41,9 @@ pub(crate) struct BudgetClock {
 }
 
 impl BudgetClock {
-    pub(crate) fn start(pool: &Pool) -> BudgetClock {
+    pub(crate) fn start(pool: &Pool) -> Self {
         let cpu = pool.cpu_per_worker();
-        BudgetClock { began: Stopwatch::start(), cpu_before: cpu.get(), cpu }
+        Self { began: Stopwatch::start(), cpu_before: cpu.get(), cpu }
     }
 
     /// Returns what remains of a budget that began with this meter.

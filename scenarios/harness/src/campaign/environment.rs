@@ -24,23 +24,23 @@ const MAX_NAMED: usize = 20;
 pub(crate) struct EnvironmentHashes(BTreeMap<String, String>);
 
 impl EnvironmentHashes {
-    pub(crate) fn current() -> EnvironmentHashes {
+    pub(crate) fn current() -> Self {
         let variables = std::env::vars_os();
-        EnvironmentHashes::of(
+        Self::of(
             variables.map(|(name, value)| (name.to_string_lossy().into(), value.to_string_lossy().into())),
         )
     }
 
-    fn of(variables: impl Iterator<Item = (String, String)>) -> EnvironmentHashes {
+    fn of(variables: impl Iterator<Item = (String, String)>) -> Self {
         let is_volatile =
             |name: &str| VOLATILE.contains(&name) || VOLATILE_PREFIXES.iter().any(|it| name.starts_with(it));
         let hashed =
             |(name, value): (String, String)| (name, format!("{:.DIGITS$}", hash_text(value.as_bytes())));
-        EnvironmentHashes(variables.filter(|(name, _)| !is_volatile(name)).map(hashed).collect_by_insert())
+        Self(variables.filter(|(name, _)| !is_volatile(name)).map(hashed).collect_by_insert())
     }
 
     /// Lists the variables that differ `now`. Returns `None` if none does.
-    pub(crate) fn differences(&self, now: &EnvironmentHashes) -> Option<String> {
+    pub(crate) fn differences(&self, now: &Self) -> Option<String> {
         let names = BTreeSet::from_iter(self.0.keys().chain(now.0.keys()));
         let describe = |name: &String| match (self.0.get(name), now.0.get(name)) {
             (Some(_), None) => Some(format!("{name} is no longer set")),

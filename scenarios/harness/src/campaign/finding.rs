@@ -91,12 +91,12 @@ impl Attachments {
 
 impl SavedRun {
     /// Creates the finding of a run.
-    pub fn new(mut outcome: RunResult, overrides: Overrides) -> SavedRun {
+    pub fn new(mut outcome: RunResult, overrides: Overrides) -> Self {
         if !outcome.scripts.is_empty() && !overrides.is_empty() && overrides.redraws.is_empty() {
             // The recorded scripts replace these.
             outcome.rules.scripts.clear();
         }
-        SavedRun {
+        Self {
             format: outcome.rules.format,
             stormglass: build().into(),
             story: outcome.story.clone(),
@@ -244,7 +244,7 @@ impl SavedRun {
     }
 
     /// Reads a finding. The error says which file it is, what is wrong with it and what to do.
-    pub fn load(path: &Path) -> Result<SavedRun, String> {
+    pub fn load(path: &Path) -> Result<Self, String> {
         read_finding(path)
     }
 }

@@ -24,10 +24,10 @@ pub(super) struct StateLock {
 impl StateLock {
     /// Locks the state with this path, which need not exist yet. Returns `None` if another process holds the
     /// lock.
-    pub(super) fn acquire(state: &Path) -> io::Result<Option<StateLock>> {
+    pub(super) fn acquire(state: &Path) -> io::Result<Option<Self>> {
         let path = state.with_extension("lock");
         refuse_link(&path)?;
-        let lock = |file| Ok(Some(StateLock { state: state.to_owned(), _file: file }));
+        let lock = |file| Ok(Some(Self { state: state.to_owned(), _file: file }));
         let since = Stopwatch::start();
         while since.elapsed() <= TIMEOUT {
             let file = File::options().write(true).create(true).truncate(false).open(&path)?;

@@ -24,13 +24,13 @@ pub(crate) struct ShardResult {
 
 impl ShardResult {
     /// Reads a result of `fuzz --json`, or the state of a campaign that has not finished.
-    pub(crate) fn load(path: &Path) -> Result<ShardResult, CommandError> {
+    pub(crate) fn load(path: &Path) -> Result<Self, CommandError> {
         let file = path.display().to_string();
         let text = fs::read(path).map_err(|error| CommandError::usage(format!("{file}: {error}")))?;
         let (result, unfinished) = read(&text).map_err(|error| {
             CommandError::usage(format!("{file}: not a result of `fuzz --json` ({error})"))
         })?;
-        Ok(ShardResult { file, result: result.with_coverage(path), unfinished })
+        Ok(Self { file, result: result.with_coverage(path), unfinished })
     }
 
     /// Fails if the file is the result of a shard, of which there may be no other copy.
@@ -51,7 +51,7 @@ impl ShardResult {
 
     /// Returns an error unless both shards belong to the same campaign. They must also come from
     /// the same build, unless `mixed_builds` is set.
-    fn ensure_same_campaign(&self, first: &ShardResult, mixed_builds: bool) -> Result<(), CommandError> {
+    fn ensure_same_campaign(&self, first: &Self, mixed_builds: bool) -> Result<(), CommandError> {
         let (own, other) = (&self.result.plan, &first.result.plan);
         let whole = |plan: &CampaignPlan| CampaignPlan {
             shard: None,

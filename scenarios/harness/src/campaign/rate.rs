@@ -20,10 +20,9 @@ pub(crate) struct FailureRate {
 
 impl FailureRate {
     /// Parses `FAILED/RUNS`.
-    pub(super) fn parse(text: &str) -> Option<FailureRate> {
+    pub(super) fn parse(text: &str) -> Option<Self> {
         let (failed, runs) = text.split_once('/')?;
-        Some(FailureRate { failed: failed.parse().ok()?, runs: runs.parse().ok()? })
-            .filter(|it| it.is_possible())
+        Some(Self { failed: failed.parse().ok()?, runs: runs.parse().ok()? }).filter(|it| it.is_possible())
     }
 
     pub(super) fn is_possible(self) -> bool {
@@ -32,7 +31,7 @@ impl FailureRate {
 
     /// Returns the least number of failures in `runs` runs that is clearly above this rate.
     pub(crate) fn rejected_from(self, runs: u64) -> Option<u64> {
-        let is_rejected = |failed| FailureRate { failed, runs }.is_clearly_above(self);
+        let is_rejected = |failed| Self { failed, runs }.is_clearly_above(self);
         let mut accepted = 0;
         let mut rejected = is_rejected(runs).then_some(runs)?;
         while rejected - accepted > 1 {
@@ -47,7 +46,7 @@ impl FailureRate {
     }
 
     /// Returns whether this rate is clearly above `earlier`, by Fisher's one-sided exact test.
-    pub(super) fn is_clearly_above(self, earlier: FailureRate) -> bool {
+    pub(super) fn is_clearly_above(self, earlier: Self) -> bool {
         let [failed, passed, failed_before, passed_before] =
             [self.failed, self.runs - self.failed, earlier.failed, earlier.runs - earlier.failed]
                 .map(|it| it as f64);

@@ -55,12 +55,8 @@ pub(super) struct CampaignState {
 }
 
 impl CampaignState {
-    pub(super) fn new(
-        plan: CampaignPlan,
-        tallies: Vec<StoryTally>,
-        corpus: Option<PathBuf>,
-    ) -> CampaignState {
-        CampaignState {
+    pub(super) fn new(plan: CampaignPlan, tallies: Vec<StoryTally>, corpus: Option<PathBuf>) -> Self {
+        Self {
             format: FORMAT,
             plan,
             story_cpu_ms: vec![0; tallies.len()],
@@ -96,10 +92,10 @@ impl CampaignState {
     }
 
     /// Reads the state of an interrupted campaign, to continue it.
-    pub(super) fn load(path: &Path) -> Result<CampaignState, CommandError> {
+    pub(super) fn load(path: &Path) -> Result<Self, CommandError> {
         let shown = path.display();
         let text = fs::read(path).map_err(|error| CommandError::usage(format!("{shown}: {error}")))?;
-        let mut state = CampaignState::read(&text).map_err(|error| {
+        let mut state = Self::read(&text).map_err(|error| {
             CommandError::usage(format!("{shown}: not the state of a campaign ({error}); remove it"))
         })?;
         // Earlier versions saved only the time of the runs.
@@ -109,9 +105,9 @@ impl CampaignState {
     }
 
     /// Reads a state from the content of its file.
-    pub(super) fn read(content: &[u8]) -> Result<CampaignState, String> {
+    pub(super) fn read(content: &[u8]) -> Result<Self, String> {
         ensure_known(&from_bytes::<Value>(content).map_err(|error| error.to_string())?)?;
-        let state: CampaignState = from_bytes(content).map_err(|error| error.to_string())?;
+        let state: Self = from_bytes(content).map_err(|error| error.to_string())?;
         if state.plan.matches(&state.tallies) && state.tallies.iter().all(StoryTally::is_consistent) {
             Ok(state)
         } else {

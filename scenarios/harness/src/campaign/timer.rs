@@ -30,10 +30,10 @@ pub(crate) struct TimeSpent {
 }
 
 impl Add for TimeSpent {
-    type Output = TimeSpent;
+    type Output = Self;
 
-    fn add(self, other: TimeSpent) -> TimeSpent {
-        TimeSpent { real: self.real + other.real, cpu: self.cpu + other.cpu }
+    fn add(self, other: Self) -> Self {
+        Self { real: self.real + other.real, cpu: self.cpu + other.cpu }
     }
 }
 

@@ -31,19 +31,17 @@ enum RealFaultSupport {
 
 impl RealFaultSupport {
     /// Returns how completely a fault can be injected, given its name in an outcome's fault counts.
-    fn of(noun: &str) -> RealFaultSupport {
+    fn of(noun: &str) -> Self {
         use Kind::*;
         match Kind::all().find(|kind| kind.name().noun == noun) {
             Some(
                 Partitions | Delays | Crashes | Pauses | ClientPauses | Restarts | Upgrades | Commands
                 | Wipes | Membership,
-            ) => RealFaultSupport::Full,
-            Some(PowerLosses) => {
-                RealFaultSupport::Partial("the node is killed instead, and keeps its unsynced data")
-            }
-            Some(SlowNodes) => RealFaultSupport::Partial("its messages are delayed, but its disk is not"),
-            None if noun == FaultName::FINAL_RESTART.noun => RealFaultSupport::Full,
-            _ => RealFaultSupport::None,
+            ) => Self::Full,
+            Some(PowerLosses) => Self::Partial("the node is killed instead, and keeps its unsynced data"),
+            Some(SlowNodes) => Self::Partial("its messages are delayed, but its disk is not"),
+            None if noun == FaultName::FINAL_RESTART.noun => Self::Full,
+            _ => Self::None,
         }
     }
 }
@@ -106,7 +104,10 @@ impl Confirmation {
     pub fn prepare(path: &Path, current: RunRequest, limits: Limits) -> Result<Confirmation, CommandError> {
         let finding = SavedRun::load(path).map_err(CommandError::Usage)?;
         let manifest = replayable_manifest(path);
-        let files = manifest.iter().flat_map(|it| it.contents()).map(|it| PathBuf::from(&it.query.name));
+        let files = manifest
+            .iter()
+            .flat_map(|manifest| manifest.contents())
+            .map(|file| PathBuf::from(&file.query.name));
         let libraries = files.filter(|path| is_library(path)).collect();
         let replay = |request| limits.pool(1).record(request);
         let (outcome, decisions) = match manifest {
@@ -118,13 +119,14 @@ impl Confirmation {
         let mut request = RunRequest { schedule: Schedule::default(), until_ns: None, ..current };
         pin_faults(&mut request.overrides, &decisions);
         // Findings up to format 5 store no steps, but their replay has them.
-        let stored = finding.expected.as_ref().filter(|it| !it.steps.is_empty());
+        let stored = finding.expected.as_ref().filter(|run| !run.steps.is_empty());
         let mut steps = stored.unwrap_or(&outcome).steps.clone();
         let has_steps =
             !steps.is_empty() || !outcome.tested.strategies.is_empty() && outcome.verdict.is_failure();
         steps.retain(|step| can_inject(step.kind.name()) && !step.is_at_crash_point);
-        let taken = Vec::from_iter(decisions.into_iter().filter(|it| it.value != it.calm));
-        let has_jitter = taken.iter().any(|it| it.decision_kind() == Some(DecisionKind::Latency));
+        let taken: Vec<_> =
+            decisions.into_iter().filter(|decision| decision.value != decision.calm).collect();
+        let has_jitter = taken.iter().any(|decision| decision.decision_kind() == Some(DecisionKind::Latency));
         let mut missing = missing_faults(finding.expected.as_ref().unwrap_or(&outcome), &taken);
         let untimed = steps.iter_mut().filter_map(|step| step.forget_hidden_events().then_some(step.kind));
         missing.extend(untimed.map(|kind| MissingFault {
@@ -134,7 +136,9 @@ impl Confirmation {
         if has_steps {
             request = request.with_scripts(&outcome.scripts).with_steps(steps);
         }
-        FaultName::all().filter(|it| !can_inject(*it)).for_each(|it| request.overrides.calm(of_steps(it)));
+        for name in FaultName::all().filter(|name| !can_inject(*name)) {
+            request.overrides.calm(of_steps(name));
+        }
         Ok(Confirmation { run: RealRun { request, has_jitter, libraries }, missing, has_replayed, finding })
     }
 
@@ -175,7 +179,9 @@ fn is_library(path: &Path) -> bool {
 fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
     use RandomStream::{Happens, Timing, Weather};
     overrides.redraws.clear();
-    FaultName::all().for_each(|fault| overrides.calm(Happens(fault).to_string()));
+    for fault in FaultName::all() {
+        overrides.calm(Happens(fault).to_string());
+    }
     for decision in decisions {
         if let RandomStream::Kind(_) | Happens(_) | Timing(_) | Weather(_) = decision.stream.as_str().into() {
             overrides.set(decision.stream.clone(), decision.index, decision.value);

@@ -126,14 +126,14 @@ impl FuzzCommand {
         findings: PathBuf,
         reports: ReportOptions,
         workers: Workers,
-    ) -> FuzzCommand {
-        FuzzCommand {
+    ) -> Self {
+        Self {
             from: Some(from),
             seeds: Some(seeds),
             findings,
             publish: reports.into(),
             workers,
-            ..FuzzCommand::default()
+            ..Self::default()
         }
     }
 

@@ -173,8 +173,8 @@ pub(super) struct FaultFreeRun {
 }
 
 impl FaultFreeRun {
-    pub(super) fn new(is_wanted: bool) -> Result<FaultFreeRun, CommandError> {
-        Ok(FaultFreeRun { decisions: is_wanted.then(NamedTempFile::new).transpose()? })
+    pub(super) fn new(is_wanted: bool) -> Result<Self, CommandError> {
+        Ok(Self { decisions: is_wanted.then(NamedTempFile::new).transpose()? })
     }
 
     /// Returns a copy of `request` that records its decisions if the comparison needs them.

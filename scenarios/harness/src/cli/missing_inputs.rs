@@ -16,7 +16,8 @@ pub(super) fn missing_corpus(path: &Path) -> Result<Option<String>, CommandError
     let is_usual = CORPUS_NAMES.iter().any(|name| path.ends_with(name))
         && parent(path).is_dir()
         && CORPUS_NAMES.iter().all(|name| !path.with_file_name(name).exists());
-    Ok(missing("--corpus", path, "no earlier finding was replayed")?.filter(|_| is_usual))
+    let note = missing("--corpus", path, "no earlier finding was replayed")?;
+    Ok(if is_usual { note } else { None })
 }
 
 /// Returns a warning if the file of `--compare` does not exist yet.
@@ -26,7 +27,7 @@ pub(super) fn missing_result(path: &Path) -> Result<Option<String>, CommandError
 
 /// Returns a warning if a path does not exist, and fails if a similar one does.
 fn missing(flag: &str, path: &Path, consequence: &str) -> Result<Option<String>, CommandError> {
-    let Some(absent) = path.ancestors().take_while(|it| is_absent(it)).last() else { return Ok(None) };
+    let Some(absent) = path.ancestors().take_while(|path| is_absent(path)).last() else { return Ok(None) };
     // Names that differ only in digits are those of other nights or shards.
     let letters =
         |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().replace(char::is_numeric, "");
@@ -34,7 +35,8 @@ fn missing(flag: &str, path: &Path, consequence: &str) -> Result<Option<String>,
         |other: &Path| (1..=MAX_EDITS).contains(&strsim::osa_distance(&letters(absent), &letters(other)));
     let siblings = parent(absent).read_dir().into_iter().flatten().flatten();
     let text = format!("{flag} {} does not exist", path.display());
-    match siblings.map(|it| absent.with_file_name(it.file_name())).filter(|it| is_similar(it)).min() {
+    match siblings.map(|entry| absent.with_file_name(entry.file_name())).filter(|path| is_similar(path)).min()
+    {
         Some(similar) => {
             Err(CommandError::usage(printable(&format!("{text}; did you mean {}?", similar.display()))))
         }
@@ -47,5 +49,5 @@ fn is_absent(path: &Path) -> bool {
 }
 
 fn parent(path: &Path) -> &Path {
-    path.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."))
+    path.parent().filter(|path| !path.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

@@ -111,7 +111,7 @@ impl MutantsCommand {
             return Ok(0);
         }
         let names: Vec<String> = stories.iter().map(|story| story.name().to_owned()).collect();
-        let MutantsCommand { seeds, from, schedule, runs, .. } = self;
+        let Self { seeds, from, schedule, runs, .. } = self;
         let seeds_of = |story| (0..seeds).map(move |n| schedule.request(story, from.wrapping_add(n), None));
         let requests: Vec<RunRequest> = stories.iter().copied().flat_map(seeds_of).collect();
         let progress = Progress::new(Some(requests.len() as u64));

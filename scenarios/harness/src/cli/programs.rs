@@ -59,11 +59,11 @@ impl ExecCampaign {
         seeds: Option<u64>,
         cpu: Option<Duration>,
         reports: &ReportOptions,
-    ) -> Result<ExecCampaign, CommandError> {
+    ) -> Result<Self, CommandError> {
         let story = Story::new(EXEC, crate::outcome::verdict::COMMAND_CLAIM, |_| async {});
         let mut known = reports.known()?.unwrap_or_default();
         names.iter().for_each(|name| known.add_alias(name, EXEC));
-        Ok(ExecCampaign {
+        Ok(Self {
             tallies: vec![StoryTally::new(&story); names.len()],
             cpu_ms: vec![0; names.len()],
             findings: vec![BTreeMap::new(); names.len()],

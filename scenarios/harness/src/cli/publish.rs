@@ -86,9 +86,9 @@ pub(super) enum EarlierResult {
 impl EarlierResult {
     pub(super) fn add_to<'a>(&'a self, overview: &mut Overview<'a>) {
         match self {
-            EarlierResult::NotAsked => {}
-            EarlierResult::Missing { warning } => overview.warnings.push(warning.clone()),
-            EarlierResult::Found(result) => overview.compare(result),
+            Self::NotAsked => {}
+            Self::Missing { warning } => overview.warnings.push(warning.clone()),
+            Self::Found(result) => overview.compare(result),
         }
     }
 }
@@ -155,8 +155,8 @@ impl ReportOptions {
 }
 
 impl From<ReportOptions> for PublishOptions {
-    fn from(reports: ReportOptions) -> PublishOptions {
-        PublishOptions { reports, ..PublishOptions::default() }
+    fn from(reports: ReportOptions) -> Self {
+        Self { reports, ..Self::default() }
     }
 }
 

@@ -224,9 +224,9 @@ struct CountedOp<Op> {
 struct RunningOp(Arc<AtomicU64>);
 
 impl RunningOp {
-    fn begin(operations: Arc<AtomicU64>) -> RunningOp {
+    fn begin(operations: Arc<AtomicU64>) -> Self {
         operations.fetch_add(1, Relaxed);
-        RunningOp(operations)
+        Self(operations)
     }
 }
 

@@ -174,7 +174,7 @@ struct ClusterTest {
 }
 
 impl ClusterTest {
-    fn new(cluster: &Cluster, plan: PhasePlan) -> Result<ClusterTest, String> {
+    fn new(cluster: &Cluster, plan: PhasePlan) -> Result<Self, String> {
         let Cluster { stage, groups, pace, leader_line, .. } = cluster;
         if !stage.context().setup.story.edition.has_cluster_tests {
             return Err(
@@ -206,7 +206,7 @@ impl ClusterTest {
         let last_lines = Box::new(move |_: &[String]| describe_errors(&errors.borrow()));
         let meter = Rc::new(OpMeter::new(stage, cluster.strictness.policy()));
         let phases = Phases::new(stage, plan, Some(tally.clone()), meter.clone(), last_lines);
-        Ok(ClusterTest {
+        Ok(Self {
             stage: stage.clone(),
             driver: Driver::new(&phases),
             phases,

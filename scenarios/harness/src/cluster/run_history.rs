@@ -232,7 +232,7 @@ impl RunHistory {
             true if self.is_overdue.get() => Completeness::Settled,
             true => Completeness::MayLag,
         };
-        let final_from = self.answers.borrow().final_from.filter(|_| self.rules.has_typed_format);
+        let final_from = if self.rules.has_typed_format { self.answers.borrow().final_from } else { None };
         let circumstances = CheckContext {
             storm_ended_at: self.stage.context().faults.storm_ended_at(),
             final_from: final_from.map(|time| time.as_nanos() as u64),
@@ -241,9 +241,12 @@ impl RunHistory {
         let history = self.checked.borrow();
         self.stage.context().evidence.keep_history(|| export::write(&history, &self.rules, &circumstances));
         let has_answers = history.operations.iter().any(|operation| operation.answer().is_some());
-        let Some(checker) = self.checker.as_ref().filter(|_| has_answers) else { return Vec::new() };
-        let failures = check(&history, &self.rules, &circumstances, &mut |it| {
-            checker(&self.rules, it, &history.clients)
+        if !has_answers {
+            return Vec::new();
+        }
+        let Some(checker) = self.checker.as_ref() else { return Vec::new() };
+        let failures = check(&history, &self.rules, &circumstances, &mut |operations| {
+            checker(&self.rules, operations, &history.clients)
         })
         .record(&self.stage, &self.rules);
         if failures.is_empty() && self.rules.has_typed_format {
@@ -266,13 +269,14 @@ impl RunHistory {
 
 /// Describes for the recovery rule an operation that has ended at the time `end`.
 pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
-    let writes = accesses(operation).into_iter().filter(|it| !matches!(it.verb, Verb::Read | Verb::Lookup));
+    let writes =
+        accesses(operation).into_iter().filter(|access| !matches!(access.verb, Verb::Read | Verb::Lookup));
     let mut keys: BTreeSet<String> = writes.filter_map(|write| write.key).collect_by_insert();
     if Verb::of(&operation.f) == Verb::Transfer {
         keys.extend(["from", "to"].iter().filter_map(|side| operation.value.get(side)).map(canonical));
     }
     let access = match changes(operation) {
-        true => recovery::DataAccess::Write(Vec::from_iter(keys)),
+        true => recovery::DataAccess::Write(keys.into_iter().collect::<Vec<_>>()),
         false => recovery::DataAccess::Read,
     };
     let ending = match operation.outcome {
@@ -304,7 +308,9 @@ impl CheckResult {
                 }
             }
         });
-        self.dispute.into_iter().for_each(|dispute| stage.context().evidence.keep_dispute(dispute));
+        if let Some(dispute) = self.dispute {
+            stage.context().evidence.keep_dispute(dispute);
+        }
         self.failures.into_iter().chain(self.further).collect()
     }
 }

@@ -49,12 +49,12 @@ pub enum ActionEnd {
 impl ActionEnd {
     pub(crate) fn describe(&self) -> &str {
         match self {
-            ActionEnd::Done => "succeeded",
-            ActionEnd::Refused => "refused",
-            ActionEnd::Failed(what) => what,
-            ActionEnd::Uncertain => "left the outcome unknown",
-            ActionEnd::TimedOut => "timed out",
-            ActionEnd::Unknown => "gave no result",
+            Self::Done => "succeeded",
+            Self::Refused => "refused",
+            Self::Failed(what) => what,
+            Self::Uncertain => "left the outcome unknown",
+            Self::TimedOut => "timed out",
+            Self::Unknown => "gave no result",
         }
     }
 }
@@ -107,14 +107,14 @@ impl MemberChange {
     /// Returns its name among the actions. Findings and story files contain it.
     pub fn name(self) -> &'static str {
         match self {
-            MemberChange::Leave => "leave",
-            MemberChange::Join => "join",
+            Self::Leave => "leave",
+            Self::Join => "join",
         }
     }
 
     /// Returns the move with this name.
-    pub fn named(name: &str) -> Option<MemberChange> {
-        [MemberChange::Leave, MemberChange::Join].into_iter().find(|it| it.name() == name)
+    pub fn named(name: &str) -> Option<Self> {
+        [Self::Leave, Self::Join].into_iter().find(|it| it.name() == name)
     }
 }
 

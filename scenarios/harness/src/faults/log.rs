@@ -153,13 +153,15 @@ pub(crate) struct FaultScope {
 impl FaultLog {
     /// Corrects the faults that have outlasted their plan when the run ends.
     pub(crate) fn close(&mut self, now: Duration) {
-        self.entries.iter_mut().filter(|it| it.is_active).for_each(|it| it.end_at(now.max(it.during.end)));
+        for fault in self.entries.iter_mut().filter(|fault| fault.is_active) {
+            fault.end_at(now.max(fault.during.end));
+        }
     }
 
     /// Returns the duration of the longest fault of each kind, in nanoseconds.
     pub(crate) fn longest_faults_ns(&self) -> BTreeMap<String, u64> {
         let mut all = BTreeMap::new();
-        for entry in self.entries.iter().filter(|it| !it.during.is_empty()) {
+        for entry in self.entries.iter().filter(|fault| !fault.during.is_empty()) {
             let longest = all.entry(entry.kind.name().noun.to_owned()).or_default();
             *longest = u64::max(entry.lasts().as_nanos() as u64, *longest);
         }
@@ -172,7 +174,9 @@ impl LoggedFault {
         self.during.end = time;
         self.is_active = false;
         let lasts_ns = self.lasts().as_nanos() as u64;
-        self.parts.iter_mut().for_each(|part| part.lasts_ns = lasts_ns);
+        for part in &mut self.parts {
+            part.lasts_ns = lasts_ns;
+        }
     }
 
     fn lasts(&self) -> Duration {
@@ -202,19 +206,24 @@ impl AppliedFault {
     /// Returns the times of its beginning, its end and its waits.
     pub(super) fn times_mut(&mut self) -> impl Iterator<Item = &mut Duration> {
         let waits = self.after.iter_mut().chain(&mut self.until);
-        [&mut self.at, &mut self.end].into_iter().chain(waits.flat_map(|it| [&mut it.from.at, &mut it.to.at]))
+        [&mut self.at, &mut self.end]
+            .into_iter()
+            .chain(waits.flat_map(|wait| [&mut wait.from.at, &mut wait.to.at]))
     }
 
     /// Replaces its waits for acknowledged writes by their times.
     pub(crate) fn forget_progress(&mut self) {
-        self.after.iter_mut().chain(&mut self.until).for_each(|wait| wait.from.writes = None);
+        for wait in self.after.iter_mut().chain(&mut self.until) {
+            wait.from.writes = None;
+        }
     }
 
     /// Replaces its waits for disk changes and messages, which a real cluster does not show, by their times.
     /// Returns whether the fault began at such an event.
     pub(crate) fn forget_hidden_events(&mut self) -> bool {
-        let forget =
-            |wait: &mut FinishedWait| wait.event.take_if(|it| !matches!(it.like, EventPattern::Line(_)));
+        let forget = |wait: &mut FinishedWait| {
+            wait.event.take_if(|event| !matches!(event.like, EventPattern::Line(_)))
+        };
         self.until.as_mut().and_then(forget);
         self.after.as_mut().and_then(forget).is_some()
     }

@@ -65,7 +65,7 @@ pub(crate) struct MemberList {
 }
 
 impl MemberList {
-    pub(super) fn new(rules: Membership, servers: &[NodeId]) -> MemberList {
+    pub(super) fn new(rules: Membership, servers: &[NodeId]) -> Self {
         let states = servers.iter().rev().enumerate().map(|(from_end, server)| {
             let status = if from_end < rules.spares { MemberStatus::Spare } else { MemberStatus::Member };
             (
@@ -78,7 +78,7 @@ impl MemberList {
                 },
             )
         });
-        MemberList { rules, states: RefCell::new(states.collect_by_insert()) }
+        Self { rules, states: RefCell::new(states.collect_by_insert()) }
     }
 
     /// Returns the number of members at the beginning.
@@ -125,7 +125,7 @@ impl MemberList {
 
     pub(super) fn has_changed(&self) -> bool {
         self.all(MemberStatus::Spare).len() < self.rules.spares
-            || self.states.borrow().values().any(|it| !it.leaves.is_empty())
+            || self.states.borrow().values().any(|member| !member.leaves.is_empty())
     }
 
     pub(crate) fn is_doubtful(&self, server: NodeId) -> bool {
@@ -137,7 +137,7 @@ impl MemberList {
         self.states
             .borrow()
             .get(&server)
-            .is_some_and(|member| member.leaves.iter().any(|it| it.contains(&time)))
+            .is_some_and(|member| member.leaves.iter().any(|range| range.contains(&time)))
     }
 
     pub(super) fn set_doubtful(&self, server: NodeId) {

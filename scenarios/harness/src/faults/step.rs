@@ -169,8 +169,8 @@ pub(super) enum FaultOrigin {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct FaultTargets {
-    #[serde(skip_serializing_if = "is_default")]
-    pub(super) targets: Vec<NodeSelector>,
+    #[serde(skip_serializing_if = "is_default", rename = "targets")]
+    pub(super) nodes: Vec<NodeSelector>,
     /// The other end of the links; if it is empty, all other servers.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) others: Vec<NodeSelector>,
@@ -206,18 +206,18 @@ pub(super) struct ServerOrder {
 }
 
 impl FaultTargets {
-    pub(super) fn at(world: World, nodes: &[NodeId]) -> FaultTargets {
-        FaultTargets {
-            targets: nodes.iter().map(|node| NodeSelector::Node(world.name(*node))).collect(),
-            ..FaultTargets::default()
+    pub(super) fn at(world: World, nodes: &[NodeId]) -> Self {
+        Self {
+            nodes: nodes.iter().map(|node| NodeSelector::Node(world.name(*node))).collect(),
+            ..Self::default()
         }
     }
 
-    pub(super) fn ranks(roles: ServerOrder, ranks: impl IntoIterator<Item = usize>) -> FaultTargets {
-        FaultTargets {
-            targets: ranks.into_iter().map(NodeSelector::Rank).collect(),
+    pub(super) fn ranks(roles: ServerOrder, ranks: impl IntoIterator<Item = usize>) -> Self {
+        Self {
+            nodes: ranks.into_iter().map(NodeSelector::Rank).collect(),
             roles: Some(roles),
-            ..FaultTargets::default()
+            ..Self::default()
         }
     }
 }

@@ -19,16 +19,12 @@ pub(super) struct PeerTraffic {
 }
 
 impl PeerTraffic {
-    pub(super) fn new(world: World, servers: &[NodeId]) -> PeerTraffic {
-        PeerTraffic {
-            world,
-            servers: servers.to_vec(),
-            samples: RefCell::new([vec![0; servers.len()]].into()),
-        }
+    pub(super) fn new(world: World, servers: &[NodeId]) -> Self {
+        Self { world, servers: servers.to_vec(), samples: RefCell::new([vec![0; servers.len()]].into()) }
     }
 
     fn sent(&self) -> Vec<u64> {
-        let PeerTraffic { world, servers, .. } = self;
+        let Self { world, servers, .. } = self;
         let of = |from: &NodeId| {
             servers.iter().filter(|to| *to != from).map(|to| world.sent(*from, *to).bytes).sum()
         };

@@ -115,7 +115,7 @@ pub struct ReadCoverage {
 }
 
 impl ReadCoverage {
-    pub fn of(history: &[Operation]) -> ReadCoverage {
+    pub fn of(history: &[Operation]) -> Self {
         let mut answered = Vec::from_iter(history.iter().filter(|operation| operation.answer().is_some()));
         answered.order_by_key(|operation| operation.returned_at());
         let mut acknowledged = 0;
@@ -138,6 +138,6 @@ impl ReadCoverage {
                 *unread.entry(write.key).or_default() += 1;
             }
         }
-        ReadCoverage { acknowledged, unread: unread.values().sum() }
+        Self { acknowledged, unread: unread.values().sum() }
     }
 }

@@ -58,27 +58,27 @@ pub(crate) enum ReadValue {
 }
 
 impl ReadValue {
-    pub(super) fn of(value: &Value) -> ReadValue {
+    pub(super) fn of(value: &Value) -> Self {
         value.items().map_or_else(
-            || ReadValue::Value(text_of(value)),
-            |items| ReadValue::Set(items.iter().map(text_of).collect()),
+            || Self::Value(text_of(value)),
+            |items| Self::Set(items.iter().map(text_of).collect()),
         )
     }
 
     pub(crate) fn values(&self) -> &[Text] {
         match self {
-            ReadValue::Value(value) | ReadValue::Taken(value) => std::slice::from_ref(value),
-            ReadValue::List(elements) | ReadValue::Set(elements) => elements,
-            ReadValue::Count(_) => &[],
+            Self::Value(value) | Self::Taken(value) => std::slice::from_ref(value),
+            Self::List(elements) | Self::Set(elements) => elements,
+            Self::Count(_) => &[],
         }
     }
 }
 
 impl OpSpan {
-    pub(super) fn of(operation: &workloads::Operation) -> OpSpan {
+    pub(super) fn of(operation: &workloads::Operation) -> Self {
         let has_failed = operation.has_failed() || is_refusal(operation);
         let end = operation.returned_at();
-        OpSpan {
+        Self {
             client: operation.client,
             call: operation.call,
             end,
@@ -90,13 +90,13 @@ impl OpSpan {
 
 impl IndexedOp {
     /// Converts the history of a model, by the roles of its operations.
-    pub fn all_of<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> Vec<IndexedOp> {
+    pub fn all_of<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> Vec<Self> {
         let entry = |operation: &Operation<M::Input, M::Output>| {
             let Operation { client, call, ref input, .. } = *operation;
             let role = model.role(input, operation.output());
             let end = operation.returned_at();
             let is_uncertain = matches!(role, Role::VersionedPut { answer, .. } if answer != Answer::Ok);
-            IndexedOp {
+            Self {
                 span: OpSpan {
                     client,
                     call,
@@ -112,7 +112,7 @@ impl IndexedOp {
     }
 
     /// Converts an untyped operation, by its name.
-    pub(crate) fn of(operation: &workloads::Operation) -> IndexedOp {
+    pub(crate) fn of(operation: &workloads::Operation) -> Self {
         let effects = accesses(operation).into_iter().filter_map(|KeyAccess { key, verb, value }| {
             let effect = match verb {
                 Verb::Read => operation.answer().map(|_| ValueEffect::Read(ReadValue::of(value)))?,
@@ -129,7 +129,7 @@ impl IndexedOp {
             };
             Some(KeyEffect { key: key.map(Text::from), effect })
         });
-        IndexedOp { span: OpSpan::of(operation), effects: effects.collect(), description: String::new() }
+        Self { span: OpSpan::of(operation), effects: effects.collect(), description: String::new() }
     }
 }
 

@@ -70,8 +70,8 @@ pub(crate) struct IndexedRead {
 }
 
 impl HistoryIndex {
-    pub(crate) fn new(history: &[IndexedOp]) -> HistoryIndex {
-        let mut index = HistoryIndex::of_writes(history);
+    pub(crate) fn new(history: &[IndexedOp]) -> Self {
+        let mut index = Self::of_writes(history);
         for (operation, entry) in history.iter().enumerate() {
             for KeyEffect { key, effect } in &entry.effects {
                 if let (ValueEffect::Read(seen), Some(key)) = (effect, index.keys.get_mut(key)) {
@@ -84,8 +84,8 @@ impl HistoryIndex {
     }
 
     /// Creates an index without reads, in which only its acknowledgement makes a write visible.
-    pub(super) fn of_writes(history: &[IndexedOp]) -> HistoryIndex {
-        let mut index = HistoryIndex::default();
+    pub(super) fn of_writes(history: &[IndexedOp]) -> Self {
+        let mut index = Self::default();
         for (operation, IndexedOp { span, effects, .. }) in history.iter().enumerate() {
             for (nth, KeyEffect { key: name, effect }) in effects.iter().enumerate() {
                 let key = index.keys.entry(name.clone()).or_default();

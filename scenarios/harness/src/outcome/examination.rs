@@ -111,7 +111,7 @@ pub enum RunPass {
 }
 
 impl RunPass {
-    pub(crate) const REHEARSAL: RunPass = RunPass::Rehearsal { repeats: 0, operations: BTreeMap::new() };
+    pub(crate) const REHEARSAL: Self = Self::Rehearsal { repeats: 0, operations: BTreeMap::new() };
 }
 
 /// What a run hands to its worker besides its result.

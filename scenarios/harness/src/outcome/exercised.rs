@@ -36,7 +36,7 @@ impl UsageCounts {
         self.settings.values_mut().flat_map(BTreeMap::values_mut).for_each(|it| it.failed = it.runs);
     }
 
-    pub(crate) fn add(&mut self, other: &UsageCounts) {
+    pub(crate) fn add(&mut self, other: &Self) {
         for (name, values) in &other.settings {
             let all = self.settings.entry(name.clone()).or_default();
             for (value, ValueCounts { runs, failed }) in values {

@@ -135,73 +135,70 @@ pub(crate) enum Severity {
 impl MissingEvidence {
     pub(crate) fn weight(&self) -> Severity {
         match self {
-            MissingEvidence::NoFault
-            | MissingEvidence::NoTrafficBlocked
-            | MissingEvidence::ClientsEndedBeforeStorm
-            | MissingEvidence::ClientsEndedBeforeFault
-            | MissingEvidence::FaultsUnobserved
-            | MissingEvidence::CommandFailed { .. }
-            | MissingEvidence::OperationFailed { .. }
-            | MissingEvidence::LateOperations => Severity::Unchallenged,
-            MissingEvidence::NoAnswer
-            | MissingEvidence::NoAnswerInCalm { is_lasting: false }
-            | MissingEvidence::FailedToStart { .. }
-            | MissingEvidence::Unreachable { .. }
-            | MissingEvidence::NoReply
-            | MissingEvidence::NoTests
-            | MissingEvidence::NoRead
-            | MissingEvidence::NoWrite
-            | MissingEvidence::NoWriteReadBack
-            | MissingEvidence::NoReadAfterFaults
-            | MissingEvidence::LastWritesFailed
-            | MissingEvidence::ClientsStopped
-            | MissingEvidence::ClientSkipped { .. }
-            | MissingEvidence::FinallySkipped
-            | MissingEvidence::CheckSkipped { .. }
-            | MissingEvidence::LostToDamage { .. }
-            | MissingEvidence::TriggerUnmatched { .. }
-            | MissingEvidence::RoleVacant { .. }
-            | MissingEvidence::InvariantUnmatched { .. }
-            | MissingEvidence::NoOutput { .. }
-            | MissingEvidence::EmptyInput { .. }
-            | MissingEvidence::IdleServer { .. }
-            | MissingEvidence::StoryUnfinished => Severity::Untested,
-            MissingEvidence::NeverStayedUp { .. }
-            | MissingEvidence::NoReplyAfterRecovery
-            | MissingEvidence::NoAnswerInCalm { is_lasting: true }
-            | MissingEvidence::NotServing { .. }
-            | MissingEvidence::InputMissing
-            | MissingEvidence::NotRunning { .. }
-            | MissingEvidence::SeemsToHaveQuit { .. }
-            | MissingEvidence::StoppedListening { .. }
-            | MissingEvidence::KeyNotWritable { .. }
-            | MissingEvidence::FewerWork { .. }
-            | MissingEvidence::SilentSinceRestart { .. }
-            | MissingEvidence::OperationStaysBroken { .. }
-            | MissingEvidence::ActionStaysBroken { .. }
-            | MissingEvidence::CallNeverReturns { .. }
-            | MissingEvidence::StateNeverChanges { .. }
-            | MissingEvidence::NoWriteAfterRecovery => Severity::Suspicious,
+            Self::NoFault
+            | Self::NoTrafficBlocked
+            | Self::ClientsEndedBeforeStorm
+            | Self::ClientsEndedBeforeFault
+            | Self::FaultsUnobserved
+            | Self::CommandFailed { .. }
+            | Self::OperationFailed { .. }
+            | Self::LateOperations => Severity::Unchallenged,
+            Self::NoAnswer
+            | Self::NoAnswerInCalm { is_lasting: false }
+            | Self::FailedToStart { .. }
+            | Self::Unreachable { .. }
+            | Self::NoReply
+            | Self::NoTests
+            | Self::NoRead
+            | Self::NoWrite
+            | Self::NoWriteReadBack
+            | Self::NoReadAfterFaults
+            | Self::LastWritesFailed
+            | Self::ClientsStopped
+            | Self::ClientSkipped { .. }
+            | Self::FinallySkipped
+            | Self::CheckSkipped { .. }
+            | Self::LostToDamage { .. }
+            | Self::TriggerUnmatched { .. }
+            | Self::RoleVacant { .. }
+            | Self::InvariantUnmatched { .. }
+            | Self::NoOutput { .. }
+            | Self::EmptyInput { .. }
+            | Self::IdleServer { .. }
+            | Self::StoryUnfinished => Severity::Untested,
+            Self::NeverStayedUp { .. }
+            | Self::NoReplyAfterRecovery
+            | Self::NoAnswerInCalm { is_lasting: true }
+            | Self::NotServing { .. }
+            | Self::InputMissing
+            | Self::NotRunning { .. }
+            | Self::SeemsToHaveQuit { .. }
+            | Self::StoppedListening { .. }
+            | Self::KeyNotWritable { .. }
+            | Self::FewerWork { .. }
+            | Self::SilentSinceRestart { .. }
+            | Self::OperationStaysBroken { .. }
+            | Self::ActionStaysBroken { .. }
+            | Self::CallNeverReturns { .. }
+            | Self::StateNeverChanges { .. }
+            | Self::NoWriteAfterRecovery => Severity::Suspicious,
         }
     }
 
     /// If this gap shows that a working system did not recover, returns the role that is stuck.
     pub(crate) fn stuck_role(&self) -> Option<&str> {
         match self {
-            MissingEvidence::NoWriteAfterRecovery
-            | MissingEvidence::NoReplyAfterRecovery
-            | MissingEvidence::KeyNotWritable { .. }
-            | MissingEvidence::FewerWork { .. }
-            | MissingEvidence::NoAnswerInCalm { is_lasting: true } => Some("the clients"),
-            MissingEvidence::OperationStaysBroken { name, .. }
-            | MissingEvidence::ActionStaysBroken { name } => Some(name),
-            MissingEvidence::CallNeverReturns { name }
-            | MissingEvidence::SilentSinceRestart { name }
-            | MissingEvidence::NotServing { name }
-            | MissingEvidence::StoppedListening { name }
-            | MissingEvidence::SeemsToHaveQuit { name } => {
-                Some(name.trim_end_matches(|c: char| c.is_ascii_digit()))
-            }
+            Self::NoWriteAfterRecovery
+            | Self::NoReplyAfterRecovery
+            | Self::KeyNotWritable { .. }
+            | Self::FewerWork { .. }
+            | Self::NoAnswerInCalm { is_lasting: true } => Some("the clients"),
+            Self::OperationStaysBroken { name, .. } | Self::ActionStaysBroken { name } => Some(name),
+            Self::CallNeverReturns { name }
+            | Self::SilentSinceRestart { name }
+            | Self::NotServing { name }
+            | Self::StoppedListening { name }
+            | Self::SeemsToHaveQuit { name } => Some(name.trim_end_matches(|c: char| c.is_ascii_digit())),
             _ => None,
         }
     }
@@ -210,16 +207,12 @@ impl MissingEvidence {
     pub(crate) fn is_about_errors(&self) -> bool {
         matches!(
             self,
-            MissingEvidence::NoAnswer
-                | MissingEvidence::NoRead
-                | MissingEvidence::NoWrite
-                | MissingEvidence::NoWriteReadBack
-                | MissingEvidence::LastWritesFailed
+            Self::NoAnswer | Self::NoRead | Self::NoWrite | Self::NoWriteReadBack | Self::LastWritesFailed
         )
     }
 
     /// Returns the first of the gaps that weigh most.
-    pub(crate) fn worst(gaps: &[MissingEvidence]) -> Option<&MissingEvidence> {
+    pub(crate) fn worst(gaps: &[Self]) -> Option<&Self> {
         gaps.iter().rev().max_by_key(|gap| gap.weight())
     }
 }

@@ -46,9 +46,9 @@ impl MissingEvidence {
     /// Describes an outage that the run tolerates. It names no key or client, so that a campaign can count it.
     pub fn warning(&self) -> String {
         match self {
-            MissingEvidence::KeyNotWritable { .. } => "a key cannot be written after the recovery".to_owned(),
-            MissingEvidence::FewerWork { ability, .. } => ability.loss().to_owned(),
-            MissingEvidence::OperationStaysBroken { name, .. } => {
+            Self::KeyNotWritable { .. } => "a key cannot be written after the recovery".to_owned(),
+            Self::FewerWork { ability, .. } => ability.loss().to_owned(),
+            Self::OperationStaysBroken { name, .. } => {
                 format!("`{name}` keeps failing after the recovery")
             }
             _ => self.text().what,
@@ -63,207 +63,207 @@ impl MissingEvidence {
             advice: advice.into(),
         };
         match self {
-            MissingEvidence::NoFault => text(
+            Self::NoFault => text(
                 "a fault strikes",
                 "no fault struck",
                 "name `kinds` that these programs can meet, or make the `storm` longer",
             ),
-            MissingEvidence::NoTrafficBlocked => text(
+            Self::NoTrafficBlocked => text(
                 "a fault strikes",
                 "no partition blocked any traffic",
                 "let the nodes and clients talk to each other during the storm",
             ),
-            MissingEvidence::ClientsEndedBeforeStorm => text(
+            Self::ClientsEndedBeforeStorm => text(
                 "a fault strikes",
                 "the clients ended before the storm began",
                 "let them run longer, or lower `after`",
             ),
-            MissingEvidence::ClientsEndedBeforeFault => text(
+            Self::ClientsEndedBeforeFault => text(
                 "a fault strikes",
                 "the clients ended before a fault struck",
                 "let them run for as long as the storm",
             ),
-            MissingEvidence::FaultsUnobserved => text(
+            Self::FaultsUnobserved => text(
                 "a read follows the faults",
                 "no read was answered after any fault",
                 "let a client read after the storm",
             ),
-            MissingEvidence::CommandFailed { name } => text(
+            Self::CommandFailed { name } => text(
                 "each command succeeds once",
                 &format!("the command `{name}` never exited with 0"),
                 "read its output with --logs",
             ),
-            MissingEvidence::OperationFailed { name } => text(
+            Self::OperationFailed { name } => text(
                 "each kind of operation succeeds once",
                 &format!("no `{name}` was ever answered"),
                 "`rehearse` shows what the system answers",
             ),
-            MissingEvidence::LateOperations => text(
+            Self::LateOperations => text(
                 "an operation succeeds in the storm",
                 "operations only began to succeed after the storm",
                 "make the storm longer; in a story file, also give the nodes `ready`, or raise `after`",
             ),
-            MissingEvidence::NoTests => text(
+            Self::NoTests => text(
                 "a test runs",
                 "no test ran",
                 "check the filter, and pass variables that enable tests with --env",
             ),
-            MissingEvidence::InputMissing => text(
+            Self::InputMissing => text(
                 "the program gets its input",
                 "the program read its standard input, which had not arrived",
                 "add `--stdin -` to wait for it, or `</dev/null` if there is none",
             ),
-            MissingEvidence::NoAnswer => text(
+            Self::NoAnswer => text(
                 "an operation is answered",
                 "no operation returned",
                 "check that the clients reach the servers and report each call and its answer",
             ),
-            MissingEvidence::NoAnswerInCalm { .. } => text(
+            Self::NoAnswerInCalm { .. } => text(
                 "an operation is answered after the storm",
                 "all reads or all writes after the storm have failed",
                 "let a client retry until the system has recovered",
             ),
-            MissingEvidence::FailedToStart { name, error } => text(
+            Self::FailedToStart { name, error } => text(
                 "a program starts",
                 &format!("{name} failed before it had received anything"),
                 &format!("it ended with {error}"),
             ),
-            MissingEvidence::Unreachable { attempt } => {
+            Self::Unreachable { attempt } => {
                 text("a client reaches a server", "no client ever reached a server", attempt)
             }
-            MissingEvidence::NoReply => text(
+            Self::NoReply => text(
                 "a client gets a reply",
                 "no client ever got a reply",
                 "if the clients only send, check the effect with `stage.claim`",
             ),
-            MissingEvidence::NoReplyAfterRecovery => text(
+            Self::NoReplyAfterRecovery => text(
                 "a client gets a reply after the storm",
                 "no client got a reply after the storm",
                 "either the servers have not recovered, or the clients wait without a timeout",
             ),
-            MissingEvidence::NotServing { name } => text(
+            Self::NotServing { name } => text(
                 "a server listens again",
                 &format!("{name} no longer listens on any port"),
                 "it hangs or keeps failing; `replay --logs` shows its output",
             ),
-            MissingEvidence::NoRead => text(
+            Self::NoRead => text(
                 "a read is answered",
                 "no read was answered",
                 "only reads can show a wrong state, so let a client read and report the result (in JSON, as \"output\")",
             ),
-            MissingEvidence::NoWrite => text(
+            Self::NoWrite => text(
                 "a write is acknowledged",
                 "no write was acknowledged",
                 "`rehearse` and --logs show what the system answers",
             ),
-            MissingEvidence::NoWriteReadBack => text(
+            Self::NoWriteReadBack => text(
                 "a write is read back",
                 "no acknowledged write was read back",
                 "the clients must read the keys that were written, and the servers must answer these reads",
             ),
-            MissingEvidence::NoReadAfterFaults => text(
+            Self::NoReadAfterFaults => text(
                 "a read follows the faults",
                 "no read was answered after the storm began",
                 "let a client read at the end",
             ),
-            MissingEvidence::ClientsStopped => text(
+            Self::ClientsStopped => text(
                 "a client finishes",
                 "all clients went down with their nodes",
                 "add one with phase = \"final\"",
             ),
-            MissingEvidence::ClientSkipped { name, reason } => {
+            Self::ClientSkipped { name, reason } => {
                 text("every client runs its tests", &format!("the client {name} skipped its tests"), reason)
             }
-            MissingEvidence::FinallySkipped => text(
+            Self::FinallySkipped => text(
                 "every check runs",
                 "no `finally_` command could run, because another test command was killed",
                 "add an `eventually_` command, or list the node of the commands under `exempt` in [faults]",
             ),
-            MissingEvidence::CheckSkipped { check } => text(
+            Self::CheckSkipped { check } => text(
                 "every check runs",
                 &format!("{check} did not run to its end"),
                 "read the programs' output with --logs",
             ),
-            MissingEvidence::LostToDamage { role } => text(
+            Self::LostToDamage { role } => text(
                 "enough nodes keep their data",
                 &format!("{role} stopped working after faults had destroyed its data"),
                 "that is allowed, but it leaves nothing to check: add replicas, or leave out these kinds of faults",
             ),
-            MissingEvidence::TriggerUnmatched { text: line } => text(
+            Self::TriggerUnmatched { text: line } => text(
                 "each fault of the sequence strikes",
                 &format!("no node printed {line:?}, which a fault waited for"),
                 "compare the text with the output of --logs",
             ),
-            MissingEvidence::RoleVacant { role } => text(
+            Self::RoleVacant { role } => text(
                 "each fault of the sequence strikes",
                 &format!("no server had the role `{role}`"),
                 "let the fault strike later, or name a node",
             ),
-            MissingEvidence::InvariantUnmatched { name } => text(
+            Self::InvariantUnmatched { name } => text(
                 "each invariant matches a line",
                 &format!("no line matched the invariant {name:?}"),
                 "compare its pattern with the output of --logs, or mark it as `rare`",
             ),
-            MissingEvidence::NoOutput { name } => text(
+            Self::NoOutput { name } => text(
                 "each invariant reads a line",
                 &format!("no node printed anything for the invariant {name:?} to read"),
                 "let the nodes log to stderr or flush their stdout; if they are meant to be silent, mark it as `rare`",
             ),
-            MissingEvidence::EmptyInput { name, source } => text(
+            Self::EmptyInput { name, source } => text(
                 "an audit gets input",
                 &format!("{name} had nothing to check, because {source} printed nothing"),
                 "read the clients' errors with --logs, and flush their stdout after each line",
             ),
-            MissingEvidence::StoryUnfinished => text(
+            Self::StoryUnfinished => text(
                 "the story reaches its end",
                 "the story did not reach its end",
                 "its last checks did not run",
             ),
-            MissingEvidence::NeverStayedUp { name, exit } => text(
+            Self::NeverStayedUp { name, exit } => text(
                 "a server stays up",
                 &format!("{name} never stayed up"),
                 &format!(
                     "it ended with {exit}; keep a server in the foreground, and read its output with --logs"
                 ),
             ),
-            MissingEvidence::NotRunning { name } => text(
+            Self::NotRunning { name } => text(
                 "a server is up at the end",
                 &format!("{name} is not running at the end"),
                 "start it again after the last fault",
             ),
-            MissingEvidence::SeemsToHaveQuit { name } => text(
+            Self::SeemsToHaveQuit { name } => text(
                 "a server stays up",
                 &format!("{name} looks like a server, but it exited with 0 and is down"),
                 "if it is meant to finish, give its [[node]] `job = true`, or let a service await `service_completed_successfully`",
             ),
-            MissingEvidence::StoppedListening { name } => text(
+            Self::StoppedListening { name } => text(
                 "a server listens again",
                 &format!("{name} has not listened on any port since its restart"),
                 "if it has recovered nevertheless, give it a `healthcheck`, or a command as `ready`, that shows this",
             ),
-            MissingEvidence::KeyNotWritable { key } => text(
+            Self::KeyNotWritable { key } => text(
                 "each key can be written after the storm",
                 &format!(
                     "writes of the key {key:.100} keep failing after the recovery, while others succeed"
                 ),
                 PARTIAL_OUTAGE,
             ),
-            MissingEvidence::FewerWork { ability, names } => text(
+            Self::FewerWork { ability, names } => text(
                 ability.claim(),
                 &format!("{}: {} did not recover", ability.loss(), names.join(", ")),
                 PARTIAL_OUTAGE,
             ),
-            MissingEvidence::SilentSinceRestart { name } => text(
+            Self::SilentSinceRestart { name } => text(
                 "a server sends messages again",
                 &format!("{name} gets messages, but has sent none since its restart"),
                 PARTIAL_OUTAGE,
             ),
-            MissingEvidence::IdleServer { name } => text(
+            Self::IdleServer { name } => text(
                 "each server exchanges a message",
                 &format!("{name} exchanged no message in the whole run"),
                 "check its address and port; if it is a spare, give its [[node]] `idle = true`, or call `Cluster::idle`",
             ),
-            MissingEvidence::OperationStaysBroken { name, names } => text(
+            Self::OperationStaysBroken { name, names } => text(
                 "each kind of operation works after the storm",
                 &format!(
                     "`{name}` works without faults, but keeps failing after them for {}",
@@ -271,23 +271,23 @@ impl MissingEvidence {
                 ),
                 PARTIAL_OUTAGE,
             ),
-            MissingEvidence::ActionStaysBroken { name } => text(
+            Self::ActionStaysBroken { name } => text(
                 "each repeatable action works after the storm",
                 &format!("the action `{name}` works without faults, but keeps failing after them"),
                 PARTIAL_OUTAGE,
             ),
-            MissingEvidence::CallNeverReturns { name } => text(
+            Self::CallNeverReturns { name } => text(
                 "each call returns",
                 &format!("a call on {name} has never returned, although its process still runs"),
                 PARTIAL_OUTAGE,
             ),
-            MissingEvidence::StateNeverChanges { group, state } => text(
+            Self::StateNeverChanges { group, state } => text(
                 "writes change the state of a replica",
                 &format!("the state of `{group}` is {state:?} both before and after writes"),
                 "its convergence would test nothing. Let it describe the data, or declare `static-state = true` \
                  in its [[node]], or call `Cluster::static_state`",
             ),
-            MissingEvidence::LastWritesFailed | MissingEvidence::NoWriteAfterRecovery => text(
+            Self::LastWritesFailed | Self::NoWriteAfterRecovery => text(
                 "a write is acknowledged after the storm",
                 "writes keep failing although all faults have ended",
                 "in a story file or a cluster test, `recovery` gives the system more time",

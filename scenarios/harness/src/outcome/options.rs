@@ -39,8 +39,8 @@ pub struct RunOptions {
 }
 
 impl Default for RunOptions {
-    fn default() -> RunOptions {
-        RunOptions {
+    fn default() -> Self {
+        Self {
             format: FINDING_FORMAT,
             forces_ext4: false,
             known: BTreeSet::new(),
@@ -55,7 +55,7 @@ impl Default for RunOptions {
 
 impl RunOptions {
     pub(crate) fn is_default(&self) -> bool {
-        *self == RunOptions::default()
+        *self == Self::default()
     }
 
     pub(crate) fn knows(&self, failure: &Failure) -> bool {

@@ -126,37 +126,37 @@ impl FailureSignature {
     /// Campaign results store keys, and users commit hashes of them, so the format must not change.
     pub fn key(&self) -> String {
         match self {
-            FailureSignature::Exit { role, code, origin } => {
+            Self::Exit { role, code, origin } => {
                 format!("exit {code}: {role}{}", origin.key(without_values))
             }
-            FailureSignature::Signal { role, signal, origin } => {
+            Self::Signal { role, signal, origin } => {
                 format!("signal {signal}: {role}{}", origin.key(without_values))
             }
             // Mask the values in a test name that looks like a sentence. It may really be a
             // script's error message, such as `FAIL: order 17 is lost`.
-            FailureSignature::Test { role, name, cause, has_exact_name: false, .. }
+            Self::Test { role, name, cause, has_exact_name: false, .. }
                 if name.contains(' ') && !name.starts_with("test") && !name.contains("::") =>
             {
                 format!("test: {role}: {}{}", without_values(name), cause.key(without_operands))
             }
-            FailureSignature::Test { role, name, cause, .. } => {
+            Self::Test { role, name, cause, .. } => {
                 format!("test: {role}: {name}{}", cause.key(without_operands))
             }
-            FailureSignature::Sanitizer { role, detector, origin } => {
+            Self::Sanitizer { role, detector, origin } => {
                 format!("{detector}: {role}{}", origin.key(without_values))
             }
-            FailureSignature::Unexplained { role } => format!("unexplained: {role}"),
-            FailureSignature::Assertion { message } => format!("claim: {message}"),
-            FailureSignature::NotInitialized => "not initialized".to_owned(),
-            FailureSignature::Anomaly { class } => format!("anomaly: {class}"),
-            FailureSignature::History { symptom } => {
+            Self::Unexplained { role } => format!("unexplained: {role}"),
+            Self::Assertion { message } => format!("claim: {message}"),
+            Self::NotInitialized => "not initialized".to_owned(),
+            Self::Anomaly { class } => format!("anomaly: {class}"),
+            Self::History { symptom } => {
                 format!("linearizable: the history is linearizable: {}", symptom.name())
             }
-            FailureSignature::Stall { claim, role, error, last_line } => {
+            Self::Stall { claim, role, error, last_line } => {
                 let error = error.as_deref().or(last_line.as_deref());
                 format!("stall: {claim}: {role}: {}", without_values(error.unwrap_or_default()))
             }
-            FailureSignature::Check { verdict, violation } => match (verdict, violation.kind()) {
+            Self::Check { verdict, violation } => match (verdict, violation.kind()) {
                 // Add a suffix so that a history check that ran out of budget never has the same
                 // key as one that failed.
                 (Verdict::Undecided, ViolationKind::Linearizable | ViolationKind::History) => {
@@ -168,10 +168,10 @@ impl FailureSignature {
     }
 
     /// Returns the identity that this failure would have if the program had printed nothing.
-    pub(crate) fn without_message(mut self) -> FailureSignature {
-        if let FailureSignature::Exit { origin, .. } | FailureSignature::Signal { origin, .. } = &mut self {
+    pub(crate) fn without_message(mut self) -> Self {
+        if let Self::Exit { origin, .. } | Self::Signal { origin, .. } = &mut self {
             *origin = ErrorOrigin { frames: std::mem::take(&mut origin.frames), ..ErrorOrigin::default() };
-        } else if let FailureSignature::Stall { error, last_line, .. } = &mut self {
+        } else if let Self::Stall { error, last_line, .. } = &mut self {
             *error = None;
             *last_line = None;
         }
@@ -179,19 +179,16 @@ impl FailureSignature {
     }
 
     /// Returns the coarser identity that version 0.2.2 gave to this failure, if there was one.
-    pub(super) fn coarser(&self) -> Option<FailureSignature> {
+    pub(super) fn coarser(&self) -> Option<Self> {
         let mut coarser = self.clone();
         match &mut coarser {
-            FailureSignature::History { symptom: symptom @ HistorySymptom::Undone } => {
-                *symptom = HistorySymptom::Lost
-            }
-            FailureSignature::Exit { origin, .. } | FailureSignature::Signal { origin, .. }
-                if origin.superseded.is_some() =>
-            {
+            Self::History { symptom: symptom @ HistorySymptom::Undone } => *symptom = HistorySymptom::Lost,
+            Self::Exit { origin, .. } | Self::Signal { origin, .. } if origin.superseded.is_some() => {
                 *origin = *origin.superseded.take()?
             }
-            FailureSignature::Exit { origin: ErrorOrigin { last_line, .. }, .. }
-            | FailureSignature::Stall { last_line, .. } => _ = last_line.take()?,
+            Self::Exit { origin: ErrorOrigin { last_line, .. }, .. } | Self::Stall { last_line, .. } => {
+                _ = last_line.take()?
+            }
             _ => return None,
         }
         Some(coarser)
@@ -210,13 +207,11 @@ impl FailureSignature {
 
     fn id_with(&self, mask: fn(&Violation) -> Violation) -> String {
         let portable = match self {
-            FailureSignature::Check {
-                violation: violation @ Violation { place: Some(place), .. }, ..
-            } => {
+            Self::Check { violation: violation @ Violation { place: Some(place), .. }, .. } => {
                 let path = place.rsplitn(3, ':').last().unwrap_or_default();
                 // Strip an absolute path up to `/src/`, since dependencies are in different folders
                 // on different hosts.
-                let file = path.rsplit_once("/src/").filter(|_| path.starts_with('/'));
+                let file = if path.starts_with('/') { path.rsplit_once("/src/") } else { None };
                 format!("{} at {}", mask(violation).portable_signature(), file.map_or(path, |(_, file)| file))
             }
             _ => self.key(),
@@ -263,12 +258,12 @@ pub struct ErrorOrigin {
 
 impl ErrorOrigin {
     /// Returns an origin that has only a message.
-    pub fn of(message: impl Into<String>) -> ErrorOrigin {
-        ErrorOrigin { message: Some(message.into()), ..ErrorOrigin::default() }
+    pub fn of(message: impl Into<String>) -> Self {
+        Self { message: Some(message.into()), ..Self::default() }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        *self == ErrorOrigin::default()
+        *self == Self::default()
     }
 
     /// Returns the origin's part of a key. `mask` removes the values from a message.

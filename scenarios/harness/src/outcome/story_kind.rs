@@ -38,49 +38,49 @@ pub fn names_story_file(name: &str) -> bool {
 impl StoryKind {
     /// Infers the profile from the story's name. This is the fallback when no profile was stored,
     /// as in files written by an earlier version or the outcome of a crashed worker.
-    pub(crate) fn of_stored_name(name: &str) -> StoryKind {
+    pub(crate) fn of_stored_name(name: &str) -> Self {
         if name == EXEC || name.ends_with(COMMAND_SUFFIX) {
-            StoryKind::Command
+            Self::Command
         } else if names_story_file(name) {
-            StoryKind::StoryFile
+            Self::StoryFile
         } else if name.starts_with("maelstrom/") {
-            StoryKind::Maelstrom
+            Self::Maelstrom
         } else {
-            StoryKind::Linked
+            Self::Linked
         }
     }
 
     /// Returns the profile to record for a run: `Linked` becomes `Executables` if the run started
     /// any executables, and other profiles are unchanged.
-    pub(crate) fn of_run(self, has_executables: bool) -> StoryKind {
-        if self == StoryKind::Linked && has_executables { StoryKind::Executables } else { self }
+    pub(crate) fn of_run(self, has_executables: bool) -> Self {
+        if self == Self::Linked && has_executables { Self::Executables } else { self }
     }
 
     /// Returns whether the story is defined by a file rather than in Rust. The findings of such a
     /// story record the inputs that it reads from the host.
     pub fn is_loaded_from_file(self) -> bool {
-        matches!(self, StoryKind::StoryFile | StoryKind::Command)
+        matches!(self, Self::StoryFile | Self::Command)
     }
 
     /// Returns whether any code under test runs inside the worker process.
     pub(crate) fn has_code_in_worker(self) -> bool {
-        matches!(self, StoryKind::Linked | StoryKind::Executables)
+        matches!(self, Self::Linked | Self::Executables)
     }
 
     /// Returns whether the claims are worded by Stormglass and not by the user.
     pub(crate) fn has_built_in_claims(self) -> bool {
-        matches!(self, StoryKind::StoryFile | StoryKind::Command | StoryKind::Maelstrom)
+        matches!(self, Self::StoryFile | Self::Command | Self::Maelstrom)
     }
 
     /// Returns whether a run is better explained by the programs' logs than by their network
     /// messages, which for these profiles are just raw bytes.
     pub(crate) fn is_explained_by_logs(self) -> bool {
-        matches!(self, StoryKind::Executables | StoryKind::StoryFile | StoryKind::Command)
+        matches!(self, Self::Executables | Self::StoryFile | Self::Command)
     }
 
     /// Returns whether exceeding the CPU time or memory limit fails the run, rather than leaving it
     /// undecided. A test must terminate, but a cluster may just be expensive to simulate.
     pub(crate) fn fails_at_resource_limit(self) -> bool {
-        matches!(self, StoryKind::Linked | StoryKind::Command)
+        matches!(self, Self::Linked | Self::Command)
     }
 }

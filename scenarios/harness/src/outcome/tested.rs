@@ -9,6 +9,7 @@ use stormglass_sim::fs::FileSystem;
 
 use super::{ErrorCounts, QuotedError};
 use crate::faults::actions::ActionCounts;
+use crate::support::json::is_default;
 
 /// What a run or a campaign has tested: the key `tested` of its JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,10 +66,10 @@ pub struct Tested {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub strategies: BTreeMap<String, u64>,
     /// The number of acknowledged writes whose key was not read afterwards.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_default")]
     pub unread_writes: u64,
     /// The longest stall of a thread under `stormglass exec`, in nanoseconds.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_default")]
     pub longest_stall_ns: u64,
     /// The seeds of the startup phases that several runs shared; at most 64 are listed. They are
     /// strings because many JSON readers round large numbers.
@@ -76,10 +77,6 @@ pub struct Tested {
     pub shared_starts: BTreeSet<String>,
     #[serde(skip_serializing_if = "super::is_default")]
     pub(crate) exercised: super::UsageCounts,
-}
-
-fn is_zero(count: &u64) -> bool {
-    *count == 0
 }
 
 /// The clients' operations in one phase, by their outcomes.

@@ -25,15 +25,15 @@ impl OpEnding {
     /// Adds one to its count.
     pub fn count_in(self, outcomes: &mut Operations) {
         match self {
-            OpEnding::Answered | OpEnding::Declined => outcomes.ok += 1,
-            OpEnding::Failed => outcomes.failed += 1,
-            OpEnding::Unknown => outcomes.unknown += 1,
+            Self::Answered | Self::Declined => outcomes.ok += 1,
+            Self::Failed => outcomes.failed += 1,
+            Self::Unknown => outcomes.unknown += 1,
         }
     }
 
     /// Returns whether the system has answered.
     pub fn is_answer(self) -> bool {
-        matches!(self, OpEnding::Answered | OpEnding::Declined)
+        matches!(self, Self::Answered | Self::Declined)
     }
 }
 
@@ -82,7 +82,7 @@ pub(super) struct AttemptCounts {
 }
 
 impl AttemptCounts {
-    pub(super) const NONE: &AttemptCounts = &AttemptCounts {
+    pub(super) const NONE: &Self = &Self {
         successes: 0,
         has_failed_last: false,
         last_error: None,

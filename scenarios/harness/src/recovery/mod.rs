@@ -71,18 +71,22 @@ impl Availability {
 
     /// Takes the latest attempts for the baseline. Call it before the first fault.
     pub fn take_baseline(&mut self) {
-        let found = self.measure(AttemptCounts::works, &|all| all.iter().any(|it| it.is_known()));
+        let found = self.measure(AttemptCounts::works, &|all| all.iter().any(|attempts| attempts.is_known()));
         self.baseline.extend(&found);
     }
 
     /// Measures the capabilities for which all were asked, by their latest attempts.
     pub(crate) fn measure_survey(&self) -> Vec<Measurement> {
-        self.measure(AttemptCounts::works, &|all| !all.is_empty() && all.iter().all(|it| it.is_known()))
+        self.measure(AttemptCounts::works, &|all| {
+            !all.is_empty() && all.iter().all(|attempts| attempts.is_known())
+        })
     }
 
     /// Measures what has succeeded in the latest examination.
     pub(crate) fn measure_recovery(&self) -> Vec<Measurement> {
-        self.measure(|it| it.has_recovered, &|all| all.iter().any(|it| it.has_recovered || it.is_down()))
+        self.measure(|attempts| attempts.has_recovered, &|all| {
+            all.iter().any(|attempts| attempts.has_recovered || attempts.is_down())
+        })
     }
 
     fn measure(
@@ -93,7 +97,8 @@ impl Availability {
         let mut found = Vec::new();
         for capability in self.scope.capabilities() {
             let asked = self.scope.asked_for(&capability).into_iter();
-            if suffices(&Vec::from_iter(asked.map(|it| self.attempts(&capability, it)))) {
+            if suffices(&asked.map(|participant| self.attempts(&capability, participant)).collect::<Vec<_>>())
+            {
                 found.push(Measurement { share: self.share(&capability, works), capability });
             }
         }
@@ -104,12 +109,11 @@ impl Availability {
     pub fn begin_recovered(&mut self, from: Duration) {
         self.recovered_from = Some(from);
         let participants = self.rows.iter_mut().flat_map(|row| row.participants.values_mut());
-        participants
-            .chain(self.keys.values_mut())
-            .chain([&mut self.writes])
-            .for_each(AttemptCounts::forget_recovery);
+        for attempts in participants.chain(self.keys.values_mut()).chain([&mut self.writes]) {
+            attempts.forget_recovery();
+        }
         // No write may have met the outage of a key yet, if the last fault has caused it.
-        let mut keys = Vec::from_iter(&self.keys);
+        let mut keys: Vec<_> = self.keys.iter().collect();
         keys.order_by_key(|(_, key)| std::cmp::Reverse(key.successes));
         let is_due = |rank, key: &AttemptCounts| !key.works() || rank < SAMPLED_KEYS && key.successes > 1;
         let due = keys.into_iter().enumerate().filter(|(rank, (_, key))| is_due(*rank, key));
@@ -136,8 +140,12 @@ impl Availability {
         if was_down && self.writes.has_recovered {
             // The outage of the whole system explains the failures so far.
             let participants = self.rows.iter_mut().flat_map(|row| row.participants.values_mut());
-            participants.for_each(|it| it.failures = it.failures.min(1));
-            self.keys.values_mut().for_each(|key| key.failed_clients.clear());
+            for attempts in participants {
+                attempts.failures = attempts.failures.min(1);
+            }
+            for key in self.keys.values_mut() {
+                key.failed_clients.clear();
+            }
         }
     }
 
@@ -171,7 +179,7 @@ impl Availability {
         {
             // Each client may fail once for a reason of its own, such as an expired session.
             let clients = &attempts.failed_clients;
-            attempts.is_unconfirmed = BTreeSet::from_iter(clients).len() == clients.len();
+            attempts.is_unconfirmed = clients.into_iter().collect::<BTreeSet<_>>().len() == clients.len();
         }
     }
 

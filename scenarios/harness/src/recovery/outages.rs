@@ -43,7 +43,7 @@ impl Availability {
             return vec![Outage { gap: MissingEvidence::NoWriteAfterRecovery, prevents_pass, error }];
         }
         let mut shortfalls = self.shortfalls();
-        shortfalls.order_by_key(|it| it.capability.clone());
+        shortfalls.order_by_key(|found| found.capability.clone());
         let of_participants = shortfalls.iter().filter_map(|found| self.outage(found));
         // A key that was never overwritten may be one that can be written only once.
         let of_keys = self.due_keys.iter().filter(|name| self.keys[*name].is_down()).map(|name| {
@@ -58,9 +58,12 @@ impl Availability {
 
     /// Measures the capabilities at which a participant keeps failing.
     pub(crate) fn shortfalls(&self) -> Vec<Measurement> {
-        let failing = self.scope.capabilities().into_iter().filter(|it| !self.failing(it).is_empty());
+        let failing =
+            self.scope.capabilities().into_iter().filter(|capability| !self.failing(capability).is_empty());
         let measure = |capability| {
-            let share = self.share(&capability, |it| !it.is_down() && (it.tries > 0 || it.works()));
+            let share = self.share(&capability, |attempts| {
+                !attempts.is_down() && (attempts.tries > 0 || attempts.works())
+            });
             Measurement { capability, share }
         };
         failing.map(measure).collect()
@@ -82,7 +85,8 @@ impl Availability {
         let mut counts = BTreeMap::new();
         for row in self.rows.iter().filter(|row| !self.failing(&row.capability).is_empty()) {
             if let Capability::Clients(RequestKind::Operation(name)) = &row.capability {
-                counts.insert(name.clone(), row.participants.values().map(|it| it.successes).sum());
+                counts
+                    .insert(name.clone(), row.participants.values().map(|attempts| attempts.successes).sum());
             }
         }
         counts
@@ -90,19 +94,23 @@ impl Availability {
 
     /// Returns whether a server that replies without faults no longer does.
     pub fn has_lost_server(&self) -> bool {
-        self.shortfalls().iter().any(|it| it.capability == Capability::Replies && self.outage(it).is_some())
+        self.shortfalls()
+            .iter()
+            .any(|found| found.capability == Capability::Replies && self.outage(found).is_some())
     }
 
     fn failing(&self, capability: &Capability) -> Vec<&Participant> {
         let mut all = self.scope.asked_for(capability);
-        all.retain(|it| !it.is_optional && self.attempts(capability, it).is_down());
+        all.retain(|participant| {
+            !participant.is_optional && self.attempts(capability, participant).is_down()
+        });
         all
     }
 
     fn outage(&self, Measurement { capability, share }: &Measurement) -> Option<Outage> {
         let expected = self.baseline.share_of(capability).filter(|expected| expected > share)?;
         let failing = self.failing(capability);
-        let names = failing.iter().map(|it| it.name.clone()).collect();
+        let names = failing.iter().map(|participant| participant.name.clone()).collect();
         // If not all work without faults, they have roles, and one of them may have taken over a second role.
         let mut is_certain = expected == WorkingShare::All && !self.may_have_shrunk;
         let fewer = |ability, names| MissingEvidence::FewerWork { ability, names };

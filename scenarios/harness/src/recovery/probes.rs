@@ -86,7 +86,7 @@ pub struct ProbeRounds {
 
 impl ProbeRounds {
     /// Plans an examination from the time `now` on.
-    pub fn new(availability: &Availability, now: Duration, timeout: Duration) -> ProbeRounds {
+    pub fn new(availability: &Availability, now: Duration, timeout: Duration) -> Self {
         let (scope, mut questions) = (&availability.scope, Vec::new());
         let mut ask = |topic, participant: &Participant| {
             questions.push(ProbeGoal { topic, participant: participant.clone(), times_asked: 0 });
@@ -105,11 +105,13 @@ impl ProbeRounds {
                 let mut clients = scope.asked_for(&writes);
                 clients.order_by_key(|client| !availability.attempts(&writes, client).works());
                 for key in &availability.due_keys {
-                    clients.iter().for_each(|client| ask(ProbeSubject::Key(key.clone()), client));
+                    for client in clients.iter() {
+                        ask(ProbeSubject::Key(key.clone()), client);
+                    }
                 }
             }
         }
-        ProbeRounds {
+        Self {
             questions,
             timeout,
             give_up_at: now + timeout,
@@ -200,7 +202,8 @@ impl Availability {
     /// Returns whether a probe could show something that is not known yet.
     fn is_open(&self, ProbeGoal { topic, participant, times_asked }: &ProbeGoal) -> bool {
         // A workload may have no such operation.
-        let is_pointless = |it: &AttemptCounts| it.has_recovered || *times_asked > 0 && it.tries == 0;
+        let is_pointless =
+            |attempts: &AttemptCounts| attempts.has_recovered || *times_asked > 0 && attempts.tries == 0;
         let capability = match topic {
             ProbeSubject::Key(key) => return self.writes.successes > 0 && !is_pointless(&self.keys[key]),
             ProbeSubject::Capability(capability) => capability,
@@ -212,7 +215,7 @@ impl Availability {
         let is_serving = |through: fn(RequestKind) -> Capability| {
             [RequestKind::Read, RequestKind::Write]
                 .into_iter()
-                .any(|it| self.attempts(&through(it), participant).has_recovered)
+                .any(|kind| self.attempts(&through(kind), participant).has_recovered)
         };
         match capability {
             Capability::Clients(RequestKind::Write) if self.lacks_write() => true,
@@ -222,7 +225,7 @@ impl Availability {
             // The system answers, but declines each write that the workload can draw.
             _ if *times_asked >= MIN_TRIES && attempts.failures == 0 => false,
             _ => match self.baseline.share_of(capability) {
-                Some(expected) => self.share(capability, |it| it.has_recovered) < expected,
+                Some(expected) => self.share(capability, |attempts| attempts.has_recovered) < expected,
                 None if self.are_roles_filled(capability) => false,
                 // Failures of the final reads may be long ago.
                 None => !attempts.is_down() || *times_asked == 0,

@@ -89,8 +89,9 @@ impl ProbeScope {
             requests.push(RequestKind::Write);
             requests.extend(self.kinds.iter().map(|kind| RequestKind::Operation(kind.name.clone())));
         }
-        let of_both =
-            requests.into_iter().flat_map(|it| [Capability::Clients(it.clone()), Capability::Servers(it)]);
+        let of_both = requests
+            .into_iter()
+            .flat_map(|kind| [Capability::Clients(kind.clone()), Capability::Servers(kind)]);
         of_both.chain([Capability::Replies]).collect()
     }
 

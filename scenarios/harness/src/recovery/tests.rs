@@ -13,8 +13,8 @@ struct ProbedRun {
 }
 
 impl ProbedRun {
-    fn new(policy: PartialOutages, before: FakeStore<'_>) -> ProbedRun {
-        let mut run = ProbedRun { availability: Availability::new(policy), now: SECOND };
+    fn new(policy: PartialOutages, before: FakeStore<'_>) -> Self {
+        let mut run = Self { availability: Availability::new(policy), now: SECOND };
         run.availability.scope.clients = CLIENTS.map(|name| Participant::new(name, name)).into();
         run.work(before);
         run.availability.take_baseline();
@@ -39,7 +39,9 @@ impl ProbedRun {
 
     fn work(&mut self, store: FakeStore<'_>) {
         for key in ["a", "b", "c"] {
-            CLIENTS.iter().for_each(|client| self.write(client, key, store));
+            for client in CLIENTS.iter() {
+                self.write(client, key, store);
+            }
         }
     }
 
@@ -143,7 +145,7 @@ fn nothing_is_asked_that_has_succeeded_since_the_recovery() {
     run.availability.begin_recovered(run.now);
     run.work(WORKS);
     let mut probes = ProbeRounds::new(&run.availability, run.now, SECOND);
-    let steps = Vec::from_iter(std::iter::from_fn(|| probes.next(&run.availability, run.now)));
+    let steps: Vec<_> = std::iter::from_fn(|| probes.next(&run.availability, run.now)).into_iter().collect();
     let reads = CLIENTS
         .map(|client| ProbeStep::Probe(Probe { client: client.into(), server: None, task: ProbeOp::Read }));
     assert_eq!(steps[1..], reads);
@@ -154,7 +156,9 @@ fn declined_writes_do_not_turn_one_failure_into_an_outage() {
     for (ending, outages) in [(OpEnding::Declined, 0), (OpEnding::Unknown, 1)] {
         let mut run = auto(WORKS);
         run.availability.begin_recovered(run.now);
-        CLIENTS.iter().for_each(|client| run.write(client, "b", WORKS));
+        for client in CLIENTS.iter() {
+            run.write(client, "b", WORKS);
+        }
         for ending in [ending, ending, OpEnding::Unknown] {
             let attempt = Attempt {
                 name: "put".into(),
@@ -178,7 +182,9 @@ fn one_failure_of_each_client_is_only_a_warning_if_the_key_cannot_be_written_aga
         let mut run = ProbedRun::new(PartialOutages::Fail, WORKS);
         run.availability.begin_recovered(run.now);
         run.write("c3", "b", &|_, _| others_work);
-        clients.iter().for_each(|client| run.write(client, "a", &|_, _| false));
+        for client in clients.iter() {
+            run.write(client, "a", &|_, _| false);
+        }
         run.write("c3", "b", WORKS);
         run.availability.skip(&Probe {
             client: "c1".into(),

@@ -49,12 +49,12 @@ pub fn title(failure: &Failure, outcome: &RunResult) -> String {
 
 /// Returns the titles of all failures of a run.
 pub fn titles(outcome: &RunResult) -> String {
-    Vec::from_iter(outcome.failures.iter().map(|failure| title(failure, outcome))).join("; ")
+    outcome.failures.iter().map(|failure| title(failure, outcome)).collect::<Vec<_>>().join("; ")
 }
 
 fn ended(role: &str, exit: Exit, origin: &ErrorOrigin) -> String {
-    let message =
-        String::from_iter(origin.message.iter().chain(&origin.last_line).map(|it| format!(": {it}")));
+    let message: String =
+        origin.message.iter().chain(&origin.last_line).map(|line| format!(": {line}")).collect();
     format!("{role} ended with {exit}{}{message}{}", frames(origin), details(origin))
 }
 
@@ -93,5 +93,5 @@ pub(super) fn event(violation: &Violation, profile: StoryKind) -> Option<&str> {
     let is_built_in = profile.has_built_in_claims();
     let is_told =
         matches!(violation.kind(), ViolationKind::Claim | ViolationKind::History | ViolationKind::Untested);
-    violation.witness.lines().next().filter(|_| is_built_in && is_told)
+    if is_built_in && is_told { violation.witness.lines().next() } else { None }
 }

@@ -22,31 +22,31 @@ pub(crate) enum OverallStatus {
 }
 
 impl OverallStatus {
-    pub(super) fn of_story(tally: &StoryTally) -> OverallStatus {
+    pub(super) fn of_story(tally: &StoryTally) -> Self {
         match tally.verdict() {
-            _ if tally.is_untried() => OverallStatus::NotRun,
-            Verdict::Holds if !tally.known.is_empty() => OverallStatus::OnlyKnownFailures,
-            Verdict::Holds if tally.is_mostly_untested() => OverallStatus::NoTests,
+            _ if tally.is_untried() => Self::NotRun,
+            Verdict::Holds if !tally.known.is_empty() => Self::OnlyKnownFailures,
+            Verdict::Holds if tally.is_mostly_untested() => Self::NoTests,
             verdict => verdict.into(),
         }
     }
 
-    pub(super) fn of_campaign(result: &CampaignResult) -> OverallStatus {
+    pub(super) fn of_campaign(result: &CampaignResult) -> Self {
         match result.verdict {
-            Verdict::Undecided if !result.is_complete() => OverallStatus::Incomplete,
-            Verdict::Holds if result.stories.iter().any(|it| !it.known.is_empty()) => {
-                OverallStatus::OnlyKnownFailures
+            Verdict::Undecided if !result.is_complete() => Self::Incomplete,
+            Verdict::Holds if result.stories.iter().any(|tally| !tally.known.is_empty()) => {
+                Self::OnlyKnownFailures
             }
             verdict => verdict.into(),
         }
     }
 
     pub(crate) fn is_pass(self) -> bool {
-        matches!(self, OverallStatus::Passed | OverallStatus::OnlyKnownFailures)
+        matches!(self, Self::Passed | Self::OnlyKnownFailures)
     }
 
     pub(crate) fn is_failure(self) -> bool {
-        matches!(self, OverallStatus::Failed | OverallStatus::Error)
+        matches!(self, Self::Failed | Self::Error)
     }
 
     pub(super) fn coloured(self) -> String {
@@ -59,12 +59,12 @@ impl OverallStatus {
 }
 
 impl From<Verdict> for OverallStatus {
-    fn from(verdict: Verdict) -> OverallStatus {
+    fn from(verdict: Verdict) -> Self {
         match verdict {
-            Verdict::Holds => OverallStatus::Passed,
-            Verdict::Excused | Verdict::Undecided => OverallStatus::Undecided,
-            Verdict::Liveness | Verdict::Safety => OverallStatus::Failed,
-            Verdict::Broken => OverallStatus::Error,
+            Verdict::Holds => Self::Passed,
+            Verdict::Excused | Verdict::Undecided => Self::Undecided,
+            Verdict::Liveness | Verdict::Safety => Self::Failed,
+            Verdict::Broken => Self::Error,
         }
     }
 }
@@ -72,14 +72,14 @@ impl From<Verdict> for OverallStatus {
 impl fmt::Display for OverallStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
-            OverallStatus::Passed => "ok",
-            OverallStatus::OnlyKnownFailures => "ok, only known failures",
-            OverallStatus::NotRun => "not run",
-            OverallStatus::NoTests => "no tests",
-            OverallStatus::Undecided => "UNDECIDED",
-            OverallStatus::Incomplete => "INCOMPLETE",
-            OverallStatus::Failed => "FAILED",
-            OverallStatus::Error => "ERROR",
+            Self::Passed => "ok",
+            Self::OnlyKnownFailures => "ok, only known failures",
+            Self::NotRun => "not run",
+            Self::NoTests => "no tests",
+            Self::Undecided => "UNDECIDED",
+            Self::Incomplete => "INCOMPLETE",
+            Self::Failed => "FAILED",
+            Self::Error => "ERROR",
         })
     }
 }
@@ -94,8 +94,8 @@ pub(crate) struct VerdictCounts {
 }
 
 impl VerdictCounts {
-    pub(crate) fn of(tallies: &[StoryTally]) -> VerdictCounts {
-        let mut counts = VerdictCounts::default();
+    pub(crate) fn of(tallies: &[StoryTally]) -> Self {
+        let mut counts = Self::default();
         for tally in tallies {
             counts.runs += tally.runs;
             counts.passed += tally.holds;

@@ -21,8 +21,8 @@ pub(crate) struct CpuCosts {
 }
 
 impl CpuCosts {
-    pub(super) fn of(usage: &[Usage]) -> CpuCosts {
-        let mut costs = CpuCosts::default();
+    pub(super) fn of(usage: &[Usage]) -> Self {
+        let mut costs = Self::default();
         usage.iter().for_each(|it| costs.charge(&label(it), it.processor_time.as_secs_f64()));
         costs
     }
@@ -34,7 +34,7 @@ impl CpuCosts {
         usage.iter().for_each(|it| self.charge(&label(it), -it.processor_time.as_secs_f64()));
     }
 
-    pub(crate) fn add(&mut self, other: &CpuCosts) {
+    pub(crate) fn add(&mut self, other: &Self) {
         self.branches += other.branches;
         self.saved += other.saved;
         other.programs.iter().for_each(|(program, seconds)| self.charge(program, *seconds));

@@ -17,14 +17,14 @@ impl ForkMode {
     /// Makes the run in this fork, and returns its [`RunAttempt`] as JSON.
     pub(crate) fn perform(self, run: &dyn Fn(ExecutionMode) -> RunAttempt) -> Vec<u8> {
         let mode = match self {
-            ForkMode::Tasks => ExecutionMode::Tasks,
-            ForkMode::Trial => ExecutionMode::Trial,
-            ForkMode::Threads => ExecutionMode::Threads,
-            ForkMode::FirstStep => {
+            Self::Tasks => ExecutionMode::Tasks,
+            Self::Trial => ExecutionMode::Trial,
+            Self::Threads => ExecutionMode::Threads,
+            Self::FirstStep => {
                 silence();
                 ExecutionMode::FirstStep
             }
-            ForkMode::Probe { events, has_runtime } => {
+            Self::Probe { events, has_runtime } => {
                 silence();
                 // Also where it is not used: it changes static variables, which processes inherit.
                 let built = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -119,9 +119,9 @@ struct PanicSite {
 }
 
 impl PanicSite {
-    fn of(outcome: &RunResult) -> Option<PanicSite> {
+    fn of(outcome: &RunResult) -> Option<Self> {
         let violation = outcome.violation().filter(|violation| violation.kind() == ViolationKind::Panic)?;
-        Some(PanicSite { place: violation.place.clone(), events: outcome.events })
+        Some(Self { place: violation.place.clone(), events: outcome.events })
     }
 }
 

@@ -44,6 +44,7 @@ use crate::story::context::evidence::{CollectedEvidence, FinalCheck, RunEvidence
 use crate::story::context::{RunContext, RunSetup};
 use crate::story::stage::Stage;
 use crate::support::units::counted;
+use crate::support::units::nanos;
 use crate::support::versions::simulator_rules;
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
@@ -68,7 +69,7 @@ pub(crate) struct CompletedRun {
 impl CompletedRun {
     /// Returns the loops with which the run starts again, if one more than the `known` ones has ended it.
     pub(crate) fn retry_with(&self, known: &[process::EndlessLoop]) -> Option<Vec<process::EndlessLoop>> {
-        self.endless_loop.filter(|_| known.len() < MAX_LOOPS).map(|new| [known, &[new]].concat())
+        if known.len() < MAX_LOOPS { self.endless_loop.map(|new| [known, &[new]].concat()) } else { None }
     }
 }
 
@@ -153,7 +154,9 @@ fn prepare(
     }
     request.follows.as_deref().inspect(|value| sim.trace_bytes(&crate::history::dispute::patterns(value)));
     request.timeout.inspect(|timeout| sim.limit_cpu_time(*timeout));
-    request.loops.iter().for_each(|endless| sim.pause_in(*endless));
+    for endless in &request.loops {
+        sim.pause_in(*endless);
+    }
     sim.output(Output::Labelled);
     request.cores.as_deref().inspect(|folder| process::write_cores_to(folder));
     if let Some((folder, reader)) = request.coverage.clone().zip(request.line_reader) {
@@ -210,7 +213,9 @@ fn perform(
     let exceeded = limits::take_violation(profile, &executables, ran.events, &mut ran.findings);
     waits::add(&sim, &mut ran, is_stalled, request.captures_stacks || request.trace.is_some());
     drop(sim);
-    if let Some((verdict, violation)) = exceeded.filter(|_| evidence.ended_by().is_none()) {
+    if let Some((verdict, violation)) = exceeded
+        && evidence.ended_by().is_none()
+    {
         evidence.note_ending(verdict, violation);
     }
     let mut failures = Vec::new();
@@ -307,9 +312,9 @@ fn result_of<T>(
     injected.close(ran.now);
     let weather = take_weather(&mut record, &injected.entries);
     let longest_faults_ns = injected.longest_faults_ns();
-    let listed =
-        injected.entries.iter().filter(|_| story.profile() == StoryKind::StoryFile || request.lists_faults);
-    let faults = listed.flat_map(|entry| entry.parts.clone()).collect();
+    let lists_faults = story.profile() == StoryKind::StoryFile || request.lists_faults;
+    let listed = if lists_faults { &injected.entries[..] } else { &[] };
+    let faults = listed.iter().flat_map(|entry| entry.parts.clone()).collect();
     let kept = if verdict == Verdict::Holds { Default::default() } else { injected };
     let mut seen: EventCounts = record.seen;
     for (name, counts) in &ran.properties {
@@ -355,24 +360,21 @@ fn result_of<T>(
     }
 }
 
-fn nanos(duration: Duration) -> u64 {
-    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
-}
-
 /// Collects the failures that the story and the simulator have reported, and runs the final checks.
 fn failures(evidence: &RunEvidence, findings: &[Finding]) -> Vec<Failure> {
     let ended_by = evidence.ended_by();
     // A story that ends its run leaves a finding in the world, which repeats what the story reported.
     let has_reported = ended_by.is_some() || evidence.is_inconclusive();
     let repeats = |kind| has_reported && matches!(kind, FindingKind::Claim | FindingKind::Invariant);
-    let of_world =
-        Vec::from_iter(findings.iter().filter(|finding| !repeats(finding.kind)).map(verdict::failure_of));
+    let of_world: Vec<_> =
+        findings.iter().filter(|finding| !repeats(finding.kind)).map(verdict::failure_of).collect();
     let ended_by = of_world.iter().map(|failure| failure.verdict).chain(ended_by).max();
     let (mut found, final_checks) = evidence.take_failures();
     found.extend(of_world);
     if !branch::is_abandoned() && ended_by != Some(Verdict::Broken) {
         // After a safety violation the state is incomplete, so a check can only show another wrong result.
-        let counts = |it: &Failure| ended_by != Some(Verdict::Safety) || it.verdict == Verdict::Safety;
+        let counts =
+            |failure: &Failure| ended_by != Some(Verdict::Safety) || failure.verdict == Verdict::Safety;
         found.extend(final_checks.into_iter().flat_map(run_final_check).filter(counts));
     }
     found

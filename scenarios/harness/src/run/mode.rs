@@ -105,7 +105,7 @@ pub(crate) struct RunAttempt {
 
 impl RunAttempt {
     /// Adds to an outcome what the run, which has just ended on this thread, has asked for.
-    pub(crate) fn new(outcome: RunResult, mode: &ExecutionMode) -> RunAttempt {
+    pub(crate) fn new(outcome: RunResult, mode: &ExecutionMode) -> Self {
         let mut outcome = super::unsupported::explain(outcome);
         let needs = Needs::take();
         let is_refused = outcome.violation_kind() == Some(ViolationKind::Refused);
@@ -123,13 +123,13 @@ impl RunAttempt {
         }
         // A trial has no other threads, and its code may have replaced the hook that records panics.
         let is_own_panic = needs.has_panicked || matches!(mode, ExecutionMode::Trial);
-        RunAttempt { may_need_runtime: is_own_panic && is_panic, ..outcome.into() }
+        Self { may_need_runtime: is_own_panic && is_panic, ..outcome.into() }
     }
 }
 
 impl From<RunResult> for RunAttempt {
-    fn from(outcome: RunResult) -> RunAttempt {
-        RunAttempt { outcome, may_need_runtime: false, costs: Default::default() }
+    fn from(outcome: RunResult) -> Self {
+        Self { outcome, may_need_runtime: false, costs: Default::default() }
     }
 }
 

@@ -117,27 +117,27 @@ pub struct RunRequest {
 
 impl RunRequest {
     #[doc(hidden)]
-    pub fn new(story: &str, seed: u64, bug: Option<&str>) -> RunRequest {
-        RunRequest { story: story.into(), seed, bug: bug.map(str::to_owned), ..RunRequest::default() }
+    pub fn new(story: &str, seed: u64, bug: Option<&str>) -> Self {
+        Self { story: story.into(), seed, bug: bug.map(str::to_owned), ..Self::default() }
     }
 
     /// Returns the unit of a run that had no overrides.
-    pub(crate) fn of(run: &RunResult) -> RunRequest {
-        RunRequest {
+    pub(crate) fn of(run: &RunResult) -> Self {
+        Self {
             schedule: run.schedule,
             rules: run.rules.clone(),
             role_counts: run.known_role_counts(),
-            ..RunRequest::new(&run.story, run.seed, run.bug.as_deref())
+            ..Self::new(&run.story, run.seed, run.bug.as_deref())
         }
     }
 
     /// Returns the unit with another schedule.
-    pub(crate) fn under(self, schedule: Schedule) -> RunRequest {
-        RunRequest { schedule, ..self }
+    pub(crate) fn under(self, schedule: Schedule) -> Self {
+        Self { schedule, ..self }
     }
 
     /// Returns the unit that repeats a run of this one from the scripts that it has recorded, if there are any.
-    pub(crate) fn with_scripts(mut self, scripts: &[Script]) -> RunRequest {
+    pub(crate) fn with_scripts(mut self, scripts: &[Script]) -> Self {
         // A redraw counts the decisions before it, of which a script makes fewer.
         if !scripts.is_empty() && self.overrides.redraws.is_empty() {
             self.restore_steps();
@@ -148,7 +148,7 @@ impl RunRequest {
     }
 
     /// Returns the unit that gives its settings these values, wherever they are in their lists.
-    pub(crate) fn with_settings(mut self, values: BTreeMap<String, String>) -> RunRequest {
+    pub(crate) fn with_settings(mut self, values: BTreeMap<String, String>) -> Self {
         // A redraw counts the decisions before it, so these must stay.
         if !self.overrides.redraws.is_empty() {
             self.rules.settings.kept.extend(values);
@@ -165,7 +165,7 @@ impl RunRequest {
     }
 
     /// Returns the unit with faults like these in place of those of its strategy.
-    pub(crate) fn with_steps(mut self, steps: Vec<AppliedFault>) -> RunRequest {
+    pub(crate) fn with_steps(mut self, steps: Vec<AppliedFault>) -> Self {
         self.restore_steps();
         self.rules.steps = Some(steps);
         self

@@ -16,12 +16,12 @@ use crate::story::context::RunContext;
 pub(super) use crate::story::context::SeedAndSchedule;
 
 impl SeedAndSchedule {
-    pub(super) fn of(story: &Story, request: &RunRequest) -> SeedAndSchedule {
-        SeedAndSchedule { seed: request.seed, schedule: story.schedule(request.schedule) }
+    pub(super) fn of(story: &Story, request: &RunRequest) -> Self {
+        Self { seed: request.seed, schedule: story.schedule(request.schedule) }
     }
 
     /// Returns the course of a run's start; `None` if it shares none.
-    pub(super) fn shared(story: &Story, request: &RunRequest) -> Option<SeedAndSchedule> {
+    pub(super) fn shared(story: &Story, request: &RunRequest) -> Option<Self> {
         let mut starts = story.starts.filter(|starts| starts.seeds > 1)?;
         if !request.rules.switches().interleaves_starts {
             starts.interleaved = 1;
@@ -32,7 +32,7 @@ impl SeedAndSchedule {
             Schedule::Fifo => Schedule::Fifo,
             _ => Schedule::default(),
         };
-        Some(SeedAndSchedule { seed: starts.start_of(request.seed), schedule })
+        Some(Self { seed: starts.start_of(request.seed), schedule })
     }
 }
 

@@ -21,6 +21,7 @@ use crate::history::dispute::Dispute;
 use crate::history::{CheckRules, CheckVerdict, Level, Producer, Recorder};
 use crate::outcome::verdict::AnswerSummary;
 use crate::outcome::{Failure, Verdict, Violation};
+use crate::support::units::nanos;
 use crate::support::units::span;
 
 /// The time of a call that is left out of the check.
@@ -298,10 +299,6 @@ pub fn violation(verdict: HistoryVerdict) -> Option<(Verdict, Violation)> {
             Some((Verdict::Undecided, Violation::new("linearizable", claim, witness)))
         }
     }
-}
-
-fn nanos(duration: Duration) -> u64 {
-    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

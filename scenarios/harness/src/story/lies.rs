@@ -112,7 +112,7 @@ impl Lies {
 
 impl LiePolicy {
     /// Draws whether a receiver is lied to never, always or sometimes.
-    fn draw(stream: Stream) -> LiePolicy {
+    fn draw(stream: Stream) -> Self {
         let rate = match stream.below(4) {
             0 => Ratio::ZERO,
             1 => Ratio::percent(100),
@@ -121,7 +121,7 @@ impl LiePolicy {
         let kinds = 1 + stream.below(7);
         let all = [(1, Lie::Withhold), (2, Lie::Repeat), (4, Lie::Falsify)];
         let lies = all.into_iter().filter(|(bit, _)| kinds & bit != 0).map(|(_, lie)| lie).collect();
-        LiePolicy { rate, lies }
+        Self { rate, lies }
     }
 }
 

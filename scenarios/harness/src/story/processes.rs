@@ -35,7 +35,9 @@ impl ProcessLog {
     /// a server.
     pub fn became_ready(&self) {
         self.change(|process| {
-            process.starts.last_mut().into_iter().for_each(|start| start.was_ready = true);
+            if let Some(start) = process.starts.last_mut() {
+                start.was_ready = true;
+            }
             if process.may_be_server() {
                 process.expectation = Expectation::Server;
             }
@@ -45,7 +47,9 @@ impl ProcessLog {
     /// Records that the running process accepted a connection or passed a readiness command.
     pub fn passed_probe(&self) {
         self.change(|process| {
-            process.starts.last_mut().into_iter().for_each(|start| start.was_probed = true)
+            if let Some(start) = process.starts.last_mut() {
+                start.was_probed = true;
+            }
         });
     }
 
@@ -53,7 +57,8 @@ impl ProcessLog {
     pub fn ended(&self, end: ProcessEnd) {
         self.observe();
         let now = self.stage.world().now();
-        let node = self.change(|process| process.node.filter(|_| process.subject == ProcessKind::Node));
+        let node =
+            self.change(|process| if process.subject == ProcessKind::Node { process.node } else { None });
         let had_port = node.is_some_and(|node| !self.stage.world().was_stopped_without_port(node));
         let had_listening_peers = had_port && self.are_peers_listening();
         let ignored_stop = node.is_some_and(|node| self.stage.context.faults.take_ignored_stop(node));
@@ -67,7 +72,7 @@ impl ProcessLog {
             .stage
             .context()
             .evidence
-            .record(|it| verdict::failures_of_last_exit(it, &it.processes[self.index]))
+            .record(|evidence| verdict::failures_of_last_exit(evidence, &evidence.processes[self.index]))
         {
             Some(failures) if self.change(|process| verdict::survives_last_exit(process)) => {
                 self.stage.context().evidence.report(failures)
@@ -113,10 +118,9 @@ impl ProcessLog {
         let world = self.stage.world();
         self.stage.context().evidence.record(|facts| {
             let own = &facts.processes[self.index];
-            let mut peers = facts
-                .processes
-                .iter()
-                .filter(|it| it.role == own.role && it.name != own.name && !it.is_unused());
+            let mut peers = facts.processes.iter().filter(|process| {
+                process.role == own.role && process.name != own.name && !process.is_unused()
+            });
             peers.all(|peer| peer.node.is_some_and(|node| world.accepts_connections(node)))
         })
     }

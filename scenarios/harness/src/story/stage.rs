@@ -122,7 +122,8 @@ impl Stage {
             stage.context().record_history(&checked);
             let failures =
                 checked.check(final_from(), |dispute| stage.context().evidence.keep_dispute(dispute));
-            if checked.answered() > 0 && failures.iter().all(|it| it.verdict != Verdict::Undecided) {
+            if checked.answered() > 0 && failures.iter().all(|failure| failure.verdict != Verdict::Undecided)
+            {
                 stage.context().evidence.record(|facts| facts.check_ran("the history (linearizable)"));
             }
             failures
@@ -135,7 +136,10 @@ impl Stage {
     /// [`linearizable`](crate::linearizable).
     pub fn check_at_end(&self, check: impl FnOnce() -> Option<(Verdict, Violation)> + 'static) {
         self.context.evidence.add_final_check(|| {
-            Vec::from_iter(check().map(|(verdict, violation)| Failure::new(verdict, violation)))
+            check()
+                .map(|(verdict, violation)| Failure::new(verdict, violation))
+                .into_iter()
+                .collect::<Vec<_>>()
         });
     }
 

@@ -15,13 +15,13 @@ pub enum LogLevel {
 }
 
 impl LogLevel {
-    pub(crate) fn named(word: &str) -> Option<LogLevel> {
+    pub(crate) fn named(word: &str) -> Option<Self> {
         Some(match &*word.trim_matches(|c: char| !c.is_alphanumeric()).to_ascii_lowercase() {
-            "trace" | "trc" | "debug" | "dbg" | "d" => LogLevel::Debug,
-            "info" | "inf" | "notice" | "note" | "log" | "i" => LogLevel::Info,
-            "warning" | "warn" | "wrn" | "w" => LogLevel::Warning,
-            "error" | "err" | "severe" | "e" => LogLevel::Error,
-            "fatal" | "ftl" | "panic" | "critical" | "crit" | "f" | "c" => LogLevel::Fatal,
+            "trace" | "trc" | "debug" | "dbg" | "d" => Self::Debug,
+            "info" | "inf" | "notice" | "note" | "log" | "i" => Self::Info,
+            "warning" | "warn" | "wrn" | "w" => Self::Warning,
+            "error" | "err" | "severe" | "e" => Self::Error,
+            "fatal" | "ftl" | "panic" | "critical" | "crit" | "f" | "c" => Self::Fatal,
             _ => return None,
         })
     }
@@ -49,8 +49,8 @@ impl LogLine {
     }
 
     /// Parses a log line into its level and message. A line in an unknown format has no level.
-    pub fn parse(text: &str) -> LogLine {
-        let plain = || LogLine { level: None, message: text.trim().to_owned() };
+    pub fn parse(text: &str) -> Self {
+        let plain = || Self { level: None, message: text.trim().to_owned() };
         json(text).or_else(|| logfmt(text)).or_else(|| prefixed(text)).unwrap_or_else(plain)
     }
 }

@@ -182,7 +182,7 @@ enum ValueForm {
 }
 
 impl ValueStyle {
-    const WHOLE: ValueStyle = ValueStyle { depth: DEEPEST, form: ValueForm::Debug };
+    const WHOLE: Self = Self { depth: DEEPEST, form: ValueForm::Debug };
 
     fn part(self, part: &TextPart<'_>, rival: Option<&TextPart<'_>>, level: usize) -> String {
         match part {
@@ -242,9 +242,11 @@ impl ValueStyle {
     }
 
     fn bytes(self, group: &BracketGroup<'_>) -> Option<Vec<u8>> {
+        if self.form == ValueForm::Debug || group.items.len() <= 12 {
+            return None;
+        }
         // The last item may be cut off.
-        let (_, items) =
-            group.items.split_last().filter(|_| self.form != ValueForm::Debug && group.items.len() > 12)?;
+        let (_, items) = group.items.split_last()?;
         let byte = |item: &Vec<TextPart<'_>>| {
             if let [TextPart::Text(text)] = item[..] { text.parse::<u8>().ok() } else { None }
         };
@@ -311,10 +313,10 @@ fn long_number(number: u128, is_in_name: bool) -> String {
     // Milliseconds or microseconds from 2017 to 2033.
     let is_date =
         [1, 1000].iter().any(|unit| (1_500_000_000_000..2_000_000_000_000).contains(&(number / unit)));
-    match [1, 1_000, 1_000_000].into_iter().find_map(since).filter(|_| !is_in_name) {
-        Some(nanos) => format!("t={:?}", Duration::from_nanos(nanos as u64)),
-        None if is_amount || is_date => number.to_string(),
-        None => {
+    match [1, 1_000, 1_000_000].into_iter().find_map(since) {
+        Some(nanos) if !is_in_name => format!("t={:?}", Duration::from_nanos(nanos as u64)),
+        _ if is_amount || is_date => number.to_string(),
+        _ => {
             let hash = ((number ^ number >> 64) as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
             format!("#{:04x}", hash >> 48)
         }

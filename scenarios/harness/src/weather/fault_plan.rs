@@ -165,11 +165,11 @@ impl EnabledKinds {
     /// In half of the seeds each kind exists with a probability of one half. With a dozen kinds hardly any of
     /// these seeds has only one or two. So the other half of the seeds has about two kinds, however many
     /// there are.
-    fn draw(weather: &Weather, world: World) -> EnabledKinds {
+    fn draw(weather: &Weather, world: World) -> Self {
         let few = RandomStream::Weather("few").open(world).chance(Ratio::percent(50));
         let probability =
             if few { Ratio::new(2, weather.optional_kinds().max(4)) } else { Ratio::percent(50) };
-        EnabledKinds { world, probability }
+        Self { world, probability }
     }
 
     /// Returns the stream of a kind of fault if it exists in this run.

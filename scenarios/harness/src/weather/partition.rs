@@ -24,13 +24,8 @@ pub(crate) enum PartitionShape {
 }
 
 impl PartitionShape {
-    pub(crate) const ALL: [PartitionShape; 5] = [
-        PartitionShape::IsolateOne,
-        PartitionShape::Halves,
-        PartitionShape::Bridge,
-        PartitionShape::Ring,
-        PartitionShape::OneWay,
-    ];
+    pub(crate) const ALL: [Self; 5] =
+        [Self::IsolateOne, Self::Halves, Self::Bridge, Self::Ring, Self::OneWay];
 
     /// Returns the links to cut between the targets and other nodes. If there are too few for the shape, the targets are
     /// isolated. `is_outward` decides the direction of `OneWay`.
@@ -40,14 +35,14 @@ impl PartitionShape {
         let half = nodes.len() / 2;
         match (self, &mut nodes[..]) {
             _ if targets.is_empty() || others.is_empty() => Vec::new(),
-            (PartitionShape::Halves, nodes) => vec![NetworkCut::both(&nodes[..half], &nodes[half..])],
-            (PartitionShape::Bridge, nodes) if nodes.len() > 2 => {
+            (Self::Halves, nodes) => vec![NetworkCut::both(&nodes[..half], &nodes[half..])],
+            (Self::Bridge, nodes) if nodes.len() > 2 => {
                 // The first of the others is the bridge.
                 nodes.swap(0, targets.len());
                 let (left, right) = nodes[1..].split_at(half);
                 vec![NetworkCut::both(left, right)]
             }
-            (PartitionShape::Ring, nodes) if nodes.len() > 3 => {
+            (Self::Ring, nodes) if nodes.len() > 3 => {
                 let apart = |i: usize, j: usize| j >= i + 2 && !(i == 0 && j == nodes.len() - 1);
                 let pairs = (0..nodes.len()).flat_map(|i| (0..nodes.len()).map(move |j| (i, j)));
                 pairs
@@ -55,10 +50,10 @@ impl PartitionShape {
                     .map(|(i, j)| NetworkCut::both(&[nodes[i]], &[nodes[j]]))
                     .collect()
             }
-            (PartitionShape::OneWay, _) if is_outward => {
+            (Self::OneWay, _) if is_outward => {
                 vec![NetworkCut { one_way: true, ..NetworkCut::both(targets, &others) }]
             }
-            (PartitionShape::OneWay, _) => {
+            (Self::OneWay, _) => {
                 vec![NetworkCut { one_way: true, ..NetworkCut::both(&others, targets) }]
             }
             _ => vec![NetworkCut::both(targets, &others)],
@@ -74,8 +69,8 @@ pub(crate) struct NetworkCut {
 }
 
 impl NetworkCut {
-    pub(crate) fn both(from: &[NodeId], to: &[NodeId]) -> NetworkCut {
-        NetworkCut { from: from.to_vec(), to: to.to_vec(), one_way: false }
+    pub(crate) fn both(from: &[NodeId], to: &[NodeId]) -> Self {
+        Self { from: from.to_vec(), to: to.to_vec(), one_way: false }
     }
 
     /// Puts another node into one of the groups.
@@ -104,11 +99,11 @@ impl NetworkCut {
 impl fmt::Display for PartitionShape {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            PartitionShape::IsolateOne => "one node isolated",
-            PartitionShape::Halves => "halves",
-            PartitionShape::Bridge => "bridge",
-            PartitionShape::Ring => "ring",
-            PartitionShape::OneWay => "one way",
+            Self::IsolateOne => "one node isolated",
+            Self::Halves => "halves",
+            Self::Bridge => "bridge",
+            Self::Ring => "ring",
+            Self::OneWay => "one way",
         })
     }
 }

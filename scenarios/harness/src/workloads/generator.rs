@@ -42,8 +42,8 @@ struct ActiveKey {
 }
 
 impl ActiveKey {
-    fn new(key: u64) -> ActiveKey {
-        ActiveKey { key, used: 0, expected: None }
+    fn new(key: u64) -> Self {
+        Self { key, used: 0, expected: None }
     }
 }
 
@@ -140,7 +140,7 @@ impl Generator {
                 Some(Op::Cas { key, from, to })
             }
             ProbeOp::WriteKey(account) if self.settings.mix == OpMix::Bank => {
-                let own = account.parse().ok().filter(|it| *it < ACCOUNTS)?;
+                let own = account.parse().ok().filter(|number| *number < ACCOUNTS)?;
                 let other = (own + 1 + random / 2 % (ACCOUNTS - 1)) % ACCOUNTS;
                 // Either account may be empty.
                 let [from, to] = if random.is_multiple_of(2) { [own, other] } else { [other, own] };
@@ -158,9 +158,10 @@ impl Generator {
     /// Returns the kinds of operations besides those that `ProbeOp::Read` and `ProbeOp::Write` give.
     pub fn kinds(&self) -> Vec<OperationKind> {
         let has_cas = self.settings.mix == OpMix::CasRegisters;
-        Vec::from_iter(
-            has_cas.then(|| OperationKind { name: "cas".to_owned(), category: OpCategory::BuiltIn }),
-        )
+        has_cas
+            .then(|| OperationKind { name: "cas".to_owned(), category: OpCategory::BuiltIn })
+            .into_iter()
+            .collect()
     }
 
     /// Returns a write of a new value to the key of the latest probe that could write any key.
@@ -212,7 +213,7 @@ impl Generator {
     /// reads at most `txn_length` keys. The result is empty for `kafka`, where each poll depends on
     /// the offsets returned by the previous one.
     pub fn final_reads(&self, txn_length: usize) -> Vec<Op> {
-        let mut keys = Vec::from_iter(self.written.iter().copied());
+        let mut keys: Vec<_> = self.written.iter().copied().collect();
         if keys.is_empty() {
             keys.push(0);
         }

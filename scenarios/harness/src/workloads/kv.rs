@@ -64,7 +64,7 @@ impl Codec<KvOp, Option<String>> for KvCodec {
     }
 
     fn answered(&self, op: &KvOp, reply: &Option<String>) -> Result<Operation, &'static str> {
-        let found = reply.clone().filter(|_| matches!(op, KvOp::Get { .. }));
+        let found = if matches!(op, KvOp::Get { .. }) { reply.clone() } else { None };
         Ok(self.request(op).ok(0, found.map_or(Value::Nil, Value::Text)))
     }
 

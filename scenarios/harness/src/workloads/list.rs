@@ -36,15 +36,17 @@ impl Codec<ListOp, Vec<u64>> for ListCodec {
 
     fn answered(&self, op: &ListOp, elements: &Vec<u64>) -> Result<Operation, &'static str> {
         let answer = match op {
-            ListOp::Read => Value::List(elements.iter().map(|it| Value::Text(it.to_string())).collect()),
+            ListOp::Read => {
+                Value::List(elements.iter().map(|element| Value::Text(element.to_string())).collect())
+            }
             ListOp::Append { .. } => Value::Nil,
         };
         Ok(self.request(op).ok(0, answer))
     }
 
     fn describe(&self, op: &ListOp, reply: Option<&Vec<u64>>) -> String {
-        let output =
-            reply.map(|list| Output::Elements(list.iter().map(|it| it.to_string().into()).collect()));
+        let output = reply
+            .map(|list| Output::Elements(list.iter().map(|element| element.to_string().into()).collect()));
         AppendList.describe(&for_model(&self.request(op)).input, output.as_ref()).to_string()
     }
 }

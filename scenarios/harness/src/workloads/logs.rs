@@ -68,10 +68,10 @@ impl Consumer {
 
 impl LogGenerator {
     /// Creates the generator for logs that are empty.
-    pub fn new(values: Values) -> LogGenerator {
+    pub fn new(values: Values) -> Self {
         let mut generator = Generator::new(GeneratorConfig::for_adapters(OpMix::Kafka));
         generator.values = values;
-        LogGenerator {
+        Self {
             generator,
             acknowledged: std::iter::once((0, BTreeSet::new())).collect_by_insert(),
             consumers: BTreeMap::new(),
@@ -96,7 +96,7 @@ impl Generate<LogOp, Vec<Message>> for LogGenerator {
         }
         let consumer = self.consumers.entry(client.to_owned()).or_default();
         if consumer.assigned.is_empty() || rng.percent(20) {
-            consumer.assigned = Vec::from_iter(self.generator.assignment(rng));
+            consumer.assigned = self.generator.assignment(rng).into_iter().collect();
             consumer.polled.retain(|key, _| consumer.assigned.contains(key));
         }
         let key = rng.pick(&consumer.assigned).expect("an assignment has a key");
@@ -161,7 +161,7 @@ impl Codec<LogOp, Vec<Message>> for LogCodec {
             (LogOp::Poll { .. }, found) => pairs(found),
         };
         Some(self.request(op).ok(0, answer))
-            .filter(|it| messages(it).is_ok())
+            .filter(|operation| messages(operation).is_ok())
             .ok_or("messages with offsets below 2^63")
     }
 
@@ -175,7 +175,12 @@ impl Codec<LogOp, Vec<Message>> for LogCodec {
 }
 
 fn pairs(messages: &[Message]) -> Value {
-    Value::List(messages.iter().map(|it| Value::List(vec![number(it.offset), number(it.value)])).collect())
+    Value::List(
+        messages
+            .iter()
+            .map(|message| Value::List(vec![number(message.offset), number(message.value)]))
+            .collect(),
+    )
 }
 
 /// Returns whether an operation has the form of this module, and not that of Jepsen. A `send` has its message as its value,
@@ -214,7 +219,7 @@ pub fn messages(operation: &Operation) -> Result<Vec<Message>, &'static str> {
 pub(crate) fn for_checker(history: &[Operation]) -> Cow<'_, [Operation]> {
     let mut converted = Cow::Borrowed(history);
     for (index, Operation { f: name, key, value, .. }) in
-        history.iter().enumerate().filter(|(_, it)| names_its_log(it))
+        history.iter().enumerate().filter(|(_, operation)| names_its_log(operation))
     {
         let micro_operation = |arguments: &[Value]| {
             Value::List(vec![Value::List([&[Value::Text(name.clone())], arguments].concat())])
@@ -249,10 +254,12 @@ pub(crate) fn as_sets(history: &[Operation]) -> Vec<Operation> {
         (sets[index].key, sets[index].value) = (Some(key.clone()), argument.clone());
         let Outcome::Ok { at, answer } = &operation.outcome else { continue };
         let mut read = Value::Nil;
-        if let Some([_, Value::Map(logs)]) = only_action(answer).filter(|_| operation.is_final) {
+        if let Some([_, Value::Map(logs)]) = only_action(answer)
+            && operation.is_final
+        {
             let mut messages = Vec::new();
-            if let Some(earlier) =
-                latest.insert(operation.client, index).filter(|_| *argument != Value::Int(0))
+            if let Some(earlier) = latest.insert(operation.client, index)
+                && *argument != Value::Int(0)
             {
                 messages.extend_from_slice(sets[earlier].answer().and_then(Value::items).unwrap_or_default());
                 sets[earlier].f.clone_from(&operation.f);

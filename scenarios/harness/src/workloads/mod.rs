@@ -106,8 +106,8 @@ pub struct BasicGenerator {
 }
 
 impl BasicGenerator {
-    pub fn new(mix: generator::OpMix) -> BasicGenerator {
-        BasicGenerator {
+    pub fn new(mix: generator::OpMix) -> Self {
+        Self {
             generator: generator::Generator::new(generator::GeneratorConfig::for_adapters(mix)),
             final_txn_length: 4,
         }

@@ -63,16 +63,16 @@ pub enum OpMix {
 
 impl OpMix {
     pub fn has_keys(self) -> bool {
-        self.has_registers() || matches!(self, OpMix::ListAppend | OpMix::RwRegister | OpMix::Kafka)
+        self.has_registers() || matches!(self, Self::ListAppend | Self::RwRegister | Self::Kafka)
     }
 
     /// Returns whether the workload writes data that the final reads must return.
     pub fn has_state(self) -> bool {
-        !matches!(self, OpMix::Echo | OpMix::UniqueIds)
+        !matches!(self, Self::Echo | Self::UniqueIds)
     }
 
     pub(super) fn has_registers(self) -> bool {
-        matches!(self, OpMix::Registers | OpMix::CasRegisters)
+        matches!(self, Self::Registers | Self::CasRegisters)
     }
 }
 
@@ -88,8 +88,8 @@ pub struct GeneratorConfig {
 
 impl GeneratorConfig {
     /// Returns the settings for the clients of a cluster test, which all draw from one group of keys.
-    pub fn for_adapters(mix: OpMix) -> GeneratorConfig {
-        GeneratorConfig { mix, nodes: 1, clients: 1, key_count: 4, max_txn_length: 4, max_writes_per_key: 16 }
+    pub fn for_adapters(mix: OpMix) -> Self {
+        Self { mix, nodes: 1, clients: 1, key_count: 4, max_txn_length: 4, max_writes_per_key: 16 }
     }
 }
 

@@ -162,10 +162,10 @@ struct ExpectedValue {
 
 impl StoreGenerator {
     /// Creates the generator of a simulated run.
-    pub fn new(features: Vec<Feature>, values: Values) -> StoreGenerator {
+    pub fn new(features: Vec<Feature>, values: Values) -> Self {
         let mut registers = Generator::new(GeneratorConfig::for_adapters(OpMix::Registers));
         registers.values = values;
-        StoreGenerator {
+        Self {
             registers,
             supported: features.clone(),
             features,
@@ -175,8 +175,8 @@ impl StoreGenerator {
     }
 
     /// Makes it use all its features, as it must outside of a simulated world.
-    pub fn with_all_features(self) -> StoreGenerator {
-        StoreGenerator { has_chosen_features: true, ..self }
+    pub fn with_all_features(self) -> Self {
+        Self { has_chosen_features: true, ..self }
     }
 
     /// Leaves out some features in each seed, because one can hide the bugs of another, as a clear hides a lost write.
@@ -224,11 +224,14 @@ impl StoreGenerator {
     }
 
     fn expect(&mut self, op: &StoreOp<u64>) {
-        let current = |key: &u64| self.expected.get(key).and_then(|it| it.current.clone());
+        let current = |key: &u64| self.expected.get(key).and_then(|value| value.current.clone());
         let (key, next) = match op {
             StoreOp::Get { .. } | StoreOp::Scan { .. } => return,
             StoreOp::Clear => {
-                return self.expected.values_mut().for_each(|it| it.previous = it.current.take());
+                for value in self.expected.values_mut() {
+                    value.previous = value.current.take();
+                }
+                return;
             }
             StoreOp::Cas { key, from, .. } if *from != current(key) => return,
             StoreOp::Put { key, value } | StoreOp::Cas { key, value, .. } => (key, Some(value.clone())),
@@ -244,9 +247,11 @@ impl StoreGenerator {
         self.kinds().iter().find(|kind| kind.name == name)?;
         let StoreOp::Put { key, value } = plain(self.registers.overwrite_probe(random)) else { return None };
         Some(match name {
-            "cas" => {
-                StoreOp::Cas { key, from: self.expected.get(&key).and_then(|it| it.current.clone()), value }
-            }
+            "cas" => StoreOp::Cas {
+                key,
+                from: self.expected.get(&key).and_then(|value| value.current.clone()),
+                value,
+            },
             "append" => StoreOp::Append { key, value: format!("-{value}") },
             "scan" => StoreOp::Scan { from: key, to: key + 1 },
             "delete" => StoreOp::Delete { key },
@@ -288,13 +293,15 @@ impl Generate<StoreOp<u64>, ()> for StoreGenerator {
         };
         [Cas, Append, Scan, Delete, Clear]
             .into_iter()
-            .filter(|it| self.supported.contains(it))
+            .filter(|feature| self.supported.contains(feature))
             .map(kind)
             .collect()
     }
 
     fn note_unknown(&mut self) {
-        (0..UNKNOWN_FACTOR).for_each(|_| self.registers.unknown(0));
+        for _ in 0..UNKNOWN_FACTOR {
+            self.registers.unknown(0);
+        }
     }
 
     /// Returns a get of each key that was written.
@@ -382,7 +389,7 @@ impl Codec<StoreOp, StoreReply> for StoreCodec {
         match (op, reply) {
             (StoreOp::Scan { from, to }, Some(StoreReply::Entries(entries))) => {
                 let entries = entries.iter().map(|(key, value)| format!("{key}: {}", abbreviate(value)));
-                format!("scan {from}..{to} = [{}]", Vec::from_iter(entries).join(", "))
+                format!("scan {from}..{to} = [{}]", entries.collect::<Vec<_>>().join(", "))
             }
             (StoreOp::Scan { from, to }, _) => format!("scan {from}..{to}"),
             (StoreOp::Clear, _) => "clear all keys".to_owned(),
@@ -401,8 +408,9 @@ impl Codec<StoreOp, StoreReply> for StoreCodec {
 
 /// Returns the keys in the range of a scan, whose bounds are numbers or the names that Rust tests use.
 pub(super) fn keys_of(scan: &Operation) -> Option<Vec<Value>> {
-    let number =
-        |text: &str| text.strip_prefix('k')?.parse().ok().filter(|it| *it < 1_000_000 && name(*it) == text);
+    let number = |text: &str| {
+        text.strip_prefix('k')?.parse().ok().filter(|key| *key < 1_000_000 && name(*key) == text)
+    };
     match scan.value.items()? {
         [Value::Int(from @ 0..), Value::Int(to @ 0..)] if to - from <= MAX_SCANNED => {
             Some((*from..*to).map(Value::Int).collect())

@@ -48,14 +48,19 @@ mod tests {
         for mix in [Broadcast, CasRegisters, Kafka, ListAppend, OnlyAdds, Registers, RwRegister, Set] {
             let mut generator = Generator::new(GeneratorConfig::for_adapters(mix));
             generator.values = Values::Distinctive;
-            let mut ops = Vec::from_iter((0..500).map(|random| generator.next(0, random)));
+            let mut ops: Vec<_> = (0..500).map(|random| generator.next(0, random)).into_iter().collect();
             ops.extend(generator.probe(&ProbeOp::Write, 0));
-            let written = Vec::from_iter(ops.into_iter().flat_map(|op| match op {
-                Op::Broadcast(value) | Op::AddElement(value) | Op::Write { value, .. } => vec![value],
-                Op::Cas { to: value, .. } | Op::Send { message: value, .. } => vec![value],
-                Op::Txn(steps) => steps.as_array().unwrap().iter().filter_map(|it| it[2].as_u64()).collect(),
-                _ => Vec::new(),
-            }));
+            let written: Vec<_> = ops
+                .into_iter()
+                .flat_map(|op| match op {
+                    Op::Broadcast(value) | Op::AddElement(value) | Op::Write { value, .. } => vec![value],
+                    Op::Cas { to: value, .. } | Op::Send { message: value, .. } => vec![value],
+                    Op::Txn(steps) => {
+                        steps.as_array().unwrap().iter().filter_map(|step| step[2].as_u64()).collect()
+                    }
+                    _ => Vec::new(),
+                })
+                .collect();
             assert!(written.len() > 100);
             for (serial, value) in (1..).zip(written) {
                 assert_eq!(serial_of(value), Some(serial));

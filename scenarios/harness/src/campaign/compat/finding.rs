@@ -90,7 +90,9 @@ impl campaign::SavedRun {
     /// Makes `request` behave like the version that first saved this run.
     pub(crate) fn apply_format(&self, request: &mut RunRequest) {
         // Format 6 has no scripts, but the faults that took effect.
-        if let Some(run) = self.expected.as_ref().filter(|it| it.scripts.is_empty() && !it.steps.is_empty()) {
+        if let Some(run) =
+            self.expected.as_ref().filter(|run| run.scripts.is_empty() && !run.steps.is_empty())
+        {
             *request = request.clone().with_steps(run.steps.clone());
         }
         request.rules.format =

@@ -117,7 +117,7 @@ impl JsonFailure {
         JsonFailure {
             id: identity.id(),
             verdict,
-            violation: Some(violation).filter(|it| Some(it) != fall),
+            violation: Some(violation).filter(|violation| Some(violation) != fall),
             identity: Some(identity).filter(is_specific),
             former,
         }
@@ -132,7 +132,7 @@ impl JsonFailure {
 impl Serialize for RunResult {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let mut run = self.clone();
-        let identities = Vec::from_iter(self.identities().into_iter().filter(is_specific));
+        let identities: Vec<_> = self.identities().into_iter().filter(is_specific).collect();
         if let [only] = &run.failures[..]
             && run.failures == failures_of(run.verdict, only.violation.clone(), identities.clone())
         {
@@ -141,9 +141,13 @@ impl Serialize for RunResult {
         ResultJson {
             fall: self.violation().cloned(),
             identities,
-            failures: run.failures.into_iter().map(|it| JsonFailure::new(it, self.violation())).collect(),
+            failures: run
+                .failures
+                .into_iter()
+                .map(|failure| JsonFailure::new(failure, self.violation()))
+                .collect(),
             excuse: run.inconclusive,
-            profile: Some(run.profile).filter(|it| *it != StoryKind::Linked),
+            profile: Some(run.profile).filter(|kind| *kind != StoryKind::Linked),
             story: run.story,
             seed: run.seed,
             lineage: run.lineage,
@@ -185,7 +189,7 @@ impl<'de> Deserialize<'de> for RunResult {
             }
             None => Vec::new(),
             Some(fall) if json.failures.is_empty() => failures_of(json.verdict, fall, json.identities),
-            Some(fall) => json.failures.into_iter().map(|it| it.read(&fall)).collect(),
+            Some(fall) => json.failures.into_iter().map(|failure| failure.read(&fall)).collect(),
         };
         Ok(RunResult {
             failures,

@@ -48,11 +48,11 @@ pub(crate) struct Mutant {
 }
 
 impl MutantList {
-    pub(crate) fn load(path: &Path) -> Result<MutantList, CommandError> {
+    pub(crate) fn load(path: &Path) -> Result<Self, CommandError> {
         let error =
             |error: &dyn std::fmt::Display| CommandError::Internal(format!("{}: {error}", path.display()));
         let text = fs::read(path).map_err(|cause| error(&cause))?;
-        let catalogue: MutantList = from_bytes(&text).map_err(|cause| error(&cause))?;
+        let catalogue: Self = from_bytes(&text).map_err(|cause| error(&cause))?;
         if catalogue.format != FORMAT {
             return Err(CommandError::usage(
                 "`stormglass-mutants` is of another version than this program; install it again",

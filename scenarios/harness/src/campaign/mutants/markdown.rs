@@ -13,7 +13,9 @@ pub(crate) fn markdown(report: &MutantReport) -> String {
     let mut text = format!("# Mutants\n\n{}.\n\n", report.summary());
     text.push_str("| code | mutants | noticed | not noticed | never reached | accepted |\n| --- | ---: | ---: | ---: | ---: | ---: |\n");
     let mut parts: BTreeMap<&str, Vec<&TestedMutant>> = BTreeMap::new();
-    report.mutants.iter().for_each(|tried| parts.entry(tried.mutant.part()).or_default().push(tried));
+    for tried in &report.mutants {
+        parts.entry(tried.mutant.part()).or_default().push(tried);
+    }
     for (part, mutants) in parts {
         let count = mutants.len();
         let MutantCounts { noticed, unnoticed, unreached, accepted } = MutantCounts::of(mutants);
@@ -46,7 +48,9 @@ pub(crate) fn markdown(report: &MutantReport) -> String {
     checks.order_by_key(|(_, count)| std::cmp::Reverse(*count));
     if !checks.is_empty() {
         text.push_str("\n## Checks that noticed mutants\n\n| check | mutants |\n| --- | ---: |\n");
-        checks.iter().for_each(|(check, count)| _ = writeln!(text, "| {check} | {count} |"));
+        for (check, count) in checks.iter() {
+            _ = writeln!(text, "| {check} | {count} |");
+        }
     }
     text
 }

@@ -39,8 +39,8 @@ pub(super) struct MutantCounts {
 }
 
 impl MutantCounts {
-    pub(super) fn of<'a>(mutants: impl IntoIterator<Item = &'a TestedMutant>) -> MutantCounts {
-        let mut counts = MutantCounts::default();
+    pub(super) fn of<'a>(mutants: impl IntoIterator<Item = &'a TestedMutant>) -> Self {
+        let mut counts = Self::default();
         for tried in mutants {
             match tried.answer {
                 MutantResult::Noticed { .. } => counts.noticed += 1,
@@ -82,8 +82,10 @@ impl MutantReport {
             _ => None,
         });
         let mut found: Vec<Survivor<'_>> = survivor.collect();
-        let share = |it: &Survivor<'_>| it.changed * 1000 / it.runs.max(1);
-        found.order_by_key(|it| (std::cmp::Reverse((share(it), it.runs)), it.mutant.number));
+        let share = |survivor: &Survivor<'_>| survivor.changed * 1000 / survivor.runs.max(1);
+        found.order_by_key(|survivor| {
+            (std::cmp::Reverse((share(survivor), survivor.runs)), survivor.mutant.number)
+        });
         found
     }
 
@@ -92,7 +94,10 @@ impl MutantReport {
         let mut reached: BTreeSet<&str> = BTreeSet::new();
         let all = || self.mutants.iter().filter(|tried| tried.answer == MutantResult::Unreached);
         reached.extend(
-            self.mutants.iter().filter(|it| it.answer != MutantResult::Unreached).map(|it| it.mutant.part()),
+            self.mutants
+                .iter()
+                .filter(|mutant| mutant.answer != MutantResult::Unreached)
+                .map(|mutant| mutant.mutant.part()),
         );
         let mut found: Vec<((&str, &str), String, usize)> = Vec::new();
         for TestedMutant { mutant, .. } in all() {
@@ -175,8 +180,12 @@ pub(crate) fn text(report: &MutantReport) -> String {
             "{file}:{line}  {function}  {}  (mutant {number})\n",
             format!("not noticed: {operator}").yellow()
         ));
-        removed.iter().for_each(|line| text.push_str(&format!("  {}\n", format!("- {line}").red())));
-        added.iter().for_each(|line| text.push_str(&format!("  {}\n", format!("+ {line}").green())));
+        for line in removed.iter() {
+            text.push_str(&format!("  {}\n", format!("- {line}").red()));
+        }
+        for line in added.iter() {
+            text.push_str(&format!("  {}\n", format!("+ {line}").green()));
+        }
         text.push_str(&format!("  {}\n\n", survivor.evidence()));
     }
     if let [TestedMutant { mutant, answer: MutantResult::Noticed { story, seed, check, .. } }] =

@@ -22,7 +22,7 @@ pub(crate) struct SavedResults {
 
 impl SavedResults {
     /// Opens the file of this program and this search, which `what` describes.
-    pub(crate) fn open(folder: &Path, what: &str) -> Result<SavedResults, CommandError> {
+    pub(crate) fn open(folder: &Path, what: &str) -> Result<Self, CommandError> {
         let path = folder.join(format!("mutants-{:013x}.state", seed_of(&format!("{} {what}", build()))));
         let error = |error| CommandError::Internal(format!("{}: {error}", path.display()));
         fs::create_dir_all(folder).map_err(error)?;
@@ -34,7 +34,7 @@ impl SavedResults {
         let whole: usize = text.split_inclusive('\n').take(answers.len()).map(str::len).sum();
         let file = OpenOptions::new().create(true).append(true).open(&path).map_err(error)?;
         file.set_len(whole as u64).map_err(error)?;
-        Ok(SavedResults { path, file, answers })
+        Ok(Self { path, file, answers })
     }
 
     /// Returns the number of answers that an earlier command has left.

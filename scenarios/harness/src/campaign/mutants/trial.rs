@@ -41,7 +41,8 @@ pub(crate) fn trials(
     saved: &mut SavedResults,
     step: &dyn Fn(usize),
 ) -> Result<Vec<TestedMutant>, CommandError> {
-    let saved_answer = |mutant: &Mutant| saved.answer(mutant.number).filter(|_| mutant.accepted.is_none());
+    let saved_answer =
+        |mutant: &Mutant| if mutant.accepted.is_none() { saved.answer(mutant.number) } else { None };
     let mut answers: Vec<Option<MutantResult>> = mutants.iter().map(saved_answer).collect();
     let mut trials = Vec::new();
     for (index, mutant) in
@@ -103,7 +104,10 @@ impl MutantTrial {
         self.done += 1;
         if matches!(outcome.verdict, Verdict::Safety | Verdict::Liveness) {
             return Some(MutantResult::Noticed {
-                check: outcome.violation().map(|it| it.portable_signature()).unwrap_or_default(),
+                check: outcome
+                    .violation()
+                    .map(|violation| violation.portable_signature())
+                    .unwrap_or_default(),
                 story: outcome.story,
                 seed: outcome.seed,
                 schedule: run.schedule,

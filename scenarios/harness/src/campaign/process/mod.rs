@@ -50,16 +50,15 @@ pub(super) enum WorkerEvent {
 impl WorkerEvent {
     pub(super) fn worker(&self) -> u64 {
         match self {
-            WorkerEvent::Stdout(id, _)
-            | WorkerEvent::Stderr(id, _)
-            | WorkerEvent::StdoutClosed(id)
-            | WorkerEvent::StderrClosed(id) => *id,
+            Self::Stdout(id, _) | Self::Stderr(id, _) | Self::StdoutClosed(id) | Self::StderrClosed(id) => {
+                *id
+            }
         }
     }
 
     /// Returns the output of the code under test, which may precede a protocol message on the same line.
     pub(super) fn output(&self) -> Option<&str> {
-        let (WorkerEvent::Stdout(_, line) | WorkerEvent::Stderr(_, line)) = self else { return None };
+        let (Self::Stdout(_, line) | Self::Stderr(_, line)) = self else { return None };
         let own = [MARK, RUN_BEGINS].iter().filter_map(|mark| line.find(mark)).min();
         if own == Some(0) { None } else { Some(&line[..own.unwrap_or(line.len())]) }
     }
@@ -105,7 +104,7 @@ impl WorkerProcess {
         limits: Limits,
         events: &Sender<WorkerEvent>,
         cpu_seconds: Rc<Cell<f64>>,
-    ) -> io::Result<WorkerProcess> {
+    ) -> io::Result<Self> {
         let mut command = protocol::command(program, limits);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = if limits.any_addresses {
@@ -119,7 +118,7 @@ impl WorkerProcess {
             read_lines(id, out, events.clone(), WorkerEvent::Stdout, WorkerEvent::StdoutClosed)?;
             read_lines(id, err, events.clone(), WorkerEvent::Stderr, WorkerEvent::StderrClosed)?;
         }
-        Ok(WorkerProcess {
+        Ok(Self {
             child,
             stdin,
             requests: VecDeque::new(),

@@ -65,10 +65,14 @@ pub(crate) struct CampaignResult {
 impl CampaignResult {
     /// Determines the warnings and the verdict.
     pub(crate) fn new(plan: CampaignPlan, mut stories: Vec<StoryTally>, cpu_ms: u64) -> CampaignResult {
-        stories.iter_mut().for_each(|tally| tally.add_warnings(plan.bug.is_some()));
+        for tally in stories.iter_mut() {
+            tally.add_warnings(plan.bug.is_some());
+        }
         // Warn only for a whole campaign, since another shard may reach the missed assertions.
         if plan.is_whole() {
-            stories.iter_mut().for_each(StoryTally::warn_of_missed_assertions);
+            for tally in stories.iter_mut() {
+                tally.warn_of_missed_assertions();
+            }
         }
         let worst = stories.iter().map(StoryTally::verdict).max().unwrap_or(Verdict::Holds);
         // A story without any runs makes a whole campaign undecided. It does not affect a single
@@ -98,7 +102,9 @@ impl CampaignResult {
     /// Marks the failures listed in `known` as accepted, replacing earlier marks, and recomputes
     /// the verdict.
     pub(crate) fn accepting(mut self, known: &KnownFailures) -> CampaignResult {
-        self.stories.iter_mut().for_each(|tally| tally.accept(known));
+        for tally in &mut self.stories {
+            tally.accept(known);
+        }
         let CampaignResult { plan, stories, verdict, .. } =
             CampaignResult::new(self.plan, self.stories, self.cpu_ms);
         let mut result = CampaignResult { plan, stories, verdict, ..self }.with_obstacles();

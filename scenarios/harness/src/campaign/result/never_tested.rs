@@ -67,8 +67,8 @@ impl fmt::Display for UntestedItem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.title())?;
         self.story.iter().try_for_each(|story| write!(f, " ({story})"))?;
-        self.source.iter().try_for_each(|it| {
-            write!(f, " ({} at {}:{})", counted(it.lines.into(), "line"), it.file, it.line)
+        self.source.iter().try_for_each(|range| {
+            write!(f, " ({} at {}:{})", counted(range.lines.into(), "line"), range.file, range.line)
         })
     }
 }
@@ -112,13 +112,17 @@ fn largest_functions(coverage: &SourceCoverage) -> Vec<UntestedItem> {
     let all = coverage
         .files
         .iter()
-        .flat_map(|(path, file)| file.functions.iter().map(move |(name, it)| (path, name, it)));
-    let mut missed = Vec::from_iter(all.filter(|(.., function)| !function.ran));
+        .flat_map(|(path, file)| file.functions.iter().map(move |(name, coverage)| (path, name, coverage)));
+    let mut missed: Vec<_> = all.filter(|(.., function)| !function.ran).collect();
     missed.order_by_key(|(.., function)| Reverse(function.lines));
-    Vec::from_iter(missed.into_iter().take(MAX_FUNCTIONS).map(|(path, name, function)| UntestedItem {
-        kind: UntestedKind::Function,
-        name: format!("{name:.MAX_NAME$}"),
-        story: None,
-        source: Some(SourceRange { file: path.clone(), line: function.line, lines: function.lines }),
-    }))
+    missed
+        .into_iter()
+        .take(MAX_FUNCTIONS)
+        .map(|(path, name, function)| UntestedItem {
+            kind: UntestedKind::Function,
+            name: format!("{name:.MAX_NAME$}"),
+            story: None,
+            source: Some(SourceRange { file: path.clone(), line: function.line, lines: function.lines }),
+        })
+        .collect()
 }

@@ -89,7 +89,7 @@ pub(crate) enum Rejection {
 }
 
 impl FailureGroup {
-    pub(super) fn merge(&mut self, other: &FailureGroup) {
+    pub(super) fn merge(&mut self, other: &Self) {
         self.count += other.count;
         add(&mut self.schedules, &other.schedules);
         add(&mut self.strategies, &other.strategies);

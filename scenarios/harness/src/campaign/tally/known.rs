@@ -28,7 +28,7 @@ pub(crate) struct KnownFailure {
 
 impl KnownFailures {
     /// Reads a file of known failures. Fails if any line is invalid.
-    pub(crate) fn load(path: &Path) -> Result<KnownFailures, CommandError> {
+    pub(crate) fn load(path: &Path) -> Result<Self, CommandError> {
         let file = path.display();
         let text = std::fs::read_to_string(path)
             .map_err(|error| CommandError::usage(format!("--known {file}: {error}")))?;
@@ -41,11 +41,11 @@ impl KnownFailures {
                 entries.push(KnownFailure::parse(line, &place).map_err(invalid)?);
             }
         }
-        Ok(KnownFailures { entries })
+        Ok(Self { entries })
     }
 
     /// Adds the failures that a story lists itself.
-    pub(crate) fn with_those_of(mut self, story: &Story) -> KnownFailures {
+    pub(crate) fn with_those_of(mut self, story: &Story) -> Self {
         self.entries.extend(story.known.iter().map(|id| KnownFailure {
             place: story.name().to_owned(),
             id: id.to_ascii_lowercase(),
@@ -84,11 +84,11 @@ impl KnownFailures {
 
     /// Returns a message for each known failure of the tally's story that did not occur in any run.
     pub(crate) fn unseen(&self, tally: &StoryTally) -> Vec<String> {
-        let seen = BTreeSet::from_iter(tally.failure_reports().flat_map(|it| it.failure.ids()));
+        let seen: BTreeSet<_> = tally.failure_reports().flat_map(|report| report.failure.ids()).collect();
         let runs = tally.runs;
-        Vec::from_iter(self.of(&tally.story).filter(|entry| !seen.contains(&entry.id)).map(|KnownFailure { place, id, reason, .. }| {
+        self.of(&tally.story).filter(|entry| !seen.contains(&entry.id)).map(|KnownFailure { place, id, reason, .. }| {
             format!("{place}: the known failure {id} ({reason}) did not occur in {runs} runs; remove it if it is fixed")
-        }))
+        }).collect()
     }
 
     /// Returns a message for each entry that accepts failures by their former id.
@@ -100,23 +100,26 @@ impl KnownFailures {
                 finer.entry([&entry.place, &entry.id]).or_default().push(id);
             }
         }
-        Vec::from_iter(finer.into_iter().map(|([place, id], finer)| {
-            if tally.failure_reports().any(|it| it.failure.identity.id() == *id) {
-                return format!(
-                    "{place}: {id} also covers other failures; add their finer ids: {}",
+        finer
+            .into_iter()
+            .map(|([place, id], finer)| {
+                if tally.failure_reports().any(|report| report.failure.identity.id() == *id) {
+                    return format!(
+                        "{place}: {id} also covers other failures; add their finer ids: {}",
+                        finer.join(", ")
+                    );
+                }
+                format!(
+                    "{place}: {id} may also cover other bugs; replace it by the finer ids that you mean: {}",
                     finer.join(", ")
-                );
-            }
-            format!(
-                "{place}: {id} may also cover other bugs; replace it by the finer ids that you mean: {}",
-                finer.join(", ")
-            )
-        }))
+                )
+            })
+            .collect()
     }
 }
 
 impl KnownFailure {
-    fn parse(line: &str, place: &str) -> Result<KnownFailure, String> {
+    fn parse(line: &str, place: &str) -> Result<Self, String> {
         let (id, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
         if id == "format" {
             return Err(format!("{line}, this version reads format 1"));
@@ -140,7 +143,7 @@ impl KnownFailure {
         if story.trim().is_empty() || reason.trim().is_empty() {
             return Err(format!("an entry needs a story and a reason: `{id} STORY: REASON`"));
         }
-        Ok(KnownFailure {
+        Ok(Self {
             rate,
             place: place.to_owned(),
             id: id.to_ascii_lowercase(),
@@ -152,7 +155,7 @@ impl KnownFailure {
 
 /// Returns whether two names mean the same story, however the path of a story file is spelled.
 pub(crate) fn is_same_story(one: &str, other: &str) -> bool {
-    let file = |name| std::fs::canonicalize(name).ok().filter(|_| names_story_file(name));
+    let file = |name| if names_story_file(name) { std::fs::canonicalize(name).ok() } else { None };
     one.trim_start_matches("./") == other.trim_start_matches("./")
         || file(one).is_some_and(|one| Some(one) == file(other))
 }

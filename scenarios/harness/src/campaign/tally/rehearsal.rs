@@ -40,16 +40,17 @@ pub(crate) fn request(story: &Story) -> RunRequest {
 
 impl RehearsalSummary {
     /// `titles` puts the failures of a run into words.
-    pub(crate) fn of(run: &RunResult, titles: fn(&RunResult) -> String) -> RehearsalSummary {
+    pub(crate) fn of(run: &RunResult, titles: fn(&RunResult) -> String) -> Self {
         let examination = &run.examination;
-        let has_failed = examination.has_begun && run.failures.iter().any(|it| !run.rules.knows(it));
+        let has_failed =
+            examination.has_begun && run.failures.iter().any(|failure| !run.rules.knows(failure));
         let is_stuck = match run.verdict {
             Verdict::Undecided | Verdict::Broken => true,
             // A server that never starts is a mistake of the test. After a later failure, all seeds still run.
             _ => examination.transcript.is_empty(),
         };
         let max_runs = if run.settings.is_empty() { FIRST_RUNS } else { FIRST_RUNS_WITH_SETTINGS };
-        RehearsalSummary {
+        Self {
             obstacle: examination.obstacle.clone(),
             failure: has_failed.then(|| titles(run)),
             prevents_pass: has_failed && examination.is_strict && run.verdict == Verdict::Safety,
@@ -74,20 +75,29 @@ impl StoryTally {
         let RehearsalSummary { obstacle, failure, prevents_pass, .. } = &self.rehearsal;
         match obstacle.as_ref().or(failure.as_ref())? {
             why if self.cannot_work() => Some(format!("the test cannot work, even without faults: {why}")),
-            _ => self.rehearsal_failure().filter(|_| *prevents_pass),
+            _ => {
+                if *prevents_pass {
+                    self.rehearsal_failure()
+                } else {
+                    None
+                }
+            }
         }
     }
 
     fn rehearsal_failure(&self) -> Option<String> {
         // The clients or checks of a correct test may wait for a fault.
         let needs_fault = self.rehearsal.max_runs.is_some() && self.holds > 0;
-        let titles = self.rehearsal.failure.as_ref().filter(|_| !needs_fault)?;
+        if needs_fault {
+            return None;
+        }
+        let titles = self.rehearsal.failure.as_ref()?;
         Some(format!("the test also fails without faults, in its rehearsal: {titles}"))
     }
 
     /// Returns what else the rehearsal has noticed.
     pub(crate) fn rehearsal_warnings(&self) -> impl Iterator<Item = String> {
-        let failure = self.rehearsal_failure().filter(|_| self.rehearsal_obstacle().is_none());
+        let failure = if self.rehearsal_obstacle().is_none() { self.rehearsal_failure() } else { None };
         failure.into_iter().chain(self.rehearsal.warnings.iter().cloned())
     }
 

@@ -69,11 +69,9 @@ pub(crate) enum FixStatus {
 
 impl FixStatus {
     /// Returns the answer for unchanged programs, which cannot have been fixed.
-    pub(crate) fn without_change(self) -> FixStatus {
+    pub(crate) fn without_change(self) -> Self {
         match self {
-            FixStatus::NotSeen { passed, .. } | FixStatus::Undecided { passed, .. } => {
-                FixStatus::Unchanged { passed }
-            }
+            Self::NotSeen { passed, .. } | Self::Undecided { passed, .. } => Self::Unchanged { passed },
             other => other,
         }
     }
@@ -81,10 +79,8 @@ impl FixStatus {
     /// Returns the finding of the run that failed during verification, if any.
     pub(crate) fn finding(&self) -> Option<&SavedRun> {
         match self {
-            FixStatus::StillFails { finding, .. } | FixStatus::FailsDifferently { finding, .. } => {
-                Some(finding)
-            }
-            FixStatus::NotSeen { .. } | FixStatus::Undecided { .. } | FixStatus::Unchanged { .. } => None,
+            Self::StillFails { finding, .. } | Self::FailsDifferently { finding, .. } => Some(finding),
+            Self::NotSeen { .. } | Self::Undecided { .. } | Self::Unchanged { .. } => None,
         }
     }
 }
@@ -92,29 +88,29 @@ impl FixStatus {
 impl fmt::Display for FixStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            FixStatus::StillFails { tries, .. } => write!(f, "still fails: run {tries} has the same failure"),
-            FixStatus::FailsDifferently { tries, .. } => {
+            Self::StillFails { tries, .. } => write!(f, "still fails: run {tries} has the same failure"),
+            Self::FailsDifferently { tries, .. } => {
                 write!(f, "undecided: none of {tries} runs has this failure, but there is another one")
             }
-            FixStatus::NotSeen { passed, baseline: Reproduction { tries: 0, .. }, coverage } => {
+            Self::NotSeen { passed, baseline: Reproduction { tries: 0, .. }, coverage } => {
                 write!(f, "not seen in {passed} runs; its earlier failure rate is unknown\n  {coverage}")
             }
-            FixStatus::NotSeen { passed, baseline: Reproduction { failed, tries, .. }, coverage } => {
+            Self::NotSeen { passed, baseline: Reproduction { failed, tries, .. }, coverage } => {
                 write!(f, "not seen in {passed} runs; it failed in {failed} of {tries} before\n  {coverage}")
             }
-            FixStatus::Unchanged { passed } => {
+            Self::Unchanged { passed } => {
                 write!(
                     f,
                     "undecided: {passed} similar runs passed, but the programs have not changed since the failure"
                 )
             }
-            FixStatus::Undecided { passed, needed: Some(needed) } => {
+            Self::Undecided { passed, needed: Some(needed) } => {
                 write!(
                     f,
                     "undecided: only {passed} similar runs passed, and {needed} are needed to show a fix"
                 )
             }
-            FixStatus::Undecided { passed, needed: None } => write!(
+            Self::Undecided { passed, needed: None } => write!(
                 f,
                 "undecided: {passed} similar runs passed, but they may also have passed before the change"
             ),
@@ -191,8 +187,8 @@ impl FixStatus {
         pool: &mut Pool,
         time: TimeBudget,
         progress: &dyn Fn(String),
-    ) -> Result<FixStatus, CommandError> {
-        let FixStatus::NotSeen { passed, baseline, coverage } = self else { return Ok(self) };
+    ) -> Result<Self, CommandError> {
+        let Self::NotSeen { passed, baseline, coverage } = self else { return Ok(self) };
         let missing = ENOUGH_SEEDS.saturating_sub(coverage.plain_seeds);
         let mut seen = VerificationRuns { count: passed, coverage, ..VerificationRuns::default() };
         search(finding, SimilarRuns::plain, pool, missing, time, &mut |request, outcome| {
@@ -200,7 +196,7 @@ impl FixStatus {
             progress(format!("the runs have passed, and so have {} plain seeds", seen.coverage.plain_seeds));
             if seen.same.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
-        Ok(seen.failure_or(|coverage| FixStatus::NotSeen { passed, baseline, coverage }))
+        Ok(seen.failure_or(|coverage| Self::NotSeen { passed, baseline, coverage }))
     }
 }
 

@@ -4,8 +4,8 @@
 use stormglass_sim::chance::{Decision, Overrides, StreamName};
 
 use crate::campaign::{RunRequest, seed_of};
+use crate::faults::AppliedFault;
 use crate::faults::plan::repeat::TimeStretch;
-use crate::faults::{AppliedFault, Script};
 use crate::outcome::RunOptions;
 use crate::support::streams::{RandomStream, WORKLOAD_PHASES};
 use crate::support::versions;
@@ -34,19 +34,16 @@ impl KeptDecisions {
     fn stream(self, name: &str) -> bool {
         use RandomStream::*;
         match RandomStream::from(name) {
-            Kind(_) | Weather(_) | Other(StreamName::Named(WORKLOAD_PHASES)) => {
-                self != KeptDecisions::Nothing
-            }
+            Kind(_) | Weather(_) | Other(StreamName::Named(WORKLOAD_PHASES)) => self != Self::Nothing,
             Happens(_) | StoryFault(_) | Servers => {
-                matches!(self, KeptDecisions::Everything | KeptDecisions::Faults)
+                matches!(self, Self::Everything | Self::Faults)
             }
-            Timing(_) | Clients | Step(_) => self == KeptDecisions::Everything,
-            Setting(_) => self != KeptDecisions::Nothing,
+            Timing(_) | Clients | Step(_) => self == Self::Everything,
+            Setting(_) => self != Self::Nothing,
             // Node speeds are never copied: like scheduling choices, they come from the new seed.
             Other(StreamName::Named(name)) if name.starts_with("speed/") => false,
             Other(StreamName::Named(name)) => {
-                self == KeptDecisions::Everything
-                    || self == KeptDecisions::Faults && !name.starts_with("workload")
+                self == Self::Everything || self == Self::Faults && !name.starts_with("workload")
             }
             Lie { .. } | Switches(_) | Other(_) => false,
         }
@@ -64,18 +61,15 @@ pub(crate) struct SimilarRuns {
 
 impl SimilarRuns {
     /// Creates a recipe from a finding's run and the `decisions` recorded while replaying it.
-    pub(crate) fn new(
-        mut request: RunRequest,
-        decisions: &[Decision],
-        mut steps: Vec<AppliedFault>,
-    ) -> SimilarRuns {
+    pub(crate) fn new(mut request: RunRequest, decisions: &[Decision], mut steps: Vec<AppliedFault>) -> Self {
         steps.retain(|step| !step.is_at_crash_point);
-        for decision in decisions.iter().filter(|it| KeptDecisions::Everything.stream(&it.stream)) {
+        for decision in decisions.iter().filter(|decision| KeptDecisions::Everything.stream(&decision.stream))
+        {
             if !request.overrides.calms(&decision.stream) {
                 request.overrides.set(decision.stream.clone(), decision.index, decision.value);
             }
         }
-        SimilarRuns { request, steps }
+        Self { request, steps }
     }
 
     /// Generates the similar run number `index`, and sets its tag to `index`. The run does not stop
@@ -90,7 +84,9 @@ impl SimilarRuns {
             let factor = if is_stretched { STRETCHES[round % STRETCHES.len()] } else { 1 };
             request = request.with_steps(self.steps.clone());
             if is_stretched {
-                request.rules.scripts.iter_mut().for_each(Script::restore_length);
+                for script in request.rules.scripts.iter_mut() {
+                    script.restore_length();
+                }
             }
             request.rules.stretch = Some(TimeStretch { factor, per_mille: self.draw("shift", index) % 1000 });
         }
@@ -153,12 +149,15 @@ mod tests {
         let mut request = RunRequest::new("s", 1, None);
         request.rules.known.insert("0123456789".into());
         let streams = ["weather/crashes/happens", "weather/episodes", "db/disk"];
-        streams.iter().for_each(|stream| request.overrides.set(*stream, 0, 1));
+        for stream in streams.iter() {
+            request.overrides.set(*stream, 0, 1);
+        }
         let similar = SimilarRuns::new(request.clone(), &[], Vec::new());
-        let tries = Vec::from_iter((0..8).map(|index| similar.nth(index)));
-        let keeping =
-            |stream: &str| tries.iter().filter(|it| it.overrides.points.contains_key(stream)).count();
+        let tries: Vec<_> = (0..8).map(|index| similar.nth(index)).into_iter().collect();
+        let keeping = |stream: &str| {
+            tries.iter().filter(|request| request.overrides.points.contains_key(stream)).count()
+        };
         assert_eq!(streams.map(keeping), [4, 6, 0]);
-        assert!(tries.iter().all(|it| it.seed != request.seed && it.rules == request.rules));
+        assert!(tries.iter().all(|run| run.seed != request.seed && run.rules == request.rules));
     }
 }

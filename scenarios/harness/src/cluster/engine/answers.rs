@@ -74,7 +74,7 @@ impl ReplyTally {
     }
 
     /// Adds to the evidence which kinds of operations were answered, however the run ends.
-    pub(super) fn record_kinds_at_end(answers: Rc<RefCell<ReplyTally>>, stage: &crate::Stage) {
+    pub(super) fn record_kinds_at_end(answers: Rc<RefCell<Self>>, stage: &crate::Stage) {
         let ended = stage.clone();
         stage.context().evidence.add_final_check(move || {
             let answers = answers.borrow();
@@ -108,7 +108,7 @@ impl ReplyTally {
     /// Returns the evidence for the verdict, given how many writes were acknowledged, and how many of
     /// those were not read afterwards.
     pub fn evidence(&self, writes: u64, unread_writes: u64) -> verdict::AnswerSummary {
-        let ReplyTally { answered, last_read, first_write, has_called_write, .. } = *self;
+        let Self { answered, last_read, first_write, has_called_write, .. } = *self;
         verdict::AnswerSummary { answered, last_read, has_called_write, first_write, writes, unread_writes }
     }
 }

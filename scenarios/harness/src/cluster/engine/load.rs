@@ -39,10 +39,10 @@ pub(super) struct LoadPattern {
 
 impl LoadPattern {
     /// Returns the load that is most likely to show a stale read: many reads of a key that changes.
-    pub(super) fn for_stale_reads(weights: OpWeights) -> LoadPattern {
+    pub(super) fn for_stale_reads(weights: OpWeights) -> Self {
         let bias =
             Bias { read_percent: weights.read_percent.or(Some(70)), keys: KeySpread::Hot, ..Bias::default() };
-        LoadPattern { follows_faults: true, bias, ..LoadPattern::default() }
+        Self { follows_faults: true, bias, ..Self::default() }
     }
 }
 
@@ -60,7 +60,7 @@ pub(super) struct LoadSchedule {
 impl LoadSchedule {
     /// Draws a random schedule of phases that starts now. Returns `None` if this seed has a steady
     /// load.
-    pub(super) fn draw(world: World, duration: Duration, weights: OpWeights) -> Option<LoadSchedule> {
+    pub(super) fn draw(world: World, duration: Duration, weights: OpWeights) -> Option<Self> {
         if weights.is_steady {
             return None;
         }
@@ -70,7 +70,7 @@ impl LoadSchedule {
             keys: rng.pick(&[KeySpread::Few, KeySpread::Few, KeySpread::Hot, KeySpread::Many])?,
             ..Bias::default()
         };
-        Some(LoadSchedule {
+        Some(Self {
             during: world.now()..world.now() + duration,
             usual: LoadPattern {
                 bias,

@@ -23,8 +23,8 @@ pub struct OpMeter {
 
 impl OpMeter {
     /// Creates the record of a run.
-    pub fn new(stage: &Stage, policy: PartialOutages) -> OpMeter {
-        OpMeter {
+    pub fn new(stage: &Stage, policy: PartialOutages) -> Self {
+        Self {
             stage: stage.clone(),
             availability: Availability::new(policy).into(),
             awaits_first_fault: Cell::default(),

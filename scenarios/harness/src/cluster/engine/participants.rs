@@ -26,7 +26,8 @@ impl Participants {
     /// Splits the servers into their groups.
     pub(super) fn groups(servers: &[Rc<dyn Server>]) -> impl Iterator<Item = Vec<Rc<dyn Server>>> {
         servers.iter().filter_map(|first| {
-            let group = Vec::from_iter(servers.iter().filter(|it| it.group() == first.group()).cloned());
+            let group: Vec<_> =
+                servers.iter().filter(|server| server.group() == first.group()).cloned().collect();
             (group[0].id() == first.id()).then_some(group)
         })
     }
@@ -190,11 +191,12 @@ pub(super) async fn all_end(clients: &[StartedClient]) {
 
 /// Describes why the servers are not ready. Consecutive servers with the same reason are reported together.
 pub(super) fn describe_obstacles(world: World, servers: &[Rc<dyn Server>]) -> String {
-    let mut waiting = servers.iter().filter_map(|it| Some((world.name(it.id()), it.obstacle()?))).peekable();
+    let mut waiting =
+        servers.iter().filter_map(|server| Some((world.name(server.id()), server.obstacle()?))).peekable();
     let mut clauses = Vec::new();
     while let Some((name, obstacle)) = waiting.next() {
         let alike = std::iter::from_fn(|| waiting.next_if(|(_, other)| *other == obstacle));
-        clauses.push(match &Vec::from_iter(alike.map(|(name, _)| name))[..] {
+        clauses.push(match &alike.map(|(name, _)| name).collect::<Vec<_>>()[..] {
             [] => format!("{name} {obstacle}"),
             others => format!("{name} (like {}) {obstacle}", others.join(", ")),
         });
@@ -204,6 +206,7 @@ pub(super) fn describe_obstacles(world: World, servers: &[Rc<dyn Server>]) -> St
 
 /// Returns the names of the servers that are not ready, without those that only wait for others to start.
 pub(super) fn unready(world: World, servers: &[Rc<dyn Server>]) -> Vec<String> {
-    let unready = servers.iter().filter(|it| it.obstacle().is_some() && world.starts(it.id()) > 0);
+    let unready =
+        servers.iter().filter(|server| server.obstacle().is_some() && world.starts(server.id()) > 0);
     unready.map(|server| world.name(server.id())).collect()
 }

@@ -64,9 +64,9 @@ pub(super) struct LoadPeaks {
 
 impl LoadPeaks {
     /// Draws the peaks of a storm that starts now. Some seeds have none, so that servers are also tested while idle.
-    pub(super) fn draw(world: World, storm: Duration, limits: SprintLimits) -> Option<LoadPeaks> {
+    pub(super) fn draw(world: World, storm: Duration, limits: SprintLimits) -> Option<Self> {
         let rng = &mut SmallRng(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(85), 1 << 52)?);
-        Some(LoadPeaks {
+        Some(Self {
             start: world.now(),
             period: (storm / PERIODS).max(MIN_PERIOD),
             salt: rng.below(u64::MAX),

@@ -48,11 +48,8 @@ pub struct InvariantMonitor {
 
 impl InvariantMonitor {
     /// Begins to check an invariant.
-    pub fn new(
-        stage: &Stage,
-        CompiledInvariant { name, pattern, invariant }: CompiledInvariant,
-    ) -> InvariantMonitor {
-        let monitor = InvariantMonitor {
+    pub fn new(stage: &Stage, CompiledInvariant { name, pattern, invariant }: CompiledInvariant) -> Self {
+        let monitor = Self {
             stage: stage.clone(),
             name,
             pattern,
@@ -77,7 +74,7 @@ impl InvariantMonitor {
 
     /// Checks a line that a node has just printed.
     pub fn observe(&self, node: NodeId, text: &str) {
-        let InvariantMonitor { name, pattern, invariant: Invariant { per, rule, .. }, .. } = self;
+        let Self { name, pattern, invariant: Invariant { per, rule, .. }, .. } = self;
         self.has_read.set(true);
         self.check_unsent();
         let Some(groups) = pattern.captures(text) else { return };

@@ -113,7 +113,7 @@ impl Workload<StoreOp, StoreReply> {
     /// Each key must be linearizable. A clear need not be atomic across keys, and a scan only if
     /// [`scans`](Workload::scans) says so.
     pub fn store(supports: impl IntoIterator<Item = Feature>) -> Self {
-        let supports = Vec::from_iter(supports);
+        let supports: Vec<_> = supports.into_iter().collect();
         let codec = StoreCodec { rare: rare_operations(&supports) };
         let generator = MappedGenerator::new(StoreGenerator::new(supports, Values::Distinctive), named);
         Workload::untyped(generator, codec, BuiltIn::Model(ModelName::Kv), Level::Linearizable)

@@ -167,7 +167,7 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
 
     /// Sets the operations that each client performs after the recovery. They should read everything that was written.
     pub fn final_reads(self, reads: impl IntoIterator<Item = Op>) -> Self {
-        Workload { final_reads: Some(Vec::from_iter(reads)), ..self }
+        Workload { final_reads: Some(reads.into_iter().collect::<Vec<_>>()), ..self }
     }
 
     /// Writes numbers of ten digits instead of small ones, so that they can be found in network and disk bytes. They fit
@@ -242,7 +242,7 @@ fn validate(rules: &CheckRules) -> Result<(), String> {
 fn access_of<M: Model>(model: &M, input: &M::Input) -> DataAccess {
     match model.read_only(input, None) {
         true => DataAccess::Read,
-        false => DataAccess::Write(Vec::from_iter(model.key(input).map(str::to_owned))),
+        false => DataAccess::Write(model.key(input).map(str::to_owned).into_iter().collect::<Vec<_>>()),
     }
 }
 

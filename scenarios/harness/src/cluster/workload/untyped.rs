@@ -20,7 +20,9 @@ impl OperationClass {
         let Attempt { name, mut access, .. } = attempt_of(request, Duration::ZERO);
         if let DataAccess::Write(keys) = &mut access {
             // The keys of a transaction are JSON.
-            keys.iter_mut().for_each(|key| key.retain(|c| c != '"'));
+            for key in keys.iter_mut() {
+                key.retain(|c| c != '"');
+            }
         }
         OperationClass { name, access }
     }

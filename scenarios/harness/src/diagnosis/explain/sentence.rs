@@ -21,10 +21,10 @@ pub(super) struct NumberedEvents {
 }
 
 impl NumberedEvents {
-    pub(super) fn read(lines: &str) -> NumberedEvents {
+    pub(super) fn read(lines: &str) -> Self {
         let lines = lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         let (remarks, events) = lines.partition(|line| line["id"].is_null());
-        NumberedEvents { events, remarks }
+        Self { events, remarks }
     }
 
     /// Returns the time of the event with this number, in nanoseconds.

@@ -96,23 +96,25 @@ pub(crate) struct ShrinkGoal {
 
 impl ShrinkGoal {
     /// Returns the main failures of a run, or an error if it did not fail.
-    pub(crate) fn of(outcome: &RunResult) -> Result<ShrinkGoal, CommandError> {
-        ShrinkGoal::among(outcome, &[])
+    pub(crate) fn of(outcome: &RunResult) -> Result<Self, CommandError> {
+        Self::among(outcome, &[])
     }
 
     /// Like `of`, but takes the run's failures whose id is in `ids`, if there are any.
-    fn among(outcome: &RunResult, ids: &[String]) -> Result<ShrinkGoal, CommandError> {
+    fn among(outcome: &RunResult, ids: &[String]) -> Result<Self, CommandError> {
         let is_named = |failure: &&Failure| ids.contains(&failure.identity.id());
-        let named = Vec::from_iter(outcome.failures.iter().filter(is_named));
+        let named: Vec<_> = outcome.failures.iter().filter(is_named).collect();
         let failures = if named.is_empty() { outcome.main_failures() } else { named };
-        let Some(first) = failures.first().filter(|it| it.verdict.is_failure() || it.is_of_system()) else {
+        let Some(first) =
+            failures.first().filter(|failure| failure.verdict.is_failure() || failure.is_of_system())
+        else {
             return Err(CommandError::usage(format!(
                 "{}: {}, there is no failure to explain or to shrink",
                 crate::outcome::result::run_name(outcome),
-                failures.first().map_or(outcome.verdict, |it| it.verdict)
+                failures.first().map_or(outcome.verdict, |failure| failure.verdict)
             )));
         };
-        Ok(ShrinkGoal {
+        Ok(Self {
             verdict: first.verdict,
             comes_first: outcome.violation() == Some(&first.violation),
             failures: failures.into_iter().cloned().collect(),
@@ -133,7 +135,8 @@ impl ShrinkGoal {
 
     /// Returns whether a run had this failure.
     pub(crate) fn matches(&self, outcome: &RunResult) -> bool {
-        let is_first = |it: &Failure| outcome.violation() == Some(&it.violation) && self.includes(it);
+        let is_first =
+            |failure: &Failure| outcome.violation() == Some(&failure.violation) && self.includes(failure);
         self.failures.iter().all(|failure| outcome.has(failure, Tolerance::SameBuild))
             && (!self.comes_first || outcome.failures.iter().any(is_first))
     }
@@ -187,9 +190,9 @@ pub(super) struct RecordedRun {
 }
 
 impl RecordedRun {
-    fn make(pool: &mut Pool, request: RunRequest) -> Result<RecordedRun, CommandError> {
+    fn make(pool: &mut Pool, request: RunRequest) -> Result<Self, CommandError> {
         let (outcome, decisions) = pool.record(request.clone())?;
-        Ok(RecordedRun { request, outcome, decisions })
+        Ok(Self { request, outcome, decisions })
     }
 }
 
@@ -234,7 +237,7 @@ impl<'a> WorkerCandidates<'a> {
     /// Removes from the finding all failures that shrinking did not have to preserve, and notes where it came from.
     pub(super) fn narrow(&self, finding: &mut SavedRun) {
         if let Some(outcome) = &mut finding.expected {
-            outcome.failures.retain(|it| self.failure.includes(it));
+            outcome.failures.retain(|failure| self.failure.includes(failure));
             outcome.lineage = self.lineage;
         }
     }
@@ -450,7 +453,7 @@ impl Candidates for WorkerCandidates<'_> {
     }
 
     fn left(&self) -> u64 {
-        let time = if self.reserved > 0 { self.time.map(|it| it / 4 * 3) } else { self.time };
+        let time = if self.reserved > 0 { self.time.map(|time| time / 4 * 3) } else { self.time };
         if self.meter.is_within(time) { self.left.saturating_sub(self.reserved) } else { 0 }
     }
 }

@@ -116,7 +116,7 @@ pub(crate) fn shrink_and_save(
     let mut candidates = WorkerCandidates::new(
         request,
         ids,
-        &ShrinkBudget { time: effort.time.map(|it| it / 6 * 5), ..*effort },
+        &ShrinkBudget { time: effort.time.map(|time| time / 6 * 5), ..*effort },
         save,
     )?;
     let is_file = candidates.profile.is_loaded_from_file();
@@ -135,7 +135,7 @@ pub(crate) fn shrink_and_save(
     let named = |size: &RunSize| sized(size, is_file || is_cluster);
     shrunk.before = named(&shrunk.before);
     shrunk.after = named(&shrunk.after);
-    shrunk.ended_by = candidates.reached_limit().filter(|_| shrunk.minimal < Minimality::Everything);
+    shrunk.ended_by = if shrunk.minimal < Minimality::Everything { candidates.reached_limit() } else { None };
     if let Some(OtherFailure { finding, size }) = &mut shrunk.other {
         *size = named(size);
         finding.summary = Some(size.to_string());

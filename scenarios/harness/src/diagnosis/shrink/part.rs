@@ -27,49 +27,43 @@ pub(super) enum RunPart {
 
 impl RunPart {
     /// The parts in the order in which they are reduced: first those that make a run hard to understand.
-    pub(super) const ALL: [RunPart; 6] = [
-        RunPart::Weather,
-        RunPart::Story,
-        RunPart::Fault,
-        RunPart::Schedule,
-        RunPart::Workload,
-        RunPart::Node,
-    ];
+    pub(super) const ALL: [Self; 6] =
+        [Self::Weather, Self::Story, Self::Fault, Self::Schedule, Self::Workload, Self::Node];
 
     /// Returns the part of a stream, by its name.
-    pub(super) fn of(stream: &str) -> RunPart {
+    pub(super) fn of(stream: &str) -> Self {
         match RandomStream::from(stream) {
             RandomStream::Clients
             | RandomStream::Servers
             | RandomStream::Setting(_)
             | RandomStream::StoryFault(_)
-            | RandomStream::Step(_) => RunPart::Story,
+            | RandomStream::Step(_) => Self::Story,
             RandomStream::Kind(_)
             | RandomStream::Happens(_)
             | RandomStream::Timing(_)
-            | RandomStream::Weather(_) => RunPart::Weather,
-            RandomStream::Lie { .. } | RandomStream::Switches(_) => RunPart::Fault,
+            | RandomStream::Weather(_) => Self::Weather,
+            RandomStream::Lie { .. } | RandomStream::Switches(_) => Self::Fault,
             RandomStream::Other(name) => match name {
                 StreamName::Link { .. }
                 | StreamName::Tcp { .. }
                 | StreamName::Disk(_)
-                | StreamName::Buggify { .. } => RunPart::Fault,
-                StreamName::Random(_) => RunPart::Node,
-                StreamName::Schedule => RunPart::Schedule,
-                StreamName::Named(_) => RunPart::Workload,
+                | StreamName::Buggify { .. } => Self::Fault,
+                StreamName::Random(_) => Self::Node,
+                StreamName::Schedule => Self::Schedule,
+                StreamName::Named(_) => Self::Workload,
             },
         }
     }
 
     /// Returns whether the part is an input to the system rather than its own behaviour.
     pub(super) fn is_environment(self) -> bool {
-        matches!(self, RunPart::Story | RunPart::Weather | RunPart::Fault)
+        matches!(self, Self::Story | Self::Weather | Self::Fault)
     }
 
     /// Returns whether single decisions of the part can be calmed. Those of the other parts have a meaning
     /// only together: the times of faults, the values of a workload.
     pub(super) fn has_single_decisions(self) -> bool {
-        self.is_environment() || self == RunPart::Schedule
+        self.is_environment() || self == Self::Schedule
     }
 }
 
@@ -137,8 +131,8 @@ pub(crate) struct RunSize {
 }
 
 impl RunSize {
-    pub(super) fn of(decisions: &[Decision]) -> RunSize {
-        let mut size = RunSize::default();
+    pub(super) fn of(decisions: &[Decision]) -> Self {
+        let mut size = Self::default();
         for decision in decisions.iter().filter(|decision| decision.value != decision.calm) {
             size.add(decision);
         }
@@ -147,8 +141,8 @@ impl RunSize {
 
     /// Relabels the counted clients as "extra clients". In story files and cluster tests, the first client of each group
     /// cannot be removed, so the count leaves it out.
-    pub(super) fn with_fixed_clients(&self) -> RunSize {
-        RunSize { clients: 0, extra_clients: self.clients, ..self.clone() }
+    pub(super) fn with_fixed_clients(&self) -> Self {
+        Self { clients: 0, extra_clients: self.clients, ..self.clone() }
     }
 
     fn add(&mut self, decision: &Decision) {
@@ -217,12 +211,12 @@ impl RunSize {
     }
 
     /// Returns whether this run has at least two fewer faults than `other`, and at most three quarters of them.
-    pub(super) fn is_much_smaller_than(&self, other: &RunSize) -> bool {
+    pub(super) fn is_much_smaller_than(&self, other: &Self) -> bool {
         self.faults() + 2 <= other.faults() && 4 * self.faults() <= 3 * other.faults()
     }
 
     /// Describes what has become of this size: "partitions 5 → 1, other faults 9 → 0, operations 139 → 73".
-    pub(crate) fn change_to(&self, after: &RunSize) -> String {
+    pub(crate) fn change_to(&self, after: &Self) -> String {
         let mut parts = Vec::new();
         let mut add = |name: &str, before: usize, after: usize| {
             parts.extend((before + after > 0).then(|| format!("{name} {before} → {after}")));

@@ -25,27 +25,27 @@ pub(super) enum CandidateCost {
 type ShrinkPass = fn(&mut Shrinker<'_>) -> PassResult;
 
 /// A costly run gains most from a shorter storm. A cheap one keeps the larger part of its budget for single decisions.
-const COSTLY_STORM: &[ShrinkPass] = &[|it| it.shrink_storm(1.0)];
-const CHEAP_STORM: &[ShrinkPass] = &[|it| it.shrink_storm(0.5)];
+const COSTLY_STORM: &[ShrinkPass] = &[|shrinker| shrinker.shrink_storm(1.0)];
+const CHEAP_STORM: &[ShrinkPass] = &[|shrinker| shrinker.shrink_storm(0.5)];
 
 /// This lets later passes remove more operations. A costly run has no time for that, and recurs more often with its waits.
-const TIMES: &[ShrinkPass] = &[|it| it.detach_from_writes()];
+const TIMES: &[ShrinkPass] = &[|shrinker| shrinker.detach_from_writes()];
 
 /// These remove the most with the fewest candidates: what follows the violation, faults, operations, and then the timing.
 const COARSE: &[ShrinkPass] = &[
-    |it| it.forbid_growth(),
-    |it| it.cut_after_violation(),
+    |shrinker| shrinker.forbid_growth(),
+    |shrinker| shrinker.cut_after_violation(),
     // Faults of single messages and blocks are too many to begin with one by one.
-    |it| it.calm_together(is_small_fault),
+    |shrinker| shrinker.calm_together(is_small_fault),
     remove_large_faults,
-    |it| it.remove(is_small_fault, 1),
-    |it| it.reach(Minimality::Faults),
-    |it| it.remove(is_operation, 1),
-    |it| it.remove(is_of_setup, 1),
-    |it| it.reach(Minimality::Operations),
-    |it| it.remove_stalls(),
-    |it| it.calm_together(|decision| decision.decision_kind() == Some(DecisionKind::Latency)),
-    |it| it.calm_together(|decision| RunPart::of(&decision.stream) == RunPart::Schedule),
+    |shrinker| shrinker.remove(is_small_fault, 1),
+    |shrinker| shrinker.reach(Minimality::Faults),
+    |shrinker| shrinker.remove(is_operation, 1),
+    |shrinker| shrinker.remove(is_of_setup, 1),
+    |shrinker| shrinker.reach(Minimality::Operations),
+    |shrinker| shrinker.remove_stalls(),
+    |shrinker| shrinker.calm_together(|decision| decision.decision_kind() == Some(DecisionKind::Latency)),
+    |shrinker| shrinker.calm_together(|decision| RunPart::of(&decision.stream) == RunPart::Schedule),
     remove_timing,
 ];
 
@@ -53,9 +53,15 @@ const COARSE: &[ShrinkPass] = &[
 /// still replays after more changes of the code.
 const THOROUGH: &[ShrinkPass] = &[
     begin_thoroughly,
-    |it| it.find_other_run(),
-    |it| it.repeat(&[|it| it.calm_all_streams(), |it| it.end_earlier(), |it| it.calm_points(|_| true)]),
-    |it| it.reach(Minimality::Everything),
+    |shrinker| shrinker.find_other_run(),
+    |shrinker| {
+        shrinker.repeat(&[
+            |shrinker| shrinker.calm_all_streams(),
+            |shrinker| shrinker.end_earlier(),
+            |shrinker| shrinker.calm_points(|_| true),
+        ])
+    },
+    |shrinker| shrinker.reach(Minimality::Everything),
     use_reserve,
 ];
 
@@ -130,7 +136,7 @@ fn begin_thoroughly(search: &mut Shrinker<'_>) -> PassResult {
 fn use_reserve(search: &mut Shrinker<'_>) -> PassResult {
     search.candidates.reserve(0);
     if search.minimal < Minimality::Operations {
-        search.repeat(&[|it| it.calm_points(RunPart::is_environment)])?;
+        search.repeat(&[|shrinker| shrinker.calm_points(RunPart::is_environment)])?;
     }
     search.reach(Minimality::Operations)
 }

@@ -88,7 +88,7 @@ impl<'a> Shrinker<'a> {
         let best = ShrinkResult {
             before,
             runs: last.runs,
-            ..self.mildest.filter(|_| !is_acceptable).unwrap_or(last)
+            ..if is_acceptable { last } else { self.mildest.unwrap_or(last) }
         };
         let other = self.other.filter(|other| other.size.is_much_smaller_than(&best.after));
         Ok(ShrinkResult { other, ..best })
@@ -136,7 +136,11 @@ impl<'a> Shrinker<'a> {
 
     /// Returns the decisions of the current run that are wanted and not calm.
     pub(super) fn select(&self, is_wanted: impl Fn(&Decision) -> bool) -> Vec<Decision> {
-        self.decisions.iter().filter(|it| it.value != it.calm && is_wanted(it)).cloned().collect()
+        self.decisions
+            .iter()
+            .filter(|decision| decision.value != decision.calm && is_wanted(decision))
+            .cloned()
+            .collect()
     }
 
     /// Replaces the redraws of a run by an override for every decision. A
@@ -237,12 +241,13 @@ impl<'a> Shrinker<'a> {
             _ => !base.calms(stream) || base.points.contains_key(stream),
         };
         let used: BTreeSet<&str> = self.decisions.iter().map(|decision| decision.stream.as_str()).collect();
-        let streams = Vec::from_iter(used.into_iter().filter(|it| RunPart::of(it) == part && has_effect(it)));
+        let streams: Vec<_> =
+            used.into_iter().filter(|stream| RunPart::of(stream) == part && has_effect(stream)).collect();
         if streams.is_empty() || self.candidates.is_exhausted() {
             return Ok(());
         }
         let keeping =
-            |kept: Vec<&str>| calming(base, streams.iter().copied().filter(|it| !kept.contains(it)));
+            |kept: Vec<&str>| calming(base, streams.iter().copied().filter(|stream| !kept.contains(stream)));
         let mut first =
             |count, kept: &dyn Fn(usize) -> _| self.candidates.first(count, &|nth| keeping(kept(nth)));
         self.overrides = keeping(ddmin::ddmin(streams.clone(), &mut first, &mut ddmin::all_present)?);
@@ -252,12 +257,15 @@ impl<'a> Shrinker<'a> {
     /// Calms single decisions of some parts, as many as possible.
     pub(super) fn calm_points(&mut self, is_wanted: fn(RunPart) -> bool) -> PassResult {
         let all = self.all_overridden;
-        for part in RunPart::ALL.into_iter().filter(|it| is_wanted(*it) && (all || it.has_single_decisions()))
+        for part in
+            RunPart::ALL.into_iter().filter(|part| is_wanted(*part) && (all || part.has_single_decisions()))
         {
-            let belongs = |it: &Decision| RunPart::of(&it.stream) == part && (all || is_independent(it));
+            let belongs = |decision: &Decision| {
+                RunPart::of(&decision.stream) == part && (all || is_independent(decision))
+            };
             let keeps_delays =
                 self.candidates.keeps_many_delays() && RunSize::of(&self.select(belongs)).has_many_delays();
-            self.remove(|it| belongs(it) && !(keeps_delays && is_delay(it)), 1)?;
+            self.remove(|decision| belongs(decision) && !(keeps_delays && is_delay(decision)), 1)?;
         }
         Ok(())
     }
@@ -270,8 +278,8 @@ impl<'a> Shrinker<'a> {
             return Ok(());
         }
         let streams: BTreeSet<&str> = all.iter().map(|decision| &*decision.stream).collect();
-        let neighbours = self.select(|it| !is_wanted(it) && streams.contains(&*it.stream));
-        let timing = self.select(|it| it.cause >= all[0].cause && is_delay(it));
+        let neighbours = self.select(|decision| !is_wanted(decision) && streams.contains(&*decision.stream));
+        let timing = self.select(|decision| decision.cause >= all[0].cause && is_delay(decision));
         let keeping =
             |base: &Overrides, kept: &[Decision]| keep_only(base, &all, &[kept, &neighbours].concat());
         // Even if every decision is necessary, the overrides then list what the run consists of.
@@ -310,7 +318,7 @@ impl<'a> Shrinker<'a> {
 /// Returns overrides under which these streams are calm.
 fn calming<'a>(base: &Overrides, streams: impl Iterator<Item = &'a str>) -> Overrides {
     let mut overrides = base.clone();
-    for stream in BTreeSet::from_iter(streams) {
+    for stream in streams.into_iter().collect::<BTreeSet<_>>() {
         overrides.points.remove(stream);
         overrides.calm(stream);
     }

@@ -73,8 +73,11 @@ impl Shrinker<'_> {
     /// preemption moves the later faults to other operations, so it seems necessary although it is not.
     pub(super) fn find_without_switches(&mut self) -> Result<(), CommandError> {
         let mut point = self.redraw_point();
-        let switches = Vec::from_iter(self.decisions.iter().filter(|it| is_switch(it)).cloned());
-        if RunSize::of(&self.decisions).faults() == 0 || switches.iter().all(|it| it.value == it.calm) {
+        let switches: Vec<_> =
+            self.decisions.iter().filter(|decision| is_switch(decision)).cloned().collect();
+        if RunSize::of(&self.decisions).faults() == 0
+            || switches.iter().all(|decision| decision.value == decision.calm)
+        {
             return Ok(());
         }
         point.base = keep_only(&point.base, &switches, &[]);
@@ -122,7 +125,10 @@ impl Shrinker<'_> {
 
     /// Returns the number of single decisions that can still be calmed.
     pub(super) fn remaining(&self) -> usize {
-        self.select(|it| RunPart::of(&it.stream).has_single_decisions() && is_independent(it)).len()
+        self.select(|decision| {
+            RunPart::of(&decision.stream).has_single_decisions() && is_independent(decision)
+        })
+        .len()
     }
 }
 

@@ -14,7 +14,7 @@ use crate::support::error::CommandError;
 impl Shrinker<'_> {
     pub(super) fn remove_stalls(&mut self) -> Result<(), CommandError> {
         // Only executables draw a speed. A linked process has one stream for all its preemptions.
-        let has_executables = self.decisions.iter().any(|it| it.stream.starts_with("speed/"));
+        let has_executables = self.decisions.iter().any(|decision| decision.stream.starts_with("speed/"));
         let mut stalls = self.select(is_switch);
         if !has_executables || stalls.is_empty() || !self.overrides.redraws.is_empty() {
             return Ok(());
@@ -23,7 +23,11 @@ impl Shrinker<'_> {
         base.points.retain(|stream, _| !stream.starts_with("switches/"));
         base.calm(Overrides::SWITCHES);
         // A calm schedule does not change with each stall that is removed.
-        let steady = keep_only(&base, &self.select(|it| RunPart::of(&it.stream) == RunPart::Schedule), &[]);
+        let steady = keep_only(
+            &base,
+            &self.select(|decision| RunPart::of(&decision.stream) == RunPart::Schedule),
+            &[],
+        );
         let bases = [steady, base];
         let Some(found) = self.candidates.first(2, &|nth| keep_only(&bases[nth], &[], &stalls))? else {
             return Ok(());

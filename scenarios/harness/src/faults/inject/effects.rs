@@ -25,7 +25,7 @@ const GRACE_OF_EXECUTABLES: Duration = Duration::from_secs(10);
 pub(super) fn can_hold(fault: &Fault, nodes: &TargetNodes, event: &Event) -> bool {
     fault.kind == Kind::Holds
         && nodes.targets == [event.node]
-        && (fault.origin == FaultOrigin::Drawn || fault.targets.targets == [NodeSelector::Printer])
+        && (fault.origin == FaultOrigin::Drawn || fault.targets.nodes == [NodeSelector::Printer])
         && matches!(event.action, Action::Printed(_) | Action::Changes { .. })
 }
 

@@ -57,11 +57,7 @@ impl Injector {
             let nodes: Result<Vec<NodeId>, _> = all.iter().filter_map(find).collect();
             nodes.map_err(|role| self.shared.borrow_mut().record.missed.push(SkipReason::Role(role))).ok()
         };
-        Some(TargetNodes {
-            targets: find_all(&targets.targets)?,
-            others: find_all(&targets.others)?,
-            ranking,
-        })
+        Some(TargetNodes { targets: find_all(&targets.nodes)?, others: find_all(&targets.others)?, ranking })
     }
 
     /// Shuffles the servers, with unavailable ones last and, if `roles.is_aimed`, the leader first.

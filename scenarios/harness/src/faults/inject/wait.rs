@@ -49,7 +49,7 @@ pub(super) enum FaultTrigger {
 
 impl FaultTrigger {
     pub(super) fn event(&self) -> Option<&Event> {
-        if let FaultTrigger::Event { event, .. } = self { Some(event) } else { None }
+        if let Self::Event { event, .. } = self { Some(event) } else { None }
     }
 }
 

@@ -62,22 +62,21 @@ impl StormPlan {
         context: &PlanInputs<'_>,
         mix: StrategyMix,
         dependencies: &[NodeId],
-    ) -> Option<StormPlan> {
+    ) -> Option<Self> {
         let PlanInputs { world, weather, topology, .. } = *context;
         dependencies.first()?;
         let stream = RandomStream::Weather("application").open(world);
         let rng = &mut SmallRng(stream.rarely_below(Ratio::percent(75), 1 << 52)?);
         let targets = FaultTargets::at(world, &[rng.pick(dependencies)?]);
-        let named = |name: &str, mut plan: StormPlan| {
+        let named = |name: &str, mut plan: Self| {
             plan.script.strategies.insert(0, name.into());
             plan
         };
         let mut planned = match rng.below(15) {
-            0..5 => {
-                long_outage(&weather, rng, targets).map(|it| named("long-outage", StormPlan::of_timeline(it)))
+            0..5 => long_outage(&weather, rng, targets).map(|it| named("long-outage", Self::of_timeline(it))),
+            5..12 => {
+                interruptions(&weather, rng, targets).map(|it| named("interruptions", Self::of_timeline(it)))
             }
-            5..12 => interruptions(&weather, rng, targets)
-                .map(|it| named("interruptions", StormPlan::of_timeline(it))),
             _ => None,
         };
         if let Some(plan) = planned.as_mut().filter(|_| mix != StrategyMix::default()) {
@@ -87,7 +86,7 @@ impl StormPlan {
             let spared = topology.servers.iter().filter(|node| !dependencies.contains(node));
             let spared = Vec::from_iter(spared.map(|node| world.name(*node)));
             let topology = &topology.clone().sparing(world, &spared);
-            let mut plan = StormPlan::with_strategy(&PlanInputs { topology, ..*context }, mix);
+            let mut plan = Self::with_strategy(&PlanInputs { topology, ..*context }, mix);
             plan.script.spared = spared;
             Some(named("dependencies-only", plan))
         })

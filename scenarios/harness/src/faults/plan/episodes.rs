@@ -152,7 +152,7 @@ impl EpisodePlanner {
 
     /// Adds an `absence` or a `decline`, which random episodes rarely produce. Returns false if this seed's kinds allow neither.
     fn pattern(&mut self, at: Duration) -> bool {
-        let mut patterns = [EpisodePlanner::absence, EpisodePlanner::decline];
+        let mut patterns = [Self::absence, Self::decline];
         self.stream.shuffle(&mut patterns);
         patterns.into_iter().any(|add| add(self, at).is_some())
     }

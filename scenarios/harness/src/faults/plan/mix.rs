@@ -54,8 +54,8 @@ pub(crate) struct StrategyMix {
 }
 
 impl Default for StrategyMix {
-    fn default() -> StrategyMix {
-        StrategyMix { weights: WEIGHTS, final_restart: 50 }
+    fn default() -> Self {
+        Self { weights: WEIGHTS, final_restart: 50 }
     }
 }
 
@@ -77,8 +77,8 @@ impl FromStr for StrategyMix {
     type Err = String;
 
     /// Parses a list such as `walk,final-restart=100`. Names without a number select the only strategies to use.
-    fn from_str(text: &str) -> Result<StrategyMix, String> {
-        let (mut mix, text) = (StrategyMix::default(), text.replace('_', "-"));
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (mut mix, text) = (Self::default(), text.replace('_', "-"));
         // Released commands and findings may have `short-ending`, which has no effect.
         let items =
             text.split(',').map(str::trim).filter(|it| *it != "mixed" && !it.starts_with("short-ending="));
@@ -118,7 +118,7 @@ impl fmt::Display for StrategyMix {
                 weight if is_selection => (weight == 1).then(|| it.name().to_owned()),
                 weight => self.names(it).then(|| format!("{}={weight}", it.name())),
             }));
-        if self.final_restart != StrategyMix::default().final_restart {
+        if self.final_restart != Self::default().final_restart {
             items.push(format!("{FINAL_RESTART}={}", self.final_restart));
         }
         if items.is_empty() { f.write_str("mixed") } else { f.write_str(&items.join(",")) }
@@ -128,7 +128,7 @@ impl fmt::Display for StrategyMix {
 impl TryFrom<String> for StrategyMix {
     type Error = String;
 
-    fn try_from(text: String) -> Result<StrategyMix, String> {
+    fn try_from(text: String) -> Result<Self, String> {
         text.parse()
     }
 }

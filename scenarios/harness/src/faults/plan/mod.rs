@@ -57,25 +57,25 @@ pub(crate) struct StormPlan {
 
 impl StormPlan {
     /// Draws periodic faults or episodes, for a story without strategies.
-    pub(crate) fn without_strategy(context: &PlanInputs<'_>) -> StormPlan {
+    pub(crate) fn without_strategy(context: &PlanInputs<'_>) -> Self {
         let PlanInputs { world, weather, topology, .. } = context;
         let mut drawn = FaultPlan::draw(weather, *world);
         let Some(style) = STYLE.open(*world).rarely_below(Ratio::ONE, 4) else {
-            return StormPlan::of(drawn, Vec::new());
+            return Self::of(drawn, Vec::new());
         };
         let needs_episodes = Kind::that(Occurs::Episode).any(|kind| weather.has(kind)) || drawn.is_mild();
         if needs_episodes || style == 0 && !weather.every_kind {
             let episodes = episodes::draw(context, drawn.lasts, drawn.lasts);
             if !episodes.is_empty() {
                 drawn.leave_room(topology.servers.len() == 1 || style == 1);
-                return StormPlan::of(drawn, vec![Timeline::boxed(episodes)]);
+                return Self::of(drawn, vec![Timeline::boxed(episodes)]);
             }
         }
         drawn.ensure_fault(weather, *world);
-        StormPlan::of(drawn, Vec::new())
+        Self::of(drawn, Vec::new())
     }
 
-    fn of(drawn: FaultPlan, mut planners: Vec<Box<dyn Planner>>) -> StormPlan {
+    fn of(drawn: FaultPlan, mut planners: Vec<Box<dyn Planner>>) -> Self {
         planners.extend(periodic::of(&drawn));
         let script = Script {
             description: drawn.lines(),
@@ -83,19 +83,19 @@ impl StormPlan {
             rates: drawn.rates,
             ..Script::default()
         };
-        StormPlan { script, planners, remark: None }
+        Self { script, planners, remark: None }
     }
 
     /// Returns the plan of exactly these faults, which ends with the last of them.
-    pub(crate) fn of_timeline(faults: Vec<timeline::TimedFault>) -> StormPlan {
+    pub(crate) fn of_timeline(faults: Vec<timeline::TimedFault>) -> Self {
         let lasts = faults.iter().map(timeline::TimedFault::end).max().unwrap_or_default();
-        let mut plan = StormPlan::of(FaultPlan::calm(lasts), vec![Timeline::boxed(faults)]);
+        let mut plan = Self::of(FaultPlan::calm(lasts), vec![Timeline::boxed(faults)]);
         plan.script.has_own_length = true;
         plan
     }
 
     /// Returns the plan that replays a script, without the faults that the story no longer allows.
-    pub(crate) fn of_script(mut script: Script, weather: &Weather) -> StormPlan {
+    pub(crate) fn of_script(mut script: Script, weather: &Weather) -> Self {
         if !script.has_own_length {
             script.lasts = script.lasts.min(weather.lasts.1).max(weather.lasts.0);
         }
@@ -105,7 +105,7 @@ impl StormPlan {
             steps.retain(|step| !matches!(step, PlanStep::Begin(fault) if !weather.may_repeat(fault.kind)));
             planners.push(Box::new(steps));
         }
-        StormPlan { script, planners, remark: None }
+        Self { script, planners, remark: None }
     }
 }
 

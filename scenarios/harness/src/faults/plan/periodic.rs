@@ -42,7 +42,9 @@ impl Planner for PeriodicPlanner {
         }
         Some(match self.draw(view, stream) {
             None => Vec::new(),
-            Some(fault) if fault.setting.is_some_and(|it| it != Setting::Clock(ClockFault::Freeze)) => {
+            Some(fault)
+                if fault.setting.is_some_and(|setting| setting != Setting::Clock(ClockFault::Freeze)) =>
+            {
                 vec![PlanStep::Begin(fault)]
             }
             Some(fault) => {
@@ -75,7 +77,7 @@ impl PeriodicPlanner {
                 // The first node is the bridge, and the target is at one of its ends.
                 let target = *nodes.get(usize::from(shape == PartitionShape::Bridge && nodes.len() > 2))?;
                 let mut fault = Fault { shape, ..fault_of(target) };
-                fault.targets.others = FaultTargets::at(world, &nodes).targets;
+                fault.targets.others = FaultTargets::at(world, &nodes).nodes;
                 fault.random = if shape == PartitionShape::OneWay { stream.below(2) << 63 } else { 0 };
                 Some(fault)
             }

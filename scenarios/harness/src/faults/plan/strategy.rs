@@ -22,7 +22,7 @@ const LONG_STORM: Duration = Duration::from_secs(40);
 const MAX_REPEATS: u32 = 50;
 
 impl StormPlan {
-    pub(crate) fn with_strategy(context: &PlanInputs<'_>, mix: StrategyMix) -> StormPlan {
+    pub(crate) fn with_strategy(context: &PlanInputs<'_>, mix: StrategyMix) -> Self {
         let rng = &mut SmallRng(RandomStream::Weather("strategy").open(context.world).next_u64());
         let wanted = mix.draw(rng, context.has_workload && !context.topology.quorum_groups().is_empty());
         let obstacle = obstacle(wanted, context);
@@ -67,7 +67,7 @@ impl StormPlan {
         }
         planners.insert(0, Timeline::boxed(timed));
         planners.extend(administration::draw(&context, times, rng));
-        let mut plan = StormPlan::of(drawn, planners);
+        let mut plan = Self::of(drawn, planners);
         plan.script.strategies.push(strategy.name().into());
         plan.script.wants_reads = wants_reads;
         plan.remark = obstacle.filter(|_| mix.names(wanted)).map(|need| {

@@ -31,18 +31,18 @@ pub(crate) struct TimedFault {
 }
 
 impl TimedFault {
-    pub(super) fn new(at: Duration, fault: Fault) -> TimedFault {
-        TimedFault { at, fault, awaits: None, delay: Duration::ZERO }
+    pub(super) fn new(at: Duration, fault: Fault) -> Self {
+        Self { at, fault, awaits: None, delay: Duration::ZERO }
     }
 
-    pub(super) fn awaiting(self, awaits: Option<EventPattern>) -> TimedFault {
+    pub(super) fn awaiting(self, awaits: Option<EventPattern>) -> Self {
         // Four in five faults give the server time to finish a broadcast. The rest interrupt it.
         let is_patient = awaits == Some(EventPattern::Send) && !self.fault.random.is_multiple_of(5);
-        TimedFault { awaits, delay: Duration::from_micros(if is_patient { 300 } else { 0 }), ..self }
+        Self { awaits, delay: Duration::from_micros(if is_patient { 300 } else { 0 }), ..self }
     }
 
     /// Converts a fault that the story has listed.
-    pub(crate) fn fixed(world: World, strike: Strike) -> TimedFault {
+    pub(crate) fn fixed(world: World, strike: Strike) -> Self {
         let Strike { kind, at, lasts, targets, others, command, line, delay, shape, variant, setting } =
             strike;
         let selector = |target| match target {
@@ -59,9 +59,13 @@ impl TimedFault {
             Kind::Partitions | Kind::Holds | Kind::SyncErrors | Kind::ReadErrors | Kind::WriteErrors
         );
         let random = variant.unwrap_or(if is_plain { Fault::PLAIN } else { drawn });
-        let fault =
-            Fault::new(kind, FaultTargets { targets, others, ..FaultTargets::default() }, lasts, random);
-        TimedFault {
+        let fault = Fault::new(
+            kind,
+            FaultTargets { nodes: targets, others, ..FaultTargets::default() },
+            lasts,
+            random,
+        );
+        Self {
             at,
             fault: Fault { origin: FaultOrigin::Fixed, command, shape, setting, ..fault },
             awaits: line.map(EventPattern::Text),
@@ -74,7 +78,7 @@ impl TimedFault {
     }
 
     fn names(&self, is_wanted: impl Fn(&NodeSelector) -> bool) -> bool {
-        self.fault.targets.targets.iter().chain(&self.fault.targets.others).any(is_wanted)
+        self.fault.targets.nodes.iter().chain(&self.fault.targets.others).any(is_wanted)
     }
 }
 
@@ -105,7 +109,7 @@ impl Timeline {
         // The wait never delays a later fault.
         let room = self.faults.iter().find(|next| next.at > *at).map_or(fault.lasts, |next| next.at - *at);
         let mut targets = fault.targets.clone();
-        targets.targets.truncate(1);
+        targets.nodes.truncate(1);
         Some(Wait { writes: None, event, targets, timeout: most.min(room) })
     }
 

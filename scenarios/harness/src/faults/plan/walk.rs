@@ -210,7 +210,7 @@ impl WalkPlanner {
         strategy: Strategy,
         times: StormTimes,
         rng: &mut SmallRng,
-    ) -> WalkPlanner {
+    ) -> Self {
         let PlanInputs { weather, has_workload, topology, .. } = *context;
         let servers = topology.pick_group(rng.below(u64::MAX));
         let minority = if rng.percent(80) { minority(servers.len()).max(1) } else { 1 };
@@ -227,7 +227,7 @@ impl WalkPlanner {
             _ if servers.len() < 3 => WalkOdds { exchange: 10, ..ODDS },
             _ => WalkOdds { event: rng.pick(&[40, 60, 85]).unwrap_or(ODDS.event), ..ODDS },
         };
-        WalkPlanner {
+        Self {
             weather,
             has_workload,
             times,

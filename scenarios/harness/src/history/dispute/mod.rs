@@ -53,8 +53,11 @@ pub(crate) struct TraceTime {
 impl Dispute {
     /// Examines a history of untyped operations.
     pub(crate) fn of_workload(history: &[Operation], named: Contradiction) -> Dispute {
-        let entries = Vec::from_iter(history.iter().map(IndexedOp::of));
-        Dispute { has_transactions: history.iter().all(|it| it.f == "txn"), ..Dispute::new(&entries, named) }
+        let entries: Vec<_> = history.iter().map(IndexedOp::of).collect();
+        Dispute {
+            has_transactions: history.iter().all(|operation| operation.f == "txn"),
+            ..Dispute::new(&entries, named)
+        }
     }
 
     /// Names transactions of which only the times of the calls are known.
@@ -77,11 +80,13 @@ impl Dispute {
         named.culprit = named.culprit.or(latest);
         let keys = value::TraceableKeys::of(history);
         let (disputed, missing) = (keys.disputed(&named), keys.missing_writes());
-        let of_value =
-            disputed.iter().flat_map(|it| it.reads.iter().map(|read| &read.operation).chain(&it.write));
+        let of_value = disputed
+            .iter()
+            .flat_map(|value| value.reads.iter().map(|read| &read.operation).chain(&value.write));
         let mut stamps = BTreeMap::new();
         for &operation in named.operations.iter().chain(&named.order).chain(&missing).chain(of_value) {
-            let Some(OpSpan { client, call, end, .. }) = history.get(operation).map(|it| &it.span) else {
+            let Some(OpSpan { client, call, end, .. }) = history.get(operation).map(|entry| &entry.span)
+            else {
                 continue;
             };
             let stamp = TraceTime {
@@ -97,6 +102,6 @@ impl Dispute {
 
     /// Returns the disputed value, if it can be recognised in network and disk bytes.
     pub(crate) fn searchable_value(&self) -> Option<String> {
-        self.disputed.as_ref().filter(|it| it.is_distinctive).map(|it| it.value.clone())
+        self.disputed.as_ref().filter(|value| value.is_distinctive).map(|value| value.value.clone())
     }
 }

@@ -14,7 +14,8 @@ fn literal(value: &str) -> &str {
 
 pub(super) fn is_recognisable(value: &str) -> bool {
     let value = literal(value);
-    (MIN_LENGTH..=MAX_LENGTH).contains(&value.len()) && !value.parse().is_ok_and(|it: u64| it < MIN_NUMBER)
+    (MIN_LENGTH..=MAX_LENGTH).contains(&value.len())
+        && !value.parse().is_ok_and(|number: u64| number < MIN_NUMBER)
 }
 
 /// Returns a value as text and in Base64, and a number also as an integer, a varint and a double.
@@ -28,7 +29,7 @@ pub(crate) fn patterns(value: &str) -> Vec<Vec<u8>> {
         patterns.extend([big_endian.iter().rev().copied().collect(), big_endian]);
         // Zigzag encoding doubles a positive number.
         patterns.extend([Some(number), number.checked_mul(2)].into_iter().flatten().map(varint));
-        patterns.extend(u32::try_from(number).map(|it| f64::from(it).to_le_bytes().to_vec()));
+        patterns.extend(u32::try_from(number).map(|small| f64::from(small).to_le_bytes().to_vec()));
     }
     patterns
 }

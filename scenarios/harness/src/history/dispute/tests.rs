@@ -9,7 +9,7 @@ fn dispute(history: &str, named: &[usize]) -> Dispute {
     let operation = |(text, call): (&str, u64)| {
         let mut words = text.split(' ');
         let verb = words.next().unwrap();
-        let mut values = Vec::from_iter(words.map(|word| Value::Int(word.parse().unwrap())));
+        let mut values: Vec<_> = words.map(|word| Value::Int(word.parse().unwrap())).into_iter().collect();
         match verb {
             "read" => Operation::new(0, verb, Value::Nil, call).ok(call + 1, Value::List(values)),
             "get" => Operation::new(0, verb, Value::Nil, call).ok(call + 1, values.remove(0)),
@@ -17,7 +17,7 @@ fn dispute(history: &str, named: &[usize]) -> Dispute {
             _ => Operation::new(0, verb, values.remove(0), call).ok(call + 1, Value::Nil),
         }
     };
-    let history = Vec::from_iter(history.split(", ").zip((0..).step_by(10)).map(operation));
+    let history: Vec<_> = history.split(", ").zip((0..).step_by(10)).map(operation).collect();
     Dispute::of_workload(&history, Contradiction::among(named.to_vec()).described_by(witness))
 }
 
@@ -34,7 +34,7 @@ fn the_disputed_value_comes_with_its_write_and_its_first_wrong_read() {
         ("put 1, put 2, put 3, get 3, get 2", &[1, 2, 4], "3", Some(2), 4),
     ] {
         let found = dispute(history, named).disputed.unwrap();
-        let wrong = found.reads.iter().find(|it| it.is_first_wrong).map(|it| it.operation);
+        let wrong = found.reads.iter().find(|read| read.is_first_wrong).map(|read| read.operation);
         assert_eq!((&*found.value, found.write, wrong), (value, write, Some(read)), "{history}");
     }
 }
@@ -57,8 +57,9 @@ fn only_a_long_value_that_no_other_contains_is_searched_for() {
 
 #[test]
 fn a_number_is_found_in_each_encoding() {
-    let is_found =
-        |bytes: &[u8]| patterns("1234567890").iter().any(|it| bytes.windows(it.len()).any(|part| part == it));
+    let is_found = |bytes: &[u8]| {
+        patterns("1234567890").iter().any(|pattern| bytes.windows(pattern.len()).any(|part| part == pattern))
+    };
     for text in ["MTIzNDU2Nzg5MA==", "eDEyMzQ1Njc4OTA=", "eHgxMjM0NTY3ODkw"] {
         assert!(is_found(text.as_bytes()), "{text}");
     }

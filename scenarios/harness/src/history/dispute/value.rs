@@ -66,25 +66,26 @@ struct ValueCandidate<'a> {
 pub(super) struct TraceableKeys(HistoryIndex);
 
 impl TraceableKeys {
-    pub(super) fn of(history: &[IndexedOp]) -> TraceableKeys {
+    pub(super) fn of(history: &[IndexedOp]) -> Self {
         let mut index = HistoryIndex::new(history);
         index.keys.retain(|_, key| !key.is_counter());
-        TraceableKeys(index)
+        Self(index)
     }
 
     pub(super) fn disputed(&self, named: &Contradiction) -> Option<DisputedValue> {
-        let mut examined = Vec::from_iter(named.operations.iter().rev().take(MAX_EXAMINED).copied());
+        let mut examined: Vec<_> = named.operations.iter().rev().take(MAX_EXAMINED).copied().collect();
         examined.extend(named.culprit);
         // A short value could be mistaken for a count, a key or a time in the headline.
-        let is_quoted =
-            |it: &ValueCandidate<'_>| is_recognisable(it.value) && named.headline.contains(it.value);
+        let is_quoted = |candidate: &ValueCandidate<'_>| {
+            is_recognisable(candidate.value) && named.headline.contains(candidate.value)
+        };
         let candidates =
             self.0.keys.iter().flat_map(|(name, key)| key.candidates(name.as_deref(), &examined));
         let best =
             candidates.min_by(|one, other| is_quoted(other).cmp(&is_quoted(one)).then(one.cmp(other)))?;
         let key = &self.0.keys[&best.key.map(Into::into)];
         let similar =
-            self.0.keys.values().flat_map(|key| &key.writes).filter(|it| it.value.contains(best.value));
+            self.0.keys.values().flat_map(|key| &key.writes).filter(|write| write.value.contains(best.value));
         Some(DisputedValue {
             value: best.value.to_owned(),
             key: best.key.map(str::to_owned),
@@ -100,7 +101,8 @@ impl TraceableKeys {
         let mut missing = Vec::new();
         for key in self.0.keys.values() {
             let Some(last) = key.reads.last() else { continue };
-            let writes = key.writes.iter().filter(|it| it.span.is_acknowledged && key.misses(last, it));
+            let writes =
+                key.writes.iter().filter(|write| write.span.is_acknowledged && key.misses(last, write));
             missing.extend(writes.map(|write| write.operation));
         }
         missing
@@ -109,24 +111,25 @@ impl TraceableKeys {
 
 impl IndexedRead {
     fn values(&self) -> impl Iterator<Item = &str> {
-        self.seen.values().iter().map(|it| &**it).filter(|it| !it.is_empty())
+        self.seen.values().iter().map(|value| &**value).filter(|value| !value.is_empty())
     }
 
     /// Formats the result around `value`, or else around the first difference from a read that has it.
-    fn excerpt(&self, value: &str, other: Option<&IndexedRead>) -> String {
-        let own = Vec::from_iter(self.values());
+    fn excerpt(&self, value: &str, other: Option<&Self>) -> String {
+        let own: Vec<_> = self.values().collect();
         match &self.seen {
             ReadValue::Value(text) if text.is_empty() => "nothing".to_owned(),
             ReadValue::Value(text) => {
-                let [own, other] = [text.as_str(), value].map(|it| Vec::from_iter(it.chars()));
+                let [own, other] = [text.as_str(), value].map(|side| side.chars().collect::<Vec<_>>());
                 let start =
                     if own.len() > 60 { first_difference(&own, &other).saturating_sub(20) } else { 0 };
-                cut(&String::from_iter((start > 0).then_some(&'…').into_iter().chain(&own[start..])), 60)
+                cut(&(start > 0).then_some(&'…').into_iter().chain(&own[start..]).collect::<String>(), 60)
             }
             _ => {
-                let difference = other.map(|other| first_difference(&own, &Vec::from_iter(other.values())));
-                let at = own.iter().rposition(|it| *it == value).or(difference).unwrap_or(own.len());
-                list_around(&Vec::from_iter(own.iter().map(|it| cut(it, 40))), at)
+                let difference =
+                    other.map(|other| first_difference(&own, &other.values().collect::<Vec<_>>()));
+                let at = own.iter().rposition(|seen| *seen == value).or(difference).unwrap_or(own.len());
+                list_around(&own.iter().map(|seen| cut(seen, 40)).collect::<Vec<_>>(), at)
             }
         }
     }
@@ -152,26 +155,26 @@ impl KeyHistory {
     }
 
     fn candidates<'a>(&'a self, key: Option<&'a str>, named: &[usize]) -> Vec<ValueCandidate<'a>> {
-        let reads = Vec::from_iter(self.reads.iter().filter(|read| named.contains(&read.operation)));
+        let reads: Vec<_> = self.reads.iter().filter(|read| named.contains(&read.operation)).collect();
         let candidate = |reason, value, write: Option<usize>| ValueCandidate {
             reason,
-            is_unnamed: write.is_none_or(|it| !named.contains(&self.writes[it].operation)),
-            since: write.map_or(0, |it| self.writes[it].span.call),
+            is_unnamed: write.is_none_or(|index| !named.contains(&self.writes[index].operation)),
+            since: write.map_or(0, |index| self.writes[index].span.call),
             key,
             value,
             write,
         };
         let mut candidates = Vec::new();
-        for (position, write) in self.writes.iter().enumerate().filter(|(_, it)| !it.value.is_empty()) {
+        for (position, write) in self.writes.iter().enumerate().filter(|(_, write)| !write.value.is_empty()) {
             let is_written = named.contains(&write.operation);
-            let is_named =
-                is_written || self.possible_writes(&write.value) == 1 && reads.iter().any(|it| it.has(write));
+            let is_named = is_written
+                || self.possible_writes(&write.value) == 1 && reads.iter().any(|read| read.has(write));
             let is_missed = reads.iter().any(|read| self.misses(read, write));
             let is_surplus = |read: &&IndexedRead| {
                 // In a text that cannot be split, a short suffix may also occur inside another value.
                 let is_exact = read.is_written
                     || is_recognisable(&write.value)
-                    || read.values().any(|it| it == write.value);
+                    || read.values().any(|seen| seen == write.value);
                 is_exact && read.occurrences(&write.value, write.is_put) > self.possible_writes(&write.value)
             };
             let reason = if reads.iter().any(is_surplus) {
@@ -190,7 +193,7 @@ impl KeyHistory {
         // A value without a write may be the initial state, so it is the last resort.
         if candidates.is_empty() {
             let unwritten =
-                reads.iter().flat_map(|read| read.values()).find(|it| self.possible_writes(it) == 0);
+                reads.iter().flat_map(|read| read.values()).find(|value| self.possible_writes(value) == 0);
             candidates.extend(unwritten.map(|value| candidate(DisputeReason::Written, value, None)));
         }
         candidates
@@ -200,7 +203,7 @@ impl KeyHistory {
     fn readings(&self, disputed: &ValueCandidate<'_>, named: &[usize]) -> Vec<ReadEvidence> {
         let write = disputed.write.map(|write| &self.writes[write]);
         let occurrences =
-            |read: &IndexedRead| read.occurrences(disputed.value, write.is_none_or(|it| it.is_put));
+            |read: &IndexedRead| read.occurrences(disputed.value, write.is_none_or(|write| write.is_put));
         let is_wrong = |read: &IndexedRead| match write {
             Some(write) if disputed.reason != DisputeReason::Surplus => self.misses(read, write),
             _ => occurrences(read) > self.possible_writes(disputed.value),

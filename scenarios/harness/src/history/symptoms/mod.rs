@@ -91,14 +91,14 @@ struct CounterTotals {
 }
 
 impl CounterTotals {
-    fn new(key: &KeyHistory, time: fn(&IndexedWrite) -> u64, term: fn(i64) -> i64) -> CounterTotals {
+    fn new(key: &KeyHistory, time: fn(&IndexedWrite) -> u64, term: fn(i64) -> i64) -> Self {
         let mut writes = Vec::from_iter(key.writes.iter().filter(|write| !write.is_put));
         writes.order_by_key(|write| time(write));
         let mut sums = vec![0];
         for (index, write) in writes.iter().enumerate() {
             sums.push(sums[index] + i128::from(write.value.parse().map_or(0, term)));
         }
-        CounterTotals { times: writes.into_iter().map(time).collect(), sums }
+        Self { times: writes.into_iter().map(time).collect(), sums }
     }
 
     fn before(&self, time: u64) -> i128 {

@@ -25,12 +25,12 @@ impl AnswerSummary {
     pub(super) fn gap(self, activity: &Activity, has_faults: bool) -> Option<MissingEvidence> {
         let early = activity.operations(Phase::Before).ok + activity.operations(Phase::Storm).ok;
         Some(match self {
-            AnswerSummary { answered: 0, .. } => MissingEvidence::NoAnswer,
-            AnswerSummary { last_read: None, .. } => MissingEvidence::NoRead,
-            AnswerSummary { first_write: None, has_called_write: true, .. } => MissingEvidence::NoWrite,
+            Self { answered: 0, .. } => MissingEvidence::NoAnswer,
+            Self { last_read: None, .. } => MissingEvidence::NoRead,
+            Self { first_write: None, has_called_write: true, .. } => MissingEvidence::NoWrite,
             _ if self.writes > 0 && self.unread_writes == self.writes => MissingEvidence::NoWriteReadBack,
             _ if !has_faults => return None,
-            AnswerSummary { last_read: Some(Phase::Before), .. } => MissingEvidence::NoReadAfterFaults,
+            Self { last_read: Some(Phase::Before), .. } => MissingEvidence::NoReadAfterFaults,
             _ if early == 0 || self.first_write == Some(Phase::Calm) => MissingEvidence::LateOperations,
             _ => return None,
         })

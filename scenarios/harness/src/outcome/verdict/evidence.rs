@@ -79,8 +79,10 @@ impl Evidence {
 
     /// Adds the checks that ran, the tolerated exits and the notes to the statistics in `tested`.
     pub(super) fn summarize(&self, tested: &mut Tested) {
-        for exit in
-            self.processes.iter().flat_map(|it| exits::tolerated(it).chain(exits::tolerated_children(it)))
+        for exit in self
+            .processes
+            .iter()
+            .flat_map(|process| exits::tolerated(process).chain(exits::tolerated_children(process)))
         {
             if !exit.is_explained {
                 *tested.unexplained_exits.entry(exit.text.clone()).or_default() += 1;
@@ -116,8 +118,11 @@ impl Evidence {
     /// checks or injected faults. Causes are listed before their effects.
     pub(super) fn gaps(&self, activity: &Activity) -> Vec<MissingEvidence> {
         let has_faults = !activity.faults.is_empty();
-        let mut gaps =
-            Vec::from_iter(self.answers.and_then(|it| it.gap(activity, self.expects_faults && has_faults)));
+        let mut gaps: Vec<_> = self
+            .answers
+            .and_then(|summary| summary.gap(activity, self.expects_faults && has_faults))
+            .into_iter()
+            .collect();
         gaps.extend(self.gaps.iter().cloned());
         gaps.extend(self.skipped_checks());
         let no_fault = if activity.has_unnoticed_partition() {

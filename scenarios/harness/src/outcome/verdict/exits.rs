@@ -19,7 +19,8 @@ const ROUTINE_SIGNALS: [i32; 4] = [1, 2, 13, 15];
 pub(crate) fn survives_last_exit(process: &Process) -> bool {
     let is_restarted = |end: &ProcessEnd| {
         let previous = process.starts.iter().nth_back(1);
-        end.stop_signal.is_some() || end.is_supervised && previous.is_none_or(|it| !has_failed(process, it))
+        end.stop_signal.is_some()
+            || end.is_supervised && previous.is_none_or(|start| !has_failed(process, start))
     };
     match process.subject {
         ProcessKind::Client => process.expectation != Expectation::Prerequisite,

@@ -23,11 +23,11 @@ pub(crate) fn failure_of(finding: &Finding) -> Failure {
     let (text, place) = if is_panic { split_place(message) } else { (head, None) };
     let claim = claim.map_or_else(|| first_line(text), str::to_owned);
     let witness = if is_panic || claim != head { message } else { detail };
-    let caller = finding
-        .backtrace
-        .as_deref()
-        .filter(|_| finding.kind == FindingKind::Refused)
-        .and_then(super::caller::caller);
+    let caller = if finding.kind == FindingKind::Refused {
+        finding.backtrace.as_deref().and_then(super::caller::caller)
+    } else {
+        None
+    };
     let witness =
         caller.map_or_else(|| witness.to_owned(), |caller| format!("{witness} (called by {caller})"));
     let mut violation = Violation::new(oracle, claim, witness);

@@ -98,7 +98,9 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
     }
     let suspicious = gaps.iter().filter(|gap| gap.weight() == Severity::Suspicious);
     failures.extend(suspicious.map(|gap| failure_of_gap(gap, &evidence)));
-    if let Some(gap) = MissingEvidence::worst(&gaps).filter(|_| failures.is_empty()) {
+    if let Some(gap) = MissingEvidence::worst(&gaps)
+        && failures.is_empty()
+    {
         tested.nothing.insert(gap.summary(), 1);
         failures.extend((gap.weight() == Severity::Untested).then(|| failure_of_gap(gap, &evidence)));
     }
@@ -114,9 +116,11 @@ pub(crate) fn failure_of_gap(gap: &MissingEvidence, evidence: &Evidence) -> Fail
     let text = gap.text();
     let answers = match &evidence.outage_error {
         Some(error) => format!("\n| {}", excerpt(error)),
-        None if gap.is_about_errors() => {
-            evidence.errors.commonest().map(|it| format!("\n| {}: {}", it.subject, it.text)).collect()
-        }
+        None if gap.is_about_errors() => evidence
+            .errors
+            .commonest()
+            .map(|error| format!("\n| {}: {}", error.subject, error.text))
+            .collect(),
         None => String::new(),
     };
     let witness = format!("{}{}\n{}{}", text.what, printable(&answers), text.advice, evidence.last_output);

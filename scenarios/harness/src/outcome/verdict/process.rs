@@ -77,8 +77,8 @@ pub struct ProcessEnd {
 
 impl ProcessEnd {
     /// Creates the record of an exit that was not requested and that no supervisor handles.
-    pub fn new(exit: Exit, output: String) -> ProcessEnd {
-        ProcessEnd {
+    pub fn new(exit: Exit, output: String) -> Self {
+        Self {
             exit,
             stop_signal: None,
             is_supervised: false,

@@ -181,7 +181,10 @@ fn quiet_exit(evidence: &Evidence, process: &Process) -> Option<ProcessProblem> 
         start.prior_fault.is_none() && !exits::has_failed(process, start) && !was_shut_down(evidence, start)
     };
     let mut ends = process.starts.iter().filter(is_unexplained).filter_map(Execution::own_end);
-    let end = ends.find(|end| !end.is_supervised).filter(|_| process.expectation == Expectation::Server)?;
+    if process.expectation != Expectation::Server {
+        return None;
+    }
+    let end = ends.find(|end| !end.is_supervised)?;
     let advice = "a node that has been ready is a server; if it is meant to finish, give it `job = true`";
     let witness = format!("{} ended by itself with {}\n{advice}{}", process.name, end.exit, end.output);
     Some(stalled(process, format!("the node {} stays up", process.role), witness))
@@ -213,19 +216,21 @@ fn crash_loop(process: &Process) -> Option<ProcessProblem> {
 /// Returns whether the story's commands may have removed a server that has quit. Some of its peers must remain, and only
 /// as many commands can have removed most of them.
 fn may_be_removed(evidence: &Evidence, process: &Process) -> bool {
-    let mut peers = Vec::from_iter(replicas(evidence, process));
+    let mut peers: Vec<_> = replicas(evidence, process).collect();
     if peers.len() == 1 {
-        peers = evidence.processes.iter().filter(|it| it.may_be_server()).collect();
+        peers = evidence.processes.iter().filter(|process| process.may_be_server()).collect();
     }
     let gone = peers.iter().filter(|peer| unsettled_start(peer).is_some()).count();
-    let commands: u64 = evidence.actions.values().map(|it| it.ok + it.failed + it.unknown).sum();
+    let commands: u64 =
+        evidence.actions.values().map(|counts| counts.ok + counts.failed + counts.unknown).sum();
     gone < peers.len() && (2 * gone <= peers.len() || gone as u64 <= commands)
 }
 
 /// Checks whether a process that looks like a server is not running or has stopped listening.
 fn seems_down(evidence: &Evidence, process: &Process) -> Option<MissingEvidence> {
     let name = process.name.clone();
-    let Some(last) = process.starts.last().filter(|it| it.end.is_none() || it.own_end().is_some()) else {
+    let Some(last) = process.starts.last().filter(|start| start.end.is_none() || start.own_end().is_some())
+    else {
         return Some(MissingEvidence::NotRunning { name });
     };
     let has_listened = process.starts.iter().any(|start| start.has_listened);
@@ -252,7 +257,8 @@ fn seems_down(evidence: &Evidence, process: &Process) -> Option<MissingEvidence>
     let did_all_listen = process.starts.iter().any(|start| start.has_listened && start.had_listening_peers);
     let is_served = last.has_listened
         || !did_all_listen
-            && replicas(evidence, process).any(|it| it.starts.last().is_some_and(|it| it.has_listened));
+            && replicas(evidence, process)
+                .any(|process| process.starts.last().is_some_and(|start| start.has_listened));
     let is_excepted = last.end.is_some() || last.prior_fault == Some(PriorFault::Damage) || last.was_probed;
     (has_listened && !is_served && !is_excepted).then_some(MissingEvidence::StoppedListening { name })
 }
@@ -272,7 +278,10 @@ fn no_server(evidence: &Evidence) -> Option<MissingEvidence> {
     };
     let mut servers =
         evidence.processes.iter().filter(|process| process.may_be_server() && !process.is_unused());
-    let first = servers.clone().next().filter(|_| !servers.any(has_stayed))?;
+    let first = servers.clone().next()?;
+    if servers.any(has_stayed) {
+        return None;
+    }
     Some(MissingEvidence::NeverStayedUp {
         name: first.name.clone(),
         exit: unsettled_start(first)?.own_end()?.exit.to_string(),

@@ -134,8 +134,12 @@ impl NodeRecord {
 
     /// Returns whether the program exited with 0 without being asked to stop.
     fn has_quit(&self) -> bool {
-        let mut ends =
-            self.process.starts.iter().filter(|it| it.prior_fault.is_none()).filter_map(|it| it.own_end());
+        let mut ends = self
+            .process
+            .starts
+            .iter()
+            .filter(|start| start.prior_fault.is_none())
+            .filter_map(|start| start.own_end());
         ends.any(|end| end.exit.is_success() && !end.is_supervised)
     }
 }
@@ -174,7 +178,7 @@ impl RustStory {
                 gaps.extend(self.unobserved_faults(activity));
                 let stuck = self.servers().filter(|server| server.is_stuck_in_restart());
                 warnings.extend(
-                    stuck.map(|it| format!("{} has not listened since its restart", it.process.name)),
+                    stuck.map(|node| format!("{} has not listened since its restart", node.process.name)),
                 );
             } else if gaps.is_empty() {
                 let warn = |gap: MissingEvidence| {
@@ -202,7 +206,7 @@ impl RustStory {
 
     /// Returns the failures of all exits, the earliest first.
     fn failed_exits(&self) -> Vec<Failure> {
-        let mut all = Vec::from_iter(self.nodes.iter().flat_map(NodeRecord::failures));
+        let mut all: Vec<_> = self.nodes.iter().flat_map(NodeRecord::failures).collect();
         all.order_by_key(|exit| exit.at);
         let failures = |FailedExit { process, end, .. }| {
             let mut violation = exits::violation(process, end);
@@ -245,10 +249,15 @@ impl RustStory {
 
     /// Returns the reason why the run tested nothing, if any. These checks apply in every edition.
     fn untested(&self) -> Option<MissingEvidence> {
-        let has_no_answer = !self.histories.is_empty() && self.histories.iter().all(|it| it.answered == 0);
+        let has_no_answer =
+            !self.histories.is_empty() && self.histories.iter().all(|summary| summary.answered == 0);
         let failed_clients = || {
-            let have_failed = self.clients().all(|it| it.is_in_storm && it.failure_to_start().is_some());
-            self.clients().next().filter(|_| have_failed)?.failure_to_start()
+            let have_failed =
+                self.clients().all(|node| node.is_in_storm && node.failure_to_start().is_some());
+            if !have_failed {
+                return None;
+            }
+            self.clients().next()?.failure_to_start()
         };
         self.servers()
             .find_map(NodeRecord::failure_to_start)
@@ -363,5 +372,5 @@ fn describe(end: &ProcessEnd) -> String {
 }
 
 fn one_line(message: &str) -> String {
-    Vec::from_iter(message.split_whitespace()).join(" ").chars().take(MAX_MESSAGE).collect()
+    message.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(MAX_MESSAGE).collect()
 }

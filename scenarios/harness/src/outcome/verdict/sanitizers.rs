@@ -31,7 +31,7 @@ pub struct SanitizerReports(Vec<SanitizerReport>);
 impl SanitizerReports {
     /// Records a report. It fails the run, but does not end it.
     pub fn add(&mut self, report: SanitizerReport) {
-        if !self.0.iter().any(|it| it.role == report.role && it.origin == report.origin) {
+        if !self.0.iter().any(|other| other.role == report.role && other.origin == report.origin) {
             self.0.push(report);
         }
     }

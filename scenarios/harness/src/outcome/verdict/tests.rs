@@ -45,7 +45,9 @@ fn listening(start: Execution) -> Execution {
 fn record() -> RunRecord {
     let mut activity = Activity::default();
     activity.add_fault("crash");
-    ["call", "return"].into_iter().for_each(|stage| activity.add_operation(0, stage));
+    for stage in ["call", "return"] {
+        activity.add_operation(0, stage);
+    }
     let mut evidence = Evidence::default();
     evidence.expects_faults = true;
     evidence.ended_at = Duration::from_secs(60);
@@ -210,7 +212,7 @@ fn the_most_severe_failure_decides_and_only_a_stall_can_be_inconclusive() {
         (&[Liveness], true, Excused, 0),
         (&[Liveness, Safety], true, Safety, 1),
     ] {
-        let failures = verdicts.iter().map(|it| failure(*it, &it.to_string())).collect();
+        let failures = verdicts.iter().map(|verdict| failure(*verdict, &verdict.to_string())).collect();
         let inconclusive = is_inconclusive.then(String::new);
         let found = conclude(RunRecord { failures, inconclusive, ..record() }).verdict;
         assert_eq!((found, found.exit_code()), (verdict, code), "{verdicts:?}");
@@ -218,7 +220,7 @@ fn the_most_severe_failure_decides_and_only_a_stall_can_be_inconclusive() {
 }
 
 fn claims(record: RunRecord) -> Vec<String> {
-    conclude(record).failures.into_iter().map(|it| it.violation.claim).collect()
+    conclude(record).failures.into_iter().map(|failure| failure.violation.claim).collect()
 }
 
 #[test]

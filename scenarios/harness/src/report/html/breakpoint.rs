@@ -12,12 +12,14 @@ const LEAD: u64 = 1_000_000;
 
 /// Returns the options of `debug` that stop the server before its wrong answer, its assertion or its crash.
 pub(super) fn debug_options(run: &ParsedRun<'_, '_>, outcome: Option<&RunResult>) -> Option<String> {
-    outcome.filter(|it| cfg!(target_os = "linux") && it.verdict == Verdict::Safety)?;
+    outcome.filter(|run| cfg!(target_os = "linux") && run.verdict == Verdict::Safety)?;
     let ParsedRun { trace, past, .. } = run;
     let (node, at) = match &past.explained {
         Some(explained) => {
-            let mut reads = explained.dispute.disputed.iter().flat_map(|it| &it.reads);
-            let wrong = reads.find(|it| it.is_first_wrong).and_then(|it| explained.spans.get(&it.operation));
+            let mut reads = explained.dispute.disputed.iter().flat_map(|value| &value.reads);
+            let wrong = reads
+                .find(|reading| reading.is_first_wrong)
+                .and_then(|reading| explained.spans.get(&reading.operation));
             let operation = &run.spans[*wrong.unwrap_or(&explained.culprit)];
             (answering_server(run, operation)?, trace.events[operation.first].at)
         }
@@ -25,7 +27,7 @@ pub(super) fn debug_options(run: &ParsedRun<'_, '_>, outcome: Option<&RunResult>
             // The failure may have been noticed long after the node's last step.
             let last = trace.events[..=past.end]
                 .iter()
-                .rfind(|it| it.node == past.node && it.kind == EventKind::Run)?;
+                .rfind(|event| event.node == past.node && event.kind == EventKind::Run)?;
             (past.node, last.at.saturating_sub(LEAD))
         }
     };

@@ -33,7 +33,7 @@ fn cause(run: &ParsedRun<'_, '_>, steps: &[ReportStep], waits: &[String]) -> Str
     chosen.dedup_by(|a, b| (a.first, &a.text) == (b.first, &b.text));
     chosen.sort_by(|a, b| b.score.total_cmp(&a.score));
     chosen.truncate(STEPS);
-    chosen.extend(omitted_outages(run, steps, |step| chosen.iter().any(|it| std::ptr::eq(*it, step))));
+    chosen.extend(omitted_outages(run, steps, |step| chosen.iter().any(|other| std::ptr::eq(*other, step))));
     chosen.order_by_key(|step| (step.first, step.look));
     let mut lines: Vec<String> = chosen.into_iter().map(|step| step_line(run.trace, step)).collect();
     lines.extend(waits.iter().take(WAITS).map(|wait| one_line(wait)));
@@ -65,7 +65,7 @@ pub(super) fn of_cluster(run: &ParsedRun<'_, '_>, steps: &[ReportStep], cluster:
         // Leave out the waiting threads, because a server has many idle ones that explain nothing.
         ending => ending.or_else(|| Some(cause(run, steps, &[]))),
     };
-    Vec::from_iter(first.into_iter().chain(titled(TrailSubject::Dispute))).join("\n")
+    first.into_iter().chain(titled(TrailSubject::Dispute)).collect::<Vec<_>>().join("\n")
 }
 
 /// Formats a trail that has a title.
@@ -80,13 +80,10 @@ fn titled_trail(trace: &Trace<'_>, trail: &Trail) -> String {
             &format!("{}{remarks}", predicate(&row.text, trace.called(row.node))),
         )
     };
-    let mut lines = Vec::from_iter(
-        trail
-            .title
-            .iter()
-            .filter(|_| trail.value.is_some() || trail.subject == TrailSubject::Ending)
-            .map(|title| one_line(title) + ":"),
-    );
+    let mut lines = Vec::new();
+    if trail.value.is_some() || trail.subject == TrailSubject::Ending {
+        lines.extend(trail.title.iter().map(|title| one_line(title) + ":"));
+    }
     lines.extend(trail.rows.iter().filter(|row| row.is_shown).map(row));
     lines.extend(trail.note.as_deref().map(one_line));
     lines.join("\n")
@@ -136,17 +133,17 @@ fn trail(run: &ParsedRun<'_, '_>, steps: &[ReportStep], trail: &Trail) -> String
     let trace = run.trace;
     let row = |row: &Row| {
         let receiver = row.to.map(|to| format!("to {}: ", trace.called(to))).unwrap_or_default();
-        let remarks = String::from_iter(row.remarks.iter().map(|remark| format!(" ({remark})")));
+        let remarks: String = row.remarks.iter().map(|remark| format!(" ({remark})")).collect();
         line(trace, row.event, row.node, &format!("{receiver}{}{remarks}", cut(&row.text, LONGEST)))
     };
     let shown = trail.rows.iter().filter(|row| row.is_shown);
-    let mut lines = Vec::from_iter(shown.map(|it| CauseLine { event: it.event, text: row(it) }));
+    let mut lines: Vec<_> = shown.map(|shown| CauseLine { event: shown.event, text: row(shown) }).collect();
     let outages = omitted_outages(run, steps, |step| lines.iter().any(|line| line.event == step.first));
     lines.extend(
         outages.into_iter().map(|step| CauseLine { event: step.first, text: step_line(trace, step) }),
     );
     lines.order_by_key(|line| line.event);
-    Vec::from_iter(lines.into_iter().map(|line| line.text)).join("\n")
+    lines.into_iter().map(|line| line.text).collect::<Vec<_>>().join("\n")
 }
 
 pub(super) fn line(trace: &Trace<'_>, event: usize, node: usize, text: &str) -> String {

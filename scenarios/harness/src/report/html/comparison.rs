@@ -71,7 +71,9 @@ pub(super) fn second_run(
         is_reduced: true,
     };
     let mut steps = steps(&run);
-    steps.iter_mut().filter(|step| step.first < difference).for_each(|step| step.score = 0.0);
+    for step in steps.iter_mut().filter(|step| step.first < difference) {
+        step.score = 0.0;
+    }
     mark_difference(&mut steps, trace, first, difference);
     run_data(name, trace, &messages, &past, steps, MAX_COMPARED_EVENTS)
 }

@@ -173,7 +173,9 @@ fn events(
         }
     }
     events.texts = vec![String::new(); texts.len()];
-    texts.into_iter().for_each(|(text, index)| events.texts[index] = text);
+    for (text, index) in texts {
+        events.texts[index] = text;
+    }
     events
 }
 

@@ -1,6 +1,7 @@
 //! Defines the data that an HTML report's JavaScript draws. An event is referred to by its index in
 //! the lists of [`EventColumns`].
 
+use crate::support::json::is_default;
 use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;
@@ -62,11 +63,11 @@ pub(super) struct StepData {
     pub(super) look: &'static str,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) short: String,
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_default")]
     pub(super) lane: usize,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) messages: Vec<MessageData>,
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_default")]
     pub(super) alike: usize,
     /// The position of an operation in the linearization, and the event after which it took effect.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -78,7 +79,7 @@ pub(super) struct StepData {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) facts: Vec<(&'static str, String)>,
     /// The number of steps before this one that are not in the report.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_default")]
     pub(super) gap: usize,
 }
 
@@ -97,8 +98,4 @@ pub(super) struct MessageData {
     /// Whether it is a duplicate or late.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) odd: bool,
-}
-
-fn is_zero(number: &usize) -> bool {
-    *number == 0
 }

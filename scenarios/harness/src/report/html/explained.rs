@@ -28,28 +28,37 @@ pub(super) struct LocatedDispute {
 }
 
 impl LocatedDispute {
-    pub(super) fn of(trace: &Trace<'_>, all: &[Span]) -> Option<LocatedDispute> {
+    pub(super) fn of(trace: &Trace<'_>, all: &[Span]) -> Option<Self> {
         let line = trace.events.iter().rposition(|event| event.kind == EventKind::Order)?;
         let dispute: Dispute = serde_json::from_str(trace.line(line)).ok()?;
         let spans = if dispute.stamps.is_empty() {
-            let is_checked =
-                |it: &usize| all[*it].what == SpanKind::Operation && all[*it].answer != SpanEnd::Failed;
+            let is_checked = |index: &usize| {
+                all[*index].what == SpanKind::Operation && all[*index].answer != SpanEnd::Failed
+            };
             (0..all.len()).filter(is_checked).enumerate().collect_by_insert()
         } else {
             by_time(trace, all, &dispute.stamps)
         };
-        let find = |numbers: &[usize]| Vec::from_iter(numbers.iter().filter_map(|it| spans.get(it).copied()));
+        let find = |numbers: &[usize]| {
+            numbers.iter().filter_map(|number| spans.get(number).copied()).collect::<Vec<_>>()
+        };
         let contradiction = find(&dispute.named.operations);
         let latest = contradiction.iter().max_by_key(|span| all[**span].last);
-        let culprit = *dispute.named.culprit.and_then(|it| spans.get(&it)).or(latest)?;
+        let culprit = *dispute.named.culprit.and_then(|number| spans.get(&number)).or(latest)?;
         let (order, missing) = (find(&dispute.named.order), find(&dispute.missing).into_iter().collect());
-        Some(LocatedDispute { order, contradiction, culprit, missing, dispute, spans })
+        Some(Self { order, contradiction, culprit, missing, dispute, spans })
     }
 
     /// Returns the name by which the witness calls a transaction, with a space after it; nothing for other operations.
     pub(super) fn label(&self, span: usize) -> String {
-        let mut named = self.dispute.named.operations.iter().filter(|_| self.dispute.has_transactions);
-        named.find(|it| self.spans.get(it) == Some(&span)).map(|it| format!("T{it} ")).unwrap_or_default()
+        if !self.dispute.has_transactions {
+            return String::new();
+        }
+        let mut named = self.dispute.named.operations.iter();
+        named
+            .find(|number| self.spans.get(number) == Some(&span))
+            .map(|number| format!("T{number} "))
+            .unwrap_or_default()
     }
 }
 
@@ -64,8 +73,8 @@ struct OpBoundary {
 
 fn by_time(trace: &Trace<'_>, spans: &[Span], stamps: &[TraceTime]) -> BTreeMap<usize, usize> {
     let mut edges = Vec::new();
-    for (span, it) in spans.iter().enumerate().filter(|(_, it)| it.what == SpanKind::Operation) {
-        let end = it.last.filter(|_| it.answer != SpanEnd::Unknown);
+    for (span, it) in spans.iter().enumerate().filter(|(_, span)| span.what == SpanKind::Operation) {
+        let end = it.known_end();
         let edge =
             |event| OpBoundary { event, span, is_end: event != it.first, time: trace.events[event].at };
         edges.extend([it.first].into_iter().chain(end).map(edge));
@@ -84,8 +93,8 @@ fn by_time(trace: &Trace<'_>, spans: &[Span], stamps: &[TraceTime]) -> BTreeMap<
         let is_foreign =
             |edge: &OpBoundary| spans[edge.span].client.map(|(client, _)| client) != stamp.client;
         let edge = near
-            .filter(|it| it.is_end == stamp.is_end)
-            .min_by_key(|it| (is_foreign(it), it.time.abs_diff(stamp.at)))?;
+            .filter(|boundary| boundary.is_end == stamp.is_end)
+            .min_by_key(|boundary| (is_foreign(boundary), boundary.time.abs_diff(stamp.at)))?;
         Some((stamp.operation, edge.span))
     };
     stamps.iter().filter_map(find).collect_by_insert()

@@ -27,6 +27,6 @@ pub(super) fn failures(outcome: &RunResult) -> Vec<PrintedFailure> {
         }
         _ => None,
     };
-    let own = outcome.failures.iter().filter(|it| outcome.violation() == Some(&it.violation));
+    let own = outcome.failures.iter().filter(|failure| outcome.violation() == Some(&failure.violation));
     own.cloned().filter_map(describe).collect()
 }

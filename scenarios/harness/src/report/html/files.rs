@@ -31,11 +31,11 @@ pub(super) struct FileOperation {
 pub(super) struct FileActivity(pub(super) Vec<FileOperation>);
 
 impl FileActivity {
-    pub(super) fn of(trace: &Trace<'_>, node: usize, end: usize) -> FileActivity {
+    pub(super) fn of(trace: &Trace<'_>, node: usize, end: usize) -> Self {
         let mut all = Vec::new();
         let mut from = None;
         for (event, _) in
-            trace.of_kind(EventKind::Disk).filter(|(event, it)| it.node == node && *event <= end)
+            trace.of_kind(EventKind::Disk).filter(|(event, access)| access.node == node && *event <= end)
         {
             let detail = trace.detail(event);
             let effect = match (&*detail.op, &*detail.message) {
@@ -51,28 +51,33 @@ impl FileActivity {
             };
             all.push(FileOperation { event, path: detail.path.into_owned(), from: from.take(), effect });
         }
-        FileActivity(all)
+        Self(all)
     }
 
     /// Returns whether the node has tried to read `path`, or a file below it, after an event.
     pub(super) fn is_read_after(&self, path: &str, event: usize) -> bool {
         let is_below = |other: &str| std::path::Path::new(other).starts_with(path);
         // A program that finds no file may create a new one.
-        let looks = |it: &FileOperation| matches!(it.effect, FileEffect::Reads | FileEffect::Creates);
-        self.0.iter().any(|it| it.event > event && looks(it) && is_below(&it.path))
+        let looks =
+            |operation: &FileOperation| matches!(operation.effect, FileEffect::Reads | FileEffect::Creates);
+        self.0
+            .iter()
+            .any(|operation| operation.event > event && looks(operation) && is_below(&operation.path))
     }
 
     /// Returns the last read of each file that `witness` names. If it names none, returns the reads that are the node's
     /// last operations.
     pub(super) fn suspect_reads(&self, witness: &str) -> Vec<&FileOperation> {
-        let words = Vec::from_iter(witness.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c)));
-        let is_named = |it: &&FileOperation| name(&it.path).contains('.') && words.contains(&name(&it.path));
-        let is_read = |it: &&FileOperation| it.effect == FileEffect::Reads;
-        let mut reads = Vec::from_iter(self.0.iter().rev().filter(is_read).filter(is_named));
+        let words: Vec<_> = witness.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c)).collect();
+        let is_named = |operation: &&FileOperation| {
+            name(&operation.path).contains('.') && words.contains(&name(&operation.path))
+        };
+        let is_read = |operation: &&FileOperation| operation.effect == FileEffect::Reads;
+        let mut reads: Vec<_> = self.0.iter().rev().filter(is_read).filter(is_named).collect();
         if reads.is_empty() {
             reads.extend(self.0.iter().rev().take_while(is_read));
         }
-        reads.dedup_by_key(|it| &it.path);
+        reads.dedup_by_key(|operation| &operation.path);
         reads.truncate(LAST_READ);
         reads
     }
@@ -80,7 +85,12 @@ impl FileActivity {
     /// Returns the last changes of a file before an event, the latest first. It follows the file through renames.
     pub(super) fn history<'a>(&'a self, mut path: &'a str, before: usize) -> Vec<&'a FileOperation> {
         let mut changes = Vec::new();
-        for change in self.0.iter().rev().filter(|it| it.event < before && it.effect != FileEffect::Reads) {
+        for change in self
+            .0
+            .iter()
+            .rev()
+            .filter(|operation| operation.event < before && operation.effect != FileEffect::Reads)
+        {
             if change.path == path {
                 changes.push(change);
                 path = change.from.as_deref().unwrap_or(path);
@@ -95,8 +105,10 @@ impl FileActivity {
     /// Returns what has last discarded the content of a file before a read. A file of the same name in another folder
     /// counts too, since backups and checkpoints are often hard links.
     pub(super) fn last_discard(&self, read: &FileOperation) -> Option<&FileOperation> {
-        self.0.iter().rfind(|it| {
-            it.event < read.event && it.effect == FileEffect::Discards && name(&it.path) == name(&read.path)
+        self.0.iter().rfind(|operation| {
+            operation.event < read.event
+                && operation.effect == FileEffect::Discards
+                && name(&operation.path) == name(&read.path)
         })
     }
 }

@@ -20,7 +20,7 @@ struct TimedLine {
 
 /// Returns the lines in the order of time.
 pub(super) fn log(run: &ParsedRun<'_, '_>, has_messages: bool) -> Vec<String> {
-    let mut lines = Vec::from_iter((0..run.trace.events.len()).filter_map(|event| of_event(run, event)));
+    let mut lines: Vec<_> = (0..run.trace.events.len()).filter_map(|event| of_event(run, event)).collect();
     lines.extend(run.spans.iter().filter_map(|span| of_span(run, span)));
     if has_messages {
         let steps = exchange_steps(run);
@@ -54,6 +54,6 @@ fn of_span(ParsedRun { trace, .. }: &ParsedRun<'_, '_>, span: &Span) -> Option<T
         (SpanKind::Operation, SpanEnd::Failed) => format!("{}, without effect", operation()),
         (SpanKind::Operation, SpanEnd::Unknown) => format!("{}, without an answer", operation()),
     };
-    let event = span.last.filter(|_| span.answer != SpanEnd::Unknown).unwrap_or(span.first);
+    let event = span.known_end().unwrap_or(span.first);
     Some(TimedLine { event, text: line(trace, event, span.node, &text) })
 }

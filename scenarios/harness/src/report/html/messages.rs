@@ -102,7 +102,9 @@ impl Messages {
         reader.name_variants();
         let MessageReader { all, kinds, .. } = reader;
         let mut names = vec![String::new(); kinds.len()];
-        kinds.into_iter().for_each(|(name, index)| names[index] = name);
+        for (name, index) in kinds {
+            names[index] = name;
+        }
         let usual_delay = usual_delay(trace, &all);
         let exchanges = exchanges(trace, &all, usual_delay);
         Messages { all, kinds: names, exchanges, usual_delay }
@@ -171,8 +173,11 @@ impl MessageReader<'_, '_> {
 
     /// Divides each kind of request that is an envelope for several variants: `Packet Vote`, `Packet Ping`.
     fn name_variants(&mut self) {
-        let requests =
-            self.all.iter().enumerate().filter(|(_, it)| it.role == SegmentRole::Call && !it.is_answer);
+        let requests = self
+            .all
+            .iter()
+            .enumerate()
+            .filter(|(_, message)| message.role == SegmentRole::Call && !message.is_answer);
         let mut variants: BTreeMap<usize, BTreeMap<String, Vec<usize>>> = BTreeMap::new();
         for (index, request) in requests {
             let detail = self.trace.detail(request.sent);

@@ -184,12 +184,12 @@ impl HtmlReport<'_> {
         let data = EmbeddedJson {
             verdict: self.outcome.map_or_else(|| verdict(violation), report::label),
             failed: violation.is_some(),
-            failures: self.outcome.filter(|_| cluster.is_some()).map(failures).unwrap_or_default(),
+            failures: cluster.as_ref().and(self.outcome).map(failures).unwrap_or_default(),
             other_failures: self.outcome.into_iter().flat_map(report::other_failures).collect(),
             witness: &witness,
             whole_witness: violation
-                .filter(|it| it.witness != witness.join("\n"))
-                .map(|it| cut(&it.witness, 20_000)),
+                .filter(|violation| violation.witness != witness.join("\n"))
+                .map(|violation| cut(&violation.witness, 20_000)),
             clues: self.outcome.map_or(&[], |outcome| &outcome.clues),
             waits: waits(&trace, &witness),
             violated: violation.map(check_name),
@@ -204,7 +204,7 @@ impl HtmlReport<'_> {
             silence,
             curve: self.explanation.map_or(&[], |explanation| &explanation.curve),
             decision: self.explanation.and_then(|explanation| explanation.step.as_ref()),
-            timeline: (cluster.is_none() && spans.iter().any(|it| it.client.is_some()))
+            timeline: (cluster.is_none() && spans.iter().any(|span| span.client.is_some()))
                 .then(|| ClusterView::without_logs(&run, self.outcome)),
             title,
             runs,

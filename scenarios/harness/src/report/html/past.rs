@@ -39,8 +39,9 @@ pub(super) fn past(
     let mut past = CausalPast { end: trace.events.len() - 1, ..CausalPast::default() };
     let found = trace.events.iter().position(|event| event.kind == EventKind::Finding);
     let Some(violation) = violation else { return past };
-    let is_its_own =
-        |it: &LocatedDispute| violation.is_of_history() || found.is_none() && !it.dispute.is_secondary;
+    let is_its_own = |dispute: &LocatedDispute| {
+        violation.is_of_history() || found.is_none() && !dispute.dispute.is_secondary
+    };
     past.explained = LocatedDispute::of(trace, spans).filter(is_its_own);
     let answer = past.explained.as_ref().and_then(|explained| spans[explained.culprit].last);
     past.end = answer.or(found).unwrap_or(past.end);

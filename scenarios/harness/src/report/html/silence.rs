@@ -46,8 +46,11 @@ pub(super) fn confirm(
             && other.as_ref().is_some_and(is_heard)
     });
     // News can also travel through other nodes, so the link has usually been silent for longer than `known` says.
-    let direct = messages.all.iter().filter(|it| it.to == decided_by && past.known.contains_key(&it.from));
-    let last = direct.filter_map(|it| it.arrived).filter(|arrival| *arrival <= end).max();
+    let direct = messages
+        .all
+        .iter()
+        .filter(|message| message.to == decided_by && past.known.contains_key(&message.from));
+    let last = direct.filter_map(|message| message.arrived).filter(|arrival| *arrival <= end).max();
     let duration = last.map(|last| format!(" for {}", time(now.saturating_sub(trace.events[last].at))));
     let names: Vec<&str> = past.known.keys().map(|node| trace.called(*node)).collect();
     (!names.is_empty()).then(|| {

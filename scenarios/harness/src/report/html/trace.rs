@@ -49,16 +49,16 @@ pub(super) enum EventKind {
 
 impl EventKind {
     /// Tells apart the states and log lines that reports treat specially.
-    fn refined(self, line: &str) -> EventKind {
+    fn refined(self, line: &str) -> Self {
         let detail = || serde_json::from_str::<EventDetail<'_>>(line).unwrap_or_default();
         match self {
-            EventKind::State => match &*detail().name {
-                "progress" => EventKind::Progress,
-                FAILING_STACK => EventKind::Stack,
-                ANSWERED_BY => EventKind::Answerer,
+            Self::State => match &*detail().name {
+                "progress" => Self::Progress,
+                FAILING_STACK => Self::Stack,
+                ANSWERED_BY => Self::Answerer,
                 _ => self,
             },
-            EventKind::Log if LogLine::is_sdk_message(detail().message.as_bytes()) => EventKind::SdkMessage,
+            Self::Log if LogLine::is_sdk_message(detail().message.as_bytes()) => Self::SdkMessage,
             _ => self,
         }
     }
@@ -129,7 +129,7 @@ impl EventDetail<'_> {
     /// Returns the error with which a program has ended, as one line.
     pub(super) fn exit_reason(&self) -> String {
         let lines = self.message.lines().filter(|line| !LogLine::is_sdk_message(line.as_bytes()));
-        super::words::join_lines(&Vec::from_iter(lines).join("\n"))
+        super::words::join_lines(&lines.into_iter().collect::<Vec<_>>().join("\n"))
     }
 
     /// Returns a line of a log, after its level unless that is the usual one.

@@ -28,7 +28,7 @@ pub(super) fn list(names: &[&str]) -> String {
 
 /// Joins the non-empty lines of `text` into one line.
 pub(super) fn join_lines(text: &str) -> String {
-    Vec::from_iter(text.lines().map(str::trim).filter(|line| !line.is_empty())).join(" | ")
+    text.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" | ")
 }
 
 /// Returns a duration in nanoseconds as text.

@@ -44,10 +44,10 @@ pub(super) enum BranchReply {
 pub(super) struct BranchChannel(BufReader<os::Socket>);
 
 impl BranchChannel {
-    pub(super) fn pair() -> io::Result<[BranchChannel; 2]> {
+    pub(super) fn pair() -> io::Result<[Self; 2]> {
         let [asking, answering] = os::socket_pair()?;
         asking.set_read_timeout(Some(INTERVAL))?;
-        Ok([asking, answering].map(|end| BranchChannel(BufReader::new(end))))
+        Ok([asking, answering].map(|end| Self(BufReader::new(end))))
     }
 
     /// Sends a message. If the other end is gone, the next one to be received is missing.

@@ -96,12 +96,12 @@ impl BootSnapshots {
 }
 
 impl BootSnapshot {
-    fn start(story: &Story, request: &RunRequest, branch: BranchRequest) -> io::Result<BootSnapshot> {
+    fn start(story: &Story, request: &RunRequest, branch: BranchRequest) -> io::Result<Self> {
         let [channel, other_end] = BranchChannel::pair()?;
         let (story, request) = (story.clone(), request.clone());
         let run = move || world::run(&story, &request, branch, other_end);
         let thread = std::thread::Builder::new().name("runner".into()).spawn(run)?;
-        Ok(BootSnapshot { channel, thread: Some(thread), held_time: Duration::ZERO })
+        Ok(Self { channel, thread: Some(thread), held_time: Duration::ZERO })
     }
 }
 

@@ -35,7 +35,7 @@ pub(crate) fn listed(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Optio
     let mut seen = BTreeSet::new();
     let names =
         paths.into_iter().map(|path| printable(&path.as_ref().to_string_lossy()).replace('\n', "\\n"));
-    let mut names = Vec::from_iter(names.filter(|name| seen.insert(name.clone())));
+    let mut names: Vec<_> = names.filter(|name| seen.insert(name.clone())).collect();
     if names.len() > MAX_NAMED {
         names[MAX_NAMED] = format!("and {} more", names.len() - MAX_NAMED);
         names.truncate(MAX_NAMED + 1);
@@ -60,10 +60,14 @@ fn is_setting(query: &Query) -> bool {
 /// Returns a hash of the environment variables that these loaded stories use, if they use any.
 pub(crate) fn hash_of_variables(stories: &[String]) -> Option<String> {
     let noted = stories.iter().flat_map(|story| inputs::noted(super::key(story)));
-    let settings = Vec::from_iter(
-        noted.filter(|(query, _)| is_setting(query)).map(|(query, it)| (query.name, it.answer)),
-    );
-    let text = serde_json::to_vec(&settings).ok().filter(|_| !settings.is_empty())?;
+    let settings: Vec<_> = noted
+        .filter(|(query, _)| is_setting(query))
+        .map(|(query, noted)| (query.name, noted.answer))
+        .collect();
+    if settings.is_empty() {
+        return None;
+    }
+    let text = serde_json::to_vec(&settings).ok()?;
     Some(hash_text(&text[..]))
 }
 
@@ -77,11 +81,13 @@ impl Manifest {
 }
 
 impl InputChanges {
-    pub(crate) fn since(manifest: &Manifest) -> InputChanges {
-        let mut changes = InputChanges::default();
+    pub(crate) fn since(manifest: &Manifest) -> Self {
+        let mut changes = Self::default();
         let of_files =
-            manifest.answers.iter().filter(|(it, _)| !matches!(it.kind, Kind::Variable | Kind::Value));
-        of_files.for_each(|(query, then)| changes.compare(query, then));
+            manifest.answers.iter().filter(|(query, _)| !matches!(query.kind, Kind::Variable | Kind::Value));
+        for (query, then) in of_files {
+            changes.compare(query, then);
+        }
         let variables =
             manifest.answers.iter().filter(|(query, then)| is_setting(query) && query.ask() != **then);
         changes.variables = variables.map(|(query, _)| query.name.clone()).collect();

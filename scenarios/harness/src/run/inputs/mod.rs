@@ -190,7 +190,9 @@ pub(crate) fn pass_to(worker: &mut Command) {
         TrustedStories::Local(story) => Some(story.as_path()),
         TrustedStories::Nothing => Some(Path::new("")),
     };
-    worker.envs(trusted.filter(|_| state.is_unchecked).map(|story| (TRUSTED, story)));
+    if state.is_unchecked {
+        worker.envs(trusted.map(|story| (TRUSTED, story)));
+    }
 }
 
 /// Takes over what the command has passed to this worker.
@@ -218,8 +220,10 @@ pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
     store.create()?;
     if let Some(replayed) = &state.replayed {
         answers.clone_from(&replayed.answers);
-        for content in replayed.contents().filter(|_| replayed.store != *store) {
-            store.add_file(&File::open(replayed.store.path(content.hash))?)?;
+        if replayed.store != *store {
+            for content in replayed.contents() {
+                store.add_file(&File::open(replayed.store.path(content.hash))?)?;
+            }
         }
     }
     for (query, noted) in inputs::noted(key(story)) {

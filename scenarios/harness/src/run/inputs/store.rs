@@ -83,8 +83,8 @@ pub(super) fn has_hash(path: &Path, hash: &str) -> bool {
 
 /// Returns this host's CPU model and kernel version.
 pub(super) fn machine() -> String {
-    let [processors, kernel] =
-        ["/proc/cpuinfo", "/proc/sys/kernel/osrelease"].map(|it| fs::read_to_string(it).unwrap_or_default());
+    let [processors, kernel] = ["/proc/cpuinfo", "/proc/sys/kernel/osrelease"]
+        .map(|path| fs::read_to_string(path).unwrap_or_default());
     let model =
         processors.lines().find_map(|line| Some(line.strip_prefix("model name")?.split_once(": ")?.1));
     let model = model.map(str::to_owned).or_else(|| arm_machine(&processors));
@@ -102,8 +102,8 @@ fn arm_machine(processors: &str) -> Option<String> {
 }
 
 impl InputStore {
-    pub fn next_to(finding: &Path) -> io::Result<InputStore> {
-        Ok(InputStore(std::path::absolute(finding)?.with_file_name(FOLDER)))
+    pub fn next_to(finding: &Path) -> io::Result<Self> {
+        Ok(Self(std::path::absolute(finding)?.with_file_name(FOLDER)))
     }
 
     pub fn path(&self, hash: &str) -> PathBuf {
@@ -144,9 +144,9 @@ impl InputStore {
         }
         let is_unchanged = || version.is_file() && query.ask() == Answer::Metadata(version);
         let hash = is_unchanged().then(|| self.add_file(&File::open(query.path())?)).transpose()?;
-        let hash = match hash.filter(|_| is_unchanged()) {
-            Some(hash) => hash,
-            None => {
+        let hash = match hash {
+            Some(hash) if is_unchanged() => hash,
+            _ => {
                 let kept = inputs::kept(query).filter(|bytes| bytes.len() as u64 == version.size);
                 let kept = kept.ok_or_else(|| io::Error::other("it has changed since the run"))?;
                 self.add(Cursor::new(kept))?
@@ -237,7 +237,7 @@ impl Manifest {
 
     /// Checks all contents against their hashes.
     pub fn verify(&self) -> io::Result<()> {
-        match self.contents().find(|it| !has_hash(&self.store.path(it.hash), it.hash)) {
+        match self.contents().find(|file| !has_hash(&self.store.path(file.hash), file.hash)) {
             Some(it) => Err(io::Error::other(format!(
                 "its copy of {} ({FOLDER}/{}) is missing, unreadable or damaged",
                 it.query.name, it.hash

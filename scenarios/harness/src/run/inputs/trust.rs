@@ -17,23 +17,23 @@ pub(crate) enum TrustedStories {
 impl TrustedStories {
     /// Decides how far to trust a finding whose story would be at `story` on the host. A story inside the
     /// finding's folder is assumed to have come with the finding, unless the user works in that folder.
-    pub(crate) fn of_finding(finding: &Path, story: &Path) -> TrustedStories {
+    pub(crate) fn of_finding(finding: &Path, story: &Path) -> Self {
         let paths = [&finding.with_file_name("."), story, Path::new(".")];
         let [Ok(folder), Ok(story), Ok(current)] = paths.map(Path::canonicalize) else {
-            return TrustedStories::Nothing;
+            return Self::Nothing;
         };
         let is_own =
             !story.starts_with(&folder) || current.starts_with(&folder) && story.starts_with(&current);
-        if is_own { TrustedStories::Local(story) } else { TrustedStories::Nothing }
+        if is_own { Self::Local(story) } else { Self::Nothing }
     }
 
     pub(super) fn covers(&self, text: &[u8], folder: &Path) -> bool {
         match self {
-            TrustedStories::Any => true,
-            TrustedStories::Local(path) => {
+            Self::Any => true,
+            Self::Local(path) => {
                 path.parent() == Some(folder) && std::fs::read(path).is_ok_and(|own| own == text)
             }
-            TrustedStories::Nothing => false,
+            Self::Nothing => false,
         }
     }
 }

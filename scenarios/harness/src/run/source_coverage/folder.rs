@@ -112,8 +112,12 @@ fn copy_of(
 fn create_copy(path: &Path, file: &File, table: &LineTable) -> io::Result<()> {
     let mut content = Vec::new();
     reopen(file)?.take(table.loaded_length).read_to_end(&mut content)?;
-    let entries = table.functions.iter().flat_map(|it| it.entries.iter().copied());
-    ProbedCopy::create(path, content, table.statements.iter().map(|it| it.offset).chain(entries).collect())?;
+    let entries = table.functions.iter().flat_map(|function| function.entries.iter().copied());
+    ProbedCopy::create(
+        path,
+        content,
+        table.statements.iter().map(|statement| statement.offset).chain(entries).collect(),
+    )?;
     open_once(path.to_owned()).map(drop)
 }
 
@@ -133,7 +137,7 @@ pub(crate) fn read(folder: &Path) -> io::Result<SourceCoverage> {
     let mut coverage = SourceCoverage::default();
     for found in fs::read_dir(folder)? {
         let path = found?.path();
-        if path.extension().is_none_or(|it| it != "json") {
+        if path.extension().is_none_or(|str| str != "json") {
             continue;
         }
         let ProgramCoverage { format: FORMAT, program, table } = serde_json::from_slice(&fs::read(&path)?)?

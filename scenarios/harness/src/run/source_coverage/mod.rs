@@ -56,10 +56,13 @@ struct LineLists {
 impl From<LineHits> for LineLists {
     fn from(lines: LineHits) -> LineLists {
         let list = |wanted| {
-            Vec::from_iter(
-                lines.0.iter().filter(|(_, ran)| **ran == wanted).map(|(line, _)| line.to_string()),
-            )
-            .join(" ")
+            lines
+                .0
+                .iter()
+                .filter(|(_, ran)| **ran == wanted)
+                .map(|(line, _)| line.to_string())
+                .collect::<Vec<_>>()
+                .join(" ")
         };
         LineLists { ran: list(true), missed: list(false) }
     }
@@ -68,8 +71,8 @@ impl From<LineHits> for LineLists {
 impl TryFrom<LineLists> for LineHits {
     type Error = std::num::ParseIntError;
 
-    fn try_from(lists: LineLists) -> Result<LineHits, Self::Error> {
-        let mut lines = LineHits::default();
+    fn try_from(lists: LineLists) -> Result<Self, Self::Error> {
+        let mut lines = Self::default();
         for (list, ran) in [(lists.ran, true), (lists.missed, false)] {
             for line in list.split_whitespace() {
                 lines.add(line.parse()?, ran);
@@ -98,7 +101,7 @@ impl SourceFile {
     }
 
     fn functions_run(&self) -> usize {
-        self.functions.values().filter(|it| it.ran).count()
+        self.functions.values().filter(|coverage| coverage.ran).count()
     }
 }
 
@@ -108,7 +111,9 @@ impl SourceCoverage {
         let is_reached = |offset: &u32| reached.binary_search(offset).is_ok();
         let mut files = vec![SourceFile::default(); table.files.len()];
         for Statement { offset, file, line } in table.statements {
-            files.get_mut(file as usize).into_iter().for_each(|it| it.lines.add(line, is_reached(&offset)));
+            if let Some(file) = files.get_mut(file as usize) {
+                file.lines.add(line, is_reached(&offset));
+            }
         }
         for SourceFunction { name, file, line, lines, entries } in table.functions {
             if let Some(file) = files.get_mut(file as usize) {
@@ -118,7 +123,7 @@ impl SourceCoverage {
                 );
             }
         }
-        for (path, file) in table.files.into_iter().zip(files).filter(|(_, it)| !it.lines.0.is_empty()) {
+        for (path, file) in table.files.into_iter().zip(files).filter(|(_, file)| !file.lines.0.is_empty()) {
             self.add_file(path, file);
         }
     }
@@ -128,13 +133,19 @@ impl SourceCoverage {
             self.files.insert(path, other);
             return;
         };
-        other.lines.0.into_iter().for_each(|(line, ran)| own.lines.add(line, ran));
-        other.functions.into_iter().for_each(|(name, function)| own.add_function(name, function));
+        for (line, ran) in other.lines.0 {
+            own.lines.add(line, ran);
+        }
+        for (name, function) in other.functions {
+            own.add_function(name, function);
+        }
     }
 
     /// Adds the coverage of another shard.
-    pub(crate) fn merged(mut self, other: SourceCoverage) -> SourceCoverage {
-        other.files.into_iter().for_each(|(path, file)| self.add_file(path, file));
+    pub(crate) fn merged(mut self, other: Self) -> Self {
+        for (path, file) in other.files {
+            self.add_file(path, file);
+        }
         self.not_covered.extend(other.not_covered);
         self
     }
@@ -142,7 +153,7 @@ impl SourceCoverage {
     /// Counts the lines and functions that ran, and names the programs without coverage.
     pub(crate) fn summary(&self) -> String {
         let sum = |count: fn(&SourceFile) -> usize| self.files.values().map(count).sum::<usize>();
-        let mut text = match sum(|it| it.lines.0.len()) {
+        let mut text = match sum(|file| file.lines.0.len()) {
             0 if self.not_covered.is_empty() => {
                 "none, since no executable ran; for Rust tests, use `cargo llvm-cov`".to_owned()
             }
@@ -151,15 +162,15 @@ impl SourceCoverage {
                 "{} of {lines} lines and {} of {} functions ran",
                 sum(SourceFile::lines_run),
                 sum(SourceFile::functions_run),
-                sum(|it| it.functions.len())
+                sum(|file| file.functions.len())
             ),
         };
         let mut by_reason = BTreeMap::<String, Vec<&str>>::new();
         for (program, why) in &self.not_covered {
             by_reason.entry(why.to_string()).or_default().push(program);
         }
-        let groups =
-            Vec::from_iter(by_reason.iter().map(|(why, names)| format!("{} ({why})", names.join(", "))));
+        let groups: Vec<_> =
+            by_reason.iter().map(|(why, names)| format!("{} ({why})", names.join(", "))).collect();
         text.extend((!groups.is_empty()).then(|| format!("\nwarning: not covered: {}", groups.join("; "))));
         text
     }
@@ -171,11 +182,18 @@ impl SourceCoverage {
         for (path, file) in &self.files {
             _ = writeln!(text, "SF:{}", one_line(path));
             // Readers end a name at its first comma.
-            let functions = || file.functions.iter().map(|(name, it)| (one_line(name).replace(',', ";"), it));
-            functions().for_each(|(name, it)| _ = writeln!(text, "FN:{},{name}", it.line));
-            functions().for_each(|(name, it)| _ = writeln!(text, "FNDA:{},{name}", u8::from(it.ran)));
+            let functions =
+                || file.functions.iter().map(|(name, coverage)| (one_line(name).replace(',', ";"), coverage));
+            for (name, coverage) in functions() {
+                _ = writeln!(text, "FN:{},{name}", coverage.line);
+            }
+            for (name, coverage) in functions() {
+                _ = writeln!(text, "FNDA:{},{name}", u8::from(coverage.ran));
+            }
             _ = writeln!(text, "FNF:{}\nFNH:{}", file.functions.len(), file.functions_run());
-            file.lines.0.iter().for_each(|(line, ran)| _ = writeln!(text, "DA:{line},{}", u8::from(*ran)));
+            for (line, ran) in file.lines.0.iter() {
+                _ = writeln!(text, "DA:{line},{}", u8::from(*ran));
+            }
             _ = writeln!(text, "LF:{}\nLH:{}\nend_of_record", file.lines.0.len(), file.lines_run());
         }
         text

@@ -63,9 +63,9 @@ pub enum NoCoverage {
 impl fmt::Display for NoCoverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            NoCoverage::Interpreter => "an interpreter",
-            NoCoverage::NoLineTables => "stripped, or built without -g",
-            NoCoverage::Error(why) => why,
+            Self::Interpreter => "an interpreter",
+            Self::NoLineTables => "stripped, or built without -g",
+            Self::Error(why) => why,
         })
     }
 }

@@ -23,7 +23,11 @@ impl RunContext {
         let rules = &self.setup.story;
         let is_recorded =
             rules.covers_native_nodes() || world.all_nodes().any(|node| !self.clients.is_native(node));
-        let nodes = world.all_nodes().filter(|_| is_recorded).map(|node| self.node_record(node)).collect();
+        let nodes = if is_recorded {
+            world.all_nodes().map(|node| self.node_record(node)).collect()
+        } else {
+            Vec::new()
+        };
         let describe = |panic: CaughtPanic| NodePanic {
             node: world.name(panic.node),
             message: panic.message,
@@ -61,7 +65,7 @@ impl RunContext {
         };
         let outage = self.clients.calm_since().and_then(|calm| history.outage_since(calm));
         // A cluster test asks its system, also with operations that the history lacks.
-        let outage = outage.filter(|_| !self.faults.has_workload());
+        let outage = if self.faults.has_workload() { None } else { outage };
         self.evidence.record(|evidence| {
             evidence.rust.histories.push(answers);
             evidence.rust.has_read_after_fault |= history.has_read_after_fault();

@@ -30,10 +30,10 @@ struct SeedPosition {
 }
 
 impl SeedPosition {
-    fn of(seed: u64, starts: Option<SharedStarts>) -> SeedPosition {
+    fn of(seed: u64, starts: Option<SharedStarts>) -> Self {
         let starts = starts.unwrap_or(SharedStarts { seeds: 1, interleaved: 1 });
         let cycle = starts.interleaved;
-        SeedPosition { number: seed / starts.block() * cycle + seed % cycle, cycle }
+        Self { number: seed / starts.block() * cycle + seed % cycle, cycle }
     }
 
     /// Returns the position of the value that this turn gets of a setting with `count` values.
@@ -42,7 +42,7 @@ impl SeedPosition {
         let place =
             if count as u64 <= self.cycle { self.number % self.cycle } else { self.number } % count as u64;
         let key = name.bytes().fold(mix(self.number - place), |key, byte| mix(key ^ u64::from(byte)));
-        let mut round = Vec::from_iter(0..count);
+        let mut round: Vec<_> = (0..count).collect();
         for last in 1..count {
             round.swap(last, (mix(key ^ last as u64) % (last as u64 + 1)) as usize);
         }
@@ -65,7 +65,11 @@ impl RunContext {
 
     /// Draws a setting whose values are given as reports show them, and returns the position of its value.
     pub fn setting_index(&self, name: &str, values: &[String]) -> usize {
-        let earlier = self.settings.borrow().get(name).map(|it| (it.values == values).then_some(it.index));
+        let earlier = self
+            .settings
+            .borrow()
+            .get(name)
+            .map(|setting| (setting.values == values).then_some(setting.index));
         if let Some(index) = earlier {
             return index.unwrap_or_else(|| {
                 let witness = format!("the setting `{name}` is drawn from two different lists");
@@ -120,7 +124,7 @@ impl RunContext {
         // A Rust test shows a text in quotes.
         let index = [wanted.clone(), format!("{wanted:?}")]
             .iter()
-            .find_map(|text| values.iter().position(|it| it == text));
+            .find_map(|text| values.iter().position(|value| value == text));
         if index.is_none() {
             let witness =
                 format!("--setting: `{name}` has no value `{wanted}`, but only {}", values.join(", "));

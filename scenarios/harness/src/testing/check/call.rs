@@ -39,14 +39,14 @@ impl CheckCall {
     /// Describes the `check` call that is about to run `story`, so that a re-executed test binary
     /// can recognise the same call.
     #[track_caller]
-    pub(super) fn begin(story: &Story) -> CheckCall {
+    pub(super) fn begin(story: &Story) -> Self {
         let path = story.function_path;
         let thread = std::thread::current().name().map(str::to_owned);
         let earlier = RESULTS.with_borrow(Vec::clone);
         if earlier.is_empty() {
             THREADS.lock().unwrap_or_else(PoisonError::into_inner).extend(thread.clone());
         }
-        CheckCall {
+        Self {
             thread,
             earlier,
             place: format!("{} {path}", Location::caller()),

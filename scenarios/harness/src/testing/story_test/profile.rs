@@ -16,8 +16,8 @@ const SLOW: f64 = 10.0;
 struct ProfileAdvice(AtomicBool);
 
 impl ProfileAdvice {
-    const fn new(is_optimised: bool) -> ProfileAdvice {
-        ProfileAdvice(AtomicBool::new(!is_optimised))
+    const fn new(is_optimised: bool) -> Self {
+        Self(AtomicBool::new(!is_optimised))
     }
 
     fn take(&self, cpu_seconds: f64) -> Option<String> {

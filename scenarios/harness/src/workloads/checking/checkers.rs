@@ -25,14 +25,14 @@ pub fn decide(rules: &CheckRules, history: &[Operation], clients: &ClientNames) 
         Some(BuiltIn::Workload(workload)) => workload,
         Some(BuiltIn::Model(ModelName::ListAppend)) => Workload::TxnListAppend,
         Some(BuiltIn::Model(ModelName::Kv)) => {
-            let history = Vec::from_iter(history.iter().map(kv::for_model));
+            let history: Vec<_> = history.iter().map(kv::for_model).collect();
             return match rules.level {
                 Level::Linearizable => linearizability(&Kv::default(), &history, clients, settings.budget),
                 level => weak_level(level, &history, clients, settings.budget),
             };
         }
         Some(BuiltIn::Model(ModelName::AppendList)) => {
-            let history = Vec::from_iter(history.iter().map(list::for_model));
+            let history: Vec<_> = history.iter().map(list::for_model).collect();
             return linearizability(&AppendList, &history, clients, settings.budget);
         }
         _ => unreachable!("the other checkers are in `stormglass-check`"),
@@ -47,8 +47,8 @@ pub fn decide(rules: &CheckRules, history: &[Operation], clients: &ClientNames) 
     };
     let mut decision = Decision::of_workload(&report);
     if let CheckVerdict::Violated(explanation) = &mut decision.conclusion {
-        let cycles = report.anomalies.iter().filter(|it| it.kind == Kind::NotIsolated);
-        for &index in cycles.flat_map(|it| &it.operations).take(MAX_LISTED) {
+        let cycles = report.anomalies.iter().filter(|anomaly| anomaly.kind == Kind::NotIsolated);
+        for &index in cycles.flat_map(|anomaly| &anomaly.operations).take(MAX_LISTED) {
             *explanation +=
                 &format!("\nT{index} is {}'s {}", clients.show(history[index].client), history[index]);
         }
@@ -58,27 +58,30 @@ pub fn decide(rules: &CheckRules, history: &[Operation], clients: &ClientNames) 
 
 impl Decision {
     pub fn of_workload(report: &workloads::Report) -> Decision {
-        let violations = || report.anomalies.iter().filter(|it| it.is_violation);
-        let allowed = report.anomalies.iter().filter(|it| !it.is_violation).map(|it| FoundAnomaly {
-            kind: it.kind,
-            cases: it.values.len(),
-            sentence: it.sentence.clone(),
-            operations: it.operations.clone(),
-        });
+        let violations = || report.anomalies.iter().filter(|anomaly| anomaly.is_violation);
+        let allowed =
+            report.anomalies.iter().filter(|anomaly| !anomaly.is_violation).map(|anomaly| FoundAnomaly {
+                kind: anomaly.kind,
+                cases: anomaly.values.len(),
+                sentence: anomaly.sentence.clone(),
+                operations: anomaly.operations.clone(),
+            });
         let phenomena = report.phenomena.iter().copied().map(AnomalyClass::Isolation);
         Decision {
             conclusion: match &report.verdict {
                 workloads::Verdict::Holds => CheckVerdict::Holds,
                 workloads::Verdict::Undecided(why) => CheckVerdict::Undecided(why.clone()),
                 workloads::Verdict::Violated => {
-                    CheckVerdict::Violated(Vec::from_iter(violations().map(describe_anomaly)).join("\n"))
+                    CheckVerdict::Violated(violations().map(describe_anomaly).collect::<Vec<_>>().join("\n"))
                 }
             },
-            classes: phenomena.chain(violations().map(|it| AnomalyClass::Workload(it.kind))).collect(),
+            classes: phenomena
+                .chain(violations().map(|anomaly| AnomalyClass::Workload(anomaly.kind)))
+                .collect(),
             allowed: allowed.collect(),
             remarks: report.remarks.clone(),
             contradiction: Contradiction::among(
-                violations().next().map(|it| it.operations.clone()).unwrap_or_default(),
+                violations().next().map(|anomaly| anomaly.operations.clone()).unwrap_or_default(),
             ),
             entries: Vec::new(),
         }
@@ -122,7 +125,11 @@ fn weak_level(level: Level, history: &[KvOperation], clients: &ClientNames, budg
             CheckVerdict::Undecided(why.after(explored)).into()
         }
         consistency::Verdict::Violated { explained, waiting } => {
-            let names = Vec::from_iter(waiting.iter().take(MAX_LISTED).map(|index| explainer.name(*index)))
+            let names = waiting
+                .iter()
+                .take(MAX_LISTED)
+                .map(|index| explainer.name(*index))
+                .collect::<Vec<_>>()
                 .join(", ");
             violated(
                 format!("after {} operations, no session can continue: {names}", explained.len()),

@@ -76,7 +76,9 @@ pub(crate) fn write(history: &Recorder, rules: &CheckRules, circumstances: &Chec
     let mut lines = String::new();
     for operation in rules.convert(&history.operations).iter() {
         let is_listed = operation.is_final && !rules.has_typed_format;
-        if let Some(client) = history.clients.get(operation.client).filter(|_| is_listed) {
+        if let Some(client) = history.clients.get(operation.client)
+            && is_listed
+        {
             note.final_reads.entry(client.to_owned()).or_default().insert(operation.call);
         }
         let prefix = if operation.has_failed() && operation.f != "txn" { FAILED } else { "" };
@@ -95,7 +97,8 @@ impl HistoryNote {
     /// Returns the whole file.
     pub(crate) fn file(mut self, lines: &str) -> String {
         self.operations = lines.lines().filter(|line| line.starts_with('{')).count();
-        let arguments = Vec::from_iter(self.arguments.iter().map(|it| shell_word(it))).join(" ");
+        let arguments =
+            self.arguments.iter().map(|argument| shell_word(argument)).collect::<Vec<_>>().join(" ");
         let arguments = printable(&arguments).replace('\n', " ");
         let note = serde_json::json!(self);
         format!(

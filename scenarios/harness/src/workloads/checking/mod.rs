@@ -53,8 +53,8 @@ pub struct CheckContext {
 }
 
 impl From<Completeness> for CheckContext {
-    fn from(completeness: Completeness) -> CheckContext {
-        CheckContext { completeness, ..CheckContext::default() }
+    fn from(completeness: Completeness) -> Self {
+        Self { completeness, ..Self::default() }
     }
 }
 
@@ -84,8 +84,8 @@ pub fn check(
     }
     let converted = rules.convert(&history.operations);
     let mut checked = Cow::Borrowed(&*converted);
-    if !checked.iter().all(|it| rules.checks(it)) {
-        checked.to_mut().retain(|it| rules.checks(it));
+    if !checked.iter().all(|operation| rules.checks(operation)) {
+        checked.to_mut().retain(|operation| rules.checks(operation));
     }
     let mut decision = checker(&checked);
     let has_scans = rules.model() == Some(ModelName::Kv) && rules.claims_linearizability();
@@ -94,7 +94,9 @@ pub fn check(
         && rules.producer != Producer::File
     {
         let named = std::mem::take(&mut decision.contradiction).described_by(witness);
-        decision.remarks.extend(scans::remark_on_parts(&named.operations, &checked).filter(|_| has_scans));
+        if has_scans {
+            decision.remarks.extend(scans::remark_on_parts(&named.operations, &checked));
+        }
         // Only the model tells a list from a set.
         let is_list = rules.model() == Some(ModelName::AppendList) && decision.entries.len() == checked.len();
         dispute = Some(match is_list {
@@ -116,8 +118,8 @@ pub fn check(
     if has_scans && assessment.failures.is_empty() {
         scans::check_atomicity(&checked, &history.clients, rules, &mut assessment);
     }
-    if !is_complete || assessment.further.iter().any(|it| it.verdict == Verdict::Safety) {
-        assessment.failures.retain(|it| it.verdict != Verdict::Undecided);
+    if !is_complete || assessment.further.iter().any(|failure| failure.verdict == Verdict::Safety) {
+        assessment.failures.retain(|failure| failure.verdict != Verdict::Undecided);
     }
     assessment
 }
@@ -153,17 +155,19 @@ impl CheckRules {
 }
 
 impl CheckResult {
-    fn of(decision: Decision, rules: &CheckRules, final_from: Option<u64>) -> CheckResult {
+    fn of(decision: Decision, rules: &CheckRules, final_from: Option<u64>) -> Self {
         let mut failures = decision.failures(rules, final_from);
         if rules.producer == Producer::StoryFile {
             // Older findings and known failures have a read of a refused write as `unexpected`.
-            for failure in failures.iter_mut().filter(|it| it.identity == identity_of(Kind::AbortedRead)) {
+            for failure in
+                failures.iter_mut().filter(|failure| failure.identity == identity_of(Kind::AbortedRead))
+            {
                 failure.former = Some(identity_of(Kind::Unexpected));
             }
         }
         let Decision { allowed, remarks, .. } = decision;
-        let is_decided = failures.iter().all(|it| it.verdict == Verdict::Safety);
-        CheckResult { failures, further: Vec::new(), allowed, remarks, is_decided, dispute: None }
+        let is_decided = failures.iter().all(|failure| failure.verdict == Verdict::Safety);
+        Self { failures, further: Vec::new(), allowed, remarks, is_decided, dispute: None }
     }
 
     /// Compares the final reads of a converted history with its acknowledged writes.
@@ -184,7 +188,9 @@ impl CheckResult {
         };
         let [lost, found] = [Kind::Lost, anomaly.kind].map(identity_of);
         // The checks of sets call an element lost if the last read lacks it, even if another replica has it.
-        if let Some(coarse) = self.failures.iter_mut().find(|it| it.identity == lost && found != lost) {
+        if let Some(coarse) =
+            self.failures.iter_mut().find(|failure| failure.identity == lost && found != lost)
+        {
             *coarse = coarse.clone().refined(found.clone());
         }
         // Fork-linearizability allows a server to show its clients different views forever.
@@ -198,12 +204,13 @@ impl CheckResult {
             return;
         }
         self.allowed.retain(|other| other.kind != anomaly.kind);
-        if self.failures.iter().chain(&self.further).all(|it| it.identity != found) {
+        if self.failures.iter().chain(&self.further).all(|failure| failure.identity != found) {
             let mut failure = rules.not_read_back(anomaly.kind, &anomaly.sentence).identified_as(found);
             if anomaly.kind == Kind::Diverged && rules.producer != Producer::RustTest {
                 // Earlier versions reported only the checker's violation, so files of known failures list only that.
-                let violation = self.failures.iter().find(|it| it.verdict == Verdict::Safety);
-                failure.former = violation.map(|it| it.former.as_ref().unwrap_or(&it.identity).clone());
+                let violation = self.failures.iter().find(|failure| failure.verdict == Verdict::Safety);
+                failure.former =
+                    violation.map(|failure| failure.former.as_ref().unwrap_or(&failure.identity).clone());
             }
             self.further.push(failure);
             self.dispute.get_or_insert_with(|| {
@@ -229,10 +236,16 @@ fn final_reads_from(history: &[Operation], circumstances: &CheckContext) -> Opti
     let is_answered: BTreeMap<u64, bool> =
         reads.clone().map(|read| (read.client, read.answer().is_some())).collect_by_insert();
     match reads.next() {
-        Some(first) => (is_complete || is_answered.into_values().all(|it| it)).then_some(first.call),
+        Some(first) => {
+            (is_complete || is_answered.into_values().all(|answered| answered)).then_some(first.call)
+        }
         None if is_complete => {
-            let is_followed = |end: &u64| history.iter().any(|it| it.call >= *end);
-            let last_write = history.iter().filter(|it| changes(it)).filter_map(|it| it.returned_at()).max();
+            let is_followed = |end: &u64| history.iter().any(|operation| operation.call >= *end);
+            let last_write = history
+                .iter()
+                .filter(|operation| changes(operation))
+                .filter_map(|operation| operation.returned_at())
+                .max();
             circumstances.storm_ended_at.filter(is_followed).or(last_write.map(|end| end.saturating_add(1)))
         }
         None => None,

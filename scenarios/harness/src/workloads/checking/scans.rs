@@ -59,7 +59,9 @@ pub(crate) fn split_by_key(history: &[Operation]) -> Cow<'_, [Operation]> {
         return history.into();
     }
     let mut all_keys = BTreeMap::new();
-    all_keys.extend(history.iter().filter_map(|it| it.key.as_ref()).map(|key| (canonical(key), key)));
+    all_keys.extend(
+        history.iter().filter_map(|operation| operation.key.as_ref()).map(|key| (canonical(key), key)),
+    );
     let mut parts = Vec::new();
     for whole in history {
         let part = |name: &str, key: &Value| {
@@ -104,7 +106,7 @@ pub(crate) struct WrongScans {
 impl WrongScans {
     pub(crate) fn of(history: &Recorder) -> WrongScans {
         let mut wrong = WrongScans::default();
-        for scan in history.operations.iter().filter(|it| it.f == "scan") {
+        for scan in history.operations.iter().filter(|operation| operation.f == "scan") {
             let (Some(keys), Some([from, to])) = (keys_of(scan), scan.value.items()) else { continue };
             let name = || {
                 format!(
@@ -116,7 +118,8 @@ impl WrongScans {
             };
             let mut found = Vec::new();
             for [key, _] in entries(scan) {
-                let Some(index) = keys.iter().position(|it| it == key).filter(|index| !found.contains(index))
+                let Some(index) =
+                    keys.iter().position(|value| value == key).filter(|index| !found.contains(index))
                 else {
                     wrong
                         .extra_entry
@@ -142,7 +145,7 @@ impl WrongScans {
     }
 
     pub(crate) fn failures(self, rules: &CheckRules) -> impl Iterator<Item = Failure> {
-        let unsorted = self.unsorted.filter(|_| rules.scans.contains(&ScanRule::Sorted));
+        let unsorted = if rules.scans.contains(&ScanRule::Sorted) { self.unsorted } else { None };
         let extra = self.extra_entry.map(|witness| failure(RANGE_CLAIM, witness));
         extra.into_iter().chain(unsorted.map(|witness| failure(SORTED_CLAIM, witness)))
     }
@@ -165,7 +168,7 @@ pub(crate) fn check_atomicity(
     if !rules.scans.contains(&ScanRule::Atomic) {
         return;
     }
-    let typed = Vec::from_iter(parts.iter().map(for_model));
+    let typed: Vec<_> = parts.iter().map(for_model).collect();
     let index = HistoryIndex::new(&IndexedOp::all_of(&Kv::default(), &typed));
     let is_kept = relevant_operations(&typed);
     let is_contested = |at: &usize| {
@@ -177,13 +180,14 @@ pub(crate) fn check_atomicity(
         })
     };
     let mut batches = Vec::<Vec<usize>>::new();
-    let kept = Vec::from_iter((0..parts.len()).filter(|at| is_kept[*at]));
+    let kept: Vec<_> = (0..parts.len()).filter(|at| is_kept[*at]).collect();
     for whole in
         kept.chunk_by(|one, next| parts[*one].f == "get" && are_of_one_operation(&parts[*one], &parts[*next]))
     {
         let (together, alone): (Vec<usize>, Vec<usize>) =
             whole.iter().copied().partition(|at| whole.len() > 1 && is_contested(at));
-        batches.extend(alone.into_iter().map(|at| vec![at]).chain([together]).filter(|it| !it.is_empty()));
+        batches
+            .extend(alone.into_iter().map(|at| vec![at]).chain([together]).filter(|batch| !batch.is_empty()));
     }
     for keys in connected_keys(&batches, &typed) {
         let batch = |parts: &'_ Vec<usize>| {
@@ -192,12 +196,14 @@ pub(crate) fn check_atomicity(
                 client,
                 input: parts.clone(),
                 call,
-                returned: returned.as_ref().map(|it| Returned { at: it.at, output: () }),
+                returned: returned.as_ref().map(|returned| Returned { at: returned.at, output: () }),
             }
         };
-        let history = Vec::from_iter(
-            batches.iter().filter(|it| keys.contains(&&**typed[it[0]].input.key())).map(batch),
-        );
+        let history: Vec<_> = batches
+            .iter()
+            .filter(|batch| keys.contains(&&**typed[batch[0]].input.key()))
+            .map(batch)
+            .collect();
         let model = SeveralKeys { keys, parts: &typed };
         match checker::check(&model, &history, Budget::default()) {
             checker::Verdict::Linearizable { .. } => {}
@@ -224,13 +230,13 @@ pub(crate) fn check_atomicity(
 /// seen are left out, together with the refusals of compare-and-set that they could explain.
 fn relevant_operations(history: &[KvOperation]) -> Vec<bool> {
     let mut is_kept = vec![true; history.len()];
-    for (at, unknown) in history.iter().enumerate().filter(|(_, it)| it.returned.is_none()) {
+    for (at, unknown) in history.iter().enumerate().filter(|(_, operation)| operation.returned.is_none()) {
         let (Input::Put { key, value } | Input::Append { key, value } | Input::Cas { key, value, .. }) =
             &unknown.input
         else {
             continue;
         };
-        let of_key = || history.iter().enumerate().filter(|(_, it)| it.input.key() == key);
+        let of_key = || history.iter().enumerate().filter(|(_, operation)| operation.input.key() == key);
         is_kept[at] = of_key().any(|(_, other)| match (&other.input, other.output()) {
             (_, Some(Output::Swapped(false))) => false,
             (Input::Cas { from: Some(seen), .. }, _) | (_, Some(Output::Value(Some(seen)))) => {
@@ -238,7 +244,9 @@ fn relevant_operations(history: &[KvOperation]) -> Vec<bool> {
             }
             _ => false,
         });
-        for (refusal, _) in of_key().filter(|(_, it)| it.output() == Some(&Output::Swapped(false))) {
+        for (refusal, _) in
+            of_key().filter(|(_, operation)| operation.output() == Some(&Output::Swapped(false)))
+        {
             is_kept[refusal] &= is_kept[at];
         }
     }
@@ -249,7 +257,7 @@ fn relevant_operations(history: &[KvOperation]) -> Vec<bool> {
 fn connected_keys<'a>(batches: &[Vec<usize>], parts: &'a [KvOperation]) -> Vec<Vec<&'a str>> {
     let mut groups = Vec::<Vec<&str>>::new();
     for batch in batches.iter().filter(|batch| batch.len() > 1) {
-        let keys = Vec::from_iter(batch.iter().map(|at| parts[*at].input.key().as_str()));
+        let keys: Vec<_> = batch.iter().map(|at| parts[*at].input.key().as_str()).collect();
         let joined = groups.extract_if(.., |group| group.iter().any(|key| keys.contains(key)));
         let group = joined.flatten().filter(|key| !keys.contains(key)).chain(keys.iter().copied()).collect();
         groups.push(group);
@@ -305,13 +313,17 @@ impl Model for SeveralKeys<'_> {
             _ => Phrase {
                 verb: "scan",
                 past: "scanned",
-                rest: Vec::from_iter(batch.iter().map(|at| phrase(at).rest)).join(", "),
+                rest: batch.iter().map(|at| phrase(at).rest).collect::<Vec<_>>().join(", "),
             },
         }
     }
 
     fn show(&self, _: Option<&str>, state: &Self::State) -> String {
-        Vec::from_iter(self.keys.iter().zip(state).map(|(key, value)| Kv::default().show(Some(key), value)))
+        self.keys
+            .iter()
+            .zip(state)
+            .map(|(key, value)| Kv::default().show(Some(key), value))
+            .collect::<Vec<_>>()
             .join(", ")
     }
 }

@@ -91,12 +91,12 @@ impl Shrinker<'_> {
             return Ok(());
         }
         let Some(current) = self.sample() else { return Ok(()) };
-        let requests = Vec::from_iter((0..TIMED_SEEDS).map(|seed| current.at_fixed_times(seed)));
+        let requests: Vec<_> = (0..TIMED_SEEDS).map(|seed| current.at_fixed_times(seed)).collect();
         let goal = self.candidates.goal();
         let mut found = None;
         self.candidates.first_accepted(&requests, 1.0, &mut |record| {
             found = FailingStorm::new(record)
-                .filter(|it| it.has(&goal) && it.size.faults() <= current.size.faults());
+                .filter(|sample| sample.has(&goal) && sample.size.faults() <= current.size.faults());
             found.is_some()
         })?;
         found.map_or(Ok(()), |sample| self.switch_to(&sample.record))
@@ -166,11 +166,11 @@ impl StormSearch<'_, '_> {
             let SmallestRuns { own, other, max_operations, .. } = &self.smallest;
             let has_work = |sample: &&FailingStorm| idle_rounds < phase.max_idle_rounds(&sample.size);
             // The other run is preferred while it is large too, since it is closer to a useful result.
-            let preferred = other
-                .iter()
-                .filter(|it| it.size.faults() > FEW_FAULTS || matches!(phase, ShrinkPhase::Operations));
-            let all = [own].into_iter().chain(other).chain(preferred.flat_map(|it| [it; 3]));
-            let parents = Vec::from_iter(all.filter(has_work));
+            let preferred = other.iter().filter(|sample| {
+                sample.size.faults() > FEW_FAULTS || matches!(phase, ShrinkPhase::Operations)
+            });
+            let all = [own].into_iter().chain(other).chain(preferred.flat_map(|sample| [sample; 3]));
+            let parents: Vec<_> = all.filter(has_work).collect();
             let deadline = self.share * phase.deadline(&self.smallest);
             if parents.is_empty() || self.search.candidates.spent() >= deadline {
                 return Ok(());
@@ -207,7 +207,9 @@ impl StormSearch<'_, '_> {
             .candidates
             .first_accepted(&requests, deadline, &mut |record| self.smallest.offer(record))?;
         let Some(kept) = kept else { return Ok(false) };
-        requests[kept + 1..].iter().for_each(|skipped| _ = self.tried.remove(&hash(skipped)));
+        for skipped in &requests[kept + 1..] {
+            self.tried.remove(&hash(skipped));
+        }
         if self.smallest.own.rank() < before {
             self.search.switch_to(&self.smallest.own.record)?;
         }
@@ -219,20 +221,20 @@ impl ShrinkPhase {
     /// Returns after how many rounds without success a run is left alone. A larger run has more variations.
     fn max_idle_rounds(self, size: &RunSize) -> usize {
         match self {
-            ShrinkPhase::Faults if size.faults() > FEW_FAULTS => 32,
-            ShrinkPhase::Faults => size.faults().saturating_sub(1),
-            ShrinkPhase::Operations => (size.operations / FEW_OPERATIONS).min(3),
+            Self::Faults if size.faults() > FEW_FAULTS => 32,
+            Self::Faults => size.faults().saturating_sub(1),
+            Self::Operations => (size.operations / FEW_OPERATIONS).min(3),
         }
     }
 
     /// Returns the part of the budget at which the phase ends. The later passes only help a run with few faults.
     fn deadline(self, smallest: &SmallestRuns) -> f64 {
         match self {
-            ShrinkPhase::Faults if smallest.of_all().size.faults() > FEW_FAULTS + 1 => 0.9,
-            ShrinkPhase::Faults if smallest.own.size.faults() > FEW_FAULTS => 0.7,
-            ShrinkPhase::Faults => 0.55,
-            ShrinkPhase::Operations if smallest.own.size.faults() > FEW_FAULTS + 1 => 1.0,
-            ShrinkPhase::Operations => 0.85,
+            Self::Faults if smallest.of_all().size.faults() > FEW_FAULTS + 1 => 0.9,
+            Self::Faults if smallest.own.size.faults() > FEW_FAULTS => 0.7,
+            Self::Faults => 0.55,
+            Self::Operations if smallest.own.size.faults() > FEW_FAULTS + 1 => 1.0,
+            Self::Operations => 0.85,
         }
     }
 }
@@ -262,7 +264,7 @@ impl SmallestRuns {
 
     fn into_other_failure(self) -> Option<OtherFailure> {
         let FailingStorm { record: RecordedRun { request, mut outcome, .. }, size, .. } =
-            self.other.filter(|it| it.size.operations <= self.max_operations)?;
+            self.other.filter(|sample| sample.size.operations <= self.max_operations)?;
         // The original seed does not have this failure.
         outcome.lineage = RunOrigin::Altered;
         Some(OtherFailure {
@@ -280,10 +282,9 @@ fn shows_bug(RecordedRun { request, outcome, .. }: &RecordedRun) -> bool {
     };
     request.max_events.is_none_or(|max| outcome.events <= max)
         && !outcome.is_cut_short()
-        && outcome
-            .failures
-            .first()
-            .is_some_and(|it| it.verdict == Verdict::Safety && !is_of_test(it) && !outcome.rules.knows(it))
+        && outcome.failures.first().is_some_and(|failure| {
+            failure.verdict == Verdict::Safety && !is_of_test(failure) && !outcome.rules.knows(failure)
+        })
 }
 
 fn hash(request: &RunRequest) -> u64 {

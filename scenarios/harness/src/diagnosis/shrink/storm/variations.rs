@@ -37,7 +37,7 @@ pub(super) struct StormSize {
 
 impl FailingStorm {
     /// Returns `None` if the run had no storm with a strategy.
-    pub(super) fn new(mut record: RecordedRun) -> Option<FailingStorm> {
+    pub(super) fn new(mut record: RecordedRun) -> Option<Self> {
         let RecordedRun { request, outcome, decisions } = &mut record;
         let storm = outcome.scripts.len().checked_sub(1)?;
         // Scripts that the unit already has must stay, because its overrides count their steps.
@@ -45,11 +45,11 @@ impl FailingStorm {
             *request = request.clone().with_scripts(&outcome.scripts);
         }
         request.rules.scripts.truncate(storm + 1);
-        Some(FailingStorm {
+        Some(Self {
             size: RunSize::of(decisions),
             similar: SimilarRuns::new(request.clone(), decisions, Vec::new()),
             script: request.rules.scripts.last()?.clone(),
-            steps: outcome.steps.iter().filter(|it| it.storm == storm).cloned().collect(),
+            steps: outcome.steps.iter().filter(|fault| fault.storm == storm).cloned().collect(),
             record,
         })
     }
@@ -86,7 +86,9 @@ impl FailingStorm {
 
     pub(super) fn at_fixed_times(&self, seed: usize) -> RunRequest {
         let mut request = self.with_steps(self.steps.clone(), seed);
-        request.rules.steps.iter_mut().flatten().for_each(AppliedFault::forget_progress);
+        for fault in request.rules.steps.iter_mut().flatten() {
+            fault.forget_progress();
+        }
         request
     }
 
@@ -132,19 +134,23 @@ impl FailingStorm {
         choose: impl FnOnce(usize) -> Range<usize>,
     ) -> RunRequest {
         let RecordedRun { request, decisions, .. } = &self.record;
-        let taken = decisions.iter().filter(|it| it.value != it.calm);
-        let mut kept = Vec::from_iter(taken.clone().filter(|it| is_of_kind(it)).cloned());
+        let taken = decisions.iter().filter(|decision| decision.value != decision.calm);
+        let mut kept: Vec<_> = taken.clone().filter(|decision| is_of_kind(decision)).cloned().collect();
         let all = kept.clone();
         kept.drain(choose(all.len()));
-        let streams = BTreeSet::from_iter(all.iter().map(|it| &it.stream));
-        kept.extend(taken.filter(|it| streams.contains(&it.stream) && !is_of_kind(it)).cloned());
+        let streams: BTreeSet<_> = all.iter().map(|decision| &decision.stream).collect();
+        kept.extend(
+            taken.filter(|decision| streams.contains(&decision.stream) && !is_of_kind(decision)).cloned(),
+        );
         RunRequest { overrides: keep_only(&request.overrides, &all, &kept), ..request.clone() }
     }
 
     fn with_lighter_load(&self, rng: &mut SmallRng) -> RunRequest {
         let mut request = self.moved_forward(self.steps.clone(), rng);
         let clients = RandomStream::Clients.to_string();
-        for client in self.record.decisions.iter().filter(|it| it.stream == clients && rng.percent(50)) {
+        for client in
+            self.record.decisions.iter().filter(|decision| decision.stream == clients && rng.percent(50))
+        {
             request.overrides.set(client.stream.clone(), client.index, client.calm);
         }
         if rng.percent(50) {
@@ -152,7 +158,9 @@ impl FailingStorm {
             request.overrides.calm(WORKLOAD_PHASES);
         }
         if rng.percent(70) {
-            request.rules.steps.iter_mut().flatten().for_each(AppliedFault::forget_progress);
+            for fault in request.rules.steps.iter_mut().flatten() {
+                fault.forget_progress();
+            }
         }
         edited(request, |script| script.final_restart = self.script.final_restart)
     }
@@ -187,7 +195,7 @@ impl FailingStorm {
         let mut lots = Vec::new();
         for (index, step) in self.steps.iter().enumerate() {
             let reasons = [
-                step.targets.iter().any(|it| self.steps[common_server].targets.contains(it)),
+                step.targets.iter().any(|target| self.steps[common_server].targets.contains(target)),
                 step.end.saturating_sub(step.at) > self.beat() / 2,
                 step.is_triggered(),
                 step.end >= self.steps[common_server].at,
@@ -195,7 +203,7 @@ impl FailingStorm {
             ];
             lots.extend(std::iter::repeat_n(
                 index,
-                reasons.map(|it| if it { 3 } else { 1 }).iter().product(),
+                reasons.map(|applies| if applies { 3 } else { 1 }).iter().product(),
             ));
         }
         let mut chosen = BTreeSet::from([common_server]);
@@ -210,7 +218,7 @@ impl FailingStorm {
         let mut steps = self.steps.clone();
         if steps.len() > WINDOW / 2 && rng.percent(30) {
             let kind = steps[below(rng, steps.len())].kind;
-            steps.retain(|it| it.kind != kind);
+            steps.retain(|fault| fault.kind != kind);
             return steps;
         }
         let least = usize::from(!self.has_background_faults());
@@ -248,20 +256,18 @@ impl FailingStorm {
         if rng.percent(25) {
             widen(&mut steps, beat / 3);
         }
-        let end = steps.iter().map(|it| it.end).max().unwrap_or(self.length() / 2) + tail;
+        let end = steps.iter().map(|fault| fault.end).max().unwrap_or(self.length() / 2) + tail;
         // A restart at the end can stand in for the crashes that only showed what was wrong on a disk.
         let may_restart = self.record.request.rules.strategy.final_restart > 0
-            && self.steps.iter().any(|it| it.kind.restarts());
+            && self.steps.iter().any(|fault| fault.kind.restarts());
         let has_room_for_restart = steps.len() + 1 < self.size.faults();
         let keeps_rates = self.has_background_faults() && rng.percent(self.percent_with_rates());
         let seed = if rng.percent(40) { 0 } else { below(rng, u32::MAX as usize) };
         edited(self.with_steps(steps, seed), |script| {
             script.end_at(end);
             script.retain_background(|| keeps_rates && rng.percent(70));
-            script.final_restart = script
-                .final_restart
-                .or((may_restart && rng.percent(50)).then_some(0))
-                .filter(|_| has_room_for_restart);
+            let drawn = (may_restart && rng.percent(50)).then_some(0);
+            script.final_restart = if has_room_for_restart { script.final_restart.or(drawn) } else { None };
         })
     }
 
@@ -287,12 +293,12 @@ impl FailingStorm {
         request
             .overrides
             .calm_streams
-            .extend(own.overrides.calm_streams.iter().filter(|it| is_of_story(it)).cloned());
+            .extend(own.overrides.calm_streams.iter().filter(|stream| is_of_story(stream)).cloned());
         request
             .overrides
             .points
-            .extend(own.overrides.points.clone().into_iter().filter(|(it, _)| is_of_story(it)));
-        let earlier = outcome.steps.iter().filter(|it| it.storm + 1 < outcome.scripts.len());
+            .extend(own.overrides.points.clone().into_iter().filter(|(stream, _)| is_of_story(stream)));
+        let earlier = outcome.steps.iter().filter(|fault| fault.storm + 1 < outcome.scripts.len());
         request.with_steps(earlier.cloned().chain(steps).collect())
     }
 }

@@ -196,7 +196,9 @@ fn shrink_from(mistake: ShrinkerBug, overrides: Overrides) -> (LocalCandidates, 
         panic!("a run in this process cannot fail to start")
     };
     if mistake == ShrinkerBug::OmitsADecision {
-        shrunk.finding.overrides.points.values_mut().for_each(|points| _ = points.pop_first());
+        for points in shrunk.finding.overrides.points.values_mut() {
+            _ = points.pop_first();
+        }
     }
     (here, shrunk)
 }

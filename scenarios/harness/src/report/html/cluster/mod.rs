@@ -56,7 +56,7 @@ impl ClusterView {
         run: &ParsedRun<'_, '_>,
         passing: Option<&Trace<'_>>,
         outcome: Option<&RunResult>,
-    ) -> ClusterView {
+    ) -> Self {
         let identities = &outcome.map(RunResult::identities).unwrap_or_default();
         let mut logs = super::log_entries::entries(run.trace);
         let at = |event: usize| run.trace.events[event].at;
@@ -69,8 +69,14 @@ impl ClusterView {
         let mut trails = trails(run, &logs, identities);
         let is_explained_by_trail =
             trails.iter().any(|trail| trail.value.is_some()) && is_failure_of_client(run, identities);
-        trails.splice(..0, disputed_trail(run, &logs, outcome).filter(|_| !is_explained_by_trail));
-        let ending = outcome.filter(|_| !is_explained_by_trail).and_then(|it| ending_trail(run, &logs, it));
+        if !is_explained_by_trail {
+            trails.splice(..0, disputed_trail(run, &logs, outcome));
+        }
+        let ending = if is_explained_by_trail {
+            None
+        } else {
+            outcome.and_then(|result| ending_trail(run, &logs, result))
+        };
         let has_own_lines = is_explained_by_trail || ending.is_some();
         if let Some(ending) = ending {
             trails.retain(|trail| trail.value.is_some() || trail.title.is_some());
@@ -79,7 +85,9 @@ impl ClusterView {
         if let Some(FailureSignature::Test { .. }) = identities.first() {
             // Exclude the test runner's output from the key lines, because the headline already
             // shows the important part.
-            logs.iter_mut().filter(|it| it.node == run.past.node).for_each(|it| it.is_shown_elsewhere = true);
+            for entry in logs.iter_mut().filter(|entry| entry.node == run.past.node) {
+                entry.is_shown_elsewhere = true;
+            }
         }
         let chosen = match has_own_lines {
             true => Vec::new(),
@@ -97,13 +105,13 @@ impl ClusterView {
             logs.order_by_key(|entry| entry.event);
         }
         let key_lines = (0..logs.len()).filter(|index| chosen.contains(&logs[*index].event)).collect();
-        ClusterView { bars: bars(run), key_lines, logs, left_out, trails, is_explained_by_trail }
+        Self { bars: bars(run), key_lines, logs, left_out, trails, is_explained_by_trail }
     }
 
     /// Returns only the lanes and the trail of a violated history, for a run that is explained by its messages.
-    pub(super) fn without_logs(run: &ParsedRun<'_, '_>, outcome: Option<&RunResult>) -> ClusterView {
+    pub(super) fn without_logs(run: &ParsedRun<'_, '_>, outcome: Option<&RunResult>) -> Self {
         let trail = disputed_trail(run, &super::log_entries::entries(run.trace), outcome);
-        ClusterView { bars: bars(run), trails: Vec::from_iter(trail), ..ClusterView::default() }
+        Self { bars: bars(run), trails: trail.into_iter().collect(), ..Self::default() }
     }
 
     pub(super) fn trail(&self, subject: TrailSubject) -> Option<&Trail> {
@@ -117,10 +125,12 @@ impl ClusterView {
             step.look == StepKind::Note && trace.events[step.first].kind == EventKind::Log
         };
         steps.retain(|step| !is_log(step) || entry(step).is_some());
-        let clients = BTreeSet::from_iter(trace.of_kind(EventKind::Client).map(|(_, event)| event.node));
+        let clients: BTreeSet<_> = trace.of_kind(EventKind::Client).map(|(_, event)| event.node).collect();
         let mut losses = 0.0;
         for step in steps.iter_mut().rev() {
-            if let Some(index) = entry(step).filter(|_| is_log(step)) {
+            if let Some(index) = entry(step)
+                && is_log(step)
+            {
                 step.text = format!("{}: {}", trace.called(step.node), cut(&self.logs[index].message, 200));
                 step.score = if self.key_lines.contains(&index) { 8.0 } else { step.score.min(FOLDED) };
                 continue;
@@ -154,7 +164,10 @@ impl ClusterView {
                 step.text = plain;
             }
         }
-        let Some(trail) = self.trails.first().filter(|_| self.is_explained_by_trail) else { return };
+        if !self.is_explained_by_trail {
+            return;
+        }
+        let Some(trail) = self.trails.first() else { return };
         for step in steps.iter_mut().filter(|step| step.look != StepKind::Violation) {
             let is_in_trail = trail.rows.iter().any(|row| row.is_shown && row.event == step.first);
             step.score = match step.look {
@@ -180,9 +193,11 @@ fn bars(run: &ParsedRun<'_, '_>) -> Vec<LaneBar> {
     };
     let mut bars = lives(trace);
     let stride = spans.len().div_ceil(MAX_OPERATIONS);
-    let missing =
-        past.explained.iter().flat_map(|it| it.missing.iter().step_by(1 + it.missing.len() / MAX_OPERATIONS));
-    let missing = BTreeSet::from_iter(missing);
+    let missing = past
+        .explained
+        .iter()
+        .flat_map(|dispute| dispute.missing.iter().step_by(1 + dispute.missing.len() / MAX_OPERATIONS));
+    let missing: BTreeSet<_> = missing.into_iter().collect();
     for (index, span) in spans.iter().enumerate() {
         let is_wrong = past.explained.as_ref().is_some_and(|found| found.contradiction.contains(&index));
         let look = match (span.what, span.answer) {
@@ -199,7 +214,9 @@ fn bars(run: &ParsedRun<'_, '_>) -> Vec<LaneBar> {
         };
         bars.push(bar(span, look, span.last.unwrap_or(end)));
         // A partition is told of the nodes on one side; their lanes name the other.
-        if let Some(bar) = bars.last_mut().filter(|_| span.outage == Some(OutageKind::CutOff)) {
+        if let Some(bar) = bars.last_mut()
+            && span.outage == Some(OutageKind::CutOff)
+        {
             bar.label = span.text.trim_start_matches("is ").to_owned();
         }
     }
@@ -219,7 +236,9 @@ fn lives(trace: &Trace<'_>) -> Vec<LaneBar> {
                 bars.push(LaneBar { node: event.node, from: event.at, until: end, look: "up", label, text });
             }
             "exit" | "crash" | "power off" => {
-                running.remove(&event.node).into_iter().for_each(|bar| bars[bar].until = event.at);
+                if let Some(bar) = running.remove(&event.node) {
+                    bars[bar].until = event.at;
+                }
             }
             _ => {}
         }

@@ -30,20 +30,19 @@ pub(super) struct InjectedSpans {
 }
 
 impl InjectedSpans {
-    pub(super) fn of(outcome: Option<&RunResult>) -> InjectedSpans {
-        InjectedSpans { faults: outcome.map(|it| it.faults.clone()).unwrap_or_default() }
+    pub(super) fn of(outcome: Option<&RunResult>) -> Self {
+        Self { faults: outcome.map(|run| run.faults.clone()).unwrap_or_default() }
     }
 
     /// Gives a name and an end to the faults of which the trace has only a note.
     pub(super) fn add_ends(&self, trace: &Trace<'_>, spans: &mut [Span]) {
-        for span in spans.iter_mut().filter(|it| trace.events[it.first].kind == EventKind::Note) {
+        for span in spans.iter_mut().filter(|span| trace.events[span.first].kind == EventKind::Note) {
             let at = trace.events[span.first].at;
             let may_name = |name: &String| trace.node(name).is_none_or(|node| node == span.node);
-            let own = self
-                .faults
-                .iter()
-                .filter(|it| it.storm_began_ns + it.at_ns == at && it.struck.nodes.iter().any(may_name));
-            if let [fault] = Vec::from_iter(own)[..]
+            let own = self.faults.iter().filter(|fault| {
+                fault.storm_began_ns + fault.at_ns == at && fault.struck.nodes.iter().any(may_name)
+            });
+            if let [fault] = own.into_iter().collect::<Vec<_>>()[..]
                 && fault.lasts_ns > 0
                 && !fault.kind.is_instant()
             {
@@ -61,24 +60,31 @@ impl InjectedSpans {
             let until = from.saturating_add(fault.lasts_ns);
             let lasting = links
                 .iter()
-                .filter(|it| at(it.first) <= from && it.last.is_none_or(|last| at(last) >= until));
+                .filter(|link| at(link.first) <= from && link.last.is_none_or(|last| at(last) >= until));
             let mut sides = [&fault.struck.nodes, &fault.struck.from]
-                .map(|side| Vec::from_iter(side.iter().filter_map(|it| trace.node(it))));
+                .map(|side| side.iter().filter_map(|name| trace.node(name)).collect::<Vec<_>>());
             if fault.struck.from.is_empty() {
-                let new = Vec::from_iter(lasting.clone().filter(|it| at(it.first) == from).map(|it| it.ends));
-                sides = [Vec::from_iter(most_affected(&new)), Vec::from_iter(0..trace.nodes.len())];
+                let new: Vec<_> =
+                    lasting.clone().filter(|link| at(link.first) == from).map(|link| link.ends).collect();
+                sides = [
+                    most_affected(&new).into_iter().collect::<Vec<_>>(),
+                    (0..trace.nodes.len()).collect::<Vec<_>>(),
+                ];
             }
             let crosses = |one, other| sides[0].contains(&one) && sides[1].contains(&other);
-            let own = Vec::from_iter(lasting.filter(|it| {
-                crosses(it.ends.0, it.ends.1) || !fault.struck.one_way && crosses(it.ends.1, it.ends.0)
-            }));
-            found.events.extend(own.iter().flat_map(|it| [it.first].into_iter().chain(it.last)));
+            let own: Vec<_> = lasting
+                .filter(|link| {
+                    crosses(link.ends.0, link.ends.1)
+                        || !fault.struck.one_way && crosses(link.ends.1, link.ends.0)
+                })
+                .collect();
+            found.events.extend(own.iter().flat_map(|link| [link.first].into_iter().chain(link.last)));
             let Some(first) =
-                own.iter().map(|it| it.first).find(|it| at(*it) == from).or(event_at(trace, from))
+                own.iter().map(|link| link.first).find(|event| at(*event) == from).or(event_at(trace, from))
             else {
                 continue;
             };
-            let ends = Vec::from_iter(own.iter().map(|it| it.ends));
+            let ends: Vec<_> = own.iter().map(|link| link.ends).collect();
             for &node in &sides[usize::from(sides[1].len() < sides[0].len())] {
                 let span = Span::new(SpanKind::Fault, node, first, losses(trace, node, &ends), "cut off");
                 if !span.text.is_empty() && until > from {
@@ -95,7 +101,7 @@ impl InjectedSpans {
 }
 
 fn event_at(trace: &Trace<'_>, time: u64) -> Option<usize> {
-    Some(trace.events.partition_point(|it| it.at < time)).filter(|it| *it < trace.events.len())
+    Some(trace.events.partition_point(|event| event.at < time)).filter(|event| *event < trace.events.len())
 }
 
 fn cut_links(trace: &Trace<'_>) -> Vec<CutLink> {
@@ -107,7 +113,9 @@ fn cut_links(trace: &Trace<'_>) -> Vec<CutLink> {
             open.entry(ends).or_insert_with(Vec::new).push(links.len());
             links.push(CutLink { ends, first: index, last: None });
         } else if detail.what == "mend" {
-            open.remove(&ends).into_iter().flatten().for_each(|link| links[link].last = Some(index));
+            for link in open.remove(&ends).into_iter().flatten() {
+                links[link].last = Some(index);
+            }
         }
     }
     links

@@ -273,6 +273,13 @@ impl SpanReader<'_, '_> {
     }
 }
 
+impl Span {
+    /// Returns the event that has ended an operation, unless its outcome is unknown.
+    pub(super) fn known_end(&self) -> Option<usize> {
+        if self.answer == SpanEnd::Unknown { None } else { self.last }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -122,10 +122,10 @@ struct ExchangeClass {
 }
 
 impl ExchangeClass {
-    fn of(run: &ParsedRun<'_, '_>, exchange: &Exchange) -> ExchangeClass {
+    fn of(run: &ParsedRun<'_, '_>, exchange: &Exchange) -> Self {
         let first = &run.messages.all[exchange.requests[0]];
         let bytes = exchange.requests.iter().map(|request| run.messages.all[*request].bytes).max();
-        ExchangeClass {
+        Self {
             from: first.from,
             kind: first.kind,
             bytes: bytes.unwrap_or(0),
@@ -174,14 +174,14 @@ fn essence(payload: &str) -> &str {
     match only_name(payload) {
         Some("Done" | "Ok") => "ok",
         Some(name) => name,
-        None => payload.strip_prefix("value ").filter(|it| it.starts_with('"')).unwrap_or(payload),
+        None => payload.strip_prefix("value ").filter(|value| value.starts_with('"')).unwrap_or(payload),
     }
 }
 
 /// Returns `Done` for a payload without data, such as `Done (Done null)`.
 fn only_name(payload: &str) -> Option<&str> {
     let mut words = payload.trim_end_matches(')').strip_suffix(" null")?.split(" (");
-    let name = words.next().filter(|it| it.starts_with(char::is_uppercase) && !it.contains(' '))?;
+    let name = words.next().filter(|word| word.starts_with(char::is_uppercase) && !word.contains(' '))?;
     words.eq([name]).then_some(name)
 }
 

@@ -79,8 +79,8 @@ pub(super) struct FileUse {
 }
 
 impl ReportStep {
-    pub(super) fn new(look: StepKind, first: usize, node: usize, text: String, score: f64) -> ReportStep {
-        ReportStep {
+    pub(super) fn new(look: StepKind, first: usize, node: usize, text: String, score: f64) -> Self {
+        Self {
             first,
             last: first,
             node,
@@ -179,7 +179,10 @@ fn span_steps(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
                 };
                 let evidence = if is_wrong { 12.0 } else { 0.0 };
                 let score = 0.8 + 3.7 * recency(seen, operations, 1.5) + evidence;
-                let label = explained.filter(|_| is_wrong).map(|it| it.label(index)).unwrap_or_default();
+                let label = match explained {
+                    Some(dispute) if is_wrong => dispute.label(index),
+                    _ => String::new(),
+                };
                 (
                     StepKind::Operation,
                     format!("{name}: {label}{}{result}", cut(&sentence(&span.text), 160)),
@@ -339,7 +342,7 @@ fn calls_of_the_test(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
         let starts_it = || {
             trace.events[pair[1]..pair[0]]
                 .iter()
-                .any(|it| it.kind == EventKind::Node && it.node == index.node)
+                .any(|event| event.kind == EventKind::Node && event.node == index.node)
         };
         if !is_call || cause.at == 0 || starts_it() {
             return None;

@@ -14,10 +14,12 @@ const FAULTS: usize = 3;
 pub(super) fn weigh(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
     let end = steps.partition_point(|step| step.first <= run.past.end);
     let (steps, later) = steps.split_at_mut(end);
-    later.iter_mut().for_each(|step| step.score = step.score.min(0.1));
+    for step in later.iter_mut() {
+        step.score = step.score.min(0.1);
+    }
     let mut wanted = values(run.witness.first().map_or("", String::as_str));
     wanted.retain(|value| run.trace.node(value).is_none());
-    let wanted = Vec::from_iter(wanted);
+    let wanted: Vec<_> = wanted.into_iter().collect();
     by_values(steps, &wanted);
     by_operations(run, steps);
     by_node(run, steps);
@@ -48,7 +50,9 @@ fn by_values(steps: &mut [ReportStep], wanted: &[&str]) {
             *known = known.max(weight) + known.min(weight) / 3.0;
         }
     }
-    raised.into_iter().for_each(|(index, weight)| steps[index].score += weight);
+    for (index, weight) in raised {
+        steps[index].score += weight;
+    }
 }
 
 /// Raises what the operations that contradict each other caused, above all shortly before their answers.
@@ -101,16 +105,24 @@ fn by_node(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
 
 /// Raises what has truncated, replaced or deleted a file that the failing node then reads.
 fn by_files(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
-    let Some(violation) = run.violation.filter(|_| run.past.explained.is_none()) else { return };
+    if run.past.explained.is_some() {
+        return;
+    }
+    let Some(violation) = run.violation else { return };
     let files = FileActivity::of(run.trace, run.past.node, run.past.end);
-    for discard in files.suspect_reads(&violation.witness).into_iter().filter_map(|it| files.last_discard(it))
+    for discard in files
+        .suspect_reads(&violation.witness)
+        .into_iter()
+        .filter_map(|operation| files.last_discard(operation))
     {
         let has_it = |step: &&mut ReportStep| {
             step.look == StepKind::Disk
                 && step.node == run.past.node
                 && (step.first..=step.last).contains(&discard.event)
         };
-        steps.iter_mut().filter(has_it).for_each(|step| step.score += 8.0);
+        for step in steps.iter_mut().filter(has_it) {
+            step.score += 8.0;
+        }
     }
 }
 
@@ -134,7 +146,9 @@ fn by_restarts(steps: &mut [ReportStep]) {
         for look in [StepKind::Note, StepKind::Disk] {
             let is_next =
                 |step: &&mut ReportStep| step.node == node && step.look == look && step.first > restart;
-            steps[index..].iter_mut().find(is_next).into_iter().for_each(|step| step.score += weight);
+            if let Some(step) = steps[index..].iter_mut().find(is_next) {
+                step.score += weight;
+            }
         }
     }
     let losses: Vec<usize> =

@@ -41,7 +41,11 @@ pub(super) struct MessageTransfer {
 impl NodeOutput {
     /// Returns the event at which `node` logged this entry, or sent or received this message.
     pub(super) fn event_on(&self, node: usize) -> Option<usize> {
-        if self.node == node { Some(self.event) } else { self.transfer.filter(|it| it.to == node)?.arrived }
+        if self.node == node {
+            Some(self.event)
+        } else {
+            self.transfer.filter(|transfer| transfer.to == node)?.arrived
+        }
     }
 }
 
@@ -79,10 +83,10 @@ fn messages(run: &ParsedRun<'_, '_>) -> Vec<NodeOutput> {
     // The `[client, server]` sockets of each connection. The side that sends data first is assumed
     // to be the client.
     let mut clients = BTreeSet::new();
-    let all = run.messages.all.iter().filter(|it| it.sent <= run.past.end && !it.is_copy);
-    for message in
-        all.filter(|it| matches!(it.role, SegmentRole::Data | SegmentRole::Resent | SegmentRole::Reset))
-    {
+    let all = run.messages.all.iter().filter(|message| message.sent <= run.past.end && !message.is_copy);
+    for message in all.filter(|message| {
+        matches!(message.role, SegmentRole::Data | SegmentRole::Resent | SegmentRole::Reset)
+    }) {
         let detail = run.trace.detail(message.sent);
         let from = NodePort { node: message.from, port: detail.from_port };
         let to = NodePort { node: message.to, port: detail.to_port };
@@ -92,7 +96,9 @@ fn messages(run: &ParsedRun<'_, '_>) -> Vec<NodeOutput> {
                 lost.range(([from, to], first)..([from, to], first.saturating_add(message.bytes)))
             {
                 let action: &mut NodeOutput = &mut actions[*index];
-                action.transfer.iter_mut().for_each(|it| it.arrived = it.arrived.or(message.arrived));
+                if let Some(transfer) = &mut action.transfer {
+                    transfer.arrived = transfer.arrived.or(message.arrived);
+                }
             }
             continue;
         }
@@ -128,7 +134,9 @@ fn messages(run: &ParsedRun<'_, '_>) -> Vec<NodeOutput> {
         }
         let action = &mut actions[index];
         action.text = format!("{} {}", action.text, text(&detail)).trim().to_owned();
-        action.transfer.iter_mut().for_each(|transfer| transfer.arrived = message.arrived);
+        if let Some(transfer) = &mut action.transfer {
+            transfer.arrived = message.arrived;
+        }
         latest.insert([from, to], index);
         if let (Some(seq), None) = (detail.seq, message.arrived) {
             lost.insert(([from, to], seq), index);
@@ -138,7 +146,8 @@ fn messages(run: &ParsedRun<'_, '_>) -> Vec<NodeOutput> {
 }
 
 fn max_gap(text: &str) -> u64 {
-    let is_http = text.starts_with("HTTP/1.") || text.split(' ').nth(1).is_some_and(|it| it.starts_with('/'));
+    let is_http =
+        text.starts_with("HTTP/1.") || text.split(' ').nth(1).is_some_and(|word| word.starts_with('/'));
     if is_http { BODY_GAP } else { SEGMENT_GAP }
 }
 

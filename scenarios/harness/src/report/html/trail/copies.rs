@@ -46,24 +46,27 @@ impl<'a> ValueCopies<'a> {
     /// `since` is the time of the value's write. An earlier match is a coincidence.
     pub(super) fn of(run: &'a ParsedRun<'a, 'a>, name: &'a str, since: u64) -> ValueCopies<'a> {
         // The times of a history are slightly ahead of those of the trace.
-        let is_early = |it: &&ValueMatch| run.trace.events[it.event].at < since.saturating_sub(1000);
+        let is_early = |found: &&ValueMatch| run.trace.events[found.event].at < since.saturating_sub(1000);
         let all = &run.trace.value_matches;
-        let early = BTreeSet::from_iter(all.iter().filter(is_early).map(|it| (it.node, it.inode)));
-        let files =
-            all.iter().filter(|it| it.inode.is_some() && !early.contains(&(it.node, it.inode))).collect();
-        let sends = BTreeSet::from_iter(
-            all.iter().filter(|it| it.inode.is_none() && !is_early(it)).map(|it| it.event),
-        );
-        let messages = run.messages.all.iter().filter(|it| sends.contains(&it.sent)).collect();
+        let early: BTreeSet<_> = all.iter().filter(is_early).map(|found| (found.node, found.inode)).collect();
+        let files = all
+            .iter()
+            .filter(|found| found.inode.is_some() && !early.contains(&(found.node, found.inode)))
+            .collect();
+        let sends: BTreeSet<_> = all
+            .iter()
+            .filter(|found| found.inode.is_none() && !is_early(found))
+            .map(|found| found.event)
+            .collect();
+        let messages = run.messages.all.iter().filter(|message| sends.contains(&message.sent)).collect();
         ValueCopies { run, name, messages, files }
     }
 
     pub(super) fn files_at(&self, node: usize, event: usize) -> FilesWithValue<'a> {
         let mut files = FilesWithValue::new();
-        self.files
-            .iter()
-            .filter(|it| it.node == node && it.event < event)
-            .for_each(|it| apply(&mut files, it));
+        for found in self.files.iter().filter(|found| found.node == node && found.event < event) {
+            apply(&mut files, found);
+        }
         files
     }
 
@@ -75,11 +78,11 @@ impl<'a> ValueCopies<'a> {
             match self.files_at(node, event) {
                 files if is_durable(&files) => durable.push(name.as_str()),
                 files if !files.is_empty() => volatile.push(name.as_str()),
-                _ if self.messages.iter().any(|it| {
-                    it.to == node
-                        && servers.contains(&it.from)
+                _ if self.messages.iter().any(|message| {
+                    message.to == node
+                        && servers.contains(&message.from)
                         && servers.contains(&node)
-                        && it.arrived.is_some_and(|at| at < event)
+                        && message.arrived.is_some_and(|at| at < event)
                 }) =>
                 {
                     received.push(name.as_str())
@@ -104,9 +107,13 @@ impl<'a> ValueCopies<'a> {
         let (name, server) = (self.name, self.run.trace.called(node));
         if let Some(file) = self.files_at(node, event).values().next() {
             Some(format!("{name} is in {server}'s {}", file_name(file)))
-        } else if self.files.iter().any(|it| it.node == node && it.event < event) {
+        } else if self.files.iter().any(|found| found.node == node && found.event < event) {
             Some(format!("{name} is no longer found in {server}'s files"))
-        } else if self.messages.iter().any(|it| it.to == node && it.arrived.is_some_and(|at| at < event)) {
+        } else if self
+            .messages
+            .iter()
+            .any(|message| message.to == node && message.arrived.is_some_and(|at| at < event))
+        {
             Some(format!("{name} had reached {server}"))
         } else if !self.files.is_empty() {
             Some(format!("{name} was not found on {server} until then"))
@@ -118,8 +125,9 @@ impl<'a> ValueCopies<'a> {
     /// Returns a row for the first arrival and the first loss on each link to one of `servers`.
     pub(super) fn transfers(&self, servers: &BTreeSet<usize>) -> Vec<Row> {
         let ValueCopies { run, name, .. } = self;
-        let mut messages = Vec::from_iter(self.messages.iter().filter(|it| servers.contains(&it.to)));
-        messages.order_by_key(|it| it.arrived.unwrap_or(it.sent));
+        let mut messages: Vec<_> =
+            self.messages.iter().filter(|message| servers.contains(&message.to)).collect();
+        messages.order_by_key(|message| message.arrived.unwrap_or(message.sent));
         let (mut links, mut reached, mut rows) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
         for message in messages {
             let [from, to] = [message.from, message.to].map(|node| run.trace.called(node));
@@ -130,8 +138,8 @@ impl<'a> ValueCopies<'a> {
             let removed_at = self
                 .files
                 .iter()
-                .rfind(|it| !is_stored && it.node == message.to && it.event < event)
-                .map(|it| it.event);
+                .rfind(|found| !is_stored && found.node == message.to && found.event < event)
+                .map(|found| found.event);
             let is_new = links.insert((from, to, message.arrived.is_some(), removed_at));
             let is_retry =
                 is_request && !is_new && message.role != SegmentRole::Resent && message.arrived.is_some();
@@ -157,8 +165,9 @@ impl<'a> ValueCopies<'a> {
                     rank,
                     format!("receives {name}{again} from {from}"),
                 ));
-            } else if let Some(loss) =
-                message.lost.as_ref().filter(|_| !is_stored && !reached.contains(&(to, removed_at)))
+            } else if let Some(loss) = message.lost.as_ref()
+                && !is_stored
+                && !reached.contains(&(to, removed_at))
             {
                 let fate = match &*loss.why {
                     "Partition" | "CutInFlight" => "but the link is cut",
@@ -185,9 +194,12 @@ impl<'a> ValueCopies<'a> {
         for together in self.files.chunk_by(|one, next| (one.event, one.node) == (next.event, next.node)) {
             let files = disks.entry(together[0].node).or_default();
             let before = files.clone();
-            together.iter().for_each(|file| apply(files, file));
-            let is_orphan = |it: &&&ValueMatch| it.unlinked != 0 && unlinked.insert((it.node, it.inode));
-            rows.extend(together.iter().filter(is_orphan).filter_map(|it| self.unlinking(it, files)));
+            for file in together.iter() {
+                apply(files, file);
+            }
+            let is_orphan =
+                |found: &&&ValueMatch| found.unlinked != 0 && unlinked.insert((found.node, found.inode));
+            rows.extend(together.iter().filter(is_orphan).filter_map(|found| self.unlinking(found, files)));
             match self.cause(together[0]) {
                 DiskChange::PowerLoss => rows.extend(self.power_loss(together[0], &before, files)),
                 _ => rows.extend(together.iter().filter_map(|file| self.change(file, &before, files))),
@@ -203,8 +215,8 @@ impl<'a> ValueCopies<'a> {
             trace.events[*event].kind == EventKind::Disk && trace.events[*event].node == file.node
         };
         let row = (0..=file.event).rev().filter(is_own).find_map(|event| {
-            let detail =
-                Some(trace.detail(event)).filter(|it| it.path == file.path && it.error.is_empty())?;
+            let detail = Some(trace.detail(event))
+                .filter(|detail| detail.path == file.path && detail.error.is_empty())?;
             let text = match &*detail.op {
                 "rename_to" => {
                     format!("replaces {} by a rename, but keeps the old file open", file_name(file))
@@ -214,7 +226,7 @@ impl<'a> ValueCopies<'a> {
             };
             Some(Row::new(self.run, event, file.node, RowRank::Removal, text))
         });
-        row.filter(|_| files.values().all(|it| it.unlinked != 0))
+        if files.values().all(|found| found.unlinked != 0) { row } else { None }
     }
 
     /// Tells in one row what a power loss has done to all copies on a server.
@@ -225,22 +237,22 @@ impl<'a> ValueCopies<'a> {
         after: &FilesWithValue<'_>,
     ) -> Option<Row> {
         let names = |files: &[&ValueMatch]| {
-            Vec::from_iter(files.iter().take(3).map(|it| file_name(it))).join(" and ")
+            files.iter().take(3).map(|found| file_name(found)).collect::<Vec<_>>().join(" and ")
         };
-        let dropped =
-            Vec::from_iter(before.iter().filter(|(inode, _)| !after.contains_key(inode)).map(|(_, it)| *it));
+        let dropped: Vec<_> =
+            before.iter().filter(|(inode, _)| !after.contains_key(inode)).map(|(_, found)| *found).collect();
         let (name, lost, kept) =
-            (self.name, names(&dropped), names(&Vec::from_iter(after.values().copied())));
+            (self.name, names(&dropped), names(&after.values().copied().collect::<Vec<_>>()));
         let row = |rank, text| Row::new(self.run, first.event, first.node, rank, text);
         if dropped.is_empty() {
             let text = format!("the bytes of {name} in {kept} survive the power loss");
             return (!after.is_empty() && !is_durable(before)).then(|| row(RowRank::Notable, text));
         }
-        let text = if dropped.iter().all(|it| it.unlinked != 0) {
+        let text = if dropped.iter().all(|found| found.unlinked != 0) {
             format!("{name} {LOST_WITH_UNLINKED} {lost}")
-        } else if dropped.iter().all(|it| it.synced == 0) {
+        } else if dropped.iter().all(|found| found.synced == 0) {
             format!("the power loss drops the unsynced {name} from {lost}")
-        } else if dropped.iter().all(|it| it.synced != 0 && it.durable == 0) {
+        } else if dropped.iter().all(|found| found.synced != 0 && found.durable == 0) {
             format!("the power loss drops {lost}, which had {name} but no durable directory entry")
         } else {
             format!("the power loss drops {name} from {lost}")
@@ -284,7 +296,7 @@ impl<'a> ValueCopies<'a> {
                 _ if is_last => RowRank::Removal,
                 // The remaining copy may be one that the server never reads.
                 DiskChange::Rename | DiskChange::Truncation
-                    if after.values().all(|it| it.path != old.path) =>
+                    if after.values().all(|found| found.path != old.path) =>
                 {
                     RowRank::Notable
                 }
@@ -372,8 +384,8 @@ fn is_durable(files: &FilesWithValue<'_>) -> bool {
 /// Returns the name of a file; of a long one, only the end.
 pub(super) fn file_name(file: &ValueMatch) -> String {
     let name = file.path.rsplit('/').next().unwrap_or_default();
-    match name.char_indices().nth_back(12).filter(|_| name.len() > 30) {
-        Some((start, _)) => format!("…{}", &name[start..]),
-        None => name.to_owned(),
+    match name.char_indices().nth_back(12) {
+        Some((start, _)) if name.len() > 30 => format!("…{}", &name[start..]),
+        _ => name.to_owned(),
     }
 }

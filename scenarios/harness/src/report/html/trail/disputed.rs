@@ -59,37 +59,41 @@ pub(in crate::report) fn disputed_trail(
     // The history may be wrong besides the failure that the report is about.
     let explained = &LocatedDispute::of(run.trace, run.spans)?;
     let disputed = explained.dispute.disputed.as_ref();
-    let name = disputed.map(|it| cut(&with_aliases(&it.value), 40)).unwrap_or_default();
-    let copies = ValueCopies::of(run, &name, disputed.map_or(0, |it| it.since));
+    let name = disputed.map(|value| cut(&with_aliases(&value.value), 40)).unwrap_or_default();
+    let copies = ValueCopies::of(run, &name, disputed.map_or(0, |value| value.since));
     let operations = operations(run, explained, &copies, &name);
     let servers = servers(run);
     let mut steps = copies.transfers(&servers);
     steps.extend(copies.changes());
     let period = AnomalyPeriod::of(run, &operations, &steps)?;
-    let is_duplicated = disputed.is_some_and(|it| it.reads.iter().any(|read| read.occurrences > 1));
-    let wrong_read = operations.iter().find(|it| it.is_first_wrong && is_duplicated);
+    let is_duplicated = disputed.is_some_and(|value| value.reads.iter().any(|read| read.occurrences > 1));
+    let wrong_read = operations.iter().find(|operation| operation.is_first_wrong && is_duplicated);
     let duplications = wrong_read
-        .map(|it| duplications(run, &copies, &servers, it.row.event, it.server))
+        .map(|operation| duplications(run, &copies, &servers, operation.row.event, operation.server))
         .unwrap_or_default();
-    steps.retain(|step| duplications.iter().all(|it| it.event != step.event));
-    let mut repeats = Vec::from_iter(steps.extract_if(.., |row| row.rank == RowRank::Repetition));
+    steps.retain(|step| duplications.iter().all(|row| row.event != step.event));
+    let mut repeats: Vec<_> = steps.extract_if(.., |row| row.rank == RowRank::Repetition).collect();
     let mut steps = joined(run, steps, &barriers(run, &operations, &duplications));
-    let mut removals = Vec::from_iter(steps.extract_if(.., |row| row.rank == RowRank::Removal));
-    removals.iter_mut().for_each(|row| row.remarks.extend(warning_near(logs, row)));
+    let mut removals: Vec<_> = steps.extract_if(.., |row| row.rank == RowRank::Removal).collect();
+    for row in removals.iter_mut() {
+        row.remarks.extend(warning_near(logs, row));
+    }
     steps.order_by_key(|row| (row.rank == RowRank::Mention, !period.events.contains(&row.event)));
     let mut faults = period.faults(&servers);
-    repeats.extend(faults.extract_if(.., |fault| removals.iter().any(|it| names_fault(it, fault))));
+    repeats.extend(faults.extract_if(.., |fault| removals.iter().any(|row| names_fault(row, fault))));
     let mut lines = period.log_lines(logs);
-    lines.retain(|line| !removals.iter().flat_map(|it| &it.remarks).any(|it| *it == line.text));
-    for row in removals.iter_mut().chain(lines.iter_mut().filter(|it| it.rank == RowRank::Notable)) {
+    lines.retain(|line| !removals.iter().flat_map(|row| &row.remarks).any(|remark| *remark == line.text));
+    for row in removals.iter_mut().chain(lines.iter_mut().filter(|row| row.rank == RowRank::Notable)) {
         row.remarks.extend(period.last_sender(row, &servers));
     }
     let subject = subject(run, disputed, &removals);
-    let is_central = |it: &DisputedOp<'_>| {
-        it.is_write || it.row.rank == RowRank::Contradiction && (it.is_reading || disputed.is_none())
+    let is_central = |operation: &DisputedOp<'_>| {
+        operation.is_write
+            || operation.row.rank == RowRank::Contradiction && (operation.is_reading || disputed.is_none())
     };
     let (central, others): (Vec<_>, Vec<_>) = operations.into_iter().partition(is_central);
-    let [central, others] = [central, others].map(|it| Vec::from_iter(it.into_iter().map(|it| it.row)));
+    let [central, others] =
+        [central, others].map(|rows| rows.into_iter().map(|operation| operation.row).collect::<Vec<_>>());
     let mut rows = choose([
         RowGroup { rows: central, reserved: SHOWN },
         RowGroup { rows: duplications, reserved: 3 },
@@ -104,7 +108,7 @@ pub(in crate::report) fn disputed_trail(
     rows.truncate(MAX_ROWS);
     rows.order_by_key(|row| (row.event, row.rank != RowRank::Fault));
     // Advice on changing the workload does not help someone who is looking at a planted bug.
-    let profile = outcome.filter(|it| it.bug.is_none()).map(|it| it.profile);
+    let profile = outcome.filter(|run| run.bug.is_none()).map(|run| run.profile);
     let note = note(&explained.dispute, &copies, &name, profile);
     Some(Trail {
         value: disputed.map(|_| name.clone()),
@@ -123,12 +127,13 @@ fn names_fault(removal: &Row, fault: &Row) -> bool {
 
 /// Decides whether a violated history has to do with the failure, if that is another one.
 fn subject(run: &ParsedRun<'_, '_>, disputed: Option<&DisputedValue>, removals: &[Row]) -> TrailSubject {
-    let is_named = |it: &DisputedValue| {
-        it.is_distinctive && run.violation.is_some_and(|why| values::find(&why.witness, &it.value).is_some())
+    let is_named = |value: &DisputedValue| {
+        value.is_distinctive
+            && run.violation.is_some_and(|why| values::find(&why.witness, &value.value).is_some())
     };
     let is_related = run.past.explained.is_some()
         || disputed.is_some_and(is_named)
-        || removals.iter().any(|it| it.node == run.past.node);
+        || removals.iter().any(|row| row.node == run.past.node);
     if is_related { TrailSubject::Dispute } else { TrailSubject::UnrelatedDispute }
 }
 
@@ -158,8 +163,15 @@ fn choose<const N: usize>(groups: [RowGroup; N]) -> Vec<Row> {
 
 /// Returns the events of the rows that a later step may be an effect of.
 fn barriers(run: &ParsedRun<'_, '_>, operations: &[DisputedOp<'_>], duplications: &[Row]) -> BTreeSet<usize> {
-    let changes = run.spans.iter().filter(|it| it.what == SpanKind::Fault || it.is_leader).map(|it| it.first);
-    operations.iter().map(|it| &it.row).chain(duplications).map(|row| row.event).chain(changes).collect()
+    let changes =
+        run.spans.iter().filter(|span| span.what == SpanKind::Fault || span.is_leader).map(|span| span.first);
+    operations
+        .iter()
+        .map(|operation| &operation.row)
+        .chain(duplications)
+        .map(|row| row.event)
+        .chain(changes)
+        .collect()
 }
 
 /// Joins the consecutive steps of each server. A joined step appears earlier than it happened, so it must not pass
@@ -169,7 +181,7 @@ fn joined(run: &ParsedRun<'_, '_>, mut steps: Vec<Row>, barriers: &BTreeSet<usiz
     let mut rows: Vec<Row> = Vec::new();
     for step in steps {
         let may_pass_sender = run.trace.events[step.event].kind == EventKind::Deliver
-            && rows.last().is_some_and(|it| it.node != step.node);
+            && rows.last().is_some_and(|row| row.node != step.node);
         let continues = |row: &&mut Row| {
             row.rank.max(step.rank) != RowRank::Removal
                 && step.at.abs_diff(row.at) <= TOGETHER
@@ -189,8 +201,10 @@ fn joined(run: &ParsedRun<'_, '_>, mut steps: Vec<Row>, barriers: &BTreeSet<usiz
 }
 
 fn warning_near(logs: &[LogEntry], row: &Row) -> Option<String> {
-    let near = logs.iter().filter(|it| it.node == row.node && it.at.abs_diff(row.at) <= NEAR);
-    near.filter(|it| key_lines::tells_of_loss(it)).min_by_key(|it| it.at.abs_diff(row.at)).map(quoted)
+    let near = logs.iter().filter(|entry| entry.node == row.node && entry.at.abs_diff(row.at) <= NEAR);
+    near.filter(|entry| key_lines::tells_of_loss(entry))
+        .min_by_key(|entry| entry.at.abs_diff(row.at))
+        .map(quoted)
 }
 
 fn quoted(entry: &LogEntry) -> String {
@@ -203,21 +217,25 @@ impl<'a> AnomalyPeriod<'a> {
         operations: &[DisputedOp<'_>],
         steps: &[Row],
     ) -> Option<AnomalyPeriod<'a>> {
-        let has_wrong_read = operations.iter().any(|it| it.is_first_wrong);
-        let central = operations.iter().filter(|it| it.is_write || it.is_first_wrong || !has_wrong_read);
+        let has_wrong_read = operations.iter().any(|operation| operation.is_first_wrong);
+        let central = operations
+            .iter()
+            .filter(|operation| operation.is_write || operation.is_first_wrong || !has_wrong_read);
         let removals = steps.iter().filter(|row| row.rank == RowRank::Removal);
         // What makes a single operation wrong may go back to the first fault.
-        let start = central.clone().map(|it| it.span.first).min().filter(|_| central.clone().count() > 1);
-        let first_fault = run.spans.iter().find(|it| it.what == SpanKind::Fault).map(|it| it.first);
+        let start = central.clone().map(|operation| operation.span.first).min();
+        let start = if central.clone().count() > 1 { start } else { None };
+        let first_fault = run.spans.iter().find(|span| span.what == SpanKind::Fault).map(|span| span.first);
         Some(AnomalyPeriod {
             run,
-            events: start.or(first_fault).unwrap_or(0)..=central.clone().map(|it| it.row.event).max()?,
+            events: start.or(first_fault).unwrap_or(0)
+                ..=central.clone().map(|operation| operation.row.event).max()?,
             suspects: central
                 .clone()
-                .filter_map(|it| it.server)
-                .chain(removals.clone().map(|it| it.node))
+                .filter_map(|operation| operation.server)
+                .chain(removals.clone().map(|row| row.node))
                 .collect(),
-            moments: central.map(|it| it.row.at).chain(removals.map(|it| it.at)).collect(),
+            moments: central.map(|operation| operation.row.at).chain(removals.map(|row| row.at)).collect(),
         })
     }
 
@@ -234,27 +252,34 @@ impl<'a> AnomalyPeriod<'a> {
     fn faults(&self, servers: &BTreeSet<usize>) -> Vec<Row> {
         let run = self.run;
         let earlier =
-            run.spans.iter().filter(|it| it.what == SpanKind::Fault && it.first <= *self.events.end());
-        let is_over = |it: &Span| it.last.is_some_and(|last| last < *self.events.start());
-        let is_outage = |it: &Span| match run.trace.events[it.first].kind {
+            run.spans.iter().filter(|span| span.what == SpanKind::Fault && span.first <= *self.events.end());
+        let is_over = |span: &Span| span.last.is_some_and(|last| last < *self.events.start());
+        let is_outage = |span: &Span| match run.trace.events[span.first].kind {
             EventKind::Node => true,
-            EventKind::Note => it.last != Some(it.first),
-            _ => it.outage.is_some(),
+            EventKind::Note => span.last != Some(span.first),
+            _ => span.outage.is_some(),
         };
         // The state of a server at the write may stem from its last outage before it.
-        let last_outages = Vec::from_iter(self.suspects.iter().filter_map(|node| {
-            earlier.clone().rfind(|it| it.node == *node && is_over(it) && is_outage(it)).map(|it| it.first)
-        }));
-        let mut faults = Vec::from_iter(
-            earlier.filter(|it| run.is_reduced || !is_over(it) || last_outages.contains(&it.first)),
-        );
-        faults.order_by_key(|it| {
-            let is_related = self.suspects.contains(&it.node) || it.outage == Some(OutageKind::CutOff);
-            (!servers.contains(&it.node), is_over(it), !is_outage(it), !is_related, self.distance(it))
+        let last_outages: Vec<_> = self
+            .suspects
+            .iter()
+            .filter_map(|node| {
+                earlier
+                    .clone()
+                    .rfind(|span| span.node == *node && is_over(span) && is_outage(span))
+                    .map(|span| span.first)
+            })
+            .collect();
+        let mut faults: Vec<_> = earlier
+            .filter(|span| run.is_reduced || !is_over(span) || last_outages.contains(&span.first))
+            .collect();
+        faults.order_by_key(|span| {
+            let is_related = self.suspects.contains(&span.node) || span.outage == Some(OutageKind::CutOff);
+            (!servers.contains(&span.node), is_over(span), !is_outage(span), !is_related, self.distance(span))
         });
         let rows = faults
             .into_iter()
-            .map(|it| Row::new(run, it.first, it.node, RowRank::Fault, describe_fault(run, it)));
+            .map(|span| Row::new(run, span.first, span.node, RowRank::Fault, describe_fault(run, span)));
         let mut seen = BTreeSet::new();
         rows.filter(|row| seen.insert(row.text.clone())).collect()
     }
@@ -262,27 +287,32 @@ impl<'a> AnomalyPeriod<'a> {
     /// Names the server whose message came right before a row, since it may have given the order.
     fn last_sender(&self, row: &Row, servers: &BTreeSet<usize>) -> Option<String> {
         let ParsedRun { trace, messages, .. } = self.run;
-        let of_peers = messages.all.iter().filter(|it| {
-            it.to == row.node && it.from != it.to && servers.contains(&it.from) && has_content(it)
+        let of_peers = messages.all.iter().filter(|message| {
+            message.to == row.node
+                && message.from != message.to
+                && servers.contains(&message.from)
+                && has_content(message)
         });
-        let last = of_peers.filter(|it| it.arrived < Some(row.event)).max_by_key(|it| it.arrived)?;
-        let arrived = last.arrived.filter(|it| self.at(*it).abs_diff(row.at) <= TOGETHER)?;
-        let mut since = trace.events[arrived..].iter().take_while(|it| it.at <= row.at);
-        let was_stopped = since.any(|it| it.kind == EventKind::Node && it.node == row.node);
+        let last = of_peers
+            .filter(|message| message.arrived < Some(row.event))
+            .max_by_key(|message| message.arrived)?;
+        let arrived = last.arrived.filter(|event| self.at(*event).abs_diff(row.at) <= TOGETHER)?;
+        let mut since = trace.events[arrived..].iter().take_while(|event| event.at <= row.at);
+        let was_stopped = since.any(|event| event.kind == EventKind::Node && event.node == row.node);
         (!was_stopped).then(|| format!("right after a message from {}", trace.called(last.from)))
     }
 
     /// Returns the changes of the leader, beginning with the last one before the scene if it deposed a suspect.
     fn elections(&self) -> Vec<Row> {
-        let mut leaders =
-            Vec::from_iter(self.run.spans.iter().filter(|it| it.is_leader && it.first <= *self.events.end()));
+        let mut leaders: Vec<_> =
+            self.run.spans.iter().filter(|span| span.is_leader && span.first <= *self.events.end()).collect();
         leaders.dedup_by(|later, first| later.node == first.node && later.first < *self.events.start());
-        let earlier = leaders.partition_point(|it| it.first < *self.events.start());
+        let earlier = leaders.partition_point(|span| span.first < *self.events.start());
         let deposes_suspect = earlier > 1 && self.suspects.contains(&leaders[earlier - 2].node);
         leaders.drain(..earlier - usize::from(deposes_suspect));
-        leaders.order_by_key(|it| self.distance(it));
-        let row = |it: &Span| {
-            Row::new(self.run, it.first, it.node, RowRank::Mention, format!("is now the {}", it.text))
+        leaders.order_by_key(|span| self.distance(span));
+        let row = |span: &Span| {
+            Row::new(self.run, span.first, span.node, RowRank::Mention, format!("is now the {}", span.text))
         };
         leaders.into_iter().map(row).collect()
     }
@@ -290,25 +320,27 @@ impl<'a> AnomalyPeriod<'a> {
     fn log_lines(&self, logs: &[LogEntry]) -> Vec<Row> {
         let window =
             TimeWindow { first_fault: self.at(*self.events.start()), violation: self.at(*self.events.end()) };
-        let logs = &logs[..logs.partition_point(|it| it.event <= *self.events.end())];
-        let mut lines =
-            Vec::from_iter(key_lines::choose(logs, &[], window).into_iter().map(|index| &logs[index]));
+        let logs = &logs[..logs.partition_point(|entry| entry.event <= *self.events.end())];
+        let mut lines: Vec<_> =
+            key_lines::choose(logs, &[], window).into_iter().map(|index| &logs[index]).collect();
         // Of equal lines only one is chosen, but a loss matters on each suspect.
         for node in &self.suspects {
-            let loss = logs
-                .iter()
-                .rfind(|it| it.node == *node && self.events.contains(&it.event) && key_lines::names_loss(it));
-            lines.extend(loss.filter(|loss| lines.iter().all(|it| it.event != loss.event)));
+            let loss = logs.iter().rfind(|entry| {
+                entry.node == *node && self.events.contains(&entry.event) && key_lines::names_loss(entry)
+            });
+            lines.extend(loss.filter(|loss| lines.iter().all(|entry| entry.event != loss.event)));
         }
-        lines.order_by_key(|it| Reverse((key_lines::names_loss(it), self.suspects.contains(&it.node))));
-        let row = |it: &LogEntry| Row {
-            level: it.level,
+        lines.order_by_key(|entry| {
+            Reverse((key_lines::names_loss(entry), self.suspects.contains(&entry.node)))
+        });
+        let row = |entry: &LogEntry| Row {
+            level: entry.level,
             ..Row::new(
                 self.run,
-                it.event,
-                it.node,
-                if key_lines::tells_of_loss(it) { RowRank::Notable } else { RowRank::Mention },
-                quoted(it),
+                entry.event,
+                entry.node,
+                if key_lines::tells_of_loss(entry) { RowRank::Notable } else { RowRank::Mention },
+                quoted(entry),
             )
         };
         lines.into_iter().map(row).collect()
@@ -322,7 +354,7 @@ fn note(
     name: &str,
     profile: Option<StoryKind>,
 ) -> Option<String> {
-    if !dispute.disputed.as_ref().filter(|it| it.write.is_some())?.is_distinctive {
+    if !dispute.disputed.as_ref().filter(|value| value.write.is_some())?.is_distinctive {
         let setting = match profile? {
             StoryKind::StoryFile => "values = \"distinctive\" in [workload]",
             StoryKind::Linked | StoryKind::Executables => "Workload::distinctive_values()",

@@ -40,9 +40,12 @@ fn second_arrivals(
     copies: &ValueCopies<'_>,
     servers: &BTreeSet<usize>,
 ) -> SecondArrivals {
-    let mut arrivals =
-        Vec::from_iter(copies.messages.iter().filter(|it| servers.contains(&it.to) && it.from != it.to));
-    arrivals.order_by_key(|it| it.arrived);
+    let mut arrivals: Vec<_> = copies
+        .messages
+        .iter()
+        .filter(|message| servers.contains(&message.to) && message.from != message.to)
+        .collect();
+    arrivals.order_by_key(|message| message.arrived);
     let (mut requests, mut transfers) = (Vec::new(), Vec::new());
     let mut segments = BTreeSet::new();
     let mut counts = BTreeMap::<Option<usize>, usize>::new();
@@ -76,9 +79,9 @@ fn second_arrivals(
 fn second_writes(run: &ParsedRun<'_, '_>, copies: &ValueCopies<'_>) -> Vec<Row> {
     let mut nodes = BTreeSet::new();
     let usual = copies.files.first().map_or(1, |first| first.copies);
-    let files = copies.files.iter().filter(|it| it.copies > usual && nodes.insert(it.node));
+    let files = copies.files.iter().filter(|found| found.copies > usual && nodes.insert(found.node));
     let text = |file| format!("writes {} to {} a second time", copies.name, file_name(file));
-    files.map(|it| Row::new(run, it.event, it.node, RowRank::Notable, text(it))).collect()
+    files.map(|found| Row::new(run, found.event, found.node, RowRank::Notable, text(found))).collect()
 }
 
 /// Returns the last restart of each server that may have loaded the value twice, as from a snapshot and a log.
@@ -86,7 +89,7 @@ fn restarts_with_two_files(run: &ParsedRun<'_, '_>, copies: &ValueCopies<'_>) ->
     let mut rows = BTreeMap::new();
     for (event, it) in run.trace.of_kind(EventKind::Node).filter(|(event, _)| *event < run.past.end) {
         if run.trace.detail(event).what == "restart"
-            && let [one, other, ..] = Vec::from_iter(copies.files_at(it.node, event).into_values())[..]
+            && let [one, other, ..] = copies.files_at(it.node, event).into_values().collect::<Vec<_>>()[..]
         {
             let text =
                 format!("restarts with {} in both {} and {}", copies.name, file_name(one), file_name(other));

@@ -50,10 +50,10 @@ pub(in crate::report) fn ending_trail(
     }
     let mut nodes = servers(run);
     nodes.insert(failed);
-    let servers = Vec::from_iter(nodes.iter().map(|node| ServerRows::new(run, logs, *node, &nodes)));
+    let servers: Vec<_> = nodes.iter().map(|node| ServerRows::new(run, logs, *node, &nodes)).collect();
     let mut rows = faults(run, &nodes);
     rows.extend(small_faults(run));
-    let mut stops = Vec::from_iter(servers.iter().flat_map(ServerRows::stops));
+    let mut stops: Vec<_> = servers.iter().flat_map(ServerRows::stops).collect();
     stops.order_by_key(|stop| (Reverse(stop.weight), Reverse(stop.event)));
     rows.extend(stops.into_iter().take(STOPS).flat_map(|stop| stop.rows));
     for server in &servers {
@@ -80,35 +80,39 @@ pub(in crate::report) fn ending_trail(
 /// Returns the latest faults. Those of clients and of clocks come only if there is room.
 fn faults(run: &ParsedRun<'_, '_>, servers: &BTreeSet<usize>) -> Vec<Row> {
     let kind = |span: &Span| run.trace.events[span.first].kind;
-    let mut faults = Vec::from_iter(
-        run.spans.iter().rev().filter(|it| it.what == SpanKind::Fault && it.first <= run.past.end),
-    );
-    faults.order_by_key(|it| {
-        (!servers.contains(&it.node), kind(it) == EventKind::Clock, kind(it) == EventKind::Disk)
+    let mut faults: Vec<_> = run
+        .spans
+        .iter()
+        .rev()
+        .filter(|span| span.what == SpanKind::Fault && span.first <= run.past.end)
+        .collect();
+    faults.order_by_key(|span| {
+        (!servers.contains(&span.node), kind(span) == EventKind::Clock, kind(span) == EventKind::Disk)
     });
     let mut seen = BTreeSet::new();
     let rows = faults
         .into_iter()
-        .map(|it| Row::new(run, it.first, it.node, RowRank::Fault, describe_fault(run, it)));
+        .map(|span| Row::new(run, span.first, span.node, RowRank::Fault, describe_fault(run, span)));
     rows.filter(|row| seen.insert(row.text.clone())).take(FAULTS).collect()
 }
 
 fn small_faults(run: &ParsedRun<'_, '_>) -> impl Iterator<Item = Row> {
     let trace = run.trace;
-    let losses = run.messages.all.iter().filter(|it| it.is_accident()).map(|it| {
+    let losses = run.messages.all.iter().filter(|message| message.is_accident()).map(|lost| {
         Row::new(
             run,
-            it.sent,
-            it.from,
+            lost.sent,
+            lost.from,
             RowRank::Notable,
-            format!("a message to {} is lost", trace.called(it.to)),
+            format!("a message to {} is lost", trace.called(lost.to)),
         )
     });
-    let preemptions = trace.of_kind(EventKind::Thread).filter(|_| run.is_reduced).map(|(event, it)| {
-        Row::new(run, event, it.node, RowRank::Notable, trace.detail(event).message.into_owned())
+    let preemptions = trace.of_kind(EventKind::Thread).map(|(event, switch)| {
+        Row::new(run, event, switch.node, RowRank::Notable, trace.detail(event).message.into_owned())
     });
     let end = run.past.end;
-    let groups = [Vec::from_iter(losses.take(FEW + 1)), Vec::from_iter(preemptions.take(FEW + 1))];
+    let preemptions = if run.is_reduced { preemptions.take(FEW + 1).collect() } else { Vec::new() };
+    let groups = [losses.take(FEW + 1).collect(), preemptions];
     groups.into_iter().filter(|rows| rows.len() <= FEW).flatten().filter(move |row| row.event <= end)
 }
 
@@ -117,9 +121,13 @@ fn stack(run: &ParsedRun<'_, '_>) -> Option<String> {
     let ParsedRun { trace, past, .. } = run;
     let is_recent = |event: &usize| trace.events[*event].at + TOGETHER >= trace.events[past.end].at;
     let own = |kind| {
-        trace.of_kind(kind).filter(|(_, it)| it.node == past.node).map(|(event, _)| event).filter(is_recent)
+        trace
+            .of_kind(kind)
+            .filter(|(_, event)| event.node == past.node)
+            .map(|(event, _)| event)
+            .filter(is_recent)
     };
-    let stacks = Vec::from_iter(own(EventKind::Stack).filter(|event| *event < past.end));
+    let stacks: Vec<_> = own(EventKind::Stack).filter(|event| *event < past.end).collect();
     let last = *stacks.last()?;
     // A step runs one thread, so its system calls tell which of several stacks is meant.
     let call = own(EventKind::Syscall).find(|call| trace.events[*call].cause == trace.events[last].cause);

@@ -86,7 +86,7 @@ pub(super) fn trails(
     }
     let actions = actions(run, logs);
     let found = candidates.into_iter().filter_map(|value| follow(run, &actions, value));
-    let mut trails = Vec::from_iter(found.take(MAX_TRAILS));
+    let mut trails: Vec<_> = found.take(MAX_TRAILS).collect();
     if trails.is_empty() && is_of_client {
         let rows = rows(run, &actions, &[], &suspects::latest(run), None);
         trails.extend((!rows.is_empty()).then_some(Trail { rows, ..Trail::default() }));
@@ -98,10 +98,9 @@ pub(super) fn trails(
 /// answered any request from another node.
 pub(super) fn is_failure_of_client(run: &ParsedRun<'_, '_>, identities: &[FailureSignature]) -> bool {
     let serves = || {
-        run.messages
-            .all
-            .iter()
-            .any(|it| it.from == run.past.node && it.is_answer && it.role == SegmentRole::Data)
+        run.messages.all.iter().any(|message| {
+            message.from == run.past.node && message.is_answer && message.role == SegmentRole::Data
+        })
     };
     match identities.first() {
         Some(FailureSignature::Test { .. }) => true,
@@ -119,7 +118,7 @@ fn candidates<'a>(
 ) -> Vec<&'a str> {
     let witness = run.violation.map_or("", |violation| &violation.witness);
     let of_last_lines = || {
-        let lines = logs.iter().rev().filter(|it| it.node == run.past.node).take(LAST_LINES);
+        let lines = logs.iter().rev().filter(|entry| entry.node == run.past.node).take(LAST_LINES);
         lines.flat_map(|entry| values::of_assertion(&entry.message)).collect()
     };
     let of_identity = |identity: &'a FailureSignature| match identity {
@@ -160,7 +159,8 @@ fn candidates<'a>(
 /// the failing program's own log.
 fn follow(run: &ParsedRun<'_, '_>, actions: &[NodeOutput], value: &str) -> Option<Trail> {
     let failed = run.past.node;
-    let mut mentions = Vec::from_iter(actions.iter().filter(|it| values::find(&it.text, value).is_some()));
+    let mut mentions: Vec<_> =
+        actions.iter().filter(|action| values::find(&action.text, value).is_some()).collect();
     mentions.order_by_key(|action| action.event);
     // Drop the failing program's final log entries, which report the failure and so repeat the
     // headline.
@@ -170,10 +170,11 @@ fn follow(run: &ParsedRun<'_, '_>, actions: &[NodeOutput], value: &str) -> Optio
     }
     // Ignore the final reads when choosing which faults to suspect: they reveal that the value is
     // wrong, but not when it went wrong.
-    let is_read = |it: &&&NodeOutput| {
-        let is_listing =
-            |transfer: MessageTransfer| transfer.request.is_some() && values::has_sibling(&it.text, value);
-        it.transfer.is_some_and(|transfer| transfer.to == failed || is_listing(transfer))
+    let is_read = |action: &&&NodeOutput| {
+        let is_listing = |transfer: MessageTransfer| {
+            transfer.request.is_some() && values::has_sibling(&action.text, value)
+        };
+        action.transfer.is_some_and(|transfer| transfer.to == failed || is_listing(transfer))
     };
     let work = &mentions[..mentions.len() - mentions.iter().rev().take_while(is_read).count()];
     let suspects = suspects::of_value(run, actions, work, value);

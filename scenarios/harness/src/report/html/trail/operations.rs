@@ -32,10 +32,16 @@ pub(super) struct DisputedOp<'a> {
 
 /// Returns the nodes that are not only clients.
 pub(super) fn servers(run: &ParsedRun<'_, '_>) -> BTreeSet<usize> {
-    let mut servers = BTreeSet::from_iter(1..run.trace.nodes.len());
-    run.trace.of_kind(EventKind::Client).for_each(|(_, event)| _ = servers.remove(&event.node));
+    let mut servers: BTreeSet<_> = (1..run.trace.nodes.len()).collect();
+    for (_, event) in run.trace.of_kind(EventKind::Client) {
+        _ = servers.remove(&event.node);
+    }
     servers.extend(
-        run.messages.all.iter().filter(|it| it.is_answer && it.role == SegmentRole::Data).map(|it| it.from),
+        run.messages
+            .all
+            .iter()
+            .filter(|message| message.is_answer && message.role == SegmentRole::Data)
+            .map(|message| message.from),
     );
     servers
 }
@@ -49,26 +55,27 @@ pub(super) fn operations<'a>(
 ) -> Vec<DisputedOp<'a>> {
     let disputed = explained.dispute.disputed.as_ref();
     let span_of = |operation: usize| explained.spans.get(&operation).copied();
-    let write = disputed.and_then(|it| span_of(it.write?));
-    let readings = disputed.map_or(&[][..], |it| &it.reads);
-    let mut chosen = BTreeSet::from_iter(explained.contradiction.iter().rev().take(MAX_NAMED).copied());
-    let is_extra =
-        |it: &&ReadEvidence| it.is_first_wrong || !explained.dispute.named.operations.contains(&it.operation);
-    chosen.extend(readings.iter().filter(is_extra).filter_map(|it| span_of(it.operation)));
+    let write = disputed.and_then(|value| span_of(value.write?));
+    let readings = disputed.map_or(&[][..], |value| &value.reads);
+    let mut chosen: BTreeSet<_> = explained.contradiction.iter().rev().take(MAX_NAMED).copied().collect();
+    let is_extra = |reading: &&ReadEvidence| {
+        reading.is_first_wrong || !explained.dispute.named.operations.contains(&reading.operation)
+    };
+    chosen.extend(readings.iter().filter(is_extra).filter_map(|reading| span_of(reading.operation)));
     chosen.extend(write.into_iter().chain([explained.culprit]));
     let servers = servers(run);
     let operation = |index: usize| {
         let (span, is_write) = (&run.spans[index], write == Some(index));
-        let own = readings.iter().filter(|it| span_of(it.operation) == Some(index));
-        let reading = own.max_by_key(|it| it.is_first_wrong).filter(|_| !is_write);
-        let is_first_wrong = reading.is_some_and(|it| it.is_first_wrong);
+        let own = readings.iter().filter(|reading| span_of(reading.operation) == Some(index));
+        let reading = if is_write { None } else { own.max_by_key(|reading| reading.is_first_wrong) };
+        let is_first_wrong = reading.is_some_and(|reading| reading.is_first_wrong);
         let text = match reading {
-            Some(reading) => describe(reading, disputed.and_then(|it| it.key.as_deref()), name),
+            Some(reading) => describe(reading, disputed.and_then(|value| value.key.as_deref()), name),
             None => cut(&span.text, 110),
         };
         let reply = reply(run, span, servers.contains(&span.node));
-        let server = reply.map(|it| it.from).or_else(|| noted_server(run, span));
-        let end = span.last.filter(|_| span.answer != SpanEnd::Unknown).unwrap_or(span.first);
+        let server = reply.map(|message| message.from).or_else(|| noted_server(run, span));
+        let end = span.known_end().unwrap_or(span.first);
         let rank = if is_first_wrong || explained.contradiction.contains(&index) {
             RowRank::Contradiction
         } else {
@@ -76,11 +83,14 @@ pub(super) fn operations<'a>(
         };
         let mut row = Row::new(run, end, span.node, rank, explained.label(index) + &text);
         let decided = reply.map_or(end, |reply| reply.sent);
-        let by = server.map(|it| format!(" by {}{}", run.trace.called(it), role(run, it, decided)));
+        let by =
+            server.map(|server| format!(" by {}{}", run.trace.called(server), role(run, server, decided)));
         row.remarks.push(outcome(run, span, is_write) + &by.unwrap_or_default());
-        row.remarks.extend(
-            reply.filter(|_| is_write || is_first_wrong).and_then(|it| consulted(run, span, it, &servers)),
-        );
+        row.remarks.extend(if is_write || is_first_wrong {
+            reply.and_then(|message| consulted(run, span, message, &servers))
+        } else {
+            None
+        });
         if is_write && span.answer != SpanEnd::Unknown {
             row.remarks.extend(copies.census(decided, &servers));
         } else if is_first_wrong {
@@ -105,50 +115,58 @@ fn describe(reading: &ReadEvidence, key: Option<&str>, name: &str) -> String {
 
 /// Returns the server that has answered an operation, if that is certain.
 pub(in crate::report) fn answering_server(run: &ParsedRun<'_, '_>, span: &Span) -> Option<usize> {
-    reply(run, span, servers(run).contains(&span.node)).map(|it| it.from).or_else(|| noted_server(run, span))
+    reply(run, span, servers(run).contains(&span.node))
+        .map(|message| message.from)
+        .or_else(|| noted_server(run, span))
 }
 
 /// Returns the server that the client itself has noted. An embedded library answers without a message.
 fn noted_server(ParsedRun { trace, .. }: &ParsedRun<'_, '_>, span: &Span) -> Option<usize> {
-    let end = span.last.filter(|_| span.answer == SpanEnd::Returned)?;
-    let noted =
-        trace.events[..end].iter().rposition(|it| it.kind == EventKind::Answerer && it.node == span.node)?;
+    if span.answer != SpanEnd::Returned {
+        return None;
+    }
+    let end = span.last?;
+    let noted = trace.events[..end]
+        .iter()
+        .rposition(|event| event.kind == EventKind::Answerer && event.node == span.node)?;
     trace.node(&trace.detail(noted).value)
 }
 
 /// Returns the message that completed an operation, unless other traffic of the client's node makes that uncertain.
 fn reply<'a>(run: &'a ParsedRun<'_, '_>, span: &Span, is_on_server: bool) -> Option<&'a TracedMessage> {
-    let during = span.first..span.last.filter(|_| span.answer != SpanEnd::Unknown)?;
-    let arrivals = run.messages.all.iter().filter(|it| {
-        it.to == span.node && has_content(it) && it.arrived.is_some_and(|at| during.contains(&at))
+    let during = span.first..span.known_end()?;
+    let arrivals = run.messages.all.iter().filter(|message| {
+        message.to == span.node
+            && has_content(message)
+            && message.arrived.is_some_and(|at| during.contains(&at))
     });
-    let last = arrivals.clone().max_by_key(|it| it.arrived)?;
-    let overlaps = |it: &&Span| {
-        it.what == SpanKind::Operation
-            && it.node == span.node
-            && it.first < during.end
-            && it.last > Some(during.start)
+    let last = arrivals.clone().max_by_key(|message| message.arrived)?;
+    let overlaps = |other: &&Span| {
+        other.what == SpanKind::Operation
+            && other.node == span.node
+            && other.first < during.end
+            && other.last > Some(during.start)
     };
     let is_alone = run.spans.iter().filter(overlaps).count() == 1;
     let is_certain = if is_on_server {
         last.from == span.node
     } else {
-        is_alone || arrivals.clone().all(|it| it.from == last.from)
+        is_alone || arrivals.clone().all(|message| message.from == last.from)
     };
     is_certain.then(|| original(run, last))
 }
 
 /// Returns the first transmission of a segment, at which the server had already decided.
 fn original<'a>(run: &'a ParsedRun<'_, '_>, message: &'a TracedMessage) -> &'a TracedMessage {
-    let segment = |it: &TracedMessage| {
-        let detail = run.trace.detail(it.sent);
+    let segment = |message: &TracedMessage| {
+        let detail = run.trace.detail(message.sent);
         (detail.to_port, detail.seq)
     };
-    let is_same = |it: &&TracedMessage| {
-        it.role == SegmentRole::Data
-            && (it.from, it.to) == (message.from, message.to)
-            && it.sent < message.sent
-            && segment(it) == segment(message)
+    let is_same = |other: &&TracedMessage| {
+        other.role == SegmentRole::Data
+            && (other.from, other.to) == (message.from, message.to)
+            && other.sent < message.sent
+            && segment(other) == segment(message)
     };
     if message.role == SegmentRole::Resent {
         run.messages.all.iter().rfind(is_same).unwrap_or(message)
@@ -164,15 +182,20 @@ fn consulted(
     reply: &TracedMessage,
     servers: &BTreeSet<usize>,
 ) -> Option<String> {
-    let arrivals = run.messages.all.iter().filter(|it| {
-        it.to == reply.from
-            && has_content(it)
-            && it.arrived.is_some_and(|at| (span.first..reply.sent).contains(&at))
+    let arrivals = run.messages.all.iter().filter(|message| {
+        message.to == reply.from
+            && has_content(message)
+            && message.arrived.is_some_and(|at| (span.first..reply.sent).contains(&at))
     });
-    let request = arrivals.clone().filter(|it| it.from == span.node).filter_map(|it| it.arrived).min()?;
-    let peers =
-        arrivals.filter(|it| it.from != it.to && servers.contains(&it.from) && it.arrived > Some(request));
-    let peers = Vec::from_iter(peers.map(|it| run.trace.called(it.from)));
+    let request = arrivals
+        .clone()
+        .filter(|message| message.from == span.node)
+        .filter_map(|message| message.arrived)
+        .min()?;
+    let peers = arrivals.filter(|message| {
+        message.from != message.to && servers.contains(&message.from) && message.arrived > Some(request)
+    });
+    let peers: Vec<_> = peers.map(|message| run.trace.called(message.from)).collect();
     let peers = if peers.is_empty() { "no other server".to_owned() } else { list(&peers) };
     (servers.len() > 1).then(|| format!("since the request it had heard from {peers}"))
 }
@@ -202,13 +225,13 @@ fn role(run: &ParsedRun<'_, '_>, server: usize, event: usize) -> &'static str {
         let name = run.trace.called(node).to_string();
         Some(name.strip_suffix(char::is_numeric)?.trim_end_matches(char::is_numeric).to_owned())
     };
-    let leaders = run.spans.iter().rev().filter(|it| it.is_leader && it.first < event);
-    let mut leaders = leaders.filter(|it| group(it.node).zip(group(server)).is_none_or(|(a, b)| a == b));
+    let leaders = run.spans.iter().rev().filter(|span| span.is_leader && span.first < event);
+    let mut leaders = leaders.filter(|span| group(span.node).zip(group(server)).is_none_or(|(a, b)| a == b));
     let Some(latest) = leaders.next() else { return "" };
     if latest.node == server && latest.last.is_none_or(|last| last > event) {
         ", the latest leader"
     } else if latest.node == server
-        || leaders.find(|it| it.node != latest.node).is_some_and(|it| it.node == server)
+        || leaders.find(|span| span.node != latest.node).is_some_and(|span| span.node == server)
     {
         ", the previous leader"
     } else {

@@ -84,12 +84,13 @@ pub(super) fn rows(
         let is_same = |other: &&&NodeOutput| {
             other.node == mention.node
                 && other.text == mention.text
-                && other.transfer.map(|it| it.to) == row.to
+                && other.transfer.map(|transfer| transfer.to) == row.to
         };
         let earlier = mentions[..index].iter().filter(is_same).count();
         let total = mentions.iter().filter(is_same).count();
         let request = mention.transfer.and_then(|transfer| transfer.request);
-        let is_echo = request.zip(value).is_some_and(|(it, value)| find(&actions[it].text, value).is_some());
+        let is_echo =
+            request.zip(value).is_some_and(|(action, value)| find(&actions[action].text, value).is_some());
         row.rank = match earlier {
             _ if index == 0 || index + 1 == mentions.len() => RowRank::Notable,
             2.. => RowRank::Repetition,
@@ -111,7 +112,9 @@ pub(super) fn rows(
     // Add errors that a node logged just after mentioning the value. They are probably related,
     // although a stack trace rarely contains the value itself.
     let mut errors = BTreeSet::new();
-    for error in actions.iter().filter(|it| it.level >= LogLevel::Error && it.node != run.past.node) {
+    for error in
+        actions.iter().filter(|action| action.level >= LogLevel::Error && action.node != run.past.node)
+    {
         let is_near = |event: usize| event < error.event && at(error.event).abs_diff(at(event)) <= ERROR_GAP;
         if mentions.iter().any(|mention| mention.node == error.node && is_near(mention.event))
             && errors.insert(&error.text)
@@ -121,7 +124,7 @@ pub(super) fn rows(
     }
     for SuspectedFault { fault, node, .. } in suspects {
         let before = |action: &&NodeOutput| action.event_on(*node).filter(|event| *event < fault.first);
-        let steps = actions.iter().filter(|it| it.text.len() >= MIN_STEP && before(it).is_some());
+        let steps = actions.iter().filter(|action| action.text.len() >= MIN_STEP && before(action).is_some());
         if let Some(step) = steps.max_by_key(before) {
             let row = rows.entry(step.event).or_insert_with(|| Row::of(run, step, value));
             row.rank = RowRank::LastStep;
@@ -133,10 +136,12 @@ pub(super) fn rows(
             NodeOutput { event: fault.first, node: fault.node, text, level: LogLevel::Info, transfer: None };
         rows.insert(fault.first, Row { rank: RowRank::Fault, ..Row::of(run, &action, None) });
     }
-    let mut rows = Vec::from_iter(rows.into_values());
-    let distance = |row: &Row| suspects.iter().map(|it| at(it.fault.first).abs_diff(row.at)).min();
+    let mut rows: Vec<_> = rows.into_values().collect();
+    let distance = |row: &Row| suspects.iter().map(|suspect| at(suspect.fault.first).abs_diff(row.at)).min();
     rows.order_by_key(|row| (Reverse(row.rank), distance(row)));
-    rows.iter_mut().take(SHOWN).for_each(|row| row.is_shown = true);
+    for row in rows.iter_mut().take(SHOWN) {
+        row.is_shown = true;
+    }
     rows.order_by_key(|row| row.event);
     rows
 }
@@ -175,7 +180,7 @@ impl Row {
         });
         Row {
             to: action.transfer.map(|transfer| transfer.to),
-            remarks: Vec::from_iter(fate),
+            remarks: fate.into_iter().collect(),
             level: action.level,
             ..Row::new(run, action.event, action.node, RowRank::Mention, excerpt(&action.text, value))
         }
@@ -185,8 +190,10 @@ impl Row {
 /// Shortens `text` for display, keeping its beginning and the part that contains `value`.
 fn excerpt(text: &str, value: Option<&str>) -> String {
     let lead = &text[..value.and_then(|value| find(text, value)).unwrap_or(0)];
-    match lead.char_indices().nth_back(MAX_LEAD / 4).filter(|_| lead.chars().count() > MAX_LEAD) {
-        Some((start, _)) => format!("{} {}", cut(lead, MAX_LEAD / 2), cut(&text[start..], MAX_TEXT)),
-        None => cut(text, MAX_TEXT),
+    match lead.char_indices().nth_back(MAX_LEAD / 4) {
+        Some((start, _)) if lead.chars().count() > MAX_LEAD => {
+            format!("{} {}", cut(lead, MAX_LEAD / 2), cut(&text[start..], MAX_TEXT))
+        }
+        _ => cut(text, MAX_TEXT),
     }
 }

@@ -59,10 +59,10 @@ impl<'a> ServerRows<'a> {
         node: usize,
         servers: &BTreeSet<usize>,
     ) -> ServerRows<'a> {
-        let is_with_peer = |it: &&TracedMessage| {
-            matches!(it.role, SegmentRole::Data | SegmentRole::Resent)
-                && (it.from == node) != (it.to == node)
-                && servers.is_superset(&[it.from, it.to].into())
+        let is_with_peer = |message: &&TracedMessage| {
+            matches!(message.role, SegmentRole::Data | SegmentRole::Resent)
+                && (message.from == node) != (message.to == node)
+                && servers.is_superset(&[message.from, message.to].into())
         };
         ServerRows {
             run,
@@ -70,7 +70,7 @@ impl<'a> ServerRows<'a> {
             files: FileActivity::of(run.trace, node, run.past.end),
             logs: logs
                 .iter()
-                .filter(|it| it.node == node && it.event < run.past.end && !it.is_shown_elsewhere)
+                .filter(|entry| entry.node == node && entry.event < run.past.end && !entry.is_shown_elsewhere)
                 .collect(),
             messages: run.messages.all.iter().filter(is_with_peer).collect(),
         }
@@ -78,8 +78,8 @@ impl<'a> ServerRows<'a> {
 
     /// Returns the last log lines before an event. Of consecutive lines that differ only in numbers, the last counts.
     pub(super) fn last_lines(&self, before: usize, count: usize) -> Vec<Row> {
-        let mut lines = Vec::from_iter(self.logs.iter().rev().filter(|it| it.event < before));
-        lines.dedup_by_key(|it| it.message.replace(char::is_numeric, ""));
+        let mut lines: Vec<_> = self.logs.iter().rev().filter(|entry| entry.event < before).collect();
+        lines.dedup_by_key(|entry| entry.message.replace(char::is_numeric, ""));
         lines.into_iter().take(count).map(|entry| self.log_row(entry)).collect()
     }
 
@@ -87,19 +87,19 @@ impl<'a> ServerRows<'a> {
     pub(super) fn steps_before_failure(&self) -> Vec<Row> {
         let end = self.run.past.end;
         let life = self.start_before(end)..end;
-        let reads = self.files.suspect_reads(self.run.violation.map_or("", |it| &it.witness));
+        let reads = self.files.suspect_reads(self.run.violation.map_or("", |violation| &violation.witness));
         let mut rows = if reads.is_empty() { self.last_changes(&life) } else { Vec::new() };
         for read in reads {
             let changes =
                 self.files.history(&read.path, read.event).into_iter().chain(self.files.last_discard(read));
-            rows.extend(changes.chain([read]).filter_map(|it| self.disk_row(it)));
+            rows.extend(changes.chain([read]).filter_map(|operation| self.disk_row(operation)));
         }
         rows.extend(self.last_exchange(&life));
         rows.extend(self.last_arrival(&life));
         rows.extend(self.last_answer(&life));
         // What it has written in a partition may be unknown to the others.
-        let is_cut = |it: &&Span| {
-            it.node == self.node && it.outage == Some(OutageKind::CutOff) && life.contains(&it.first)
+        let is_cut = |span: &&Span| {
+            span.node == self.node && span.outage == Some(OutageKind::CutOff) && life.contains(&span.first)
         };
         if let Some(partition) = self.run.spans.iter().rfind(is_cut) {
             rows.extend(self.last_changes(&(partition.first..partition.last.unwrap_or(end))));
@@ -109,25 +109,26 @@ impl<'a> ServerRows<'a> {
 
     /// Returns the last operation that the server has answered, if it is among the last ones of all.
     fn last_answer(&self, events: &Range<usize>) -> Option<Row> {
-        let has_returned =
-            |it: &&Span| it.answer == SpanEnd::Returned && it.last.is_some_and(|at| events.contains(&at));
-        let mut returned = Vec::from_iter(self.run.spans.iter().filter(has_returned));
-        returned.order_by_key(|it| it.last);
+        let has_returned = |span: &&Span| {
+            span.answer == SpanEnd::Returned && span.last.is_some_and(|at| events.contains(&at))
+        };
+        let mut returned: Vec<_> = self.run.spans.iter().filter(has_returned).collect();
+        returned.order_by_key(|span| span.last);
         let last = returned
             .into_iter()
             .rev()
             .take(LAST_ANSWERS)
-            .find(|it| answering_server(self.run, it) == Some(self.node))?;
+            .find(|span| answering_server(self.run, span) == Some(self.node))?;
         let (server, called) = (self.run.trace.called(self.node), time(self.at(last.first)));
         let row = Row::new(self.run, last.last?, last.node, RowRank::Operation, cut(&last.text, 80));
         Some(Row { remarks: vec![format!("called at {called}, answered by {server}")], ..row })
     }
 
     pub(super) fn stops(&self) -> Vec<ServerStop> {
-        let is_stop = |it: &&Span| {
-            it.node == self.node
-                && self.at(it.first) < self.at(self.run.past.end)
-                && (it.outage == Some(OutageKind::Down) || it.what == SpanKind::Exit)
+        let is_stop = |span: &&Span| {
+            span.node == self.node
+                && self.at(span.first) < self.at(self.run.past.end)
+                && (span.outage == Some(OutageKind::Down) || span.what == SpanKind::Exit)
         };
         self.run
             .spans
@@ -148,8 +149,8 @@ impl<'a> ServerRows<'a> {
         let changes = self.last_changes(&life);
         let is_interrupted = changes.first().is_some_and(|last| last.at + WORK / 10 >= self.at(event));
         let losses = self.losses(event..restart);
-        let recovery = Vec::from_iter(self.logs.iter().filter(|it| next_life.contains(&it.event)));
-        let complaint = recovery.iter().take(10 * FIRST_LINES).position(|it| tells_of_loss(it));
+        let recovery: Vec<_> = self.logs.iter().filter(|entry| next_life.contains(&entry.event)).collect();
+        let complaint = recovery.iter().take(10 * FIRST_LINES).position(|entry| tells_of_loss(entry));
         let is_failing = self.node == self.run.past.node;
         let is_last = next_life.end >= self.run.past.end;
         let signs = [is_interrupted, !losses.is_empty(), complaint.is_some(), is_failing, is_last];
@@ -168,7 +169,10 @@ impl<'a> ServerRows<'a> {
         rows.push(self.row(restart, RowRank::Step, "restarts".to_owned()));
         let lines = &recovery[complaint.unwrap_or(0)..];
         rows.extend(
-            lines.iter().take(if complaint.is_some() { FIRST_LINES } else { 1 }).map(|it| self.log_row(it)),
+            lines
+                .iter()
+                .take(if complaint.is_some() { FIRST_LINES } else { 1 })
+                .map(|entry| self.log_row(entry)),
         );
         // What a server writes after a complaint is its attempt at a repair.
         if let (Some(_), [first, second, ..]) = (complaint, lines) {
@@ -181,20 +185,22 @@ impl<'a> ServerRows<'a> {
     fn losses(&self, downtime: Range<usize>) -> Vec<Row> {
         let trace = self.run.trace;
         let mut rows = Vec::new();
-        for event in downtime
-            .filter(|it| trace.events[*it].kind == EventKind::Disk && trace.events[*it].node == self.node)
-        {
+        for event in downtime.filter(|event| {
+            trace.events[*event].kind == EventKind::Disk && trace.events[*event].node == self.node
+        }) {
             let detail = trace.detail(event);
             // Each line begins with the path of a file.
-            let lines = detail
-                .message
-                .lines()
-                .filter(|_| detail.op == "power_loss")
-                .filter_map(|it| it.split_once(' '));
+            let losses = if detail.op == "power_loss" { &*detail.message } else { "" };
+            let lines = losses.lines().filter_map(|loss| loss.split_once(' '));
             for (path, loss) in lines.filter(|(path, _)| self.files.is_read_after(path, event)).take(LOSSES) {
                 let text = format!("power loss: {path} {}", cut(&without_hex(loss), 160));
                 rows.push(self.row(event, RowRank::Removal, text.replace(FOLDER, " ")));
-                rows.extend(self.files.history(path, event).into_iter().filter_map(|it| self.disk_row(it)));
+                rows.extend(
+                    self.files
+                        .history(path, event)
+                        .into_iter()
+                        .filter_map(|operation| self.disk_row(operation)),
+                );
             }
         }
         rows
@@ -202,27 +208,25 @@ impl<'a> ServerRows<'a> {
 
     /// Returns the last piece of work on the disk, the latest operation first.
     fn last_changes(&self, events: &Range<usize>) -> Vec<Row> {
-        let changes = self
-            .files
-            .0
-            .iter()
-            .rev()
-            .filter(|it| events.contains(&it.event) && it.effect != FileEffect::Reads);
-        let mut rows = Vec::from_iter(changes.filter_map(|it| self.disk_row(it)).take(OPERATIONS));
+        let changes =
+            self.files.0.iter().rev().filter(|operation| {
+                events.contains(&operation.event) && operation.effect != FileEffect::Reads
+            });
+        let mut rows: Vec<_> =
+            changes.filter_map(|operation| self.disk_row(operation)).take(OPERATIONS).collect();
         let end = rows.first().map_or(0, |last| last.at);
         // On a slow disk the work takes longer, but the server is silent meanwhile.
-        let sent = self
-            .messages
-            .iter()
-            .rfind(|it| it.from == self.node && it.role == SegmentRole::Data && it.sent < events.end);
-        rows.retain(|row| row.at + WORK >= end || sent.is_some_and(|it| it.sent < row.event));
+        let sent = self.messages.iter().rfind(|message| {
+            message.from == self.node && message.role == SegmentRole::Data && message.sent < events.end
+        });
+        rows.retain(|row| row.at + WORK >= end || sent.is_some_and(|message| message.sent < row.event));
         rows
     }
 
     /// Returns the last message to another server, and the one that it probably answers.
     fn last_exchange(&self, events: &Range<usize>) -> Vec<Row> {
-        let is_sent = |it: &&&TracedMessage| {
-            it.from == self.node && it.role == SegmentRole::Data && events.contains(&it.sent)
+        let is_sent = |message: &&&TracedMessage| {
+            message.from == self.node && message.role == SegmentRole::Data && events.contains(&message.sent)
         };
         let Some(last) = self.messages.iter().rfind(is_sent) else { return Vec::new() };
         let text = format!("sends {} to {}", self.content(last), self.run.trace.called(last.to));
@@ -232,11 +236,10 @@ impl<'a> ServerRows<'a> {
 
     /// Returns the message that arrived right before the end of these events.
     fn last_arrival(&self, events: &Range<usize>) -> Option<Row> {
-        let arrivals = self
-            .messages
-            .iter()
-            .filter(|it| it.to == self.node && it.arrived.is_some_and(|at| events.contains(&at)));
-        let last = arrivals.max_by_key(|it| it.arrived)?;
+        let arrivals = self.messages.iter().filter(|message| {
+            message.to == self.node && message.arrived.is_some_and(|at| events.contains(&at))
+        });
+        let last = arrivals.max_by_key(|message| message.arrived)?;
         let text = format!("receives {} from {}", self.content(last), self.run.trace.called(last.from));
         Some(self.row(last.arrived?, RowRank::Step, text)).filter(|row| row.at + WORK >= self.at(events.end))
     }
@@ -250,8 +253,10 @@ impl<'a> ServerRows<'a> {
 
     fn starts(&self) -> impl Iterator<Item = usize> {
         let trace = self.run.trace;
-        let own =
-            trace.of_kind(EventKind::Node).filter(|(_, it)| it.node == self.node).map(|(event, _)| event);
+        let own = trace
+            .of_kind(EventKind::Node)
+            .filter(|(_, event)| event.node == self.node)
+            .map(|(event, _)| event);
         own.filter(|event| matches!(&*trace.detail(*event).what, "start" | "restart"))
     }
 

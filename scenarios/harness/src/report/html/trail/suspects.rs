@@ -88,7 +88,7 @@ pub(super) fn of_value<'a>(
     let at = |event: usize| run.trace.events[event].at;
     // Closeness is 1 right after the node mentions the value, and 0.5 one second later.
     let closeness = |node: usize, event: usize| {
-        let current = work.iter().filter(|it| it.node == node && it.events.contains(&event));
+        let current = work.iter().filter(|period| period.node == node && period.events.contains(&event));
         let start = current.map(|work| work.events.start).max();
         start.map_or(0.0, |start| 1.0 / (1.0 + at(event).saturating_sub(at(start)) as f64 / 1e9))
     };
@@ -102,8 +102,10 @@ pub(super) fn of_value<'a>(
         };
         let mut suspect =
             SuspectedFault { fault, node: fault.node, score: weight * closeness(fault.node, fault.first) };
-        let is_its = |it: &&BlockedMessage| {
-            fault.outage == Some(it.outage) && it.ends.contains(&fault.node) && during.contains(&it.event)
+        let is_its = |message: &&BlockedMessage| {
+            fault.outage == Some(message.outage)
+                && message.ends.contains(&fault.node)
+                && during.contains(&message.event)
         };
         for &BlockedMessage { ends, event, .. } in blocked.iter().filter(is_its) {
             for node in ends {
@@ -114,12 +116,12 @@ pub(super) fn of_value<'a>(
                 }
             }
         }
-        let coincides = mentions.iter().any(|it| it.event <= *during.end())
-            && mentions.iter().any(|it| it.event >= fault.first);
+        let coincides = mentions.iter().any(|action| action.event <= *during.end())
+            && mentions.iter().any(|action| action.event >= fault.first);
         // Also suspect any later crash of a node that handled the value, since a crash can lose
         // data that was stored long before.
         let may_lose = fault.outage == Some(OutageKind::Down)
-            && work.iter().any(|it| it.node == fault.node && it.events.start < fault.first);
+            && work.iter().any(|period| period.node == fault.node && period.events.start < fault.first);
         suspect.score += COINCIDES * f64::from(coincides || may_lose);
         // In a shrunk run, raise every fault's score, since the failure probably needs all that
         // remain.
@@ -148,14 +150,15 @@ fn work(
     value: &str,
 ) -> Vec<ProcessingPeriod> {
     let events = &run.trace.events;
-    let siblings = Vec::from_iter(actions.iter().filter(|action| has_sibling(&action.text, value)));
+    let siblings: Vec<_> = actions.iter().filter(|action| has_sibling(&action.text, value)).collect();
     let mut all = Vec::new();
     for node in 0..run.trace.nodes.len() {
-        let stops = faults(run).filter(|it| it.node == node && it.outage == Some(OutageKind::Down));
+        let stops = faults(run).filter(|span| span.node == node && span.outage == Some(OutageKind::Down));
         let turns = siblings.iter().filter_map(|action| action.event_on(node));
-        let ends = BTreeSet::from_iter(turns.chain(stops.map(|fault| fault.first + 1)));
+        let ends: BTreeSet<_> = turns.chain(stops.map(|fault| fault.first + 1)).collect();
         for start in mentions.iter().filter_map(|mention| mention.event_on(node)) {
-            let expiry = events.partition_point(|it| it.at.saturating_sub(events[start].at) <= MAX_WORK);
+            let expiry =
+                events.partition_point(|event| event.at.saturating_sub(events[start].at) <= MAX_WORK);
             let end = ends.range(start + 1..).next().map_or(expiry, |end| expiry.min(*end));
             all.push(ProcessingPeriod { node, events: start..end });
         }

@@ -139,7 +139,9 @@ fn lists(text: &str) -> Vec<Vec<&str>> {
     for (at, bracket) in text.match_indices(['[', '{', ']', '}']) {
         if matches!(bracket, "[" | "{") {
             open.push(at + 1);
-        } else if let Some(start) = open.pop().filter(|_| open.is_empty()) {
+        } else if let Some(start) = open.pop()
+            && open.is_empty()
+        {
             let content = &text[start..at];
             // Split at spaces if there are no commas or quotes, because Go prints slices as
             // `[a b c]`.

@@ -136,8 +136,8 @@ impl ClientTracker {
     /// Describes the clients that have not finished, with what each waits for.
     fn unfinished(&self) -> String {
         let programs = self.unfinished_programs();
-        let mut names =
-            Vec::from_iter(self.state.borrow().unfinished_clients().map(|client| client.name.clone()));
+        let mut names: Vec<_> =
+            self.state.borrow().unfinished_clients().map(|client| client.name.clone()).collect();
         names.extend(programs.iter().map(|node| self.world.name(*node)));
         let mut text = self.describe_waits(&names);
         if !programs.is_empty() {

@@ -74,7 +74,8 @@ pub(crate) struct CollectedEvidence {
 
 impl EvidenceState {
     fn add(&mut self, failures: Vec<Failure>) {
-        self.failures.extend(failures.into_iter().filter(|it| self.signatures.insert(it.identity.key())));
+        self.failures
+            .extend(failures.into_iter().filter(|failure| self.signatures.insert(failure.identity.key())));
         assert!(self.failures.len() <= self.signatures.len(), "each failure has its own signature");
     }
 

@@ -43,25 +43,25 @@ impl RunEvidence {
         let now = self.world.now();
         let state = &mut *self.state.borrow_mut();
         let processes = &mut state.collected.facts.processes;
-        for process in processes.iter_mut().filter(|it| it.is_running()) {
+        for process in processes.iter_mut().filter(|process| process.is_running()) {
             let start = process.current_start(now);
             start.lasted = now - start.at;
         }
-        let failing = Vec::from_iter(processes.iter().filter(|it| keeps_failing(it)));
+        let failing: Vec<_> = processes.iter().filter(|process| keeps_failing(process)).collect();
         let mut suspects = Vec::new();
         for (index, process) in processes.iter().enumerate() {
-            let is_explained = failing.iter().any(|it| {
-                process.subject == ProcessKind::Client || it.identity_role == process.identity_role
+            let is_explained = failing.iter().any(|other| {
+                process.subject == ProcessKind::Client || other.identity_role == process.identity_role
             });
             let error = if keeps_failing(process) {
                 process.last_exit_message()
             } else if stuck.contains(&process.name) && !is_explained {
-                let of_exit = || process.last_exit_message().filter(|_| !process.is_running());
+                let of_exit = || if process.is_running() { None } else { process.last_exit_message() };
                 state.last_errors.get(&index).and_then(|read| read()).or_else(of_exit)
             } else {
                 continue;
             };
-            let last_line = process.last_exit_line().filter(|_| keeps_failing(process));
+            let last_line = if keeps_failing(process) { process.last_exit_line() } else { None };
             suspects.push(StuckProcess { role: process.identity_role.clone(), error, last_line });
         }
         suspects
@@ -81,9 +81,12 @@ fn failures(claim: &str, witness: String, suspects: Vec<StuckProcess>) -> Vec<Fa
     if suspects.is_empty() {
         return vec![failure];
     }
-    let has_error = |role: &str| suspects.iter().any(|it| it.role == role && it.error.is_some());
-    let telling = suspects.iter().filter(|it| it.error.is_some() || !has_error(&it.role));
+    let has_error =
+        |role: &str| suspects.iter().any(|suspect| suspect.role == role && suspect.error.is_some());
+    let telling = suspects.iter().filter(|suspect| suspect.error.is_some() || !has_error(&suspect.role));
     telling
-        .map(|it| failure.clone().stuck(&it.role, it.error.clone()).after_line(it.last_line.clone()))
+        .map(|suspect| {
+            failure.clone().stuck(&suspect.role, suspect.error.clone()).after_line(suspect.last_line.clone())
+        })
         .collect()
 }

@@ -106,7 +106,7 @@ impl FaultControl {
     pub(crate) fn next_fault_change(&self) -> impl Future<Output = ()> + use<> {
         let (listener, changed) = futures::channel::oneshot::channel();
         self.with(|storm| {
-            storm.progress.listeners.retain(|it| !it.is_canceled());
+            storm.progress.listeners.retain(|sender| !sender.is_canceled());
             storm.progress.listeners.push(listener)
         });
         changed.map(drop)

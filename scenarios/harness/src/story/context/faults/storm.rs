@@ -36,9 +36,9 @@ impl FaultControl {
     ) -> LocalBoxFuture<'a, ()> {
         Box::pin(async move {
             let (world, topology) = (self.world, &self.topology(servers, clients));
-            let has_workload = self.with(|it| it.has_workload);
-            let checks_progress = self.with(|it| it.progress.is_checked);
-            let actions = &self.with(|it| Vec::from_iter(it.actions.all.keys().cloned()));
+            let has_workload = self.with(|state| state.has_workload);
+            let checks_progress = self.with(|state| state.progress.is_checked);
+            let actions = &self.with(|state| state.actions.all.keys().cloned().collect::<Vec<_>>());
             let context = PlanInputs { world, weather, topology, actions, has_workload, checks_progress };
             self.with(|storm| storm.record.enabled.extend(Kind::all().filter(|kind| weather.has(*kind))));
             let plan = self.plan(&context, dependencies);
@@ -63,7 +63,7 @@ impl FaultControl {
         }
         let final_restart = FinalRestart::draw(context, rules.strategy);
         if !self.setup.story.edition.has_fault_strategies
-            && !topology.servers.iter().any(|it| world.is_executable(*it))
+            && !topology.servers.iter().any(|node| world.is_executable(*node))
         {
             let mut plan = StormPlan::without_strategy(context);
             plan.script.final_restart = final_restart;
@@ -72,13 +72,13 @@ impl FaultControl {
         // A finding makes these draws too, because some of its tries copy them.
         let mut plan = StormPlan::for_dependencies(context, rules.strategy, dependencies)
             .unwrap_or_else(|| StormPlan::with_strategy(context, rules.strategy));
-        plan.script.final_restart = final_restart.filter(|_| !plan.script.has_own_length);
+        plan.script.final_restart = if plan.script.has_own_length { None } else { final_restart };
         let number = self.with(|storm| storm.record.scripts.len());
         if let Some(script) = rules.scripts.get(number) {
             plan = StormPlan::of_script(script.clone(), weather);
         }
         if let Some(mut faults) = rules.steps.clone() {
-            faults.retain(|it| it.storm == number && weather.may_repeat(it.kind));
+            faults.retain(|fault| fault.storm == number && weather.may_repeat(fault.kind));
             rules.stretch.inspect(|by| stretch(&mut faults, *by, plan.script.lasts));
             let servers = (*topology).clone().sparing(*world, &plan.script.spared).servers;
             plan.repeat(faults, &servers);
@@ -97,7 +97,11 @@ impl FaultControl {
     }
 
     fn topology(&self, servers: &[NodeId], clients: &[NodeId]) -> Topology {
-        Topology { servers: servers.into(), clients: clients.into(), ..self.with(|it| it.topology.clone()) }
+        Topology {
+            servers: servers.into(),
+            clients: clients.into(),
+            ..self.with(|state| state.topology.clone())
+        }
     }
 
     fn injector(&self, topology: Topology) -> Injector {
