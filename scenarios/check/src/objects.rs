@@ -226,11 +226,7 @@ impl CheckSpec {
                     remarks: self.hints(model, imported, &counterexample),
                     lost_writes: checker::describe_lost_writes(model, history, counterexample.culprit),
                     counterexample: Some(counterexample.clone()),
-                    entries: if self.has_final_reads {
-                        IndexedOp::all_of(model, history)
-                    } else {
-                        Vec::new()
-                    },
+                    entries: IndexedOp::all_of(model, if self.has_final_reads { history } else { &[] }),
                     key: counterexample.key,
                     minimal: Some(counterexample.minimal),
                     lines: counterexample.operations.iter().map(|index| recorded.lines[*index]).collect(),

@@ -178,7 +178,7 @@ pub(crate) mod tests {
     use super::*;
 
     impl Mutant {
-        /// Returns a mutant on a line of `a.rs`.
+        /// Returns a mutant on a line of a fixed file.
         pub(crate) fn at(number: u32, line: usize, operator: &'static str) -> Mutant {
             let (file, function) = ("a.rs".to_owned(), "f".to_owned());
             Mutant {

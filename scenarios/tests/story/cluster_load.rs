@@ -1,4 +1,4 @@
-//! Tests the sprints and volleys of cluster tests, their final reads, and the graceful stop of embedded libraries.
+//! Tests the spikes and contention of cluster tests, their final reads, and the graceful stop of embedded libraries.
 #![expect(clippy::disallowed_methods, reason = "an embedded library runs on tokio")]
 
 use std::cell::{Cell, RefCell};
@@ -55,7 +55,7 @@ async fn flood(stage: Stage) {
 }
 
 #[test]
-fn most_seeds_have_a_sprint() {
+fn most_seeds_have_a_spike() {
     assert!(campaign("flood", &["--bug=default-pause"])["safety_violated"].as_u64() >= Some(10));
 }
 
@@ -76,11 +76,11 @@ async fn streak(stage: Stage) {
 }
 
 #[test]
-fn a_sprint_stays_with_a_server_that_answers() {
+fn a_spike_stays_with_a_server_that_answers() {
     assert!(campaign("streak", &["--bug=overloaded"])["safety_violated"].as_u64() >= Some(8));
 }
 
-/// With the bug, ten microseconds pass between the comparison and the write. The set pause leaves only volleys.
+/// With the bug, ten microseconds pass between the comparison and the write. The set pause leaves only contention.
 #[story(edition = 2, from = 1, seeds = 2, native = true, catches = ["not-atomic"])]
 async fn race(stage: Stage) {
     let (map, is_atomic) = (RefCell::new(BTreeMap::new()), stage.bug().is_none());
@@ -100,7 +100,7 @@ async fn race(stage: Stage) {
 }
 
 #[test]
-fn volleys_show_a_short_race() {
+fn contention_shows_a_short_race() {
     assert!(campaign("race", &["--bug=not-atomic"])["safety_violated"].as_u64() >= Some(3));
 }
 

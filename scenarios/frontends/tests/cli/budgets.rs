@@ -28,7 +28,7 @@ recovery = '1s'
 model = 'kv'
 ";
 
-/// The first write has an unknown outcome, and from then on reads return a value that nobody wrote.
+/// The first write has an unknown outcome, and from then on reads return a value that no client wrote.
 const ADAPTER: &str = r#"value=null
 while read -r line; do
     case $value$line in

@@ -1,4 +1,5 @@
-//! Decides whether a campaign can expect to finish another run within `--cpu` and `--time`.
+//! Decides whether a campaign can expect to finish another run within `--cpu` and `--time`. Used by `campaign/` and
+//! `cli/`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,7 +28,7 @@ impl StoryCost {
 /// A run that a worker is to make.
 #[derive(Clone, Copy)]
 pub(crate) struct AssignedRun {
-    /// The tag of its unit.
+    /// The tag of its request.
     pub(crate) tag: usize,
     pub(crate) story: usize,
     pub(crate) worker: u64,

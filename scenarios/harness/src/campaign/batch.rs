@@ -1,4 +1,5 @@
-//! Runs a list of units, or one unit with a record of its decisions.
+//! Runs a fixed list of requests in worker processes, or a single one, optionally with a record of its decisions. Used
+//! by `cli/`, `diagnosis/` and the front ends.
 
 use std::path::{Path, PathBuf};
 
@@ -10,7 +11,7 @@ use crate::support::error::CommandError;
 use crate::support::json::from_bytes;
 
 impl Pool {
-    /// Runs all units. Returns the outcomes in the same order.
+    /// Runs all requests. Returns the outcomes in the same order.
     pub fn run_all(&mut self, requests: Vec<RunRequest>) -> Result<Vec<RunResult>, CommandError> {
         let mut outcomes: Vec<Option<RunResult>> = vec![None; requests.len()];
         let mut requests =
@@ -22,7 +23,7 @@ impl Pool {
             .ok_or_else(|| CommandError::Internal("a worker did not answer".into()))
     }
 
-    /// Runs a unit and returns every decision that it made, even if it ended its process.
+    /// Runs a request and returns every decision that it made, even if it ended its process.
     pub(crate) fn record(&mut self, request: RunRequest) -> Result<(RunResult, Vec<Decision>), CommandError> {
         let file = decisions_file(&request);
         let outcome = self.run_all(vec![RunRequest { decisions: Some(file.clone()), ..request }])?.remove(0);
@@ -46,7 +47,7 @@ fn decisions_file(request: &RunRequest) -> PathBuf {
     std::env::temp_dir().join(format!("stormglass-{}-{story}-{}.json", std::process::id(), request.seed))
 }
 
-/// Runs one unit in a process of its own, so that the end of that process is an outcome, too.
+/// Runs one request in a process of its own, so that the end of that process is an outcome, too.
 pub fn run_one(request: RunRequest, limits: Limits) -> Result<RunResult, CommandError> {
     let (mut request, mut outcome) = (Some(request), None);
     let mut pool = limits.pool(1).with_output();

@@ -1,4 +1,5 @@
-//! Gives the seeds that share a start to one worker, so that it boots their cluster once.
+//! Gives the seeds that share a boot snapshot to one worker, so that it boots their cluster only once. Used by
+//! `campaign/mod.rs`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::iter::Peekable;
@@ -30,7 +31,7 @@ impl<I: Iterator<Item = RunRequest>> SeedBlocks<I> {
         }
     }
 
-    /// Returns the next unit of a worker, if it is admitted. When no block is left, it takes half of the longest rest.
+    /// Returns the next request of a worker, if it is admitted. When no block is left, it takes half of the longest rest.
     pub(super) fn next_if(
         &mut self,
         worker: u64,

@@ -1,4 +1,5 @@
-//! The time that a search may take, such as shrinking or the verification of a fix.
+//! Limits the real time and CPU time of a search, such as shrinking or the verification of a fix. Used by `campaign/`,
+//! `cli/`, `diagnosis/`, `testing/` and the front ends.
 
 use std::cell::Cell;
 use std::rc::Rc;

@@ -1,4 +1,5 @@
-//! The corpus: findings of earlier campaigns, which a campaign runs before its own seeds.
+//! The corpus: findings of earlier campaigns, which a campaign runs before its own seeds. Used by `campaign/`, `cli/`
+//! and `testing/`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -1,4 +1,5 @@
-//! Remembers the environment variables of a failed Rust test, to explain why the same program later passes.
+//! Remembers the environment variables of a failed Rust test, to explain why the same program later passes. Used by
+//! `finding.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

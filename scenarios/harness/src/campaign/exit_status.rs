@@ -1,4 +1,5 @@
-//! Why a worker process ended, and the violation that follows from it.
+//! Finds out why a worker process has died, and turns that into the result of the seed that it was running. Used by
+//! `pool.rs` and `campaign/process/mod.rs`.
 
 use std::process::ExitStatus;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Findings: failures saved as files that replay.
+//! Reads and writes findings, the files from which a failure replays. Used by `campaign/`, `cli/`, `diagnosis/` and
+//! `testing/`.
 
 use std::path::Path;
 use std::{fs, io};

@@ -1,4 +1,5 @@
-//! Keeps the first run of each story file, so that checking its determinism takes only one more.
+//! Keeps the first run of each story file, so that checking its determinism takes only one more. Used by
+//! `campaign/mod.rs` and `cli/second_run.rs`.
 
 use super::{Campaign, RunRequest};
 use crate::outcome::{RunResult, names_story_file};

@@ -1,4 +1,5 @@
-//! The runs that a worker makes in forks.
+//! Lets a worker make a run in a forked process, which isolates code under test that has global state. Used by
+//! `worker.rs`.
 //!
 //! A fork inherits all static variables and the heap. Each earlier run would change them, if only std's counter of threads,
 //! from which `fastrand` and `tempfile` derive their numbers. So a server makes the forks, which is copied before the first run.
@@ -24,7 +25,7 @@ use crate::support::json::from_bytes;
 /// those run twice.
 const PASSES_BEFORE_REUSE: u32 = 3;
 
-/// What a fork is to do, with the fields that the JSON of a unit lacks.
+/// What a fork is to do, with the fields that the JSON of a request lacks.
 #[derive(Serialize, Deserialize)]
 struct ForkRequest<U> {
     #[serde(rename = "unit")]
@@ -69,7 +70,7 @@ impl WorkerForks {
         self.server.as_ref().ok().cloned()
     }
 
-    /// Runs a unit in a fork of this kind, and again on threads if it needs them.
+    /// Runs a request in a fork of this kind, and again on threads if it needs them.
     pub(super) fn run(&mut self, request: &RunRequest, fork: ForkMode) -> RunResult {
         let outcome = match fork {
             ForkMode::Trial => self.trial(request),

@@ -1,4 +1,5 @@
-//! The format number of stored files.
+//! The format number of a campaign's result and state files. That of findings is in `support/versions.rs`. Used by
+//! `campaign/result/mod.rs` and `state.rs`.
 
 use serde_json::Value;
 

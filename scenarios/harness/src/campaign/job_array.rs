@@ -1,4 +1,5 @@
-//! Reads this job's shard from the environment variables of CI servers and job schedulers.
+//! Reads this job's shard from the environment variables of CI servers and job schedulers. Used by `cli/fuzz.rs` and
+//! `cli/search.rs`.
 
 use super::Shard;
 use super::shard::shard;

@@ -1,4 +1,5 @@
-//! Limits on runs, and the number of workers: arguments of every command that runs stories.
+//! Limits on runs, and the number of workers: arguments of every command that runs stories. Used by `campaign/`,
+//! `cli/`, `diagnosis/`, `testing/` and the front ends.
 
 use std::time::Duration;
 

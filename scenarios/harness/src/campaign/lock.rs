@@ -1,4 +1,4 @@
-//! Locks a campaign's state file, so that two processes cannot run the same shard.
+//! Locks a campaign's state file, so that two processes cannot run the same shard. Used by `campaign/mod.rs`.
 
 use std::fs::{self, File, TryLockError};
 use std::io;

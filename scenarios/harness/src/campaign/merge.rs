@@ -1,4 +1,4 @@
-//! Merges the results of a campaign's shards, including shards that are still running.
+//! Merges the results of a campaign's shards, including shards that are still running. Used by `campaign/` and `cli/`.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -7,24 +7,7 @@
 //! the process was killed from outside, the seed is run once more while no other is running, and only a
 //! second kill is its result.
 //!
-//! To follow one seed, read these files in this order:
-//!
-//! | in the campaign's process | |
-//! | --- | --- |
-//! | `campaign/mod.rs` | takes the next run that is not done |
-//! | `campaign/plan.rs`, `campaign/schedules.rs` | determine its story, its seed and its schedule |
-//! | `campaign/admission.rs` | decides whether it fits into the budget |
-//! | `campaign/pool.rs`, `campaign/process/mod.rs` | give it to a worker process |
-//! | **in the worker** | |
-//! | `campaign/worker.rs` | receives it; `campaign/forks.rs` passes it on if it needs a fork |
-//! | `run/mod.rs` | creates the world, and in the end the outcome |
-//! | `story/mod.rs`, the story's own file, `story/stage.rs` | run the system and its clients |
-//! | `weather/fault_plan.rs`, `weather/storm.rs` | draw the faults from the seed, and inject them |
-//! | `story/history.rs` | checks what the clients saw |
-//! | **in the campaign's process** | |
-//! | `campaign/tally/mod.rs` | counts the outcome |
-//! | `campaign/finding.rs` | saves it, if it failed |
-//! | `campaign/state.rs` | marks the run as done |
+//! `cli/fuzz.rs` starts a campaign. `ARCHITECTURE.md` follows one seed through it.
 
 mod admission;
 pub(crate) mod batch;
@@ -90,13 +73,14 @@ pub(crate) use pool::Pool;
 pub(crate) use program::build;
 pub use program::seed_of;
 pub(crate) use rate::FailureRate;
+pub(crate) use reproduction::Reproduction;
 pub(crate) use result::CampaignResult;
 pub(crate) use schedules::Schedules;
 pub(crate) use shard::{Shard, shard};
 use state::CampaignState;
 pub(crate) use tally::{FailureReport, Rejection, StoryTally};
 pub(crate) use timer::{TimeSpent, Timer};
-pub(crate) use verify::{FixStatus, OnExt4, Reproduction, SimilarRuns, measure, verify};
+pub(crate) use verify::{FixStatus, OnExt4, SimilarRuns, measure, verify};
 pub(crate) use worker::serve;
 
 #[doc(hidden)]

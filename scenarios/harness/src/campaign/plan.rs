@@ -1,4 +1,5 @@
-//! The plan of a campaign: its stories, seeds and schedule, and the order of its runs.
+//! The plan of a campaign: its stories, seeds and schedule, and the order of its runs. Used by `campaign/`, `cli/`,
+//! `report/` and `testing/`.
 
 use std::collections::BTreeMap;
 

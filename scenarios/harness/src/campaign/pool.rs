@@ -1,4 +1,5 @@
-//! A pool of worker processes.
+//! Distributes runs over worker processes, and replaces the workers that die. Campaigns, shrinking and most commands
+//! make their runs here.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
@@ -19,7 +20,7 @@ use crate::support::interrupt;
 use crate::support::terminal::print_wrapped_note;
 use crate::support::wall::Stopwatch;
 
-/// The number of units that a worker holds: one in progress, and the next one, so that it never waits for the
+/// The number of requests that a worker holds: one in progress, and the next one, so that it never waits for the
 /// parent.
 const REQUESTS_PER_WORKER: usize = 2;
 
@@ -30,7 +31,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// its workers with it.
 const MAX_CHECK_GAP: Duration = Duration::from_secs(1);
 
-/// Runs units in a number of worker processes.
+/// Runs requests in a number of worker processes.
 pub struct Pool {
     workers: BTreeMap<u64, WorkerProcess>,
     max_workers: usize,
@@ -47,11 +48,11 @@ pub struct Pool {
     cpu_seconds: Rc<Cell<f64>>,
     /// The same, with each part divided by the number of workers that shared it.
     cpu_per_worker: Rc<Cell<Duration>>,
-    /// Units to reassign, because their worker ended before starting them.
+    /// Requests to reassign, because their worker ended before starting them.
     returned: VecDeque<RunRequest>,
-    /// Units whose worker was killed from outside. Each is run again while no other unit is running.
+    /// Requests whose worker was killed from outside. Each is run again while no other request is running.
     to_retry: VecDeque<RunRequest>,
-    /// The worker that runs a unit again.
+    /// The worker that runs a request again.
     retrying: Option<u64>,
     last_check: Stopwatch,
     events: Receiver<WorkerEvent>,
@@ -96,7 +97,7 @@ impl Pool {
     }
 
     /// Returns a counter of the CPU time that runs have taken, in seconds. It can be read while the
-    /// pool runs units.
+    /// pool runs requests.
     pub(crate) fn cpu_seconds(&self) -> Rc<Cell<f64>> {
         self.cpu_seconds.clone()
     }
@@ -113,9 +114,9 @@ impl Pool {
         costs
     }
 
-    /// Runs the units that `next` returns, until it returns `None` and every unit has an outcome.
+    /// Runs the requests that `next` returns, until it returns `None` and every request has an outcome.
     ///
-    /// `next` is called again after each outcome, so it may return another unit after `None`.
+    /// `next` is called again after each outcome, so it may return another request after `None`.
     /// If the command has caught a signal, this fails without waiting for the runs in flight.
     pub fn drive(
         &mut self,
@@ -125,7 +126,7 @@ impl Pool {
         self.drive_by_worker(&mut |_| next(), done, &|| false)
     }
 
-    /// Like [`drive`](Pool::drive), but `next` gets the id of the worker that will run the unit. Once
+    /// Like [`drive`](Pool::drive), but `next` gets the id of the worker that will run the request. Once
     /// `is_cancelled`, it ends the workers without waiting for their runs.
     pub(crate) fn drive_by_worker(
         &mut self,
@@ -144,7 +145,7 @@ impl Pool {
             busy = busy.max(self.workers.values().filter(|worker| !worker.is_idle()).count());
             let before = self.cpu_seconds.get();
             let waiting = self.returned.len() + self.to_retry.len();
-            // A worker that accepts no units is about to be removed; its replacement may get some.
+            // A worker that accepts no requests is about to be removed; its replacement may get some.
             if waiting == 0
                 && self.workers.values().all(|worker| worker.is_idle() && worker.accepts_requests())
             {
@@ -170,7 +171,7 @@ impl Pool {
         Err(io::Error::other(format!("interrupted by {signal}")))
     }
 
-    /// Gives units to the workers that hold the fewest. Starts another worker before a unit has to wait.
+    /// Gives requests to the workers that hold the fewest. Starts another worker before a request has to wait.
     fn assign(&mut self, next: &mut dyn FnMut(u64) -> Option<RunRequest>) -> io::Result<()> {
         if self.retrying.is_some() || !self.to_retry.is_empty() {
             return self.assign_retry();
@@ -193,7 +194,7 @@ impl Pool {
         }
     }
 
-    /// Runs a unit again in a new process, as soon as all workers are idle.
+    /// Runs a request again in a new process, as soon as all workers are idle.
     fn assign_retry(&mut self) -> io::Result<()> {
         if self.retrying.is_some() || !self.workers.values().all(WorkerProcess::is_idle) {
             return Ok(());
@@ -252,7 +253,7 @@ impl Pool {
         }
     }
 
-    /// Kills the workers that hang. Turns the end of a process into the outcome of the unit that was in
+    /// Kills the workers that hang. Turns the end of a process into the outcome of the request that was in
     /// progress.
     fn check_workers(&mut self, done: &mut dyn FnMut(&RunRequest, RunResult)) -> io::Result<()> {
         let passed = std::mem::replace(&mut self.last_check, Stopwatch::start()).elapsed().min(MAX_CHECK_GAP);

@@ -1,4 +1,5 @@
-//! This program: its file, and the identity of its build.
+//! Finds the file of the running program and identifies its build, so that a finding can tell whether the code has
+//! changed. Used by `campaign/`, `cli/`, `diagnosis/` and the front ends.
 
 use std::fs::File;
 use std::io::{self, Read};

@@ -1,4 +1,5 @@
-//! How a worker process is started, and the marks in its output.
+//! Builds the command line of a worker process, and defines the markers that set its messages apart from other output.
+//! Used by `campaign/process/mod.rs` and `worker.rs`.
 
 use std::path::Path;
 use std::process::Command;
@@ -14,7 +15,7 @@ pub(super) const MARK: &str = "\u{1}stormglass ";
 /// A worker sends this first. If it exits without having sent it, it has failed to start.
 pub(super) const READY: &str = "ready";
 
-/// A worker sends this, followed by the index of the unit, when a run exceeds its CPU time.
+/// A worker sends this, followed by the index of the request, when a run exceeds its CPU time.
 pub(super) const HUNG: &str = "hung ";
 
 /// A worker sends this, followed by milliseconds, when the run in progress has another timeout than its [`Limits`].

@@ -1,4 +1,5 @@
-//! The rate of a known failure, and the test for a clearly higher one.
+//! Decides statistically whether a known failure occurs clearly more often than its listed rate. Used by `campaign/`
+//! and `report/`.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! The schedules of a campaign's seeds.
+//! Parses `--schedule`, and gives each seed of a campaign its schedule. Used by `campaign/`, `cli/` and `testing/`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -72,7 +72,10 @@ impl From<Schedules> for String {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
+    use crate::campaign::tally::read_counts;
 
     #[test]
     fn counts_of_former_schedules_are_added() {

@@ -1,4 +1,5 @@
-//! Divides a campaign's seeds into shards, so that several machines can run it.
+//! Divides a campaign's seeds into shards, so that several machines can run it. Used by `campaign/`, `cli/` and
+//! `report/`.
 
 use std::fmt;
 

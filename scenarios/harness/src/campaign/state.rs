@@ -1,4 +1,5 @@
-//! Saves a campaign's progress to disk, so that it can resume after an interruption.
+//! Saves a campaign's progress to disk, so that it can resume after an interruption. Used by `merge.rs` and
+//! `campaign/mod.rs`.
 //!
 //! Each shard of each campaign has its own file, so that any number of them can share a folder.
 

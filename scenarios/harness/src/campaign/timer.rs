@@ -1,4 +1,5 @@
-//! Measures all the real time and CPU time of a command, whichever pools make its runs.
+//! Measures all the real time and CPU time of a command, whichever pools make its runs. Used by `campaign/`, `cli/`,
+//! `report/` and `testing/`.
 
 use std::ops::Add;
 use std::sync::atomic::AtomicU64;

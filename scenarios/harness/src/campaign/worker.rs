@@ -1,5 +1,5 @@
-//! A worker process: reads units from stdin, runs them, and answers on stdout. Each message is one line of
-//! JSON: a [`RunRequest`] to the worker, and back the seconds of CPU time with the [`RunResult`].
+//! The main loop of a worker process, which `campaign/pool.rs` starts. It reads one [`RunRequest`] per line of stdin as
+//! JSON, runs it, and prints the seconds of CPU time with the [`RunResult`].
 #![expect(clippy::disallowed_types, reason = "its threads run outside every world")]
 
 use std::fs::File;
@@ -30,7 +30,7 @@ use crate::support::os::{self, cpu_time};
 /// The interval at which the CPU time of the run in progress is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The index of the run in progress among all units of this worker, and the CPU time of this process at
+/// The index of the run in progress among all requests of this worker, and the CPU time of this process at
 /// which the run counts as hanging.
 type InProgress = Mutex<Option<(u64, Duration)>>;
 
@@ -38,7 +38,7 @@ type InProgress = Mutex<Option<(u64, Duration)>>;
 /// server keeps the pipe open.
 static TO_PARENT: OnceLock<File> = OnceLock::new();
 
-/// Runs the units from stdin until it ends, within these limits.
+/// Runs the requests from stdin until it ends, within these limits.
 ///
 /// Reading, running and checking the time have a thread each: when the parent is gone, the process ends at
 /// once, even if a run hangs.
@@ -173,7 +173,7 @@ fn work(
     }
 }
 
-/// Runs one unit; a world with processes in one of `forks`, or in this process if it is a fork itself.
+/// Runs one request; a world with processes in one of `forks`, or in this process if it is a fork itself.
 fn run(stories: &Catalog, request: &RunRequest, forks: Option<&mut WorkerForks>) -> RunResult {
     let broken = |claim: &str, witness: String| {
         request.lost(Verdict::Broken, Violation::new("harness", claim, witness))
@@ -215,7 +215,7 @@ fn run(stories: &Catalog, request: &RunRequest, forks: Option<&mut WorkerForks>)
     }
 }
 
-/// Makes a run in this process, and writes the files that the unit asks for.
+/// Makes a run in this process, and writes the files that the request asks for.
 fn attempt(story: &Story, request: &RunRequest, mode: ExecutionMode) -> RunAttempt {
     let request = &match mode {
         ExecutionMode::Probe { .. } => {

@@ -1,4 +1,5 @@
-//! Writes files whose paths Stormglass chooses, without following a symbolic link at such a path.
+//! Writes files whose paths Stormglass chooses, without following a symbolic link at such a path. Used by `campaign/`,
+//! `cli/`, `testing/` and the front ends.
 
 use std::fs::{self, File};
 use std::io::{self, Write};

@@ -167,7 +167,7 @@ impl DeterminismCommand {
         Ok(runs.map(request).collect())
     }
 
-    /// Runs all units. Addresses differ between passes, which exposes code that depends on them.
+    /// Runs all requests. Addresses differ between passes, which exposes code that depends on them.
     fn pass(
         &self,
         program: Option<&Path>,
@@ -195,7 +195,7 @@ impl DeterminismCommand {
         Ok(outcomes)
     }
 
-    /// Runs a unit in a new process, and returns its trace and decisions.
+    /// Runs a request in a new process, and returns its trace and decisions.
     fn record(
         &self,
         program: Option<&Path>,

@@ -1,5 +1,5 @@
-//! Checks whether a finding is fixed, when `stormglass replay` no longer reproduces it with a
-//! changed program.
+//! Checks whether a finding is fixed, when `stormglass replay` no longer reproduces it with a changed program. Used by
+//! `replay.rs`.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

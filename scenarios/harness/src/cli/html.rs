@@ -1,4 +1,5 @@
-//! Implements the `--html` option, which writes a report that explains a run.
+//! Implements the `--html` option, which writes a report that explains a run. Used by the other files of this folder
+//! and the front ends.
 
 use std::fs;
 use std::io::Write;
@@ -19,7 +20,7 @@ use crate::support::link::link;
 use crate::support::terminal::{print_line, printable};
 use crate::support::wrap::wrapped;
 
-/// Runs a unit, and returns its trace with the outcome; `None` if the process of the run died. The trace is also
+/// Runs a request, and returns its trace with the outcome; `None` if the process of the run died. The trace is also
 /// written to `path`, if there is one.
 pub fn run_with_trace(
     request: RunRequest,

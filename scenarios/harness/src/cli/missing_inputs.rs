@@ -1,4 +1,5 @@
-//! Tells an input that a project's first campaign cannot have yet from a misspelt path.
+//! Decides whether a missing input, such as the folder of `--corpus`, is a misspelt path, or is only missing because no
+//! earlier campaign has written it. Used by `fuzz.rs` and `publish.rs`.
 
 use std::path::Path;
 

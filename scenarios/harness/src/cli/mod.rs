@@ -1,4 +1,4 @@
-//! The command line: one file per subcommand.
+//! The command line: one file per subcommand. Used by `internal/macros.rs` and the front ends.
 
 pub(crate) mod args;
 mod bugs;

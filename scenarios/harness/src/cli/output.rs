@@ -1,4 +1,5 @@
-//! Parses file arguments and writes the output files of commands. `-` stands for stdout.
+//! Parses file arguments and writes the output files of commands. `-` stands for stdout. Used by the other files of
+//! this folder and the front ends.
 //!
 //! Every argument that names an output uses [`output_file`], so a command that would replace an
 //! input or a file of another kind is refused while its arguments are parsed.

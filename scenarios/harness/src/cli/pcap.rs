@@ -1,4 +1,4 @@
-//! The option `--pcap`: the packets of a trace, as a file for Wireshark and tcpdump.
+//! The option `--pcap`: the packets of a trace, as a file for Wireshark and tcpdump. Used by `replay.rs`.
 
 use std::path::Path;
 

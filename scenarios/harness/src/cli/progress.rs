@@ -1,4 +1,5 @@
-//! Progress on stderr: a bar on a terminal, otherwise a line from time to time.
+//! Progress on stderr: a bar on a terminal, otherwise a line from time to time. Used by the other files of this folder
+//! and the front ends.
 
 use std::cell::Cell;
 use std::io::{self, IsTerminal};

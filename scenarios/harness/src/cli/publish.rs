@@ -1,4 +1,5 @@
-//! Writes the result of a campaign to files, to GitHub and to the terminal.
+//! Writes the result of a campaign to files, to GitHub and to the terminal. Used by `fuzz.rs`, `merge.rs`,
+//! `programs.rs` and the front ends.
 
 use std::fs;
 use std::io::{self, Write};

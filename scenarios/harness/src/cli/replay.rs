@@ -134,7 +134,7 @@ impl ReplayCommand {
         }
     }
 
-    /// Runs the unit and writes its trace. Returns the trace too if a report needs it.
+    /// Runs the request and writes its trace. Returns the trace too if a report needs it.
     fn repeat(
         &self,
         request: RunRequest,

@@ -107,7 +107,7 @@ impl RunCommand {
     }
 }
 
-/// Runs one unit and writes its trace to `path`, for which `-` is stdout.
+/// Runs one request and writes its trace to `path`, for which `-` is stdout.
 pub(super) fn run_traced(
     request: RunRequest,
     limits: Limits,

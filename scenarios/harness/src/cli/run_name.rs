@@ -1,4 +1,5 @@
-//! Parses the ways to name a run: `STORY:SEED[:BUG]`, `STORY --seed N --bug NAME`, or a file.
+//! Parses the ways to name a run: `STORY:SEED[:BUG]`, `STORY --seed N --bug NAME`, or a file. Used by the other files
+//! of this folder.
 
 use std::fmt::Display;
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! The terminal output about one run: its verdict, the evidence, what was checked, and the next command.
+//! The terminal output about one run: its verdict, the evidence, what was checked, and the next command. Used by the
+//! other files of this folder and the front ends.
 
 use clap::Args;
 

@@ -1,4 +1,5 @@
-//! The second run of a seed, which shows whether executables use something that a world does not control.
+//! Runs a seed a second time, to detect executables that depend on something outside of the simulation. Used by
+//! `fuzz.rs`, `replay.rs` and the front ends.
 
 use super::trace_diff::{TraceDiff, TracedRun, trace_diff};
 use crate::campaign::{Campaign, FirstRun, RunRequest, Workers};

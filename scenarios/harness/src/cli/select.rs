@@ -1,5 +1,5 @@
-//! Finds stories and bugs by the names given on the command line, and suggests the closest name for a wrong
-//! one.
+//! Finds stories and bugs by the names given on the command line, and suggests the closest name for a wrong one. Used
+//! by the other files of this folder.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! The run that a command is about, and the inputs with which it is repeated.
+//! Resolves the arguments of a command to the run that they name, and loads the recorded inputs with which a finding
+//! replays. Used by the other files of this folder and the front ends.
 
 use std::fs::File;
 use std::io::{self, Read};

@@ -1,4 +1,5 @@
-//! Hands the actions and the changes of members of a cluster test in Rust to the storm.
+//! The methods with which a Rust cluster test declares actions, such as a compaction, and changes of members. They are
+//! registered so that the storm can start them. Used by `embedded.rs` and `cluster/mod.rs`.
 
 use std::rc::Rc;
 

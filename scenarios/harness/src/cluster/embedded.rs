@@ -1,4 +1,5 @@
 //! Libraries without a server: the user's functions run in the process of a node, against its handle.
+//! A Rust test chooses this with `Cluster::embedded`.
 
 use std::fmt::Debug;
 use std::rc::Rc;

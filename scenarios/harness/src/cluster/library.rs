@@ -1,4 +1,5 @@
-//! The process of an embedded library: it opens the handle, performs calls, and closes it on a graceful stop.
+//! The process of an embedded library: it opens the handle, performs calls, and closes it on a graceful stop. Used by
+//! `embedded.rs`.
 #![expect(
     clippy::disallowed_types,
     reason = "the threads of processes take turns, so the lock is never contended"

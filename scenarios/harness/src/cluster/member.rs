@@ -1,4 +1,5 @@
-//! The servers of a cluster test in Rust, as the phases see them.
+//! Implements `Server` for the nodes of a Rust cluster test, so that the shared phases in `cluster/engine/mod.rs` can
+//! wait for them and ask for their state. Used by `run.rs`.
 
 use std::rc::Rc;
 use std::time::Duration;

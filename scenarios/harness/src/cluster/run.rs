@@ -1,4 +1,5 @@
-//! Connects a cluster test in Rust to the phases that it shares with story files.
+//! Performs `Cluster::run`: validates a Rust cluster test, starts its clients, and hands them to the phases that it
+//! shares with story files. Used by `embedded.rs` and `cluster/mod.rs`.
 
 use std::cell::{Cell, RefCell};
 use std::future::pending;
@@ -15,7 +16,7 @@ use super::caller::{CallTask, OnServer, UserCall, UserFunctions};
 use super::client::{ClientSetup, RustClient};
 use super::engine::{
     self, CatchUp, ClusterFrontEnd, Driver, FINAL_TIMEOUT, InvariantMonitor, OpMeter, OpSource, Pace,
-    Participants, PendingCall, PhasePlan, Phases, ProbeLog, RESTART, Server, SprintLimits,
+    Participants, PendingCall, PhasePlan, Phases, ProbeLog, RESTART, Server, SpikeLimits,
 };
 use super::member::members;
 use super::workload::{CheckMethod, SharedTally, Workload};
@@ -29,7 +30,7 @@ use crate::{Stage, Weather};
 
 const MIN_CLIENTS: u64 = 3;
 
-/// The operations of all sprints for a single embedded library. They are cheap without a network, and a storage engine
+/// The operations of all spikes for a single embedded library. They are cheap without a network, and a storage engine
 /// needs many to flush and compact.
 const ENGINE_OPERATIONS: u64 = 1200;
 
@@ -102,14 +103,14 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
 
 fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> PhasePlan {
     let is_plain = !workload.may_block && workload.rules.own_claim.is_none();
-    let sprints = match cluster.connections {
+    let spikes = match cluster.connections {
         // Each overlap of operations can multiply the states of a user's model, such as a queue.
         _ if matches!(workload.checking, CheckMethod::Model(_)) => None,
-        _ if !is_plain => Some(SprintLimits { clients: 1, ..SprintLimits::DEFAULT }),
+        _ if !is_plain => Some(SpikeLimits { clients: 1, ..SpikeLimits::DEFAULT }),
         ConnectionMode::LoneLibrary => {
-            Some(SprintLimits { operations: ENGINE_OPERATIONS, ..SprintLimits::DEFAULT })
+            Some(SpikeLimits { operations: ENGINE_OPERATIONS, ..SpikeLimits::DEFAULT })
         }
-        _ => Some(SprintLimits::DEFAULT),
+        _ => Some(SpikeLimits::DEFAULT),
     };
     PhasePlan {
         storm: cluster.weather.lasts.1,
@@ -118,8 +119,8 @@ fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> PhasePl
         deadline: cluster.deadline,
         progress: cluster.progress,
         weights: engine::OpWeights::default(),
-        sprints,
-        // The weaker levels compare the final reads of the clients, and earlier findings replay with all reads.
+        spikes,
+        // The weaker levels compare the final reads of the clients.
         // With several groups, the first may be a proxy that sends each client to another replica.
         reads_once_per_server: is_plain
             && cluster.groups.len() == 1

@@ -1,4 +1,4 @@
-//! The settings of a cluster test that do not depend on how its servers are reached.
+//! The builder methods with which a user configures a Rust cluster test, whether its servers are remote or embedded.
 
 use std::time::Duration;
 

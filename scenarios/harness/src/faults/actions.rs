@@ -1,4 +1,5 @@
-//! The administrative actions of a test, such as a compaction or a change of members, and their state.
+//! The administrative actions of a test, such as a compaction or a change of members, and their state. Used throughout
+//! the harness.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;

@@ -1,4 +1,5 @@
-//! The record of the faults that took effect. Reports, tries, `confirm` and `shrink --sequence` read it.
+//! The log of the faults that took effect. The injector writes it; reports, verification runs, `confirm` and `shrink
+//! --sequence` read it.
 
 use std::collections::BTreeMap;
 use std::fmt;

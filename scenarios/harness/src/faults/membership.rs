@@ -1,4 +1,5 @@
-//! Says which servers are members of their cluster, in a test that changes them.
+//! Says which servers are members of their cluster, in a test that changes them. Used by `cluster/`, `faults/`,
+//! `story/` and the front ends.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Plans, injects and records faults.
 //!
 //! ```text
-//! plan/ ── Step ──► inject/ ──► active ──► the world
+//! plan/ ── step ──► inject/ ──► active ──► the world
 //!                      ├──► administrator ──► the actions of the test
 //!                      └──► the script, which replays the run, and the record of what took effect
 //! ```

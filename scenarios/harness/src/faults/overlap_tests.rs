@@ -1,7 +1,6 @@
-//! Two overlapping faults each last for their own time, and leave nothing behind.
+//! Tests that two overlapping faults each last for their own time, and leave nothing behind.
 
 use std::future::pending;
-use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::join;

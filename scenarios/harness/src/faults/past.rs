@@ -1,4 +1,5 @@
-//! Summarizes the earlier events of a storm, which decide whether a new event triggers a fault.
+//! Summarizes the earlier events of a storm, which decide whether a new event triggers a fault. Used by
+//! `faults/inject/mod.rs`.
 
 use std::collections::BTreeMap;
 

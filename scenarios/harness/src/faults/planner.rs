@@ -1,4 +1,4 @@
-//! The interface between the planners and the injector.
+//! The interface between the planners and the injector. Used by the other files of this folder.
 
 use std::cell::Ref;
 use std::time::Duration;
@@ -16,7 +16,7 @@ pub(crate) trait Planner {
     /// Returns the next steps, once the injector has taken all earlier ones. `None` ends the track.
     fn next(&mut self, view: &StormView<'_>) -> Option<Vec<PlanStep>>;
 
-    /// Returns whether its faults are those of a rhythm.
+    /// Returns whether its faults are periodic.
     fn is_periodic(&self) -> bool {
         false
     }

@@ -1,4 +1,4 @@
-//! A run from its recorded scripts is the same run, whatever the planners would draw.
+//! Tests that a run from its recorded fault scripts is the same run, whatever the planners would draw.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Edits recorded storms for `shrink`: their length, their rates, and the times of their faults.
+//! Edits recorded storms for `shrink`: their length, their rates, and the times of their faults. Used by
+//! `diagnosis/shrink/storm/variations.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,7 +29,7 @@ impl Script {
         }
     }
 
-    /// Removes each rate that `keeps` rejects, and the rhythms all together.
+    /// Removes each rate that `keeps` rejects, and the periodic faults all together.
     pub(crate) fn retain_background(&mut self, mut keeps: impl FnMut() -> bool) {
         self.edit(|Script { rates, .. }| {
             rates.link.take_if(|_| !keeps());

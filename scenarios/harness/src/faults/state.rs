@@ -1,4 +1,5 @@
-//! What a story, its clients and its storms tell each other.
+//! The state that outlasts a single storm: the story's callbacks, the active faults, and the progress of the clients.
+//! `story/context/faults/mod.rs` owns it, and shares it with the injector.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};

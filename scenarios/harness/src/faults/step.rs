@@ -1,4 +1,5 @@
-//! The steps that planners give to the injector. Findings store them, so their meaning must not change.
+//! The steps that planners give to the injector. Findings store them, so their meaning must not change. Used throughout
+//! the harness.
 
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use crate::weather::{FaultRates, Kind, PartitionShape, Setting};
 #[serde(default)]
 pub struct Script {
     pub(crate) strategies: Vec<String>,
-    /// The length, the rates and the rhythms in words.
+    /// The length, the rates and the periodic faults in words.
     pub(crate) description: Vec<String>,
     #[serde(rename = "lasts_ns", with = "nanos")]
     pub(crate) lasts: Duration,
@@ -159,7 +160,7 @@ pub(super) enum FaultOrigin {
     /// A planner. The injector skips the fault if the story would not tolerate it now.
     #[default]
     Drawn,
-    /// A rhythm. The same limits apply, but reports describe the rhythm and not each of its faults.
+    /// A periodic fault. The same limits apply, but reports describe its rate and not each occurrence.
     Periodic,
     /// The story, or a crash point that has already stopped its server. No limits apply.
     Fixed,

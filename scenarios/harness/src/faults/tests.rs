@@ -1,6 +1,6 @@
 //! Tests of whole storms, on servers of which one sends heartbeats to the others.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -162,7 +162,7 @@ fn all_others_restart_while_one_server_is_cut_off() {
         has(0, "partition: b from") && ["crash: a", "crash: c"].into_iter().all(|it| has(1, it) || has(2, it))
     };
     let storms = (0..400).map(|seed| storm(seed, &[Kind::Partitions, Kind::Crashes], 1, &[]).struck);
-    // The other seeds have rhythms, which list no strikes.
+    // The other seeds have periodic faults, which list no strikes.
     let episodic = Vec::from_iter(storms.filter(|struck| !struck.is_empty()).take(100));
     let count = episodic.iter().filter(is_absence).count();
     assert!(count >= 15, "{count} of {}", episodic.len());

@@ -1,4 +1,5 @@
-//! The nodes of a storm, and the groups of servers that replicate the same data.
+//! The nodes of a storm, and the groups of servers that replicate the same data. Used by `cluster/`, `faults/` and
+//! `story/`.
 
 use std::rc::Rc;
 

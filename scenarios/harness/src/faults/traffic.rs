@@ -1,4 +1,5 @@
-//! Finds the server that matters from the traffic: a leader or primary sends more to its peers than any of them does.
+//! Guesses the leader from the traffic, so that faults can target it: a leader sends more to its peers than any of them
+//! does. Used by `faults/inject/mod.rs` and `planner.rs`.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;

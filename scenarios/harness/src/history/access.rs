@@ -1,4 +1,5 @@
-//! Classifies operations by what they read and write, since each workload names them differently.
+//! Classifies operations by what they read and write, since each workload names them differently. Used by `cluster/`,
+//! `history/`, `workloads/` and the front ends.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! Classifies the anomalies of a history, and decides which are only side effects of a more serious one.
+//! Classifies the anomalies of a history, and decides which are only side effects of a more serious one. Used by
+//! `decision.rs`, `workloads/checking/checkers.rs` and the front ends.
 
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::Kind;

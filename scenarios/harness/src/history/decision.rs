@@ -1,4 +1,5 @@
-//! What a checker has found in a history, and the failures that this means.
+//! The result of a checker in a form that all checkers share, and its conversion to failures. Used by `cluster/`,
+//! `history/`, `story/`, `workloads/` and the front ends.
 
 use serde::{Deserialize, Serialize};
 use stormglass_checker::{

@@ -1,4 +1,5 @@
-//! The operations of any history as reads and writes of values.
+//! Reduces the operations of any model to reads and writes of values, so that lost and stale data is found in the same
+//! way for all. Used by `history/`, `workloads/` and the front ends.
 
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::models::Text;

@@ -1,4 +1,5 @@
-//! Consistency levels, and the models that they go with.
+//! Consistency levels, and the models that they go with. Used by `cluster/`, `history/`, `story/`, `workloads/` and the
+//! front ends.
 
 use clap::ValueEnum;
 use stormglass_checker::consistency::Guarantee;

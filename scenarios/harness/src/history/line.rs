@@ -1,4 +1,5 @@
-//! Converts between operations and the JSON objects of clients, recordings and exports.
+//! Converts between operations and the JSON objects of clients, recordings and exports. Used by `cluster/`,
+//! `workloads/` and the front ends.
 //!
 //! An operation keeps the fields that its client has printed as its details, because only its model knows them all.
 

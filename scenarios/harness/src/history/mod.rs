@@ -1,7 +1,7 @@
 //! Histories, the rules of their checks, and the analyses that need neither a run nor a workload.
 //!
 //! `index` knows which writes a read contains. `read_back`, `symptoms` and the disputes of reports are built on it.
-//! `cluster/checking` joins these parts into the check of a whole history.
+//! `workloads/checking/` joins these parts into the check of a whole history.
 
 #![expect(missing_docs, reason = "only the front ends use it, and clap would print some comments")]
 

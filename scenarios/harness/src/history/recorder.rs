@@ -1,4 +1,5 @@
-//! Records the operations of clients, by any clock.
+//! Collects the calls and replies of clients into a history. The caller supplies the times, which may be virtual or
+//! real. Used by `cluster/`, `history/`, `story/`, `workloads/` and the front ends.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! What a history must satisfy.
+//! The settings of a history's check: its model, its consistency level, and the anomalies that are allowed. Each front
+//! end builds them.
 
 use stormglass_checker::workloads::{Kind, Operation, Settings, Workload};
 

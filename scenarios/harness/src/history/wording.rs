@@ -1,5 +1,5 @@
-//! Words the failures of a check. Ids and stored findings depend on the claims and the names of the oracles, so each
-//! producer keeps its own.
+//! The texts of the failures of a history's check. Failure ids and stored findings depend on them, so each front end
+//! keeps its own wording. Used by `decision.rs` and `workloads/checking/mod.rs`.
 
 use stormglass_checker::workloads::Kind;
 

@@ -1,4 +1,5 @@
-//! Facts about the state of the programs at a failure.
+//! An observation that may explain a failure, such as a dead connection. Front ends collect these clues, and reports
+//! print them.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,5 @@
-//! What an examination of a system has found, and what a run knows about the rehearsal of its test.
+//! Describes which operations work through which servers and clients. A rehearsal measures that without faults, and
+//! `run/passes.rs` compares a seed with it. Used throughout the harness.
 
 use std::collections::BTreeMap;
 

@@ -1,10 +1,10 @@
-//! One failure of a run, and the rule for when two failures are the same.
+//! One failure of a run, and the rule for when two failures are the same. Used throughout the harness.
 
 use super::reworded::is_same_claim;
 use super::signature::comparable;
 use super::{Clue, FailureSignature, SignaturePair, Verdict, Violation};
 
-/// One reason why a run does not pass. A violation with several identities, such as the exit of a
+/// One reason why a run does not pass. A violation with several signatures, such as the exit of a
 /// test runner, is one failure for each of them.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Failure {
@@ -14,7 +14,7 @@ pub struct Failure {
     pub violation: Violation,
     /// What tells this failure from others.
     pub identity: FailureSignature,
-    /// The coarser identity that an earlier version gave to this failure. Users' files may refer to it.
+    /// The coarser signature that an earlier version gave to this failure. Users' files may refer to it.
     pub former: Option<FailureSignature>,
 }
 
@@ -38,12 +38,12 @@ impl Failure {
         Failure { verdict, violation, identity, former: None }
     }
 
-    /// Returns the failure with another identity.
+    /// Returns the failure with another signature.
     pub fn identified_as(self, identity: FailureSignature) -> Failure {
         Failure { identity, ..self }
     }
 
-    /// Returns the failure with a finer identity, which its present one still covers in users' files.
+    /// Returns the failure with a finer signature, which its present one still covers in users' files.
     pub fn refined(self, identity: FailureSignature) -> Failure {
         Failure { former: Some(self.identity), identity, ..self }
     }
@@ -54,7 +54,7 @@ impl Failure {
         self.refined(FailureSignature::Stall { claim, role: role.to_owned(), error, last_line: None })
     }
 
-    /// Adds to the identity of a stall without an error the last line of the program that keeps exiting.
+    /// Adds to the signature of a stall without an error the last line of the program that keeps exiting.
     pub(crate) fn after_line(mut self, line: Option<String>) -> Failure {
         if let FailureSignature::Stall { error: None, last_line, .. } = &mut self.identity {
             *last_line = line;
@@ -62,7 +62,7 @@ impl Failure {
         self
     }
 
-    /// Returns one failure for each identity, or this one if there is none.
+    /// Returns one failure for each signature, or this one if there is none.
     pub fn split(self, identities: impl IntoIterator<Item = SignaturePair>) -> Vec<Failure> {
         let each = |SignaturePair { identity, former }| Failure { identity, former, ..self.clone() };
         let failures = Vec::from_iter(identities.into_iter().map(each));
@@ -76,7 +76,7 @@ impl Failure {
             || matches!(self.identity, FailureSignature::Stall { .. })
     }
 
-    /// Returns its identity, and then those of earlier versions.
+    /// Returns its signature, and then those of earlier versions.
     fn identities(&self) -> impl Iterator<Item = FailureSignature> {
         std::iter::once(self.identity.clone()).chain(self.identity.coarser()).chain(self.former.clone())
     }
@@ -101,7 +101,7 @@ impl Failure {
         let key = self.identity.key();
         match (&self.identity, tolerance) {
             (_, Tolerance::SameBuild) => key == later.identity.key(),
-            // Findings up to format 3 have no identities, so they also take this branch.
+            // Findings up to format 3 have no signatures, so they also take this branch.
             (FailureSignature::Check { violation, .. }, _) => {
                 is_same_claim(violation, &later.violation)
                     || is_same_claim(&comparable(violation), &comparable(&later.violation))
@@ -115,7 +115,7 @@ impl Failure {
     }
 }
 
-/// Returns an identity without what only the simulator observes, or `None` if it has no such part.
+/// Returns a signature without what only the simulator observes, or `None` if it has no such part.
 fn on_real_kernel(mut identity: FailureSignature) -> Option<FailureSignature> {
     match &mut identity {
         // A shell exits with 128 + N if signal N killed its child.

@@ -1,4 +1,5 @@
-//! How a run relates to a seed. Reports name a seed only if it reproduces the failure.
+//! Records whether a run is that of a seed, or was shrunk or altered. Reports name a seed only if it reproduces the
+//! failure. Used throughout the harness.
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::Schedule;

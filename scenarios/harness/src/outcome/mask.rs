@@ -1,4 +1,5 @@
-//! Removes the parts of a program's error message that differ from run to run.
+//! Removes the parts of a program's error message that differ from run to run. Used by `signature.rs`,
+//! `verdict/exits.rs` and `verdict/sanitizers.rs` and the front ends.
 
 /// The number of characters of a message that are compared.
 const MAX_LENGTH: usize = 160;

@@ -1,4 +1,4 @@
-//! Lists the reasons why a run may have tested too little to pass.
+//! Lists the reasons why a run may have tested too little to pass. Used throughout the harness.
 
 use serde::{Deserialize, Serialize};
 

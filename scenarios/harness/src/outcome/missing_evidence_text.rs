@@ -1,4 +1,4 @@
-//! The words for each kind of missing evidence.
+//! The message and the advice that a user gets for each reason why a run has tested too little.
 
 use super::{Ability, MissingEvidence};
 

@@ -1,4 +1,5 @@
-//! The result of a run, and the exit code of each verdict.
+//! The types in which every front end returns the result of a run, and the exit code of each verdict. `verdict/mod.rs`
+//! decides the verdict.
 
 mod clue;
 mod examination;

@@ -1,4 +1,5 @@
-//! The switches that decide a run together with its seed and its overrides.
+//! The options that decide a run together with its seed and its overrides, such as the fault strategy. Findings store
+//! them. Used by `campaign/`, `outcome/`, `run/` and `story/`.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +31,7 @@ pub struct RunOptions {
     /// The scripts that replace the planners of the first storms.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) scripts: Vec<Script>,
-    /// The faults of another run that replace those of the strategy or of the scripts. Rates and rhythms stay.
+    /// The faults of another run that replace those of the strategy or of the scripts. Rates and periodic faults stay.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) steps: Option<Vec<AppliedFault>>,
     /// How these faults are moved in time.

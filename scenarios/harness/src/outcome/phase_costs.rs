@@ -1,4 +1,5 @@
-//! What the phases of a run or a campaign have cost, in counts that need no clock.
+//! What the phases of a run or a campaign have cost, in counts that need no clock. Used by `campaign/`, `outcome/`,
+//! `report/` and `run/`.
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::activity::Cost;

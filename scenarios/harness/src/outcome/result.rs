@@ -1,4 +1,5 @@
-//! The result of one run.
+//! [`RunResult`], all that is known about a finished run. `run/mod.rs` builds it; campaigns, shrinking and reports read
+//! it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -142,7 +143,7 @@ impl RunResult {
         self.violation().map(Violation::signature)
     }
 
-    /// Returns the identities of that violation.
+    /// Returns the signatures of that violation.
     pub(crate) fn identities(&self) -> Vec<FailureSignature> {
         let own = self.failures.iter().filter(|it| Some(&it.violation) == self.violation());
         own.map(|it| it.identity.clone()).collect()
@@ -166,7 +167,7 @@ impl RunResult {
         self.recurrences(earlier, tolerance).next().is_some()
     }
 
-    /// Returns the failures that repeat an earlier one. A coarse earlier identity does not claim a
+    /// Returns the failures that repeat an earlier one. A coarse earlier signature does not claim a
     /// failure that is known under its finer id.
     pub(crate) fn recurrences(
         &self,

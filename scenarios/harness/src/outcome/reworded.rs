@@ -1,4 +1,5 @@
-//! Claims that were reworded since version 0.1.0, so that its findings still match their failures.
+//! Claims that were reworded since version 0.1.0, so that its findings still match their failures. Used by
+//! `failure.rs`.
 
 use super::Violation;
 

@@ -1,4 +1,5 @@
-//! The values of settings that do not come from the seed.
+//! The values of a story's settings that `--setting` or a finding fixes, instead of leaving them to the seed. Used
+//! throughout the harness.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,7 @@ pub(crate) struct SettingRules {
     /// The values that the user has chosen.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) pinned: BTreeMap<String, String>,
-    /// The values of a finding. One that the story no longer lists is dealt again.
+    /// The values of a finding. One that the story no longer lists is assigned again.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) recalled: BTreeMap<String, String>,
     /// The same, but these also win over overrides, so `shrink` cannot move them.

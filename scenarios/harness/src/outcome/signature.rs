@@ -1,7 +1,8 @@
-//! Defines the identity of a failure, which decides whether two runs failed in the same way.
+//! Defines the signature of a failure (`identity` in JSON), which decides whether two runs failed in the same way. Used
+//! throughout the harness.
 //!
-//! A front end that knows the details, such as the names of the failed tests, attaches identities
-//! to the violation. Otherwise the identity is the name of the failed check plus its claim.
+//! A front end that knows the details, such as the names of the failed tests, attaches signatures
+//! to the violation. Otherwise the signature is the name of the failed check plus its claim.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +15,7 @@ pub(crate) const ID_LENGTH: usize = 10;
 
 /// One way in which a run failed. A role is the name of a group of nodes, such as `db` for `db2`.
 ///
-/// Messages are stored as the program printed them, so compare identities by [`key`](Self::key).
+/// Messages are stored as the program printed them, so compare signatures by [`key`](Self::key).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[doc(hidden)]
@@ -46,7 +47,7 @@ pub enum FailureSignature {
     Test {
         role: String,
         name: String,
-        /// The text of the test's failed assertion. It is ignored when identities are compared.
+        /// The text of the test's failed assertion. It is ignored when signatures are compared.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         assertion: Option<String>,
         /// Whether `name` certainly comes from a test runner, so that numbers in it are not values.
@@ -120,7 +121,7 @@ impl HistorySymptom {
 }
 
 impl FailureSignature {
-    /// Returns the string by which identities are compared. Within one build, it is the same for
+    /// Returns the string by which signatures are compared. Within one build, it is the same for
     /// every occurrence of this failure.
     ///
     /// Campaign results store keys, and users commit hashes of them, so the format must not change.
@@ -167,7 +168,7 @@ impl FailureSignature {
         }
     }
 
-    /// Returns the identity that this failure would have if the program had printed nothing.
+    /// Returns the signature that this failure would have if the program had printed nothing.
     pub(crate) fn without_message(mut self) -> Self {
         if let Self::Exit { origin, .. } | Self::Signal { origin, .. } = &mut self {
             *origin = ErrorOrigin { frames: std::mem::take(&mut origin.frames), ..ErrorOrigin::default() };
@@ -178,7 +179,7 @@ impl FailureSignature {
         self
     }
 
-    /// Returns the coarser identity that version 0.2.2 gave to this failure, if there was one.
+    /// Returns the coarser signature that version 0.2.2 gave to this failure, if there was one.
     pub(super) fn coarser(&self) -> Option<Self> {
         let mut coarser = self.clone();
         match &mut coarser {

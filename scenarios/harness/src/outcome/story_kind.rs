@@ -1,4 +1,4 @@
-//! The kinds of stories, which differ in how their runs are limited, shrunk and reported.
+//! The kinds of stories, which differ in how their runs are limited, shrunk and reported. Used throughout the harness.
 
 use std::path::Path;
 

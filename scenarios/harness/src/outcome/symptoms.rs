@@ -1,8 +1,8 @@
-//! Turns the evidence in a program's output and stack into the identities of its failures.
+//! Turns the evidence in a program's output and stack into the signatures of its failures. Used by `campaign/`,
+//! `history/`, `outcome/` and the front ends.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
 use stormglass_sim::process::Exit;
 
 use super::signature::{ErrorOrigin, FailureSignature};
@@ -52,12 +52,12 @@ pub struct Symptoms {
     pub former_origin: Option<ErrorOrigin>,
 }
 
-/// An identity, together with the one under which users' files may list the same failure.
+/// A signature, together with the one under which users' files may list the same failure.
 #[derive(Clone, Debug)]
 pub struct SignaturePair {
-    /// The identity of the failure.
+    /// The signature of the failure.
     pub identity: FailureSignature,
-    /// Its identity in version 0.2.1, unless that is equal or that version did not see the failure.
+    /// Its signature in version 0.2.1, unless that is equal or that version did not see the failure.
     pub former: Option<FailureSignature>,
 }
 
@@ -81,7 +81,7 @@ impl Symptoms {
         self.report = TestReport { failures, ..TestReport::default() };
     }
 
-    /// Returns the distinct identities for a program whose exit counts as a failure: those of its
+    /// Returns the distinct signatures for a program whose exit counts as a failure: those of its
     /// failed tests, plus those of the exit itself unless the tests explain it.
     pub fn identities(self, role: &str, exit: Exit) -> Vec<SignaturePair> {
         let ended = |origin: &ErrorOrigin| match exit {

@@ -1,4 +1,5 @@
-//! What a run or a campaign has tested.
+//! Counts what a run has tested, such as its faults, operations and checks. A campaign adds these counts up for its
+//! reports. Used by `campaign/`, `outcome/`, `recovery/`, `report/` and the front ends.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! The outcome of one operation, and the sum of those of a server, a client or a key.
+//! Counts the successes and failures of one server, client or key, to decide whether it works after the faults. Used by
+//! `cluster/`, `recovery/` and the front ends.
 
 use std::ops::Range;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! The examination: each kind of operation through each client and each server. What works without faults must work
-//! after them.
+//! Decides whether a system has recovered: what works without faults must work after them. An *examination* tries each
+//! kind of operation through each client and each server.
 //!
 //! A front end adds the outcome of each operation to an [`Availability`], and performs the operations that [`ProbeRounds`]
 //! asks for. Without faults that gives a baseline, and after them the [`Outage`]s. This module has no world and no
@@ -179,7 +179,7 @@ impl Availability {
         {
             // Each client may fail once for a reason of its own, such as an expired session.
             let clients = &attempts.failed_clients;
-            attempts.is_unconfirmed = clients.into_iter().collect::<BTreeSet<_>>().len() == clients.len();
+            attempts.is_unconfirmed = clients.iter().collect::<BTreeSet<_>>().len() == clients.len();
         }
     }
 

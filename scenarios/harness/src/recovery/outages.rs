@@ -1,4 +1,5 @@
-//! Compares what works after the faults with the baseline.
+//! Finds the outages: operations that work without faults, in the *baseline*, and fail after them. Used by `cluster/`,
+//! `recovery/` and the front ends.
 
 use std::collections::BTreeMap;
 

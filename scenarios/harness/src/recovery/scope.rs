@@ -1,4 +1,5 @@
-//! Says what an examination asks, and whom.
+//! Lists the clients, servers and kinds of operations that the check of the recovery probes. Each front end fills it
+//! in.
 
 use crate::outcome::{Capability, RequestKind};
 

@@ -1,3 +1,5 @@
+//! Tests the check of the recovery against a fake store.
+
 use super::*;
 use crate::outcome::{Ability, MissingEvidence};
 
@@ -145,7 +147,7 @@ fn nothing_is_asked_that_has_succeeded_since_the_recovery() {
     run.availability.begin_recovered(run.now);
     run.work(WORKS);
     let mut probes = ProbeRounds::new(&run.availability, run.now, SECOND);
-    let steps: Vec<_> = std::iter::from_fn(|| probes.next(&run.availability, run.now)).into_iter().collect();
+    let steps: Vec<_> = std::iter::from_fn(|| probes.next(&run.availability, run.now)).collect();
     let reads = CLIENTS
         .map(|client| ProbeStep::Probe(Probe { client: client.into(), server: None, task: ProbeOp::Read }));
     assert_eq!(steps[1..], reads);

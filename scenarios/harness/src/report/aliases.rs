@@ -1,4 +1,5 @@
-//! Short names for distinctive values: `v12` is the twelfth value that a run has generated.
+//! Short names for distinctive values: `v12` is the twelfth value that a run has generated. Used by the other files of
+//! this folder.
 
 use crate::workloads::values::serial_of;
 

@@ -1,4 +1,4 @@
-//! Compares the failures of a campaign with those of an earlier one.
+//! Compares the failures of a campaign with those of an earlier one. `cli/publish.rs` calls it for `--compare`.
 
 use super::overview::{FailureChange, rate};
 use super::{FailureOverview, Overview, StoryOverview, title};

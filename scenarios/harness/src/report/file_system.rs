@@ -1,4 +1,5 @@
-//! Tells the user which file system model (POSIX or ext4) a failed run used.
+//! Tells the user which file system model (POSIX or ext4) a failed run used. Used by `text.rs` and
+//! `testing/story_test/failure.rs`.
 
 use stormglass_sim::fs::FileSystem;
 

@@ -1,4 +1,4 @@
-//! Formats a one-line headline for each distinct failure.
+//! Formats a one-line headline for each distinct failure. Used by `cli/`, `report/`, `testing/` and the front ends.
 
 use stormglass_sim::process::Exit;
 

@@ -1,4 +1,5 @@
-//! How this program was invoked, so that a printed command can be copied and run.
+//! How this program was invoked, so that a printed command can be copied and run. Used by `cli/`, `report/`, `testing/`
+//! and the front ends.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! The result of a campaign as JUnit XML.
+//! The result of a campaign as JUnit XML. Used by `report/mod.rs`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;

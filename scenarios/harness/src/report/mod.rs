@@ -1,4 +1,5 @@
-//! The text of results: failures, campaigns, and reports for CI servers.
+//! Presents results: as text for the terminal, as files for CI servers, and as HTML. The commands and Rust tests call
+//! it.
 
 mod aliases;
 mod comparison;

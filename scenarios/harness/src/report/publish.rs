@@ -1,4 +1,4 @@
-//! The result of a campaign as GitHub annotations and Markdown.
+//! The result of a campaign as GitHub annotations and Markdown. Used by `cli/publish.rs` and `junit.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;

@@ -1,4 +1,5 @@
-//! The steps of a rehearsal, with the system's answers.
+//! Prints the steps of a rehearsal, the run without faults, with the system's answers. Used by `cli/rehearse.rs` and
+//! `testing/story_test/seeds.rs`.
 
 use owo_colors::OwoColorize;
 

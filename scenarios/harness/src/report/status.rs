@@ -1,4 +1,5 @@
-//! The word and the numbers that sum up a story or a campaign in every report.
+//! Sums up a story or a campaign as one status, such as passed or failed, with the number of runs for each verdict.
+//! Used by `cli/` and `report/`.
 
 use std::fmt;
 

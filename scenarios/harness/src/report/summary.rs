@@ -1,4 +1,4 @@
-//! The overview of a campaign as text for the terminal.
+//! The overview of a campaign as text for the terminal. Used by `cli/`, `report/` and `testing/`.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! The lines that say what a run or a campaign has tested.
+//! Formats what a run or a campaign has tested, such as its faults and operations, as lines for the terminal. Used by
+//! `cli/`, `report/`, `testing/` and the front ends.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

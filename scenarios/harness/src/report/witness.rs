@@ -1,4 +1,5 @@
-//! The witness of a failure as readers get it: one sentence, and a few lines below it.
+//! Shortens the evidence of a failure for the terminal, to one sentence and a few lines below it. Used by
+//! `report/mod.rs`.
 
 use crate::outcome::{Violation, ViolationKind as Kind};
 use crate::support::value_text::{cut, sentence, without_runs};

@@ -1,4 +1,5 @@
-//! The stories of a program: those that are compiled in, and those that a front end makes from a file or a command line.
+//! The stories of a program: those that are compiled in, and those that a front end makes from a file or a command
+//! line. Used by `campaign/`, `cli/` and the front ends.
 
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
@@ -31,7 +32,7 @@ pub trait StoryLoader: Sync {
     /// Returns what reads the debug information of executables.
     fn line_reader(&self) -> LineReader;
 
-    /// Returns the story that a worker runs for a unit; `None` if it is one that is compiled in.
+    /// Returns the story that a worker runs for a request; `None` if it is one that is compiled in.
     fn story_of(&self, request: &RunRequest) -> Option<Result<Story, String>>;
 }
 
@@ -110,7 +111,7 @@ impl Catalog {
         (!all.is_empty()).then(|| hash_text(values.collect::<String>().as_bytes()))
     }
 
-    /// Returns the story that a worker runs for a unit.
+    /// Returns the story that a worker runs for a request.
     pub(crate) fn story_of(&self, request: &RunRequest) -> Result<Story, String> {
         let has_inputs = names_story_file(&request.story) || request.command.is_some();
         stormglass_sim::inputs::read_for(has_inputs.then(|| inputs::key(&request.story)));

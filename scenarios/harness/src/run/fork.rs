@@ -1,4 +1,5 @@
-//! Runs in a fork of this program: those of worlds with processes, and those with mutants.
+//! Makes a run in a fork of this program, which worlds with linked processes and mutants need. Used by `campaign/` and
+//! `testing/`.
 
 use std::fs::File;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Runs one story with one seed, and determines the [`RunResult`].
+//! Runs one story with one seed, and determines the [`RunResult`]. Used by `campaign/`, `cli/`, `diagnosis/` and
+//! `testing/`.
 
 mod backtrace;
 pub(crate) mod branch;
@@ -23,6 +24,7 @@ pub(crate) mod waits;
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_checker::{CollectByInsert, export};
@@ -35,16 +37,14 @@ use stormglass_sim::{Config, Finding, FindingKind, Schedule, Seed, Sim, guard, p
 pub(crate) use self::mode::ForkMode;
 use self::mode::{ExecutionMode, RunAttempt};
 pub use self::request::RunRequest;
-use self::start::SeedAndSchedule;
 use crate::faults::log::LoggedFault;
 use crate::outcome::verdict::{self, Conclusion, RunExtent, RunRecord};
 use crate::outcome::{EventCounts, Failure, PhaseCosts, RunResult, StoryKind, Verdict, Violation};
 use crate::story::Story;
 use crate::story::context::evidence::{CollectedEvidence, FinalCheck, RunEvidence};
-use crate::story::context::{RunContext, RunSetup};
+use crate::story::context::{RunContext, RunSetup, SeedAndSchedule};
 use crate::story::stage::Stage;
-use crate::support::units::counted;
-use crate::support::units::nanos;
+use crate::support::units::{counted, nanos};
 use crate::support::versions::simulator_rules;
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
@@ -59,7 +59,7 @@ const MAX_LISTED_FAULTS: usize = 12;
 /// The stack size of the thread on which a world runs, in bytes.
 pub(crate) const STACK: usize = 8 << 20;
 
-/// The outcome of a run, and its trace if the unit asked for one.
+/// The outcome of a run, and its trace if the request asked for one.
 pub(crate) struct CompletedRun {
     pub(crate) attempt: RunAttempt,
     pub(crate) trace: Option<Vec<u8>>,
@@ -73,7 +73,7 @@ impl CompletedRun {
     }
 }
 
-/// Runs a unit on a new thread, so that thread-local variables of the code under test do not survive into the
+/// Runs a request on a new thread, so that thread-local variables of the code under test do not survive into the
 /// next seed. `listener` receives every decision.
 pub(crate) fn on_fresh_thread(
     story: &Story,
@@ -174,6 +174,29 @@ fn choose_history(record: &mut CollectedEvidence, checked: Option<export::Export
     }
 }
 
+/// Runs the final checks, and returns the history that they have checked if it is wanted.
+fn check_and_export(is_wanted: bool, check: impl FnOnce()) -> Option<export::Export> {
+    if is_wanted {
+        return export::capture(check);
+    }
+    check();
+    None
+}
+
+fn new_context(story: &Story, request: &RunRequest) -> Rc<RunContext> {
+    RunContext::new(RunSetup {
+        random: SeedAndSchedule::of(story, request).into(),
+        shares_start: SeedAndSchedule::shared(story, request).is_some().into(),
+        starts: story.starts,
+        options: request.rules.clone(),
+        story: story.rules.clone(),
+        has_front_end: story.profile() != StoryKind::Linked,
+        pass: request.pass.clone(),
+        role_counts: request.role_counts.clone().unwrap_or_default(),
+        wants_history: request.traces_history,
+    })
+}
+
 fn perform(
     story: &Story,
     request: &RunRequest,
@@ -183,17 +206,7 @@ fn perform(
     guard::refuse_files();
     let own = SeedAndSchedule::of(story, request);
     let start = SeedAndSchedule::shared(story, request);
-    let context = RunContext::new(RunSetup {
-        random: own.into(),
-        shares_start: start.is_some().into(),
-        starts: story.starts,
-        options: request.rules.clone(),
-        story: story.rules.clone(),
-        has_front_end: story.profile() != StoryKind::Linked,
-        pass: request.pass.clone(),
-        role_counts: request.role_counts.clone().unwrap_or_default(),
-        wants_history: request.traces_history,
-    });
+    let context = new_context(story, request);
     let evidence = &context.evidence;
     let mut sim = prepare(story, request, mode, start.unwrap_or(own).schedule, new_sim);
     let mut stage = None;
@@ -219,13 +232,8 @@ fn perform(
         evidence.note_ending(verdict, violation);
     }
     let mut failures = Vec::new();
-    let mut check = || failures = self::failures(evidence, &ran.findings);
-    let checked = if request.traces_history && profile.has_code_in_worker() {
-        export::capture(check)
-    } else {
-        check();
-        None
-    };
+    let check = || failures = self::failures(evidence, &ran.findings);
+    let checked = check_and_export(request.traces_history && profile.has_code_in_worker(), check);
     let mut record = evidence.take_collected();
     choose_history(&mut record, checked);
     record.facts.ended_at = ran.now;
@@ -258,14 +266,9 @@ fn perform(
         backtrace::append(&mut outcome, &ran.findings);
     }
     trace_end::finish(request, &mut outcome, ran.trace.as_mut(), dispute, history);
-    CompletedRun {
-        attempt: RunAttempt {
-            costs: costs::CpuCosts::of(&executables.usage),
-            ..RunAttempt::new(outcome, mode)
-        },
-        trace: ran.trace,
-        endless_loop: executables.endless_loop,
-    }
+    let costs = costs::CpuCosts::of(&executables.usage);
+    let attempt = RunAttempt { costs, ..RunAttempt::new(outcome, mode) };
+    CompletedRun { attempt, trace: ran.trace, endless_loop: executables.endless_loop }
 }
 
 fn extent_of(request: &RunRequest, ran: &stormglass_sim::Outcome<()>, evidence: &RunEvidence) -> RunExtent {

@@ -1,12 +1,12 @@
-//! Selects whether a run's tasks share one thread or get a thread each, and detects when a run must
-//! be retried in a forked process.
+//! Selects whether a run's tasks share one thread or get a thread each, and detects when a run must be retried in a
+//! forked process. Used by `campaign/`, `cli/`, `run/` and `testing/`.
 //!
 //! `#[stormglass::story]` begins each run with a trial in a fork, and repeats it on threads if that is abandoned.
 //! A story that needs threads in its first step has no trials. So the mode never follows from earlier runs.
 //!
 //! `check` and a plain `Story` first run all
 //! tasks on the world's thread, sharing memory with the caller. If that is not enough, the attempt
-//! ends with `NeedsFork` or `NeedsThreads`, and the seed is retried in a [fork](crate::fork).
+//! ends with `NeedsFork` or `NeedsThreads`, and the seed is retried in a [fork](super::fork).
 
 use std::future::Future;
 

@@ -1,4 +1,5 @@
-//! Compares a run with the rehearsal of its test, if something has not worked after the faults.
+//! Compares a run with the rehearsal of its test, if something has not worked after the faults. Used by `campaign/`,
+//! `cli/` and `run/`.
 //!
 //! ```text
 //! first pass ── all works ─────────────────────────────────────► result
@@ -31,12 +32,12 @@ struct RehearsalResult {
     role_counts: RoleCounts,
 }
 
-/// The rehearsals that a worker has made, by the JSON of their units.
+/// The rehearsals that a worker has made, by the JSON of their requests.
 #[derive(Default)]
 pub(crate) struct RehearsalCache(BTreeMap<String, RehearsalResult>);
 
 impl RehearsalCache {
-    /// Gives a unit the roles of the rehearsal with which a campaign begins, unless it has them.
+    /// Gives a request the roles of the rehearsal with which a campaign begins, unless it has them.
     pub(crate) fn add_role_counts(
         &mut self,
         story: &Story,
@@ -55,7 +56,7 @@ impl RehearsalCache {
         }
     }
 
-    /// Returns the result of a unit.
+    /// Returns the result of a request.
     pub(crate) fn run(&mut self, request: &RunRequest, perform: PerformRun<'_>) -> RunResult {
         if request.pass != RunPass::Only {
             let run = perform(request);

@@ -1,4 +1,4 @@
-//! The schedule that a seed has in every command, unless `--schedule` names another.
+//! Chooses the schedule of each seed from a fixed mix, unless `--schedule` names one. Used by `request.rs`.
 
 use stormglass_sim::Schedule;
 

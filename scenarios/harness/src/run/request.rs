@@ -1,4 +1,5 @@
-//! The description of one run, which a worker receives.
+//! [`RunRequest`], which says what to run: the story, the seed, the overrides and the outputs. Campaigns and commands
+//! send it to a worker.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -76,7 +77,7 @@ pub struct RunRequest {
     /// Whether a run that turns out to need threads ends there.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_first_attempt: bool,
-    /// Whether similar units follow, so that a snapshot pays.
+    /// Whether similar requests follow, so that a snapshot pays.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_branch: bool,
     /// The CPU time, in seconds, after which a run with a mutant counts as hanging.
@@ -110,7 +111,7 @@ pub struct RunRequest {
     /// Whether the run is on the thread of a test, whose output the test runner may capture.
     #[serde(skip)]
     pub runs_in_test: bool,
-    /// A number by which the sender recognizes the unit. It is not sent.
+    /// A number by which the sender recognizes the request. It is not sent.
     #[serde(skip)]
     pub tag: usize,
 }
@@ -121,7 +122,7 @@ impl RunRequest {
         Self { story: story.into(), seed, bug: bug.map(str::to_owned), ..Self::default() }
     }
 
-    /// Returns the unit of a run that had no overrides.
+    /// Returns the request of a run that had no overrides.
     pub(crate) fn of(run: &RunResult) -> Self {
         Self {
             schedule: run.schedule,
@@ -131,12 +132,12 @@ impl RunRequest {
         }
     }
 
-    /// Returns the unit with another schedule.
+    /// Returns the request with another schedule.
     pub(crate) fn under(self, schedule: Schedule) -> Self {
         Self { schedule, ..self }
     }
 
-    /// Returns the unit that repeats a run of this one from the scripts that it has recorded, if there are any.
+    /// Returns the request that repeats a run of this one from the scripts that it has recorded, if there are any.
     pub(crate) fn with_scripts(mut self, scripts: &[Script]) -> Self {
         // A redraw counts the decisions before it, of which a script makes fewer.
         if !scripts.is_empty() && self.overrides.redraws.is_empty() {
@@ -147,7 +148,7 @@ impl RunRequest {
         self
     }
 
-    /// Returns the unit that gives its settings these values, wherever they are in their lists.
+    /// Returns the request that gives its settings these values, wherever they are in their lists.
     pub(crate) fn with_settings(mut self, values: BTreeMap<String, String>) -> Self {
         // A redraw counts the decisions before it, so these must stay.
         if !self.overrides.redraws.is_empty() {
@@ -164,7 +165,7 @@ impl RunRequest {
         self
     }
 
-    /// Returns the unit with faults like these in place of those of its strategy.
+    /// Returns the request with faults like these in place of those of its strategy.
     pub(crate) fn with_steps(mut self, steps: Vec<AppliedFault>) -> Self {
         self.restore_steps();
         self.rules.steps = Some(steps);

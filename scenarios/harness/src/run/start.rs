@@ -1,4 +1,5 @@
-//! Lets several seeds of a story share the same startup phase, called a shared start.
+//! Lets several seeds of a story share the same startup phase, called a shared start. Used by
+//! `cluster/engine/driver.rs` and the front ends.
 //!
 //! The world boots with the lowest of these seeds and without a scheduling strategy. The run's own
 //! seed and schedule take over when the story calls `end_shared_start`. The result is the same
@@ -12,15 +13,14 @@ use stormglass_sim::{Schedule, Seed, World, guard};
 
 use super::RunRequest;
 use crate::story::Story;
-use crate::story::context::RunContext;
-pub(super) use crate::story::context::SeedAndSchedule;
+use crate::story::context::{RunContext, SeedAndSchedule};
 
 impl SeedAndSchedule {
     pub(super) fn of(story: &Story, request: &RunRequest) -> Self {
         Self { seed: request.seed, schedule: story.schedule(request.schedule) }
     }
 
-    /// Returns the course of a run's start; `None` if it shares none.
+    /// Returns the seed and schedule of a run's start; `None` if it shares none.
     pub(super) fn shared(story: &Story, request: &RunRequest) -> Option<Self> {
         let mut starts = story.starts.filter(|starts| starts.seeds > 1)?;
         if !request.rules.switches().interleaves_starts {

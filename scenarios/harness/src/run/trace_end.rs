@@ -1,4 +1,5 @@
-//! The last lines of a trace, which have what the checks at the end of the run have kept.
+//! Appends to a trace what is only known after the final checks: the history, and the operations that contradict each
+//! other. Used by `run/mod.rs`.
 
 use serde::Serialize;
 use serde_json::json;

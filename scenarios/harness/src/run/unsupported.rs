@@ -1,4 +1,5 @@
-//! Recognises the runs that ended because the platform lacks something. They say nothing about the system.
+//! Recognises the runs that ended because the platform lacks something. They say nothing about the system. Used by
+//! `run/` and `testing/`.
 
 use stormglass_sim::guard;
 use stormglass_sim::process::{NO_EXECUTABLES, NO_PROCESSES};

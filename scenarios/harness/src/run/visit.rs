@@ -1,4 +1,5 @@
-//! Runs in this process, so that a command can look into their worlds.
+//! Makes a run in the command's own process instead of a worker, so that `debug` and `inspect` can look into its world.
+//! Used by `cli/`, `run/` and the front ends.
 
 use std::ffi::OsString;
 use std::net::SocketAddr;
@@ -10,12 +11,12 @@ use stormglass_sim::{Seed, Sim, World, guard};
 
 use super::mode::ExecutionMode;
 use super::passes::RehearsalCache;
-use super::start::SeedAndSchedule;
 use super::{CompletedRun, RunRequest, STACK, perform};
 use crate::outcome::{RunPass, RunResult};
 use crate::story::Story;
+use crate::story::context::SeedAndSchedule;
 
-/// Runs a unit until a time, or to its end, and then runs `visitor`.
+/// Runs a request until a time, or to its end, and then runs `visitor`.
 pub(crate) fn visit(
     story: &Story,
     mut request: RunRequest,
@@ -29,7 +30,7 @@ pub(crate) fn visit(
     past_loops(story, &mut request, move |sim| sim.visit_at(time, visitor))
 }
 
-/// Repeats a run until the unit knows all its endless loops.
+/// Repeats a run until the request knows all its endless loops.
 fn past_loops(
     story: &Story,
     request: &mut RunRequest,

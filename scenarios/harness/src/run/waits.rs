@@ -1,4 +1,4 @@
-//! Adds to a run that does not end what its tasks and threads wait for.
+//! Explains a run that hangs, by adding to its failure what each task and thread waits for. Used by `run/mod.rs`.
 
 use serde_json::json;
 use stormglass_sim::{FindingKind, Outcome, Sim, Waiting};

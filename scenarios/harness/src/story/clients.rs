@@ -1,4 +1,5 @@
-//! Clients that take a number of steps, of which `shrink` may leave out any.
+//! The methods of [`Stage`] with which a story starts clients and waits for them. `context/clients/mod.rs` keeps their
+//! state.
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Short ways to record the operations of a key/value store.
+//! Shorthands with which a user's story records the gets and puts of a key/value store in its history.
 
 use std::any::type_name;
 use std::hash::BuildHasher;

@@ -49,7 +49,7 @@ pub struct Lies(Rc<LiePlan>);
 struct LiePlan {
     stage: Stage,
     liars: Vec<String>,
-    /// The habit towards each candidate node, by name, and that towards all others.
+    /// The policy towards each candidate node, by name, and that towards all others.
     policies: BTreeMap<String, LiePolicy>,
     others: LiePolicy,
 }

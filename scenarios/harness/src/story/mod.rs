@@ -183,7 +183,7 @@ impl Story {
     }
 
     /// Declares that all nodes are executables, so that runs can continue from a snapshot. Seeds
-    /// that `starts` groups together run identically until [`Stage::end_shared_start`].
+    /// that `starts` groups together run identically until `RunContext::end_shared_start`.
     #[doc(hidden)]
     pub fn branches(self, starts: SharedStarts) -> Story {
         Story { starts: Some(starts), ..self }

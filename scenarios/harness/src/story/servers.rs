@@ -1,4 +1,5 @@
-//! What a story does to the servers of a cluster.
+//! A handle with which the stories of built-in systems crash, restart and partition servers by their index. Used by
+//! `faults/active.rs`.
 
 use std::cell::RefCell;
 use std::rc::Rc;

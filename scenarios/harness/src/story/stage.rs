@@ -1,10 +1,10 @@
-//! The handle that a story gets: its world, and what a story adds to it.
+//! [`Stage`], the handle that a story's function gets, with its decisions and checks. `clients.rs` and `faults.rs` have
+//! its other methods, and `context/mod.rs` the state behind it.
 
 use std::fmt::Debug;
-use std::future::{Future, pending};
+use std::future::pending;
 use std::rc::Rc;
 
-use serde::{Deserialize, Serialize};
 use stormglass_checker::Model;
 use stormglass_sim::{Seed, World};
 

@@ -1,4 +1,4 @@
-//! Errors of the commands.
+//! Errors of the commands. Used throughout the harness.
 
 use std::{fmt, io};
 

@@ -1,4 +1,4 @@
-//! The description of an event of a trace.
+//! Describes one event of a trace in words, such as "a sent Put to b". Used by `cli/`, `diagnosis/` and `report/`.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
-//! Defines the fault kinds and their properties. To add a kind, add a `Kind` variant and a `TABLE`
-//! row here, and implement its effect in `faults/inject/effects.rs` and `faults/active.rs`. Fault
-//! planning, shrinking and reports read everything else from the row.
+//! Defines the fault kinds and their properties. To add a kind, add a `Kind` variant and a `TABLE` row here, and
+//! implement its effect in `faults/inject/effects.rs` and `faults/active.rs`. Fault planning, shrinking and reports
+//! read everything else from the row. Used throughout the harness.
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::CrashPoint;

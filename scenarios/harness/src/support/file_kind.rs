@@ -1,4 +1,5 @@
-//! Inspects a file's content to find out which kind of Stormglass output it is.
+//! Inspects a file's content to find out which kind of Stormglass output it is. Used by `campaign/`, `cli/`,
+//! `support/`, `workloads/` and the front ends.
 
 use std::collections::BTreeMap;
 use std::fs::File;

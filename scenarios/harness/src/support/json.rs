@@ -1,4 +1,4 @@
-//! Helpers for JSON and the fields of stored files.
+//! Helpers for JSON and the fields of stored files. Used throughout the harness.
 
 use serde::Serialize;
 use serde::de::{DeserializeOwned, Error};

@@ -1,4 +1,5 @@
-//! The level and the message of a line that a server printed, in the usual formats: JSON, logfmt, and text after a date.
+//! Parses the level and the message of a server's log line, in the usual formats: JSON, logfmt, and text after a date.
+//! Used by `report/` and the front ends.
 
 use serde::Serialize;
 use serde_json::{Map, Value};

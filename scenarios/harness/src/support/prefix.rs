@@ -1,4 +1,5 @@
-//! The arguments by which another process of this program finds the same stories. They precede its subcommand.
+//! Keeps the arguments that precede the subcommand when this program starts itself as a worker, so that the worker
+//! finds the same stories. Used by `campaign/`, `cli/`, `report/` and the front ends.
 
 use std::ffi::OsString;
 use std::sync::OnceLock;

@@ -1,4 +1,5 @@
-//! Counts the errors with which a system has answered, so that a result can quote the commonest.
+//! Counts the errors with which a system has answered, so that a result can quote the commonest. Used by `cluster/`,
+//! `faults/`, `outcome/`, `report/` and the front ends.
 
 use std::collections::BTreeMap;
 

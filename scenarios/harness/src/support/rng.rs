@@ -1,4 +1,5 @@
-//! Derives many random numbers from a single recorded decision, which seeds a small generator.
+//! Derives many random numbers from a single recorded decision, which seeds a small generator. Used by `cluster/`,
+//! `diagnosis/`, `faults/`, `workloads/` and the front ends.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The names of the random streams that stories and the weather use.
+//! The names of the random streams that stories and the weather use. Used throughout the harness.
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
-//! Output of the commands: results on stdout, everything else on stderr; in colour only where that is a
-//! terminal.
+//! Output of the commands: results on stdout, everything else on stderr; in colour only where that is a terminal. Used
+//! throughout the harness.
 
 use std::fmt::Display;
 use std::io::{self, Write};

@@ -1,4 +1,5 @@
-//! The advice for a run that does not repeat on a platform without the guard.
+//! The advice for a seed that does not replay on a platform where the simulator cannot intercept calls of libc. Used by
+//! `campaign/`, `cli/`, `diagnosis/` and `testing/`.
 
 use stormglass_sim::guard;
 

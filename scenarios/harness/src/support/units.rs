@@ -1,4 +1,4 @@
-//! Durations and sizes on the command line and in output.
+//! Durations and sizes on the command line and in output. Used throughout the harness.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Real time, for progress, `--time` and the detection of hanging runs. Nothing inside a world reads it.
+//! Real time, for progress, `--time` and the detection of hanging runs. Nothing inside a world reads it. Used by
+//! `campaign/`, `cli/`, `support/`, `testing/` and the front ends.
 #![expect(
     clippy::disallowed_types,
     clippy::disallowed_methods,

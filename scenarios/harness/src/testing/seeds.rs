@@ -1,4 +1,4 @@
-//! The seeds of a `#[test]`.
+//! [`Seeds`], with which a user tells `check` which seeds to run.
 
 use stormglass_sim::Seed;
 

@@ -1,4 +1,4 @@
-//! Describes a fault plan in words.
+//! Describes a fault plan in words. The result of a run lists these lines.
 
 use std::fmt;
 use std::time::Duration;

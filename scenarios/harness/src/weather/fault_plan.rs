@@ -1,4 +1,4 @@
-//! The random faults of one seed.
+//! Draws from a seed which kinds of faults it gets, and at which rates. Used by `faults/` and `weather/`.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub(crate) struct PeriodicFault {
 pub struct FaultPlan {
     pub(crate) lasts: Duration,
     pub(crate) rates: FaultRates,
-    /// The rhythms of partitions and outages.
+    /// The periodic partitions and outages.
     pub(crate) periodic_faults: Vec<PeriodicFault>,
     pub(crate) shapes: Vec<PartitionShape>,
     pub(crate) clocks: Option<ClockFaults>,
@@ -52,7 +52,7 @@ impl FaultPlan {
         }
     }
 
-    /// Draws the rhythms and rates of a plan from the streams `weather/…` of the world. A storm may replace the rhythms by episodes.
+    /// Draws the periodic faults and rates of a plan from the streams `weather/…` of the world. A storm may replace the periodic faults by episodes.
     pub fn draw(weather: &Weather, world: World) -> FaultPlan {
         let lasts =
             draw_duration(RandomStream::Weather("length").open(world), weather.lasts.0, weather.lasts.1);

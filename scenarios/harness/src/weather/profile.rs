@@ -1,4 +1,5 @@
-//! The networks of the MIT 6.5840 labs.
+//! Named configurations of all links, such as the unreliable network of the MIT 6.5840 labs, from which a story may
+//! choose.
 
 use std::time::Duration;
 

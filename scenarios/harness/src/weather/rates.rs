@@ -1,4 +1,5 @@
-//! The faults that strike single messages, disk operations and crash points with a probability.
+//! The faults that strike single messages, disk operations and crash points with a probability. Used by `faults/`,
+//! `run/` and `weather/`.
 
 use std::time::Duration;
 

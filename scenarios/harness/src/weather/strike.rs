@@ -1,4 +1,5 @@
-//! One fault with its time, duration and target.
+//! [`Strike`], one fault with its time, duration and target, from which a user builds a fixed sequence for
+//! `Stage::inject`.
 
 use std::fmt;
 use std::time::Duration;

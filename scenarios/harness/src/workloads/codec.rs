@@ -1,4 +1,5 @@
-//! Records the typed operations of a Rust test as the untyped ones that all front ends share.
+//! The trait that converts the typed operations of a Rust test to the untyped ones that all front ends share. Used by
+//! `cluster/` and `workloads/`.
 
 use stormglass_checker::workloads::Operation;
 

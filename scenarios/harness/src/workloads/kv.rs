@@ -1,4 +1,5 @@
-//! Gets and puts, at linearizability or at a weaker level.
+//! The workload of gets and puts: its operations, and their conversion for the history and the checker. Used by
+//! `cluster/` and `workloads/`.
 
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::models::kv::{self, Kv};

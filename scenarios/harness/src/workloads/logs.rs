@@ -1,4 +1,5 @@
-//! Sends and polls on append-only logs, with the generator and the checker of the workload `kafka`.
+//! Sends and polls on append-only logs, with the generator and the checker of the workload `kafka`. Used by
+//! `cluster/workload/built_in.rs`, `workloads/checking/mod.rs` and the front ends.
 //!
 //! A client needs no state: this module keeps its assignment and its positions, and each poll names its offset.
 

@@ -1,4 +1,5 @@
-//! The operations that the generator draws, and the settings that it follows.
+//! The types of the operations that `generator.rs` draws, and of its settings. Used by `cluster/`, `workloads/` and the
+//! front ends.
 
 use serde_json::Value;
 
@@ -112,7 +113,7 @@ pub struct Bias {
     /// The percentage of operations that are read-only, or `None` for the workload's default.
     pub read_percent: Option<u64>,
     pub keys: KeySpread,
-    /// Whether to send the operation to the server that answered the previous one. Sprints set this, because switching to
+    /// Whether to send the operation to the server that answered the previous one. Spikes set this, because switching to
     /// a paused or partitioned server would block the client until its timeout.
     pub keeps_server: bool,
 }

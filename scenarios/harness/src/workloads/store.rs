@@ -1,4 +1,5 @@
-//! The workload of a key/value store that offers more than get and put.
+//! The workload of a key/value store that offers more than get and put. Used by `cluster/workload/built_in.rs`,
+//! `workloads/checking/scans.rs` and the front ends.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The workload of transactions on lists.
+//! The workload of transactions on lists. Used by `cluster/workload/built_in.rs`.
 
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::Operation;

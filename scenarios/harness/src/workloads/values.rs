@@ -1,4 +1,5 @@
-//! The numbers that generated operations write.
+//! Chooses the numbers that generated operations write: small ones, or distinctive ones that a report can find in
+//! network and disk bytes. Used by `cluster/`, `report/`, `workloads/` and the front ends.
 
 use serde::Deserialize;
 
@@ -48,7 +49,7 @@ mod tests {
         for mix in [Broadcast, CasRegisters, Kafka, ListAppend, OnlyAdds, Registers, RwRegister, Set] {
             let mut generator = Generator::new(GeneratorConfig::for_adapters(mix));
             generator.values = Values::Distinctive;
-            let mut ops: Vec<_> = (0..500).map(|random| generator.next(0, random)).into_iter().collect();
+            let mut ops: Vec<_> = (0..500).map(|random| generator.next(0, random)).collect();
             ops.extend(generator.probe(&ProbeOp::Write, 0));
             let written: Vec<_> = ops
                 .into_iter()

@@ -223,10 +223,8 @@ impl Member {
         nodes: &[Host],
         folder: &Path,
     ) -> Result<Member, StoryFileError> {
-        let settings = file
-            .drawn
-            .with_placeholders_of(&host, nodes)
-            .map_err(|why| StoryFileError::at(&group.name, why))?;
+        let in_group = |why| StoryFileError::at(&group.name, why);
+        let settings = file.drawn.with_placeholders_of(&host, nodes).map_err(in_group)?;
         let mut reader =
             Reader { host: &host, nodes, folder, base: None, settings: &settings, files: BTreeMap::new() };
         let on = group.on.as_ref().map(|name| reader.node(name)).transpose()?;

@@ -29,7 +29,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use stormglass_harness::internal::cluster::{
-    OpMeter, OpWeights, Participants, PhasePlan, Phases, Server, SprintLimits,
+    OpMeter, OpWeights, Participants, PhasePlan, Phases, Server, SpikeLimits,
 };
 use stormglass_harness::internal::{RunRequest, StoryKind};
 use stormglass_harness::weather::{DEFAULT_STORM, Kind};
@@ -135,7 +135,7 @@ fn plan(setup: &Setup) -> PhasePlan {
         progress: setup.progress,
         strictness: setup.strictness,
         weights: OpWeights { read_percent: setup.weights.read_percent, is_steady: setup.weights.is_steady },
-        sprints: Some(SprintLimits::DEFAULT),
+        spikes: Some(SpikeLimits::DEFAULT),
         reads_once_per_server: false,
     }
 }

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::process::Command;
 
-use stormglass::internal::Profile;
+use stormglass::internal::StoryKind;
 use stormglass_frontends::{GeneratedWorkload, generated_workloads};
 
 use super::{Sabotage, Symptom};
@@ -44,21 +44,24 @@ pub(super) enum Setup {
 
 impl Setup {
     pub(super) fn all() -> Vec<Setup> {
-        [Profile::Cluster, Profile::Command, Profile::Maelstrom].into_iter().flat_map(Setup::of).collect()
+        [StoryKind::StoryFile, StoryKind::Command, StoryKind::Maelstrom]
+            .into_iter()
+            .flat_map(Setup::of)
+            .collect()
     }
 
     /// Returns the setups that test one front end. The match is exhaustive, so that a new front end
     /// cannot be left out of the matrix.
-    fn of(profile: Profile) -> Vec<Setup> {
+    fn of(profile: StoryKind) -> Vec<Setup> {
         match profile {
             // These front ends use Rust stories, so `scenarios/tests/story` tests them.
-            Profile::Linked | Profile::Executables => Vec::new(),
-            Profile::Cluster => {
+            StoryKind::Linked | StoryKind::Executables => Vec::new(),
+            StoryKind::StoryFile => {
                 let stories = [Nodes::Tables, Nodes::Compose].into_iter().flat_map(Setup::stories);
                 stories.chain([Setup::ComposeAlone]).collect()
             }
-            Profile::Command => vec![Setup::Exec],
-            Profile::Maelstrom => {
+            StoryKind::Command => vec![Setup::Exec],
+            StoryKind::Maelstrom => {
                 generated_workloads().into_iter().filter(|it| it.in_maelstrom).map(Setup::Maelstrom).collect()
             }
         }

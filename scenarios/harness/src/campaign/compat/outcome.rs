@@ -1,4 +1,5 @@
-//! The public view of a run's result. Programs may build it from its fields, so it cannot gain any.
+//! [`Outcome`], the released view of a run's result, and its conversions. Users' programs may build it from its fields,
+//! so it cannot gain any. Used by `finding.rs`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

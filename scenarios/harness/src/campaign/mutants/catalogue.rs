@@ -1,4 +1,4 @@
-//! The mutants of this program, as `stormglass-mutants` describes them.
+//! Reads the list of the mutants that `stormglass-mutants` has built into this program. Used by `campaign/` and `cli/`.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The results of mutation testing as Markdown.
+//! The results of mutation testing as Markdown. Used by `campaign/mutants/mod.rs`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;

@@ -1,4 +1,4 @@
-//! The results of mutation testing, as data and as text for the terminal.
+//! The results of mutation testing, as data and as text for the terminal. Used by `markdown.rs` and `cli/mutants.rs`.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! The results so far, on disk, so that an interrupted command resumes.
+//! Saves the result of each mutant, so that an interrupted `stormglass mutants` resumes. Used by `campaign/` and
+//! `cli/`.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};

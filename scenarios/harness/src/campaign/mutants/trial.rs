@@ -1,4 +1,4 @@
-//! Switches mutants on, one at a time, and repeats the runs that reach them.
+//! Switches mutants on, one at a time, and repeats the runs that reach them. Used by `campaign/` and `cli/`.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -161,6 +161,8 @@ fn cpu_limit(run: &SurveyRun) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use stormglass_sim::Schedule;
+
     use super::*;
 
     fn run(story: &str, seed: u64, events: u64, reached: &[u32]) -> SurveyRun {

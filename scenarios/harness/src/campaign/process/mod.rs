@@ -1,4 +1,5 @@
-//! A worker process as its parent sees it.
+//! The parent's handle to one worker process: sends it requests, reads its results, and notices a hang or an exit. Used
+//! by `campaign/pool.rs`.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -64,15 +65,15 @@ impl WorkerEvent {
     }
 }
 
-/// A running worker process and the units that it holds.
+/// A running worker process and the requests that it holds.
 pub(super) struct WorkerProcess {
     child: Child,
     stdin: Option<ChildStdin>,
-    /// The units without an answer, oldest first. The first one is in progress.
+    /// The requests without an answer, oldest first. The first one is in progress.
     requests: VecDeque<RunRequest>,
     /// The number of answers.
     answered: u64,
-    /// Real time since the first unit began, without the time in which the parent was stopped.
+    /// Real time since the first request began, without the time in which the parent was stopped.
     waited: Duration,
     ready: bool,
     hung: Option<HangLimit>,
@@ -93,7 +94,7 @@ pub(super) struct WorkerProcess {
     pub(super) costs: CpuCosts,
 }
 
-/// What a dead worker leaves: the unit in progress with the cause of death, and the units not yet started.
+/// What a dead worker leaves: the request in progress with the cause of death, and the requests not yet started.
 type UnfinishedRuns = (Option<(RunRequest, ExitCause)>, VecDeque<RunRequest>);
 
 impl WorkerProcess {
@@ -141,7 +142,7 @@ impl WorkerProcess {
         self.requests.is_empty()
     }
 
-    /// Returns the number of units without an answer.
+    /// Returns the number of requests without an answer.
     pub(super) fn requests(&self) -> usize {
         self.requests.len()
     }
@@ -160,7 +161,7 @@ impl WorkerProcess {
         self.stdout_closed.is_none() && self.hung.is_none()
     }
 
-    /// Sends a unit. If that fails, the process is ending, and [`finish`](WorkerProcess::finish) returns the unit.
+    /// Sends a request. If that fails, the process is ending, and [`finish`](WorkerProcess::finish) returns the request.
     pub(super) fn give(&mut self, request: RunRequest) -> io::Result<()> {
         if self.requests.is_empty() {
             self.waited = Duration::ZERO;
@@ -176,7 +177,7 @@ impl WorkerProcess {
         Ok(())
     }
 
-    /// Handles an event of this worker. Returns a unit and its outcome if the event is an answer.
+    /// Handles an event of this worker. Returns a request and its outcome if the event is an answer.
     pub(super) fn handle(&mut self, event: WorkerEvent) -> io::Result<Option<(RunRequest, RunResult)>> {
         match event {
             WorkerEvent::StdoutClosed(_) => self.stdout_closed = Some(Stopwatch::start()),
@@ -260,8 +261,8 @@ impl WorkerProcess {
         self.stdout_closed.is_some_and(|since| self.stderr_closed || since.elapsed() > STDERR_GRACE)
     }
 
-    /// Reaps the process. Returns the unit in progress with the cause of death, and the units not yet
-    /// started. `is_retry` says that the unit in progress has already lost a worker.
+    /// Reaps the process. Returns the request in progress with the cause of death, and the requests not yet
+    /// started. `is_retry` says that the request in progress has already lost a worker.
     pub(super) fn finish(mut self, is_retry: bool) -> io::Result<UnfinishedRuns> {
         drop(self.stdin.take());
         let (status, ended_itself) = self.wait()?;

@@ -1,4 +1,4 @@
-//! Tests of what a worker process says.
+//! Tests how the output of a worker process is read.
 
 use std::process::Command;
 

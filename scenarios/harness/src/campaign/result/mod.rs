@@ -1,4 +1,5 @@
-//! The result of a campaign, as `fuzz --json` writes it and `merge` reads it.
+//! The result of a campaign, as `fuzz --json` writes it and `merge` reads it. Used by `campaign/`, `cli/`, `report/`
+//! and `testing/`.
 
 pub(crate) mod never_tested;
 

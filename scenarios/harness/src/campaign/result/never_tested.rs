@@ -1,4 +1,5 @@
-//! The one list of what a campaign has never tested.
+//! Lists what no run of a campaign has exercised, such as a kind of fault or a function, for its reports. Used by
+//! `campaign/result/mod.rs` and `report/html/campaign.rs`.
 
 use std::cmp::Reverse;
 use std::fmt;

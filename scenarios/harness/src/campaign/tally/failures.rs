@@ -1,4 +1,5 @@
-//! Groups a story's failed runs into distinct failures, and chooses the runs to save as findings.
+//! Groups a story's failed runs into distinct failures, and chooses the runs to save as findings. Used by `campaign/`,
+//! `cli/` and `report/`.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +20,7 @@ pub(super) const MAX_FAILURES: usize = 1000;
 /// The number of lowest seeds of a failure that are saved as findings. Its smallest run is saved too.
 const FILES_PER_FAILURE: usize = 3;
 
-/// One distinct failure, with statistics about all runs that failed with the same identity.
+/// One distinct failure, with statistics about all runs that failed with the same signature.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct FailureGroup {
     pub(crate) count: u64,

@@ -1,4 +1,5 @@
-//! The tally of a campaign, one story at a time: counts, distinct failures, and warnings.
+//! The tally of a campaign, one story at a time: counts, distinct failures, and warnings. Used by `campaign/`, `cli/`,
+//! `report/` and `testing/`.
 
 mod failures;
 pub(crate) mod known;
@@ -60,7 +61,7 @@ pub(crate) struct StoryTally {
     pub(crate) tested: Tested,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) rehearsal: RehearsalSummary,
-    /// The distinct failures, indexed by identity key.
+    /// The distinct failures, indexed by signature key.
     pub(crate) failures: BTreeMap<String, FailureGroup>,
     /// The number of failed runs beyond [`MAX_FAILURES`] distinct failures.
     #[serde(default, rename = "further")]
@@ -72,14 +73,14 @@ pub(crate) struct StoryTally {
     /// Whether no finding of the corpus ran, because their stories are gone.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) corpus_orphaned: bool,
-    /// The known failures that occurred: maps each identity key to the reason in the `--known`
+    /// The known failures that occurred: maps each signature key to the reason in the `--known`
     /// file.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) known: BTreeMap<String, String>,
-    /// The rates that the file states, by identity key.
+    /// The rates that the file states, by signature key.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     known_rates: BTreeMap<String, FailureRate>,
-    /// The identity keys of the corpus's failures that have come back. No known entry accepts them.
+    /// The signature keys of the corpus's failures that have come back. No known entry accepts them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) regressions: BTreeSet<String>,
     /// The number of runs that a failure ended before their last checks.

@@ -1,4 +1,5 @@
-//! What the rehearsal of a story means for its campaign.
+//! Decides from a story's rehearsal, its run without faults, whether the campaign can test the story, and what to warn
+//! about. Used by `campaign/` and `testing/`.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,5 @@
-//! Checks whether a failure found with the POSIX file system model also occurs with the ext4 model.
+//! Checks whether a failure found with the POSIX file system model also occurs with the ext4 model. Used by
+//! `cli/shrink.rs`.
 
 use std::fmt;
 use std::ops::ControlFlow;

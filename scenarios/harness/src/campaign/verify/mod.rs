@@ -1,4 +1,4 @@
-//! Decides whether the failure of a finding is fixed.
+//! Decides whether the failure of a finding is fixed. Used by `campaign/`, `cli/`, `diagnosis/` and `testing/`.
 //!
 //! After any edit of a program, the same seed gives a different run, so one passing replay proves nothing.
 //! [`verify`] therefore makes runs that are similar to the finding, called *tries*. [`measure`] makes such
@@ -19,7 +19,7 @@ use serde::Serialize;
 
 use self::coverage::{ENOUGH_SEEDS, VerifiedExtent};
 pub(crate) use self::similar_runs::SimilarRuns;
-pub(crate) use super::reproduction::Reproduction;
+use super::reproduction::Reproduction;
 use super::{BudgetClock, Pool, RunRequest, SavedRun, TimeBudget};
 use crate::outcome::{Failure, RunResult, Tolerance, Verdict};
 use crate::support::error::CommandError;

@@ -1,4 +1,4 @@
-//! Measures how often each finding saved by a campaign reproduces.
+//! Measures how often each finding saved by a campaign reproduces. Used by `cli/fuzz.rs`.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Generates runs that are similar to a finding: they have its faults at nearby times and for longer, under
-//! other seeds and schedules.
+//! Generates runs that are similar to a finding: they have its faults at nearby times and for longer, under other seeds
+//! and schedules. Used by `campaign/` and `diagnosis/`.
 
 use stormglass_sim::chance::{Decision, Overrides, StreamName};
 
@@ -60,7 +60,7 @@ pub(crate) struct SimilarRuns {
 }
 
 impl SimilarRuns {
-    /// Creates a recipe from a finding's run and the `decisions` recorded while replaying it.
+    /// Creates the generator from a finding's run and the `decisions` recorded while replaying it.
     pub(crate) fn new(mut request: RunRequest, decisions: &[Decision], mut steps: Vec<AppliedFault>) -> Self {
         steps.retain(|step| !step.is_at_crash_point);
         for decision in decisions.iter().filter(|decision| KeptDecisions::Everything.stream(&decision.stream))
@@ -153,7 +153,7 @@ mod tests {
             request.overrides.set(*stream, 0, 1);
         }
         let similar = SimilarRuns::new(request.clone(), &[], Vec::new());
-        let tries: Vec<_> = (0..8).map(|index| similar.nth(index)).into_iter().collect();
+        let tries: Vec<_> = (0..8).map(|index| similar.nth(index)).collect();
         let keeping = |stream: &str| {
             tries.iter().filter(|request| request.overrides.points.contains_key(stream)).count()
         };

@@ -1,4 +1,5 @@
-//! Awaits the actions that outlast the storm, brings back the members that have left, and records the outcomes.
+//! The step of a cluster test after the storm that waits for running actions, such as a compaction, lets removed
+//! servers join again, and records which actions succeeded. Used by `evidence.rs`, `mod.rs` and `rehearsal.rs`.
 
 use std::future::pending;
 use std::time::Duration;

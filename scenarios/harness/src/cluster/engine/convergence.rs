@@ -1,4 +1,5 @@
-//! Checks that the replicas of each group come to describe their states alike.
+//! Checks after the storm that the replicas of each group eventually report the same state. Used by the other files of
+//! this folder and the front ends.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -42,7 +43,7 @@ impl Phases {
     /// Returns whether a server must have the state of its group.
     pub(super) fn must_agree(&self, server: &dyn Server) -> bool {
         let (member_list, id) = (self.stage.context().faults.member_list(), server.id());
-        // Without a roster, an action may have removed the server.
+        // Without a list of members, an action may have removed the server.
         let has_left = !member_list.is_member(id) || server.has_finished() && !member_list.has(id);
         !(has_left || server.is_spare() || self.stage.is_damaged(id))
     }

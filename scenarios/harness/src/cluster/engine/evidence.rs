@@ -1,4 +1,5 @@
-//! Records the facts from which the verdict decides whether a cluster test has tested enough.
+//! Records the facts from which the verdict decides whether a cluster test has tested enough. Used by
+//! `administration.rs`, `convergence.rs`, `mod.rs` and the front ends.
 
 use stormglass_sim::activity::Phase;
 

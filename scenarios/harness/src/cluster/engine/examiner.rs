@@ -1,4 +1,5 @@
-//! Performs the [examination](crate::recovery) in a simulated world.
+//! Sends the probes that [`recovery`](crate::recovery) asks for in a simulated world, to find out which operations
+//! work. Used by `probing.rs` and the front ends.
 
 use std::cell::RefCell;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Finds the servers that took no part in a run in which others did.
+//! Reports the servers that took no part in a cluster test while others did, since the run has not tested them. Used by
+//! `evidence.rs`.
 
 use stormglass_sim::NodeId;
 

@@ -1,4 +1,5 @@
-//! Varies a generated workload from seed to seed, and over the course of a storm.
+//! Varies a generated workload from seed to seed, and over the course of a storm. Used by `cluster/` and the front
+//! ends.
 //!
 //! A constant mix of operations hides bugs: writes repair a stale replica before anyone reads it,
 //! and the server never runs its code for being idle or overloaded.

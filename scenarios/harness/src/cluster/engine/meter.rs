@@ -1,4 +1,5 @@
-//! Records the operations of a simulated run for its examination, and for the counts and errors in its result.
+//! Counts the outcome of each client operation by client and server, for the check of the recovery and for the run's
+//! result. Used by `cluster/` and the front ends.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;

@@ -46,7 +46,7 @@ pub use self::load::OpWeights;
 pub use self::meter::OpMeter;
 pub use self::pacer::{Pace, RESTART};
 pub use self::participants::{ClusterFrontEnd, OpSource, Participants, PendingCall, Server, StartedClient};
-pub use self::peaks::SprintLimits;
+pub use self::peaks::SpikeLimits;
 pub use self::strictness::{AdviceSyntax, Strictness};
 pub use super::invariant::{CompiledInvariant, InvariantError, InvariantMonitor};
 use crate::Stage;
@@ -74,8 +74,8 @@ pub struct PhasePlan {
     pub progress: Option<Duration>,
     /// The mix of generated operations.
     pub weights: OpWeights,
-    /// How much load may be added to the clients' usual pace. With `None`, there are no volleys either.
-    pub sprints: Option<SprintLimits>,
+    /// How much load may be added to the clients' usual pace. With `None`, there is no contention either.
+    pub spikes: Option<SpikeLimits>,
     /// Whether one client's final reads are enough for each server, because clients have no state of their own.
     pub reads_once_per_server: bool,
     /// How the test treats what may or may not be a bug.

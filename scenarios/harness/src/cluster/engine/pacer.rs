@@ -1,4 +1,5 @@
-//! Decides when each client performs its next operation, and how that operation is drawn.
+//! Decides when each client performs its next operation, and how that operation is drawn. Used by `cluster/` and the
+//! front ends.
 
 use std::cell::OnceCell;
 use std::time::Duration;
@@ -15,18 +16,18 @@ use crate::workloads::generator::{Bias, KeySpread};
 /// The minimum delay before an adapter is restarted. It limits the CPU time spent on restarts.
 pub const RESTART: Duration = Duration::from_millis(300);
 
-/// A sprint divides pauses by this. What remains varies the order of the clients, and lets virtual time pass.
-const SPRINT: u32 = 1000;
+/// A spike divides pauses by this. What remains varies the order of the clients, and lets virtual time pass.
+const SPIKE: u32 = 1000;
 
-/// The percentage of reads in a volley. A race needs two writes, and a later read that shows their result.
-const VOLLEY_READS: u64 = 25;
+/// The percentage of reads during contention. A race needs two writes, and a later read that shows their result.
+const CONTENTION_READS: u64 = 25;
 
 /// The speed of one client.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
     /// The mean pause between two operations.
     pub pause: Duration,
-    /// Whether the user has chosen that pause, so that no sprint may skip it.
+    /// Whether the user has chosen that pause, so that no spike may skip it.
     pub is_binding: bool,
     /// The time after which the outcome of an operation is unknown.
     pub timeout: Duration,
@@ -73,18 +74,17 @@ impl Pacer {
         let IdleClient { client, pace, pause, was_answered, needs_restart } = waiting;
         let (load, now) = (self.load(), self.stage.world().now());
         let peaks = self.peaks().filter(|_| !load.is_silent && !needs_restart);
-        // A sprint must not flood a server that refuses, nor leave a backlog that `progress` would take for an outage.
-        let sprints = peaks.filter(|_| was_answered && !pace.is_binding && self.plan.progress.is_none());
-        if sprints.is_some_and(|it| it.take_sprint(client, now, self.wants_writes())) {
-            sleep(pause / SPRINT).await;
+        // A spike must not flood a server that refuses, nor leave a backlog that `progress` would take for an outage.
+        let spikes = peaks.filter(|_| was_answered && !pace.is_binding && self.plan.progress.is_none());
+        if spikes.is_some_and(|it| it.take_spike(client, now, self.wants_writes())) {
+            sleep(pause / SPIKE).await;
             return Some(Bias { keeps_server: true, ..load.bias });
         }
         // While the system recovers, a burst would only add operations that fail.
         let speed = if load.is_burst && (was_answered || peaks.is_none()) { BURST } else { 1 };
-        let volley = peaks.and_then(|it| it.until_volley(client, now, pace.pause / speed));
-        let pause = volley.unwrap_or(pause / speed);
-        let pause =
-            sprints.and_then(|it| it.until_sprint(client, now)).map_or(pause, |until| until.min(pause));
+        let contention = peaks.and_then(|it| it.until_contention(client, now, pace.pause / speed));
+        let pause = contention.unwrap_or(pause / speed);
+        let pause = spikes.and_then(|it| it.until_spike(client, now)).map_or(pause, |until| until.min(pause));
         let mut is_prompted = false;
         if needs_restart || !load.follows_faults {
             sleep(if needs_restart { pause.max(RESTART) } else { pause }).await;
@@ -92,12 +92,12 @@ impl Pacer {
             is_prompted = timeout(pause, self.stage.context().faults.next_fault_change()).await.is_ok();
         }
         let LoadPattern { is_silent, bias, .. } = self.load();
-        match volley {
+        match contention {
             _ if is_prompted => Some(bias),
             _ if is_silent => None,
             Some(_) => Some(Bias {
                 keys: KeySpread::One,
-                read_percent: bias.read_percent.or(Some(VOLLEY_READS)),
+                read_percent: bias.read_percent.or(Some(CONTENTION_READS)),
                 ..bias
             }),
             None => Some(bias),
@@ -106,10 +106,10 @@ impl Pacer {
 
     fn variation(&self) -> &LoadVariation {
         self.variation.get_or_init(|| {
-            let (world, PhasePlan { storm, weights, sprints, .. }) = (self.stage.world(), self.plan);
+            let (world, PhasePlan { storm, weights, spikes, .. }) = (self.stage.world(), self.plan);
             let schedule = LoadSchedule::draw(world, storm, weights);
             let limits =
-                sprints.filter(|_| !weights.is_steady && self.stage.context().switches().has_load_peaks);
+                spikes.filter(|_| !weights.is_steady && self.stage.context().switches().has_load_peaks);
             LoadVariation { schedule, peaks: limits.and_then(|limits| LoadPeaks::draw(world, storm, limits)) }
         })
     }

@@ -1,4 +1,5 @@
-//! What a front end hands to the phases of a cluster test: its servers, its clients and its own steps.
+//! The interface that Rust tests and story files implement for the phases of a cluster test: their servers, their
+//! clients, and their own steps between the phases. Used by `cluster/` and the front ends.
 
 use std::future::ready;
 use std::rc::Rc;

@@ -1,7 +1,7 @@
-//! Adds short periods of heavy load to a storm.
+//! Adds short periods of heavy load to a storm. Used by `cluster/` and the front ends.
 //!
-//! In a *sprint*, clients work without pauses, which fills logs and memtables, and keeps operations in flight when a
-//! fault strikes. In a *volley*, they use one key at the same instant, which exposes races.
+//! In a *spike*, clients work without pauses, which fills logs and memtables, and keeps operations in flight when a
+//! fault strikes. During *contention*, they use one key at the same instant, which exposes races.
 
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
@@ -16,65 +16,65 @@ use crate::support::streams::WORKLOAD_PHASES;
 const PERIODS: u32 = 16;
 const MIN_PERIOD: Duration = Duration::from_millis(400);
 
-/// The most clients that take part in a volley. The checker may have to try each order of their operations.
-const VOLLEY_CLIENTS: usize = 6;
+/// The most clients that take part in a round of contention. The checker may have to try each order of their operations.
+const CONTENTION_CLIENTS: usize = 6;
 
-/// How much work the sprints of one run may add.
+/// How much work the spikes of one run may add.
 #[derive(Clone, Copy, Debug)]
-pub struct SprintLimits {
-    /// The clients that take part in one sprint.
+pub struct SpikeLimits {
+    /// The clients that take part in one spike.
     pub clients: usize,
-    /// The operations of all sprints together. It bounds the CPU time of a seed, however long its storm is.
+    /// The operations of all spikes together. It bounds the CPU time of a seed, however long its storm is.
     pub operations: u64,
 }
 
-impl SprintLimits {
+impl SpikeLimits {
     /// The limits for a built-in workload.
-    pub const DEFAULT: SprintLimits = SprintLimits { clients: 3, operations: 400 };
+    pub const DEFAULT: SpikeLimits = SpikeLimits { clients: 3, operations: 400 };
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LoadPeriod {
     Usual,
     /// It begins with this many operations without pauses.
-    Sprint(u64),
-    Volleys,
+    Spike(u64),
+    Contention,
 }
 
-/// The sprint of the current period.
+/// The spike of the current period.
 #[derive(Default)]
-struct Sprint {
+struct Spike {
     period: u32,
     operations: u64,
     clients: Vec<usize>,
 }
 
-/// The sprints and volleys of one run.
+/// The spikes and rounds of contention of one run.
 pub(super) struct LoadPeaks {
     start: Duration,
     period: Duration,
     salt: u64,
     /// The shares of the periods, in percent.
-    sprint_percent: u64,
-    volley_percent: u64,
-    limits: SprintLimits,
+    spike_percent: u64,
+    contention_percent: u64,
+    limits: SpikeLimits,
     operations_left: Cell<u64>,
-    sprint: RefCell<Sprint>,
+    spike: RefCell<Spike>,
 }
 
 impl LoadPeaks {
     /// Draws the peaks of a storm that starts now. Some seeds have none, so that servers are also tested while idle.
-    pub(super) fn draw(world: World, storm: Duration, limits: SprintLimits) -> Option<Self> {
+    pub(super) fn draw(world: World, storm: Duration, limits: SpikeLimits) -> Option<Self> {
         let rng = &mut SmallRng(world.stream(WORKLOAD_PHASES).rarely_below(Ratio::percent(85), 1 << 52)?);
         Some(Self {
             start: world.now(),
             period: (storm / PERIODS).max(MIN_PERIOD),
             salt: rng.below(u64::MAX),
-            sprint_percent: rng.pick(&[15, 30, 50])?,
-            volley_percent: rng.pick(&[15, 30, 45])?,
+            spike_percent: rng.pick(&[15, 30, 50])?,
+            contention_percent: rng.pick(&[15, 30, 45])?,
             limits,
             operations_left: Cell::new(limits.operations),
-            sprint: RefCell::default(),
+            spike: RefCell::default(),
         })
     }
 
@@ -85,46 +85,46 @@ impl LoadPeaks {
     fn period(&self, number: u32) -> LoadPeriod {
         let rng = &mut SmallRng(self.salt ^ u64::from(number));
         match rng.below(100) {
-            drawn if drawn < self.sprint_percent => {
-                LoadPeriod::Sprint(self.limits.operations >> (2 + rng.below(3)))
+            drawn if drawn < self.spike_percent => {
+                LoadPeriod::Spike(self.limits.operations >> (2 + rng.below(3)))
             }
-            drawn if drawn < self.sprint_percent + self.volley_percent => LoadPeriod::Volleys,
+            drawn if drawn < self.spike_percent + self.contention_percent => LoadPeriod::Contention,
             _ => LoadPeriod::Usual,
         }
     }
 
     /// Returns whether a client skips its next pause, and counts that. `is_wanted` says that the next fault waits for
-    /// many writes, which allows a sprint in any period.
-    pub(super) fn take_sprint(&self, client: usize, now: Duration, is_wanted: bool) -> bool {
-        let (period, mut sprint) = (self.number_at(now), self.sprint.borrow_mut());
-        if sprint.period != period {
-            *sprint = Sprint { period, ..Sprint::default() };
+    /// many writes, which allows a spike in any period.
+    pub(super) fn take_spike(&self, client: usize, now: Duration, is_wanted: bool) -> bool {
+        let (period, mut spike) = (self.number_at(now), self.spike.borrow_mut());
+        if spike.period != period {
+            *spike = Spike { period, ..Spike::default() };
         }
         let is_planned =
-            matches!(self.period(period), LoadPeriod::Sprint(length) if sprint.operations < length);
-        let is_new = !sprint.clients.contains(&client);
-        let is_full = is_new && sprint.clients.len() == self.limits.clients;
+            matches!(self.period(period), LoadPeriod::Spike(length) if spike.operations < length);
+        let is_new = !spike.clients.contains(&client);
+        let is_full = is_new && spike.clients.len() == self.limits.clients;
         if !(is_planned || is_wanted) || is_full || self.operations_left.get() == 0 {
             return false;
         }
-        sprint.clients.extend(is_new.then_some(client));
-        sprint.operations += 1;
+        spike.clients.extend(is_new.then_some(client));
+        spike.operations += 1;
         self.operations_left.update(|left| left - 1);
         true
     }
 
-    /// Returns the time until the next period, if that begins with a sprint which this client should not sleep through.
-    pub(super) fn until_sprint(&self, client: usize, now: Duration) -> Option<Duration> {
+    /// Returns the time until the next period, if that begins with a spike which this client should not sleep through.
+    pub(super) fn until_spike(&self, client: usize, now: Duration) -> Option<Duration> {
         let next = self.number_at(now) + 1;
         let joins = client < self.limits.clients && self.operations_left.get() > 0;
-        (joins && matches!(self.period(next), LoadPeriod::Sprint(_)))
+        (joins && matches!(self.period(next), LoadPeriod::Spike(_)))
             .then(|| self.start + self.period * next - now)
     }
 
-    /// Returns the time until a client's next volley, if this period has volleys. They are one mean `pause` apart, so
+    /// Returns the time until a client's next round of contention, if this period has any. They are one mean `pause` apart, so
     /// they do not raise the rate of operations.
-    pub(super) fn until_volley(&self, client: usize, now: Duration, pause: Duration) -> Option<Duration> {
-        if client >= VOLLEY_CLIENTS || self.period(self.number_at(now)) != LoadPeriod::Volleys {
+    pub(super) fn until_contention(&self, client: usize, now: Duration, pause: Duration) -> Option<Duration> {
+        if client >= CONTENTION_CLIENTS || self.period(self.number_at(now)) != LoadPeriod::Contention {
             return None;
         }
         let rest = pause - Duration::from_nanos(now.as_nanos().checked_rem(pause.as_nanos())? as u64);

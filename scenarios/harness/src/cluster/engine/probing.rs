@@ -1,4 +1,5 @@
-//! Applies the [examination](crate::recovery) to the clients and servers of a cluster test.
+//! The step of a cluster test that probes its clients and servers, and reports what worked without faults but no longer
+//! does. [`recovery`](crate::recovery) has the rule. Used by the other files of this folder.
 
 use std::time::Duration;
 

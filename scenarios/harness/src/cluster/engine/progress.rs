@@ -1,4 +1,5 @@
-//! The check `progress`: while a majority is connected, some write is acknowledged in time.
+//! The check `progress`: while a majority is connected, some write is acknowledged in time. Used by
+//! `cluster/engine/mod.rs`.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -24,14 +25,9 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
         let running = Vec::from_iter(participants.clients.iter().filter(|client| !client.has_ended()));
         // A job that has finished does not count towards a majority. A server that leaves or joins counts as a
         // member that does not work, so the others are a majority both with and without it.
-        let nodes = Vec::from_iter(
-            participants
-                .servers
-                .iter()
-                .filter(|node| !member_list.is_absent(node.id()))
-                .filter(|node| !node.has_finished() || stage.is_damaged(node.id()))
-                .cloned(),
-        );
+        let mut nodes = participants.servers.clone();
+        nodes.retain(|node| !member_list.is_absent(node.id()));
+        nodes.retain(|node| !node.has_finished() || stage.is_damaged(node.id()));
         let is_reachable = |node| {
             // Ignore clients whose node is down, because they make no requests.
             let mut active = running.iter().filter(|client| !client.is_guest || world.is_up(client.host));

@@ -1,5 +1,5 @@
 //! The end of a test with generated operations: the recovery, the final reads and the probes. Some seeds then
-//! restart all servers, and repeat these.
+//! restart all servers, and repeat these. `Phases::run` calls it after the storm.
 //!
 //! The probes follow the reads, because a write can repair a stale replica or overwrite a lost value. They
 //! precede the restart, which would release a leaked lock.

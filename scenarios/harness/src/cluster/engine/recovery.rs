@@ -1,4 +1,5 @@
-//! The phase after the storm, which gives the nodes time to show that they have recovered.
+//! The phase after the storm, which gives the nodes time to show that they have recovered. Used by the other files of
+//! this folder.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The steps that take the place of the storm in a rehearsal.
+//! Runs the rehearsal of a cluster test: instead of a storm, it tries each part of the test once without faults.
+//! `Phases::run` calls it.
 //!
 //! ```text
 //! workload ► examination ► state, writes, state ► actions ► examination ► leave, join ► graceful restart

@@ -1,4 +1,5 @@
-//! Examines the actions: a rehearsal finds those that can be repeated, and these must work again after the faults.
+//! Checks that actions, such as a compaction, still work after the faults. Only those count that could be repeated in
+//! the rehearsal, the run without faults. Used by `cluster/engine/mod.rs` and `rehearsal.rs`.
 //!
 //! A run repeats them last, because an action may change anything.
 
@@ -250,15 +251,16 @@ impl Phases {
             sleep(pause).await;
             pause = MAX_PAUSE.min(2 * pause);
         }
-        // A client of the test's own, or an action that impairs the system, may have removed what an action needs.
-        let is_certain = baseline.survives_actions
-            && !(front_end.has_final_checks()
-                || front_end.may_change_members()
-                || self.may_refuse_writes(participants));
+        let is_certain = baseline.survives_actions && !self.may_break_actions(participants, front_end);
         for ActionTrial { name, last_error, .. } in due {
             let gap = MissingEvidence::ActionStaysBroken { name };
             self.record(vec![self.meter.with(|it| it.partial_outage(gap, is_certain, last_error))]);
         }
+    }
+
+    /// Returns whether a client of the test's own, or a fault, may have removed what an action needs.
+    fn may_break_actions(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) -> bool {
+        front_end.has_final_checks() || front_end.may_change_members() || self.may_refuse_writes(participants)
     }
 
     /// Tries an action where it has failed, and on further servers until it has succeeded somewhere.

@@ -1,4 +1,5 @@
-//! Reports what a correct system could show too: as a warning, or in a strict test as missing evidence.
+//! Reports suspicious behaviour that a correct system could show too: as a warning, or in a strict test as missing
+//! evidence. Used by `cluster/` and the front ends.
 
 use crate::Stage;
 use crate::outcome::MissingEvidence;

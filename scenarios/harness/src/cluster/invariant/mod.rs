@@ -1,4 +1,4 @@
-//! Rules that the lines of all servers must obey, across restarts.
+//! [`Invariant`], a user's rule for the log lines of all servers, such as one leader per term. `monitor.rs` checks it.
 
 mod monitor;
 

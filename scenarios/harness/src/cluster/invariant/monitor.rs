@@ -1,4 +1,5 @@
-//! Checks one invariant while a story runs.
+//! Matches the servers' log lines against one invariant while a story runs, and fails the run at a violation. Used by
+//! `cluster/run.rs` and the front ends.
 
 use std::cell::{Cell, RefCell};
 use std::cmp::Ordering;

@@ -1,4 +1,4 @@
-//! Workloads with a check of the user's own.
+//! `Workload::custom` and `checked_by`, with which a Rust cluster test checks its history by a function of its own.
 
 use std::cell::RefCell;
 use std::fmt::Debug;

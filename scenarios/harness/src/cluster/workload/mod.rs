@@ -1,4 +1,5 @@
-//! Typed workloads: a generator of operations, and the check of their history.
+//! [`Workload`], which a Rust test passes to `Cluster::run`: a generator of typed operations, and the check of their
+//! history.
 
 pub(crate) mod built_in;
 pub(crate) mod custom;

@@ -1,4 +1,5 @@
-//! Records the typed operations of a Rust cluster test in the untyped history that all front ends share.
+//! Records the typed operations of a Rust cluster test in the untyped history that all front ends share. Used by
+//! `cluster/workload/mod.rs`.
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Draws the curve as text.
+//! Plots as text how the probability of a failure rises during its run. Used by `diagnosis/explain/mod.rs`.
 
 use std::time::Duration;
 

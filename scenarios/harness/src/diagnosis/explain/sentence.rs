@@ -1,4 +1,5 @@
-//! Describes a decision in a sentence.
+//! Describes in a sentence the random decision that made a failure likely, from the events that followed it in the
+//! trace. Used by `diagnosis/explain/mod.rs`.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Runs candidates and checks whether they have the same failure.
+//! Runs the smaller variants of a failing run that the shrinker proposes, and checks whether they have the same
+//! failure. Used by `diagnosis/`.
 
 use stormglass_sim::chance::{Decision, Overrides};
 
@@ -28,7 +29,7 @@ pub(super) trait Candidates {
     /// Returns the failures that every smaller run must have.
     fn goal(&self) -> ShrinkGoal;
 
-    /// Runs units in order, and shows each with a safety violation or the same failure to `accepts`. Returns the index of the first that is
+    /// Runs requests in order, and shows each with a safety violation or the same failure to `accepts`. Returns the index of the first that is
     /// accepted. Stops when the part `deadline` of the budget is spent.
     fn first_accepted(
         &mut self,
@@ -197,7 +198,7 @@ impl RecordedRun {
 }
 
 impl<'a> WorkerCandidates<'a> {
-    /// Runs the original unit. Returns an error if it does not fail.
+    /// Runs the original request. Returns an error if it does not fail.
     pub(super) fn new(
         mut request: RunRequest,
         ids: &[String],
@@ -300,7 +301,7 @@ impl<'a> WorkerCandidates<'a> {
         Ok(None)
     }
 
-    /// Runs a unit with a record of its decisions, unless that has just been done.
+    /// Runs a request with a record of its decisions, unless that has just been done.
     fn recorded(&mut self, request: RunRequest) -> Result<(RunResult, Vec<Decision>), CommandError> {
         let known = &self.latest.request;
         let is_same = known.seed == request.seed

@@ -1,9 +1,9 @@
-//! Reduces a failing run: finds the same failure with as few faults, operations and choices of the schedule
-//! as possible.
+//! Reduces a failing run: finds the same failure with as few faults, operations and choices of the schedule as
+//! possible. Used by `cli/` and `testing/`.
 //!
 //! A run is a seed with overrides. A smaller run has more of its decisions set to their calm values. Overrides name a
 //! decision by its stream and index, so they stay valid when other streams have more or fewer decisions. A candidate
-//! is accepted only if it fails with the same verdict and identity. [`storm`] first makes the run short, for which it may
+//! is accepted only if it fails with the same verdict and signature. [`storm`] first makes the run short, for which it may
 //! change the seed. [`passes`] lists what is tried, in order.
 
 mod candidates;

@@ -1,4 +1,5 @@
-//! The parts of a run, as its decisions show them.
+//! Classifies the random decisions of a run by what they control, such as faults or operations, and counts them to
+//! measure the size of the run. Used by `cli/`, `diagnosis/` and `testing/`.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! The passes of the shrinker, in their order.
+//! The passes of the shrinker, in their order. Used by `diagnosis/shrink/mod.rs`.
 
 use stormglass_sim::chance::{Decision, DecisionKind};
 

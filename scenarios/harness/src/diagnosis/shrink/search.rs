@@ -1,4 +1,5 @@
-//! Holds the smallest failing run so far, and shrinks it by resetting random decisions to their fault-free (calm) values.
+//! Holds the smallest failing run so far, and shrinks it by resetting random decisions to their fault-free (calm)
+//! values. Used by the other files of this folder.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -270,7 +271,7 @@ impl<'a> Shrinker<'a> {
         Ok(())
     }
 
-    /// Calms as many of these decisions as possible. Without a fault a real program takes another course, in which the
+    /// Calms as many of these decisions as possible. Without a fault a real program takes another path, in which the
     /// failure recurs only by chance. So further `attempts` at a removal also change some delays: *continuations*.
     pub(super) fn remove(&mut self, is_wanted: impl Fn(&Decision) -> bool, attempts: usize) -> PassResult {
         let all = self.select(&is_wanted);

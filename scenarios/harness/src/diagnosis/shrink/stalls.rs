@@ -1,4 +1,5 @@
-//! Removes the stalls of executables.
+//! The pass of the shrinker that removes the thread stalls of executables which a failure does not need. Used by
+//! `passes.rs` and `shorter_run.rs`.
 //!
 //! Each place in a program has its own stream. Without one stall a run reaches other places, which would draw new ones. So
 //! all of these streams are calmed at once, and a candidate lists its stalls.

@@ -1,4 +1,5 @@
-//! Decides when actions and changes of members may begin, and hands them to the administrator.
+//! Decides when actions and changes of members may begin, and hands them to the administrator. Used by `limits.rs` and
+//! `faults/inject/mod.rs`.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The effects of each kind of fault.
+//! Translates each kind of fault into its effects on nodes, links and disks, when the injector begins it. Used by
+//! `limits.rs` and `faults/inject/mod.rs`.
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The injector: it takes the steps of all planners. This file has its loop and its clock.
+//! The injector, which runs a storm: it asks each planner for steps, waits as they say, and begins and ends their
+//! faults. Used by `story/context/faults/storm.rs`.
 
 mod administration;
 mod crash_points;

@@ -1,4 +1,4 @@
-//! Adds the faults that take effect to the record.
+//! Adds each fault that the injector has applied to the log of faults, with its description. Used by `effects.rs`.
 
 use std::future::poll_fn;
 use std::task::Poll;

@@ -1,4 +1,5 @@
-//! Resolves fault targets such as "the leader" or "the first follower" to actual servers.
+//! Resolves fault targets such as "the leader" or "the first follower" to actual servers. Used by `effects.rs`,
+//! `mod.rs` and `report.rs`.
 
 use std::time::Duration;
 

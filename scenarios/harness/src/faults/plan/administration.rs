@@ -1,4 +1,5 @@
-//! Plans the actions and the changes of members, each at its own rate, and faults that strike during them.
+//! Plans the actions and the changes of members, each at its own rate, and faults that strike during them. Used by
+//! `strategy.rs`.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Plans the faults that follow a storm.
+//! Plans the faults at the end of a run: an outage right after the storm, and a restart after the final reads, which
+//! expose data that was not durable. Used by `cluster/`, `faults/` and `story/`.
 
 use std::time::Duration;
 

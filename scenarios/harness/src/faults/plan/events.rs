@@ -1,4 +1,5 @@
-//! Plans faults in response to disk changes, log lines and messages, independently of the other faults.
+//! Plans faults in response to disk changes, log lines and messages, independently of the other faults. Used by
+//! `strategy.rs`.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The probabilities with which a seed gets each fault strategy and the final restart.
+//! The probabilities with which a seed gets each fault strategy and the final restart. Used by `campaign/`, `cli/`,
+//! `faults/` and `outcome/`.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,4 +1,5 @@
-//! The planners, and the choice among them. No strategy is best for all bugs, so a campaign mixes them.
+//! The planners, and the choice among them. No strategy is best for all bugs, so a campaign mixes them. Used by
+//! `cluster/engine/administration.rs` and `story/context/faults/storm.rs`.
 
 mod administration;
 pub(crate) mod application;

@@ -1,4 +1,4 @@
-//! Plans faults of which each kind recurs independently, at its own rate.
+//! Plans faults of which each kind recurs independently, at its own rate. Used by `faults/plan/mod.rs`.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Plans faults like those that another run has recorded, which may have had another seed, program or kernel.
+//! Plans faults like those that another run has recorded, which may have had another seed, program or kernel. Used by
+//! `campaign/`, `outcome/` and `story/`.
 //!
 //! Their waits, beginnings and ends keep their order and the times between them. A wait may take more or less time
 //! than it did, which moves everything after it.

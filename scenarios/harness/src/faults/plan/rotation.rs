@@ -1,8 +1,8 @@
-//! Plans a storm in which a changing minority of the servers is always unavailable.
+//! Plans a storm in which a changing minority of the servers is always unavailable. Used by `strategy.rs`.
 //!
 //! A full cluster repairs one member's mistake before a client notices it. Here every write reaches
 //! only a minimal quorum. In each round, or *turn*, the leader becomes unavailable and the servers
-//! that missed its writes return. The writes then survive only on the *pivot*, the server in both
+//! that missed its writes return. The writes then survive only on the server that is in both
 //! quorums, so further faults target that server.
 
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::faults::topology::minority;
 use crate::support::rng::SmallRng;
 use crate::weather::{Kind, Weather};
 
-/// The ranks of the leader and the pivot.
+/// The ranks of the leader and the common server.
 const LEADER: usize = 0;
 const COMMON_SERVER: usize = 1;
 
@@ -31,9 +31,9 @@ struct Rotation {
     cuts_off: bool,
     /// Whether the leader's disk stalls before it is cut off, which may keep it from stepping down.
     stalls: bool,
-    /// The fault that restarts the pivot, which is the server in both the old and the new quorum.
+    /// The fault that restarts the server that is in both the old and the new quorum.
     restart: Option<Kind>,
-    /// The disk fault to inject into the pivot server shortly before `restart`.
+    /// The disk fault to inject into the common server shortly before `restart`.
     prelude: Option<Kind>,
     scale: Duration,
 }

@@ -1,4 +1,5 @@
 //! Draws the strategy of a seed, and combines its planners with the rates of other faults.
+//! Used by `story/context/faults/storm.rs`.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Turns faults with planned times into steps.
+//! The planner for faults whose times are known in advance: it turns them into steps for the injector. Used by
+//! `faults/` and `story/`.
 
 use std::collections::VecDeque;
 use std::time::Duration;

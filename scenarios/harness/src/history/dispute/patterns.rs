@@ -1,4 +1,5 @@
-//! The byte strings that stand for a value in common wire and file formats.
+//! Encodes a value as common wire and file formats do, so that the simulator can find its copies in messages and on
+//! disks. Used by `history/dispute/mod.rs` and `value.rs`.
 
 /// The shortest text, and the smallest number, that are unlikely to occur by chance.
 const MIN_LENGTH: usize = 8;

@@ -1,3 +1,5 @@
+//! Tests which value is chosen to explain a violated history.
+
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::Operation;
 
@@ -9,7 +11,7 @@ fn dispute(history: &str, named: &[usize]) -> Dispute {
     let operation = |(text, call): (&str, u64)| {
         let mut words = text.split(' ');
         let verb = words.next().unwrap();
-        let mut values: Vec<_> = words.map(|word| Value::Int(word.parse().unwrap())).into_iter().collect();
+        let mut values: Vec<_> = words.map(|word| Value::Int(word.parse().unwrap())).collect();
         match verb {
             "read" => Operation::new(0, verb, Value::Nil, call).ok(call + 1, Value::List(values)),
             "get" => Operation::new(0, verb, Value::Nil, call).ok(call + 1, values.remove(0)),

@@ -1,4 +1,5 @@
-//! Chooses the value that the operations of a contradiction disagree about, and the reads that show its fate.
+//! Chooses the value that a report follows for a violated history, such as that of a lost write, and the reads that saw
+//! or missed it. Used by `history/` and `report/`.
 
 use serde::{Deserialize, Serialize};
 use stormglass_checker::difference::{first_difference, list_around};

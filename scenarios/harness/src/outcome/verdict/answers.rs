@@ -1,4 +1,5 @@
-//! Decides from the answered operations of a run whether the check of its history could have found a violation.
+//! Decides from the answered operations of a run whether the check of its history could have found a violation. Used by
+//! `cluster/`, `outcome/`, `story/` and the front ends.
 
 use stormglass_sim::activity::{Activity, Phase};
 

@@ -1,4 +1,5 @@
-//! Describes how a program run by `stormglass exec` failed: by hanging or by an unsuccessful exit.
+//! Describes how a program run by `stormglass exec` failed: by hanging or by an unsuccessful exit. Used by `cli/`,
+//! `outcome/`, `story/` and the front ends.
 
 use std::time::Duration;
 

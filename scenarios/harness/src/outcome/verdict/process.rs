@@ -1,4 +1,5 @@
-//! Records what a story expects of a process, and how each execution of that process ended.
+//! Records what a story expects of a process, and how each execution of that process ended. Used by `outcome/`,
+//! `story/` and the front ends.
 
 use std::time::Duration;
 
@@ -151,7 +152,7 @@ pub struct Process {
     pub(crate) name: String,
     /// The name that the process shares with its replicas: `db` for `db2`.
     pub(crate) role: String,
-    /// The role that appears in the identity of this process's failures. It defaults to `role`.
+    /// The role that appears in the signature of this process's failures. It defaults to `role`.
     pub(crate) identity_role: String,
     pub(crate) subject: ProcessKind,
     pub(crate) expectation: Expectation,

@@ -1,4 +1,5 @@
-//! A run as text for the terminal: the steps that matter most.
+//! Prints the few steps of a run that best explain its failure, as text for the terminal. Used by `log.rs` and
+//! `report/html/mod.rs`.
 
 use stormglass_checker::Sort;
 

@@ -1,4 +1,5 @@
-//! Compares a failed run with one that holds.
+//! Finds where a failed run departs from a passing one, for the HTML report that shows both. Used by
+//! `report/html/mod.rs`.
 
 use std::cmp::Ordering;
 

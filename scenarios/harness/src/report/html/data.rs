@@ -1,4 +1,5 @@
-//! Selects the steps, messages and events of a run that an HTML report shows.
+//! Selects the steps, messages and events of a run that an HTML report shows. Used by `comparison.rs`, `history.rs` and
+//! `mod.rs`.
 
 use std::collections::BTreeSet;
 

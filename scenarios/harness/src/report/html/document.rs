@@ -1,4 +1,5 @@
-//! The HTML around the data: styles and scripts are files in this folder.
+//! Assembles the HTML file of a report from its JSON data and the styles and scripts in this folder. Used by
+//! `campaign.rs`, `history.rs` and `mod.rs`.
 
 use serde::Serialize;
 

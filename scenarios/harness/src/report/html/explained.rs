@@ -1,4 +1,5 @@
-//! Finds the operations that a check has named among those of the trace.
+//! Locates in the trace the operations that the checker has found contradictory, so that a report can mark them. Used
+//! by `past.rs`, `trail/disputed.rs` and `trail/operations.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! What one node has done to its files, and which of that may explain its failure.
+//! Collects one node's file operations from a trace, and picks those that may explain its failure. Used by
+//! `report/html/steps/relevance.rs` and `report/html/trail/server.rs`.
 
 use super::trace::{EventKind, Trace};
 

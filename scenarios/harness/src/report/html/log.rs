@@ -1,4 +1,5 @@
-//! A whole run as lines for `--logs`: what the nodes print, their states and operations, and the faults.
+//! A whole run as lines for `--logs`: what the nodes print, their states and operations, and the faults. Used by
+//! `report/html/mod.rs`.
 
 use stormglass_checker::Sort;
 

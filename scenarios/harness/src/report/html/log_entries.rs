@@ -1,4 +1,5 @@
-//! All that the nodes printed, in the order of time. A stack trace is one entry.
+//! Collects what the nodes printed from a trace, in the order of time. A stack trace is one entry. Used by the other
+//! files of this folder.
 
 use std::collections::{BTreeMap, BTreeSet};
 

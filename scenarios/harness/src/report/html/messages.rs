@@ -1,4 +1,5 @@
-//! The messages of a run: their fate, requests with their answers, and requests that are sent together.
+//! Joins the send, delivery and loss events of a trace into messages, and pairs requests with their answers, for the
+//! steps and arrows of a report. Used by the other files of this folder.
 
 use std::collections::{BTreeMap, VecDeque};
 

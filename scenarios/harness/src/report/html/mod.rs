@@ -1,4 +1,5 @@
-//! The HTML report that explains a run: a single file that loads nothing else.
+//! The HTML report that explains a run: a single file that loads nothing else. Used by `cli/`, `testing/` and the front
+//! ends.
 //!
 //! This module reads the trace and decides what matters; the scripts only draw. [`trace`] reads the events,
 //! [`messages`] and [`spans`] join them into messages and intervals, [`past`] follows the causes of the

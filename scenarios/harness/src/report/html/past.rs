@@ -1,4 +1,5 @@
-//! The violation, the chain of causes that led to it, and what the node that failed could not know.
+//! Follows the causes of a violation backwards through the trace, and finds the events that the failing node could not
+//! know of. Used by the other files of this folder.
 
 use std::collections::{BTreeMap, BTreeSet};
 

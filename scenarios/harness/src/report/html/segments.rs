@@ -1,4 +1,5 @@
-//! TCP segments as messages of the program: data with its answer, and connections that fail. The rest is no step.
+//! Classifies the TCP segments of a trace, so that a report shows data, its answers and failed connections, and hides
+//! the rest. Used by the other files of this folder.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 

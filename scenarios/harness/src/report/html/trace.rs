@@ -1,4 +1,5 @@
-//! Parses a trace into events, keeping only the fields that an HTML report needs.
+//! Parses a trace into events, keeping only the fields that an HTML report needs. Used by the other files of this
+//! folder.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Words for names, times and faults.
+//! Formats names, times and faults for the sentences of a report. Used by the other files of this folder.
 
 use std::time::Duration;
 

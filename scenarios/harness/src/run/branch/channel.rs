@@ -1,4 +1,5 @@
-//! The messages between a world and the worker or snapshot that has created it: JSON lines on a socket.
+//! The messages between a world and the worker or snapshot that has created it: JSON lines on a socket. Used by
+//! `run/branch/mod.rs` and `world.rs`.
 
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::net::Shutdown;
@@ -10,7 +11,7 @@ use stormglass_sim::chance::Overrides;
 use stormglass_sim::process::EndlessLoop;
 
 use crate::run::mode::RunAttempt;
-use crate::run::start::SeedAndSchedule;
+use crate::story::context::SeedAndSchedule;
 use crate::support::json::from_bytes;
 use crate::support::os;
 

@@ -1,11 +1,12 @@
-//! Runs of executables that continue a snapshot instead of starting at time 0. It only saves time: the outcome is the same.
+//! Runs seeds of executables as *branches*, forks of a cluster that has already booted. That only saves time: the
+//! outcome is the same as from time 0. Used by `campaign/worker.rs`.
 //!
 //! ```text
-//! worker ──► trunk: a thread whose world has stopped ──► branch: a fork, which runs to the end
+//! worker ──► boot snapshot: a world that has stopped ──► branch: a fork, which runs to the end
 //!                                                     └► or stops again, and has branches itself
 //! ```
 //! Requests travel to the latest snapshot that fits them, and the answer back. If anything unusual happens to a branch, the
-//! worker runs the unit from time 0. This file is the worker's side, and `world` the other.
+//! worker runs the request from time 0. This file is the worker's side, and `world` the other.
 
 mod channel;
 mod world;
@@ -19,18 +20,18 @@ use self::channel::{BranchChannel, BranchReply, BranchRequest};
 pub(super) use self::world::{end_start, is_abandoned};
 use super::RunRequest;
 use super::mode::RunAttempt;
-use super::start::SeedAndSchedule;
 use crate::story::Story;
+use crate::story::context::SeedAndSchedule;
 
 /// The most stories of which a worker keeps a cluster in memory.
 const MAX_SNAPSHOTS: usize = 4;
 
-/// The trunks of a worker, by story.
+/// The boot snapshots of a worker, by story.
 #[derive(Default)]
 pub(crate) struct BootSnapshots(BTreeMap<String, SnapshotSlot>);
 
 struct SnapshotSlot {
-    /// What the units of the trunk have in common.
+    /// What the requests of the boot snapshot have in common.
     key: String,
     /// `None` after a branch has failed.
     snapshot: Option<BootSnapshot>,
@@ -42,7 +43,7 @@ struct BootSnapshot {
     held_time: Duration,
 }
 
-/// Returns what must be equal for units to have one trunk; `None` if this one runs from time 0.
+/// Returns what must be equal for requests to have one boot snapshot; `None` if this one runs from time 0.
 fn key(story: &Story, request: &RunRequest) -> Option<String> {
     let has_output = [&request.trace, &request.decisions, &request.cores].iter().any(|path| path.is_some());
     story.starts.filter(|_| request.may_branch && !has_output && !request.shows_logs)?;
@@ -55,7 +56,7 @@ fn key(story: &Story, request: &RunRequest) -> Option<String> {
 }
 
 impl BootSnapshots {
-    /// Runs a unit as a branch. Returns `None` if it must run from time 0.
+    /// Runs a request as a branch. Returns `None` if it must run from time 0.
     pub(crate) fn run(&mut self, story: &Story, request: &RunRequest) -> Option<RunAttempt> {
         let key = key(story, request)?;
         let known = self.0.remove(&request.story).filter(|slot| slot.key == key);

@@ -1,5 +1,5 @@
-//! The part of branching that runs in a simulation's process: it pauses the world as a snapshot, and forks a copy for each
-//! requested run.
+//! The part of branching that runs in a simulation's process: it pauses the world as a snapshot, and forks a copy for
+//! each requested run. Used by `run/`.
 
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -12,9 +12,9 @@ use stormglass_sim::{Seed, Sim, guard};
 use super::channel::{BranchChannel, BranchReply, BranchRequest};
 use crate::outcome::ViolationKind;
 use crate::run::mode::ExecutionMode;
-use crate::run::start::SeedAndSchedule;
 use crate::run::{CompletedRun, RunRequest, STACK, perform};
 use crate::story::Story;
+use crate::story::context::SeedAndSchedule;
 use crate::support::os;
 
 /// The minimum CPU time between snapshots of a run that is being shrunk. The actual interval grows
@@ -32,7 +32,7 @@ thread_local! {
 struct BranchState {
     above: BranchChannel,
     request: BranchRequest,
-    /// The number of snapshots before this world; 0 in a trunk.
+    /// The number of snapshots before this world; 0 in a boot snapshot.
     depth: u64,
     is_starting: bool,
     is_abandoned: bool,
@@ -50,7 +50,7 @@ struct ForkedWorld {
     channel: BranchChannel,
 }
 
-/// Runs a unit on a new thread, which answers `request` and all that follow it on `above`.
+/// Runs a request on a new thread, which answers `request` and all that follow it on `above`.
 pub(super) fn run(story: &Story, request: &RunRequest, first: BranchRequest, above: BranchChannel) {
     let shared = SeedAndSchedule::shared(story, request);
     let seed = shared.map_or(request.seed, |start| start.seed);
@@ -78,7 +78,7 @@ pub(super) fn run(story: &Story, request: &RunRequest, first: BranchRequest, abo
     });
 }
 
-/// Takes a snapshot at the end of a shared start, if this world may. Returns the course of the branch that continues.
+/// Takes a snapshot at the end of a shared start, if this world may. Returns the seed and schedule of the branch that continues.
 pub(crate) fn end_start() -> Option<SeedAndSchedule> {
     STATE.with_borrow_mut(|state| {
         let state = state.as_mut()?;

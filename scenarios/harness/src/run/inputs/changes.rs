@@ -1,4 +1,5 @@
-//! Compares the files that a finding has recorded with those that are on the host now.
+//! Compares the files that a finding has recorded with those that are on the host now. Used by `campaign/`, `cli/`,
+//! `run/` and the front ends.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,5 @@
-//! The inputs of a finding: all that the runs of its story file have taken from the machine.
+//! Records the files and other inputs that a story file's runs take from the host, so that its findings replay
+//! elsewhere. Used by `campaign/`, `cli/`, `run/` and the front ends.
 //!
 //! ```text
 //! command, workers, forks ──► journal ──► save ──► stormglass-inputs/ ──► replay_with ──► command, workers, forks

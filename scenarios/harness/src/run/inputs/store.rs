@@ -1,4 +1,5 @@
-//! The folder of recorded inputs: contents and manifests, each in a file that is named by its hash.
+//! The folder of recorded inputs: contents and manifests, each in a file that is named by its hash. Used by
+//! `campaign/`, `cli/`, `run/` and the front ends.
 
 use std::collections::BTreeMap;
 use std::env::consts::ARCH;

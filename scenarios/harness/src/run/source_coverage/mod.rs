@@ -1,4 +1,5 @@
-//! The source coverage of a campaign's executables. It is only reported, and never guides the search.
+//! The source coverage of a campaign's executables. It is only reported, and never guides the search. Used by
+//! `campaign/`, `cli/` and `report/`.
 //!
 //! ```text
 //! DWARF ──► line table ──► copy with probes, in the folder ──► runs ──► Coverage ──► JSON, LCOV

@@ -1,4 +1,5 @@
-//! What the debug information of a program says about its code.
+//! The statements and functions of a program, as a front end reads them from its debug information. Used by `run/` and
+//! the front ends.
 
 use std::fmt;
 use std::fs::File;

@@ -1,4 +1,5 @@
-//! Adds the nodes and histories of a Rust story to the evidence, when its run is over.
+//! Adds the nodes and histories of a Rust story to the evidence, when its run is over. Used by `run/mod.rs` and
+//! `story/stage.rs`.
 
 use stormglass_checker::Model;
 use stormglass_sim::NodeId;

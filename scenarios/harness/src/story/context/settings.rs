@@ -1,5 +1,6 @@
-//! Settings of the system under test. Their values are dealt to the seeds in shuffled rounds, so that a short campaign
-//! tries each.
+//! Draws the settings of the system under test, for `Stage::setting` and story files. Consecutive seeds get the values
+//! in shuffled rounds, so that a short campaign tries each. Used by `story/context/mod.rs`, `story/stage.rs` and the
+//! front ends.
 
 use std::cell::Ref;
 use std::collections::BTreeMap;
@@ -21,7 +22,7 @@ impl DrawnSetting {
     }
 }
 
-/// A place in the order in which values are dealt: a seed, or a boot snapshot.
+/// A place in the order in which values are assigned: a seed, or a boot snapshot.
 #[derive(Clone, Copy)]
 struct SeedPosition {
     number: u64,

@@ -1,4 +1,4 @@
-//! The calls to the operating system for which the standard library has no portable form.
+//! The calls to the operating system for which the standard library has no portable form. Used throughout the harness.
 //!
 //! `unix.rs` and `windows.rs` have the same functions. One that a platform cannot provide fails with
 //! [`ErrorKind::Unsupported`], and a message that says what to do instead.

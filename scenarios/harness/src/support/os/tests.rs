@@ -1,4 +1,4 @@
-//! What the calls must do on every platform.
+//! Tests that the calls to the operating system behave alike on every platform.
 
 use std::fs;
 use std::time::Duration;

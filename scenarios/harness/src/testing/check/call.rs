@@ -1,4 +1,5 @@
-//! The identity of a call of `check`, by which a program that is started again finds the same call and no other.
+//! Identifies one call of `check`, so that a test program that is started again runs that call and no other. Used by
+//! `testing/check/mod.rs` and `rerun.rs`.
 #![expect(clippy::disallowed_types, reason = "locked outside of worlds")]
 
 use std::cell::RefCell;

@@ -158,5 +158,5 @@ fn failure_message(outcome: &RunResult) -> String {
 /// The environment variable that tells a re-executed test program which `check` call to run.
 pub(super) const CALL: &str = "STORMGLASS_CHECK_CALL";
 
-/// The environment variable that passes a [`Request`], as JSON, to the re-executed test binary.
+/// The environment variable that passes a `RerunRequest`, as JSON, to the re-executed test binary.
 pub(super) const REQUEST: &str = "STORMGLASS_CHECK_REQUEST";

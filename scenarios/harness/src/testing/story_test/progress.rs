@@ -1,4 +1,4 @@
-//! Notes on the progress of a long test.
+//! Notes on the progress of a long test. Used by `failure.rs` and `seeds.rs`.
 
 use std::cell::Cell;
 use std::fmt::Display;

@@ -1,4 +1,5 @@
-//! The stories of a test program, and the commands for them: `cargo test --test NAME -- stormglass fuzz`.
+//! The stories of a test program, and the commands for them: `cargo test --test NAME -- stormglass fuzz`. Used by
+//! `testing/story_test/mod.rs` and `seeds.rs`.
 #![expect(clippy::disallowed_types, reason = "locked outside of worlds")]
 
 use std::ffi::OsString;

@@ -1,4 +1,4 @@
-//! The runs of a test: the failures that it has kept, then its seeds.
+//! Runs a `#[stormglass::story]` test: first its saved failures, then its seeds. Used by `testing/story_test/mod.rs`.
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
@@ -127,7 +127,7 @@ fn seeds(settings: &Settings) -> impl Iterator<Item = u64> {
     seeds.or_from_environment().iter().take_while(has_time).map(|seed| seed.0)
 }
 
-/// Returns the first of the units that fails, however many workers run them. Its tag is its index.
+/// Returns the first of the requests that fails, however many workers run them. Its tag is its index.
 fn first_failure(
     pool: &mut Pool,
     requests: impl Iterator<Item = RunRequest>,

@@ -1,4 +1,5 @@
-//! The arguments of `#[stormglass::story]`. Its documentation says what they mean.
+//! The arguments of `#[stormglass::story]`. Its documentation says what they mean. Used by the other files of this
+//! folder.
 
 use std::path::PathBuf;
 use std::time::Duration;

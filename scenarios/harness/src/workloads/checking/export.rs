@@ -1,5 +1,5 @@
-//! The file of `--history`: the lines that a simulated run has checked, below comments with the rest of what its
-//! check knew.
+//! Writes and reads the file of `--history`: the operations of a run, below comments from which `stormglass check`
+//! repeats the same check. Used by `cluster/run_history.rs`, `run/trace_end.rs` and the front ends.
 
 use std::collections::{BTreeMap, BTreeSet};
 

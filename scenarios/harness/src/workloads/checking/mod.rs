@@ -1,7 +1,8 @@
-//! The path of every history, from the calls of clients to failures.
+//! The path of every history, from the calls of clients to failures. Used by `cluster/run_history.rs` and the front
+//! ends.
 //!
 //! ```text
-//! front end ► Recorder ► check(operations, Rules, Circumstances) ► failures, notes, dispute
+//! front end ► Recorder ► check(operations, CheckRules, CheckContext) ► failures, notes, dispute
 //!                 └► export ► `stormglass check` ┘
 //! ```
 //!

@@ -1,4 +1,5 @@
-//! Checks the operations of a store that have several keys.
+//! Checks the scans and clears of a key/value store, which touch several keys at once. Used by `export.rs` and
+//! `workloads/checking/mod.rs`.
 //!
 //! The model sees a scan as one get for each key of its range, and a clear as one delete for each key. These *parts* have
 //! the client and the times of the whole.

@@ -1,6 +1,6 @@
-//! Shrinks a storm together with its time.
+//! Searches for a shorter storm with fewer faults that gives the same failure. Used by `diagnosis/shrink/passes.rs`.
 //!
-//! Without one fault, servers take another course, and the failure recurs only by chance. So this search tries many
+//! Without one fault, servers take another path, and the failure recurs only by chance. So this search tries many
 //! short [`variations`] of the smallest run so far, also under other seeds. A bug often has a second symptom that needs
 //! fewer faults, so the smallest run with any symptom is varied too.
 
@@ -54,7 +54,7 @@ struct SmallestRuns {
 struct StormSearch<'a, 'b> {
     search: &'a mut Shrinker<'b>,
     smallest: SmallestRuns,
-    /// The hashes of the units that have run.
+    /// The hashes of the requests that have run.
     tried: BTreeSet<u64>,
     rng: SmallRng,
     /// The part of the whole budget that this search plans with.
@@ -198,7 +198,7 @@ impl StormSearch<'_, '_> {
         self.try_until(requests, 1.0)
     }
 
-    /// Runs the units that are new, until one is kept. Returns whether one is.
+    /// Runs the requests that are new, until one is kept. Returns whether one is.
     fn try_until(&mut self, mut requests: Vec<RunRequest>, deadline: f64) -> Result<bool, CommandError> {
         requests.retain(|request| self.tried.insert(hash(request)));
         let before = self.smallest.own.rank();

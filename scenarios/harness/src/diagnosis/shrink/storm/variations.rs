@@ -1,4 +1,5 @@
-//! Derives candidates from a failing run: a shorter storm, some of its faults at earlier times, fewer operations.
+//! Derives candidates from a failing run: a shorter storm, some of its faults at earlier times, fewer operations. Used
+//! by `diagnosis/shrink/storm/mod.rs`.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -18,7 +19,7 @@ use crate::support::streams::{RandomStream, WORKLOAD_PHASES};
 /// The most faults that a variation picks. The last ones usually do the damage, and a few before them prepare it.
 const WINDOW: usize = 8;
 
-/// A failing run whose unit has the scripts of its storms. Only the last storm is varied.
+/// A failing run whose request has the scripts of its storms. Only the last storm is varied.
 pub(super) struct FailingStorm {
     pub(super) record: RecordedRun,
     pub(super) size: RunSize,
@@ -40,7 +41,7 @@ impl FailingStorm {
     pub(super) fn new(mut record: RecordedRun) -> Option<Self> {
         let RecordedRun { request, outcome, decisions } = &mut record;
         let storm = outcome.scripts.len().checked_sub(1)?;
-        // Scripts that the unit already has must stay, because its overrides count their steps.
+        // Scripts that the request already has must stay, because its overrides count their steps.
         if request.rules.steps.is_some() || request.rules.scripts.len() <= storm {
             *request = request.clone().with_scripts(&outcome.scripts);
         }
@@ -228,7 +229,7 @@ impl FailingStorm {
         steps
     }
 
-    /// Returns the unit of the times in variations. A story with slower servers has a longer storm.
+    /// Returns the request of the times in variations. A story with slower servers has a longer storm.
     fn beat(&self) -> Duration {
         self.script.planned_length() / 10
     }

@@ -1,4 +1,4 @@
-//! The reduction of runs in which every change alters all that follows.
+//! Tests the shrinking of runs in which every change alters all that follows.
 
 use std::cell::Cell;
 use std::rc::Rc;

@@ -70,7 +70,7 @@ struct LocalCandidates {
 }
 
 impl LocalCandidates {
-    /// Creates the candidates for the failure of this unit.
+    /// Creates the candidates for the failure of this request.
     fn new(story: Story, request: RunRequest) -> LocalCandidates {
         let Ok(failure) =
             ShrinkGoal::of(&on_fresh_thread(&story, &request, ExecutionMode::Tasks, None).attempt.outcome)

@@ -1,4 +1,5 @@
-//! The first screen of a run of executables: a lane for each node, and the log lines that matter.
+//! Builds the first screen of the HTML report for executables: a lane for each node, and the log lines that matter.
+//! Used by `report/html/cause.rs` and `report/html/mod.rs`.
 //!
 //! Their messages are many and mostly binary, so the story is told by faults, the clients' results and logs.
 

@@ -1,4 +1,5 @@
-//! Partitions that the injector has not recorded, such as those that a story makes itself: links that are cut and restored at the same time are one fault.
+//! Recognises in a trace the partitions that a story has made itself: links that are cut and restored at the same time
+//! are shown as one fault. Used by `injected.rs` and `report/html/spans/mod.rs`.
 
 use std::collections::BTreeMap;
 

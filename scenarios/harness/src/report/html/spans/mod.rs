@@ -1,4 +1,5 @@
-//! Intervals: faults, the states of protocols, and the operations of clients.
+//! Joins the events of a trace into the intervals that a report draws: faults, the states of protocols, and the
+//! operations of clients. Used by `report/`.
 
 pub(crate) mod cuts;
 pub(crate) mod injected;

@@ -1,4 +1,5 @@
-//! The steps of disks: operations by path, and what a power loss took.
+//! Describes the disk events of a trace as steps of a report: operations by path, and the data that a power loss
+//! destroyed. Used by `report/html/steps/mod.rs` and `report/html/trail/server.rs`.
 
 use std::collections::BTreeMap;
 

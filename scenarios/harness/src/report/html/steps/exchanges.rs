@@ -1,4 +1,5 @@
-//! The steps of messages: what a node sent, to whom, and what became of it.
+//! Describes the messages of a trace as steps of a report: what a node sent, to whom, and whether it was answered or
+//! lost. Used by `report/html/log.rs` and `report/html/steps/mod.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

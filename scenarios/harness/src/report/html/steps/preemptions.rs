@@ -1,4 +1,5 @@
-//! The steps for preemptions: where a thread was interrupted, and where another one continued.
+//! Describes preemptions as steps of a report: where a thread was interrupted, and where another one continued. Used by
+//! `report/html/steps/mod.rs`.
 
 use super::{ParsedRun, ReportStep, StepKind};
 use crate::report::html::trace::EventKind;

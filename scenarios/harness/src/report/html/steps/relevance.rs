@@ -1,4 +1,5 @@
-//! Raises the steps that have to do with the failure, whatever their kind is.
+//! Raises the score of the steps that are related to the failure, so that a report shows them first. Used by
+//! `report/html/steps/mod.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

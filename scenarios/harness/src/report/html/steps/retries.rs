@@ -1,4 +1,5 @@
-//! Requests that a client sends again although they had arrived. A server may then execute one operation twice.
+//! Finds the requests that a client sent again although they had arrived. A report shows them, since a server may have
+//! executed one operation twice. Used by `relevance.rs`.
 
 use super::{ParsedRun, ReportStep, StepKind, values};
 use crate::report::html::messages::TracedMessage;

@@ -1,5 +1,5 @@
-//! Collects the texts in which a value is searched for: the nodes' log entries and network
-//! messages.
+//! Collects the texts in which a value is searched for: the nodes' log entries and network messages. Used by `mod.rs`,
+//! `rows.rs` and `suspects.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! Tells where the bytes of the disputed value were found, and what removed them from a file.
+//! Builds the rows of a report that tell in which messages and files the value behind a violated history was found, and
+//! what removed it from a file. Used by `disputed.rs`, `duplicates.rs` and `operations.rs`.
 //!
 //! Compression and encryption hide bytes, so no sentence here says that a server lacks the value.
 
@@ -316,7 +317,7 @@ impl<'a> ValueCopies<'a> {
         Some(row(!is_durable(before), text))
     }
 
-    /// Finds the cause among the disk events that directly precede a sighting.
+    /// Finds the cause among the disk events that directly precede a match of the value.
     fn cause(&self, file: &ValueMatch) -> DiskChange {
         let trace = self.run.trace;
         let is_near = |index: &usize| {

@@ -1,5 +1,5 @@
-//! The trail of a violated history: its contradicting operations, the copies of the disputed value, and the faults,
-//! elections and log lines between them.
+//! Builds the table that explains a violated history: its contradicting operations, the copies of the value that they
+//! disagree about, and the faults, elections and log lines between them. Used by `report/html/cluster/mod.rs`.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -302,7 +302,7 @@ impl<'a> AnomalyPeriod<'a> {
         (!was_stopped).then(|| format!("right after a message from {}", trace.called(last.from)))
     }
 
-    /// Returns the changes of the leader, beginning with the last one before the scene if it deposed a suspect.
+    /// Returns the changes of the leader, beginning with the last one before this period if it deposed a suspect.
     fn elections(&self) -> Vec<Row> {
         let mut leaders: Vec<_> =
             self.run.spans.iter().filter(|span| span.is_leader && span.first <= *self.events.end()).collect();

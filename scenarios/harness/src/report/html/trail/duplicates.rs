@@ -1,4 +1,5 @@
-//! Finds the steps that may have made a read return the disputed value twice.
+//! Finds the events that may explain why a read returned one value twice, for the table that follows that value in a
+//! report. Used by `disputed.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! The rows for the operations of a dispute, each with the server that answered it.
+//! Builds a report's rows for the contradicting operations of a history, each with the server that answered it. Used by
+//! `report/`.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! The rows about one server in the trail of an assertion or a crash.
+//! Builds a report's rows about one server before a failed assertion or a crash: its stops, its file operations and its
+//! last log lines. Used by `ending.rs`.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

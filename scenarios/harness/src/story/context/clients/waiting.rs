@@ -1,4 +1,5 @@
-//! How a story waits for its clients and for conditions.
+//! Waits for clients and conditions on behalf of `Stage`, and reports a liveness violation at the timeout. It also
+//! gives the programs time to finish after the story's function has returned. Used by `cluster/`, `run/` and `story/`.
 
 use std::future::poll_fn;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! What front ends tell the stage only for reports. None of it affects the run.
+//! Collects what only reports and exports need, such as the current leader. Front ends add it, and none of it affects
+//! the run.
 
 use stormglass_sim::{NodeId, trace};
 

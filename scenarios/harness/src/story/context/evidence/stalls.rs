@@ -1,4 +1,5 @@
-//! Ends a run that has missed a deadline, after asking its programs where they are stuck.
+//! Ends a run that has missed a deadline, after asking its programs where they are stuck. Used by
+//! `cluster/engine/progress.rs` and the front ends.
 
 use std::future::pending;
 

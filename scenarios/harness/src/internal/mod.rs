@@ -1,5 +1,7 @@
 //! The parts of the harness that the front ends, the built-in systems and `#[stormglass::story]` use. Not a stable interface.
 
+mod macros;
+
 pub use crate::campaign::batch::run_one;
 pub use crate::campaign::{
     Limits, TimeBudget, Workers, cores, seed_of, write_atomically, write_below, write_private,
