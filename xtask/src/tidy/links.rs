@@ -43,6 +43,25 @@ pub(super) fn quoted_paths_exist(tree: &Tree) -> Vec<Violation> {
     found
 }
 
+/// Finds the names of Rust files in comments that are not the end of any path in the workspace.
+pub(super) fn comments_name_existing_files(tree: &Tree) -> Vec<Violation> {
+    // These folders begin the examples of paths in a user's crate.
+    let is_example = |name: &str| ["src/", "tests/"].iter().any(|folder| name.starts_with(folder));
+    let is_file =
+        |name: &&str| name.ends_with(".rs") && is_source_path(&format!("{name}/")) && !is_example(name);
+    let mut found = Vec::new();
+    for file in tree.rust() {
+        for (number, line) in prose(&file.text).filter(|(_, line)| line.trim_start().starts_with("//")) {
+            for name in line.split('`').skip(1).step_by(2).filter(is_file) {
+                if !tree.contains_anywhere(name) {
+                    found.push(file.violation(number, format!("names `{name}`"), "name a file that exists"));
+                }
+            }
+        }
+    }
+    found
+}
+
 /// Returns whether `text` looks like a relative source path: it has no placeholders and is not
 /// under `target/`.
 fn is_source_path(text: &str) -> bool {
@@ -143,6 +162,13 @@ mod tests {
     fn dead_paths_in_comments_are_found() {
         let code = "//! `sim/src/lib.rs`, `data/log`\n  // `sim/gone.rs`\nconst A: &str = \"`sim/gone.rs`\";";
         assert_eq!(caught(quoted_paths_exist, &[("sim/src/lib.rs", code)]), ["sim/src/lib.rs:2"]);
+    }
+
+    #[test]
+    fn missing_files_in_comments_are_found() {
+        let code = "//! `a/b.rs`, `b.rs`, `tests/own.rs`, `NAME.rs`\n/// `c/b.rs`\n// `c.rs`\nf(\"`c.rs`\");";
+        let found = caught(comments_name_existing_files, &[("sim/a/b.rs", code)]);
+        assert_eq!(found, ["sim/a/b.rs:2", "sim/a/b.rs:3"]);
     }
 
     #[test]

@@ -5,6 +5,7 @@
 
 mod descriptions;
 mod faults;
+mod harness;
 mod layers;
 mod links;
 mod modules;
@@ -26,11 +27,14 @@ use crate::root;
 #[derive(clap::Args)]
 pub(crate) struct Tidy {}
 
-const RULES: [fn(&Tree) -> Vec<Violation>; 17] = [
+const RULES: [fn(&Tree) -> Vec<Violation>; 20] = [
     faults::faults_pass_the_injector,
+    harness::no_cycles_within_folders,
+    harness::type_names_are_unique,
     layers::dependencies_point_down,
     layers::every_test_is_built,
     layers::only_specs_use_the_checker,
+    links::comments_name_existing_files,
     links::links_resolve,
     links::quoted_paths_exist,
     modules::no_import_cycles,

@@ -32,34 +32,18 @@ const HALVES: [(&str, &str, &str); 4] = [
 ];
 
 /// Each top module with those that it imports.
-type Imports = BTreeMap<String, BTreeSet<String>>;
+pub(super) type Imports = BTreeMap<String, BTreeSet<String>>;
 
 pub(super) fn no_import_cycles(tree: &Tree) -> Vec<Violation> {
-    let crates = CRATES.iter().flat_map(|name| cycle(name, &imports(tree, &format!("{name}/src/"))));
-    crates.chain(cycle("scenarios/harness", &imports_of_faults(tree))).collect()
+    CRATES
+        .iter()
+        .flat_map(|name| cycle(&format!("{name}/src"), &imports(tree, &format!("{name}/src/"))))
+        .collect()
 }
 
-/// Returns the imports among the modules of `faults`, which has layers of its own.
-fn imports_of_faults(tree: &Tree) -> Imports {
-    let mut imports = Imports::new();
-    for file in tree.rust().filter(|file| !file.path.ends_with("tests.rs")) {
-        let Some(path) = file.path.strip_prefix("scenarios/harness/src/faults/") else { continue };
-        let (module, text) = (path.split(['/', '.']).next().unwrap_or(path), code(&file.text));
-        let is_top = !path.trim_end_matches("/mod.rs").contains('/');
-        for prefix in ["crate::faults::"].into_iter().chain(is_top.then_some("super::")) {
-            let names = text.match_indices(prefix).flat_map(|(at, _)| heads(&text, at + prefix.len()));
-            imports
-                .entry(module.into())
-                .or_default()
-                .extend(names.filter(|it| *it != module).map(String::from));
-        }
-    }
-    imports
-}
-
-fn cycle(name: &str, imports: &Imports) -> Option<Violation> {
+pub(super) fn cycle(folder: &str, imports: &Imports) -> Option<Violation> {
     let accepted = |a: &str, b: &str| {
-        ACCEPTED.iter().any(|(of, modules)| *of == name && modules.contains(&a) && modules.contains(&b))
+        ACCEPTED.iter().any(|(of, modules)| *of == folder && modules.contains(&a) && modules.contains(&b))
     };
     let reach = |start: &str| {
         let (mut seen, mut open) = (BTreeSet::new(), vec![start.to_owned()]);
@@ -81,7 +65,7 @@ fn cycle(name: &str, imports: &Imports) -> Option<Violation> {
         .map(String::as_str)
         .collect();
     Some(Violation {
-        path: format!("{name}/src"),
+        path: folder.to_owned(),
         line: 0,
         what: format!("these modules import each other in a circle: {}", circle.join(", ")),
         remedy: "move what both sides need into a module below them",

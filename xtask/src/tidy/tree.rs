@@ -89,7 +89,7 @@ impl File {
         self.text.lines().count()
     }
 
-    /// Returns the file name without its extension: `protocol` of `raft/protocol.rs`.
+    /// Returns the file name without its extension: `tree` of `tidy/tree.rs`.
     pub(super) fn stem(&self) -> &str {
         let name = self.path.rsplit_once('/').map_or(self.path.as_str(), |(_, name)| name);
         name.split_once('.').map_or(name, |(stem, _)| stem)
