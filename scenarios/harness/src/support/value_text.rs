@@ -337,7 +337,7 @@ mod tests {
             r#"a has Row (version 3, value "c3, {1", owner (number 7)), not none (called by b)"#
         );
         assert_eq!(
-            sentence(&format!("x is {:?}", Vec::from_iter(1..=40))),
+            sentence(&format!("x is {:?}", (1..=40).collect::<Vec<_>>())),
             "x is [1, 2, … 35 more, 38, 39, 40]"
         );
         assert_eq!(sentence("log-00000000000000000007 is damaged"), "log-00000000000000000007 is damaged");
@@ -363,7 +363,7 @@ mod tests {
 
     #[test]
     fn a_set_of_small_numbers_is_not_shown_as_bytes() {
-        let text = format!("value {:?}", Vec::from_iter(25..45));
+        let text = format!("value {:?}", (25..45).collect::<Vec<_>>());
         assert_eq!(payload(&text, 80), "value [25, 26, … 15 more, 42, 43, 44]");
     }
 

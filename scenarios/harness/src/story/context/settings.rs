@@ -152,7 +152,7 @@ mod tests {
                 for from in (0..100).chain([u64::MAX - 99]) {
                     let assigned = (from..from + seeds)
                         .map(|seed| SeedPosition::of(seed, starts).assign("codec", count));
-                    assert_eq!(BTreeSet::from_iter(assigned).len(), count, "from {from}");
+                    assert_eq!(assigned.collect::<BTreeSet<_>>().len(), count, "from {from}");
                 }
             }
         }
@@ -161,6 +161,6 @@ mod tests {
     #[test]
     fn two_settings_meet_in_all_combinations() {
         let pairs = (0..60).map(|seed| ["a", "b"].map(|name| SeedPosition::of(seed, None).assign(name, 3)));
-        assert_eq!(BTreeSet::from_iter(pairs).len(), 9);
+        assert_eq!(pairs.collect::<BTreeSet<_>>().len(), 9);
     }
 }

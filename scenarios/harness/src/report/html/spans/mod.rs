@@ -290,7 +290,7 @@ mod tests {
         let text = r#"{"id":1,"at":5,"node":"a","event":"node","what":"crash"}
 {"id":2,"at":5,"node":"a","event":"node","what":"power off"}"#;
         let spans = spans(&Trace::read(text).unwrap(), None);
-        assert_eq!(Vec::from_iter(spans.iter().map(|span| &*span.text)), ["loses power"]);
+        assert_eq!(spans.iter().map(|span| &*span.text).collect::<Vec<_>>(), ["loses power"]);
     }
 
     #[test]

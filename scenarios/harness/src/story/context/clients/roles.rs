@@ -1,6 +1,5 @@
 //! Decides whether each node of a Rust story is a server or a client, from the story's declarations and the node's
-//! traffic. The waits at the end of the story and the verdict both depend on that. Used by `cluster/`, `story/` and the
-//! front ends.
+//! traffic. The waits at the end of the story and the verdict both depend on that. Used by `cluster/` and `story/`.
 
 use std::time::Duration;
 
