@@ -112,6 +112,7 @@ fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> PhasePl
         }
         _ => Some(SpikeLimits::DEFAULT),
     };
+    let servers = cluster.groups.first().map_or(0, |group| group.nodes.len());
     PhasePlan {
         storm: cluster.weather.lasts.1,
         expects_faults: cluster.weather.has_faults(),
@@ -119,7 +120,7 @@ fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> PhasePl
         deadline: cluster.deadline,
         progress: cluster.progress,
         weights: engine::OpWeights::default(),
-        spikes,
+        spikes: spikes.map(|limits| limits.for_servers(servers, &cluster.stage)),
         // The weaker levels compare the final reads of the clients.
         // With several groups, the first may be a proxy that sends each client to another replica.
         reads_once_per_server: is_plain

@@ -51,6 +51,8 @@ pub struct FormatSwitches {
     pub uses_rehearsed_roles: bool,
     /// A shrunk run does not wait for operations that were removed.
     pub skips_removed_steps: bool,
+    /// Only the clients of a single server have spikes of load.
+    pub spikes_need_single_server: bool,
 }
 
 impl FormatSwitches {
@@ -75,6 +77,7 @@ impl FormatSwitches {
             skips_unused_network: format >= 8,
             uses_rehearsed_roles: format >= 9,
             skips_removed_steps: format >= 9,
+            spikes_need_single_server: format >= 9,
         }
     }
 }

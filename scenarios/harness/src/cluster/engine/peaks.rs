@@ -1,7 +1,7 @@
 //! Adds short periods of heavy load to a storm. Used by `cluster/` and the front ends.
 //!
-//! In a *spike*, clients work without pauses, which fills logs and memtables, and keeps operations in flight when a
-//! fault strikes. During *contention*, they use one key at the same instant, which exposes races.
+//! In a *spike*, the clients of a single server work without pauses, which fills logs and memtables, and keeps operations
+//! in flight when a fault strikes. During *contention*, clients use one key at the same instant, which exposes races.
 
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
@@ -9,6 +9,7 @@ use std::time::Duration;
 use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
+use crate::Stage;
 use crate::support::rng::SmallRng;
 use crate::support::streams::WORKLOAD_PHASES;
 
@@ -31,6 +32,16 @@ pub struct SpikeLimits {
 impl SpikeLimits {
     /// The limits for a built-in workload.
     pub const DEFAULT: SpikeLimits = SpikeLimits { clients: 3, operations: 400 };
+
+    /// Returns the limits for a test with this many servers. In a cluster, spikes cost as much as they find.
+    #[must_use]
+    pub fn for_servers(self, servers: usize, stage: &Stage) -> SpikeLimits {
+        if servers > 1 && stage.context().switches().spikes_need_single_server {
+            SpikeLimits { operations: 0, ..self }
+        } else {
+            self
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
