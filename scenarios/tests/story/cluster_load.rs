@@ -1,4 +1,4 @@
-//! Tests the sprints and volleys of cluster tests, their final reads, and the graceful stop of embedded libraries.
+//! Tests the spikes and contention of cluster tests, their final reads, and the graceful stop of embedded libraries.
 #![expect(clippy::disallowed_methods, reason = "an embedded library runs on tokio")]
 
 use std::cell::{Cell, RefCell};
@@ -39,7 +39,7 @@ async fn run_map(cluster: Cluster, admit: impl Fn(u64, &KvOp) -> Result<(), OpEr
     cluster.run(Workload::kv(), call).await;
 }
 
-/// A set pause prevents sprints.
+/// A set pause prevents spikes.
 #[story(edition = 2, from = 1, seeds = 10, native = true, catches = ["default-pause"])]
 async fn flood(stage: Stage) {
     let cluster = stage.cluster().nodes("n", 1, |_| std::future::pending::<()>());
@@ -48,7 +48,7 @@ async fn flood(stage: Stage) {
 }
 
 #[story(edition = 2, from = 1, seeds = 10, native = true)]
-async fn a_cluster_has_no_sprints(stage: Stage) {
+async fn a_cluster_has_no_spikes(stage: Stage) {
     refuse_floods(stage.clone(), idle_servers(&stage)).await;
 }
 
@@ -59,18 +59,18 @@ async fn refuse_floods(stage: Stage, cluster: Cluster) {
         let (now, mut calls) = (stage.world().now(), calls.borrow_mut());
         calls.retain(|at| now - *at < SECOND / 100);
         calls.extend((SECOND..5 * SECOND).contains(&now).then_some(now));
-        stage.claim(calls.len() < 20 || stage.is_rehearsal(), "the queue is short", String::new);
+        stage.claim(calls.len() < 20 || stage.context().is_rehearsal(), "the queue is short", String::new);
         Ok(())
     };
     run_map(cluster, admit).await;
 }
 
 #[test]
-fn most_seeds_have_a_sprint() {
+fn most_seeds_have_a_spike() {
     assert!(campaign("flood", &["--bug=default-pause"])["safety_violated"].as_u64() >= Some(10));
 }
 
-/// With the bug, ten microseconds pass between the comparison and the write. The set pause leaves only volleys.
+/// With the bug, ten microseconds pass between the comparison and the write. The set pause leaves only contention.
 #[story(edition = 2, from = 1, seeds = 2, native = true, catches = ["not-atomic"])]
 async fn race(stage: Stage) {
     let (map, is_atomic) = (RefCell::new(BTreeMap::new()), stage.bug().is_none());
@@ -90,7 +90,7 @@ async fn race(stage: Stage) {
 }
 
 #[test]
-fn volleys_show_a_short_race() {
+fn contention_shows_a_short_race() {
     assert!(campaign("race", &["--bug=not-atomic"])["safety_violated"].as_u64() >= Some(3));
 }
 

@@ -1,14 +1,14 @@
-//! The command line: one file per subcommand.
+//! The command line: one file per subcommand. Used by `internal/macros.rs` and the front ends.
 
 pub(crate) mod args;
 mod bugs;
 mod campaign_pages;
+pub(crate) mod confirm;
 mod debug;
 mod debug_files;
 mod determinism;
 mod explain;
 mod explore;
-mod first_night;
 mod fix;
 pub(crate) mod fuzz;
 mod guess;
@@ -17,6 +17,7 @@ mod history;
 pub(crate) mod html;
 mod list;
 mod merge;
+mod missing_inputs;
 mod mutants;
 pub(crate) mod output;
 mod pcap;
@@ -64,31 +65,31 @@ pub struct Harness {
 #[derive(Subcommand)]
 enum Command {
     /// List the stories and their planted bugs
-    List(list::List),
+    List(list::ListCommand),
     /// Try each part of a test without faults, and show what the system answers
-    Rehearse(rehearse::Rehearse),
+    Rehearse(rehearse::RehearseCommand),
     /// Run a story once
-    Run(run::Run),
+    Run(run::RunCommand),
     /// Run many seeds on all cores, and save each failure as a finding
-    Fuzz(Box<fuzz::Fuzz>),
+    Fuzz(Box<fuzz::FuzzCommand>),
     /// Merge the results of a campaign that ran in shards
-    Merge(merge::Merge),
+    Merge(merge::MergeCommand),
     /// Repeat a seed or a finding; after a code change, verify the fix
-    Replay(replay::Replay),
+    Replay(replay::ReplayCommand),
     /// Reduce a failed run to the smallest one that fails in the same way
-    Shrink(shrink::Shrink),
+    Shrink(shrink::ShrinkCommand),
     /// Find the random decision after which a failure became likely
-    Explain(explain::Explain),
+    Explain(explain::ExplainCommand),
     /// Repeat a run under gdb, or write core files of its executables
-    Debug(debug::Debug),
+    Debug(debug::DebugCommand),
     /// Run a small story in every order of its events
-    Explore(explore::Explore),
+    Explore(explore::ExploreCommand),
     /// Switch on each planted bug, and count the seeds until its story catches it
-    Bugs(bugs::Bugs),
+    Bugs(bugs::BugsCommand),
     /// Mutate the code under test, and list the mutants that no story notices
-    Mutants(mutants::Mutants),
+    Mutants(mutants::MutantsCommand),
     /// Run each seed twice, in two processes, and show the first event that differs
-    Determinism(determinism::Determinism),
+    Determinism(determinism::DeterminismCommand),
     /// Run seeds for a parent process
     #[command(hide = true)]
     Worker(Limits),

@@ -1,8 +1,9 @@
-//! The terminal output about one run: its verdict, the evidence, what was checked, and the next command.
+//! The terminal output about one run: its verdict, the evidence, what was checked, and the next command. Used by the
+//! other files of this folder and the front ends.
 
 use clap::Args;
 
-use crate::outcome::{Profile, RunResult, Verdict};
+use crate::outcome::{RunResult, StoryKind, Verdict};
 use crate::report;
 use crate::story::Story;
 use crate::support::terminal::printable;
@@ -31,7 +32,8 @@ pub(super) fn body(
 ) -> String {
     let mut text = format!("{}\n{cause}", report::verdict(outcome, verbose));
     // Without an excerpt, the faults are the only hint at why executables failed.
-    if verbose || cause.is_empty() && outcome.violation().is_some() && outcome.profile == Profile::Cluster {
+    if verbose || cause.is_empty() && outcome.violation().is_some() && outcome.profile == StoryKind::StoryFile
+    {
         text += &report::weather(outcome);
     }
     // A run that killed its worker process has no counts.

@@ -1,11 +1,12 @@
-//! Hands the actions and the changes of members of a cluster test in Rust to the storm.
+//! The methods with which a Rust cluster test declares actions, such as a compaction, and changes of members. They are
+//! registered so that the storm can start them. Used by `embedded.rs` and `cluster/mod.rs`.
 
 use std::rc::Rc;
 
 use stormglass_sim::NodeId;
 
-use super::caller::{OnServer, Worker, on_server};
-use super::engine::{Action, Changes, Move, Outcome, Perform};
+use super::caller::{CallTask, OnServer, on_server};
+use super::engine::{Action, ActionEnd, MemberChange, MembershipHooks, PerformAction};
 use super::{Cluster, Membership, OpError};
 use crate::Weather;
 use crate::weather::Kind;
@@ -21,17 +22,17 @@ pub enum Change {
 
 #[derive(Default)]
 pub(super) struct Administration {
-    actions: Vec<Named>,
-    members: Option<Members>,
+    actions: Vec<NamedAction>,
+    members: Option<MemberChanges>,
     limit: Option<usize>,
 }
 
-struct Named {
+struct NamedAction {
     name: String,
     function: OnServer<()>,
 }
 
-struct Members {
+struct MemberChanges {
     rules: Membership,
     change: Rc<dyn Fn(Change) -> OnServer<()>>,
 }
@@ -55,7 +56,7 @@ impl<A> Cluster<A> {
         name: &str,
         action: impl AsyncFn(u64) -> Result<(), OpError> + 'static,
     ) -> Self {
-        self.administration.actions.push(Named { name: name.to_owned(), function: on_server(action) });
+        self.administration.actions.push(NamedAction { name: name.to_owned(), function: on_server(action) });
         self
     }
 
@@ -69,7 +70,7 @@ impl<A> Cluster<A> {
             let function = function.clone();
             on_server(async move |server| function(server, change).await)
         });
-        self.administration.members = Some(Members { rules, change });
+        self.administration.members = Some(MemberChanges { rules, change });
         self
     }
 }
@@ -126,31 +127,38 @@ impl Cluster {
         if *limit == Some(0) {
             return Err("`max_actions` must be at least 1".into());
         }
-        limit.inspect(|limit| self.stage.set_max_actions(*limit));
-        self.stage.shared(|it| it.actions.first_timeout = it.actions.first_timeout.max(self.pace.timeout));
-        for (index, Named { name, function }) in actions.iter().enumerate() {
+        limit.inspect(|limit| self.stage.context().faults.set_max_actions(*limit));
+        self.stage
+            .context()
+            .faults
+            .actions(|actions| actions.first_timeout = actions.first_timeout.max(self.pace.timeout));
+        for (index, NamedAction { name, function }) in actions.iter().enumerate() {
             if actions[..index].iter().any(|it| it.name == *name)
-                || members.is_some() && Move::named(name).is_some()
+                || members.is_some() && MemberChange::named(name).is_some()
             {
                 return Err(format!("two actions are called {name:?}"));
             }
             let perform = perform(function.clone(), servers.into());
-            self.stage.add_action(name, Action::new(servers.into(), perform));
+            self.stage.context().faults.add_action(name, Action::new(servers.into(), perform));
             weather = weather.with(Kind::Commands);
         }
-        let Some(Members { rules, change }) = members else { return Ok(weather) };
+        let Some(MemberChanges { rules, change }) = members else { return Ok(weather) };
         if servers.len() < 2 || rules.spares >= servers.len() {
             return Err("`membership` needs at least two servers, and not all can be spares".into());
         }
         let (change, all) = (change.clone(), servers.to_vec());
         let request = Rc::new(move |direction, server| {
             let wanted = match direction {
-                Move::Leave => Change::Leave(number(&all, server)),
-                Move::Join => Change::Join(number(&all, server)),
+                MemberChange::Leave => Change::Leave(number(&all, server)),
+                MemberChange::Join => Change::Join(number(&all, server)),
             };
             perform(change(wanted), all.clone())
         });
-        self.stage.set_membership(*rules, servers, Changes { request, prepare: Rc::new(drop) });
+        self.stage.context().faults.set_membership(
+            *rules,
+            servers,
+            MembershipHooks { request, prepare: Rc::new(drop) },
+        );
         Ok(weather.with(Kind::Membership))
     }
 }
@@ -159,16 +167,16 @@ fn number(servers: &[NodeId], server: NodeId) -> u64 {
     1 + servers.iter().position(|it| *it == server).expect("only the first group has actions") as u64
 }
 
-fn perform(function: OnServer<()>, servers: Vec<NodeId>) -> Perform {
+fn perform(function: OnServer<()>, servers: Vec<NodeId>) -> PerformAction {
     Rc::new(move |server, limit| {
         let attempt = function(number(&servers, server));
         Box::pin(async move {
-            match Worker::default().within(limit, attempt).await {
-                Some(Ok(())) => Outcome::Done,
-                Some(Err(OpError::Refused)) => Outcome::Refused,
-                Some(Err(OpError::Unknown)) => Outcome::Uncertain,
-                Some(Err(OpError::Other(why))) => Outcome::Failed(format!("failed: {why}")),
-                None => Outcome::TimedOut,
+            match CallTask::default().within(limit, attempt).await {
+                Some(Ok(())) => ActionEnd::Done,
+                Some(Err(OpError::Refused)) => ActionEnd::Refused,
+                Some(Err(OpError::Unknown)) => ActionEnd::Uncertain,
+                Some(Err(OpError::Other(why))) => ActionEnd::Failed(format!("failed: {why}")),
+                None => ActionEnd::TimedOut,
             }
         })
     })

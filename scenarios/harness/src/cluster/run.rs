@@ -1,4 +1,5 @@
-//! Connects a cluster test in Rust to the phases that it shares with story files.
+//! Performs `Cluster::run`: validates a Rust cluster test, starts its clients, and hands them to the phases that it
+//! shares with story files. Used by `embedded.rs` and `cluster/mod.rs`.
 
 use std::cell::{Cell, RefCell};
 use std::future::pending;
@@ -11,25 +12,25 @@ use futures::future::{LocalBoxFuture, join_all};
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World, activity, task};
 
-use super::caller::{Call, Functions, OnServer, Worker};
-use super::client::{Client, Shared};
-use super::engine::availability::{OperationKind, Participant, Scope};
+use super::caller::{CallTask, OnServer, UserCall, UserFunctions};
+use super::client::{ClientSetup, RustClient};
 use super::engine::{
-    self, Cast, CatchUp, Driver, FINAL_TIMEOUT, FrontEnd, Keep, Meter, Monitor, Pace, PendingCall, Phases,
-    Plan, RESTART, Server, SprintLimits, Work,
+    self, CatchUp, ClusterFrontEnd, Driver, FINAL_TIMEOUT, InvariantMonitor, OpMeter, OpSource, Pace,
+    Participants, PendingCall, PhasePlan, Phases, ProbeLog, RESTART, Server, SpikeLimits,
 };
 use super::member::members;
-use super::workload::{Checking, Tally, Workload};
-use super::{Cluster, Connections};
+use super::workload::{CheckMethod, SharedTally, Workload};
+use super::{Cluster, ConnectionMode};
 use crate::history::Level;
 use crate::outcome::{Verdict, Violation};
+use crate::recovery::{OperationKind, Participant, ProbeScope};
 use crate::support::terminal::printable;
 use crate::weather::Kind;
 use crate::{Stage, Weather};
 
 const MIN_CLIENTS: u64 = 3;
 
-/// The operations of all sprints for a single embedded library. They are cheap without a network, and a storage engine
+/// The operations of all spikes for a single embedded library. They are cheap without a network, and a storage engine
 /// needs many to flush and compact.
 const ENGINE_OPERATIONS: u64 = 1200;
 
@@ -40,22 +41,22 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     cluster: Cluster,
     workload: Workload<Op, Reply>,
     connect: OnServer<C>,
-    call: Call<C, Op, Reply>,
+    call: UserCall<C, Op, Reply>,
 ) {
-    let mut test = or_end(&cluster.stage, Test::new(&cluster, plan(&cluster, &workload))).await;
+    let mut test = or_end(&cluster.stage, ClusterTest::new(&cluster, plan(&cluster, &workload))).await;
     test.may_block = workload.may_block;
     let workload =
         or_end(&cluster.stage, workload.start(&test.stage, test.tally.clone(), cluster.state.is_some()))
             .await;
-    cluster.stage.mark_administrators();
+    cluster.stage.context().clients.mark_administrators();
     for step in &cluster.setup {
         test.set_up(step).await;
     }
-    let shared = Rc::new(Shared {
+    let shared = Rc::new(ClientSetup {
         stage: test.stage.clone(),
         meter: test.meter.clone(),
         workload,
-        functions: Rc::new(Functions {
+        functions: Rc::new(UserFunctions {
             connect,
             call,
             keeps_sessions: cluster.keeps_sessions,
@@ -68,7 +69,7 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     for number in 1..=test.client_count {
         // The clients do not need each other, so `shrink` may leave out all but the first.
         let takes_part = number == 1 || test.stage.step_enabled("clients");
-        let mut client = Client::new(&shared, number);
+        let mut client = RustClient::new(&shared, number);
         let name = client.name().to_owned();
         test.last_errors.borrow_mut().push(LastError { client: name.clone(), text: client.last_error() });
         let (driver, pace) = (test.driver.clone(), test.pace);
@@ -100,34 +101,34 @@ pub(super) async fn run<C: 'static, Op: Clone + 'static, Reply: 'static>(
     shared.workload.journal.record_end();
 }
 
-fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> Plan {
+fn plan<Op, Reply>(cluster: &Cluster, workload: &Workload<Op, Reply>) -> PhasePlan {
     let is_plain = !workload.may_block && workload.rules.own_claim.is_none();
-    let sprints = match cluster.connections {
+    let spikes = match cluster.connections {
         // Each overlap of operations can multiply the states of a user's model, such as a queue.
-        _ if matches!(workload.checking, Checking::Model(_)) => None,
-        _ if !is_plain => Some(SprintLimits { clients: 1, ..SprintLimits::DEFAULT }),
-        Connections::LoneLibrary => {
-            Some(SprintLimits { operations: ENGINE_OPERATIONS, ..SprintLimits::DEFAULT })
+        _ if matches!(workload.checking, CheckMethod::Model(_)) => None,
+        _ if !is_plain => Some(SpikeLimits { clients: 1, ..SpikeLimits::DEFAULT }),
+        ConnectionMode::LoneLibrary => {
+            Some(SpikeLimits { operations: ENGINE_OPERATIONS, ..SpikeLimits::DEFAULT })
         }
-        _ => Some(SprintLimits::DEFAULT),
+        _ => Some(SpikeLimits::DEFAULT),
     };
     let servers = cluster.groups.first().map_or(0, |group| group.nodes.len());
-    Plan {
+    PhasePlan {
         storm: cluster.weather.lasts.1,
         expects_faults: cluster.weather.has_faults(),
         recovery: cluster.recovery,
         deadline: cluster.deadline,
         progress: cluster.progress,
-        weights: engine::Weights::default(),
-        sprints: sprints.map(|limits| limits.for_servers(servers, &cluster.stage)),
-        // The weaker levels compare the final reads of the clients, and earlier findings replay with all reads.
+        weights: engine::OpWeights::default(),
+        spikes: spikes.map(|limits| limits.for_servers(servers, &cluster.stage)),
+        // The weaker levels compare the final reads of the clients.
         // With several groups, the first may be a proxy that sends each client to another replica.
         reads_once_per_server: is_plain
             && cluster.groups.len() == 1
             && workload.final_reads.is_none()
             && workload.rules.level == Level::Linearizable
-            && cluster.connections != Connections::Sessions
-            && cluster.stage.rules().format >= 8,
+            && cluster.connections != ConnectionMode::Sessions
+            && cluster.stage.context().switches().shares_final_reads,
         strictness: cluster.strictness,
     }
 }
@@ -137,7 +138,7 @@ async fn or_end<T>(stage: &Stage, result: Result<T, String>) -> T {
     match result {
         Ok(value) => value,
         Err(mistake) => {
-            stage.end(Verdict::Broken, Violation::new("harness", super::VALID, mistake));
+            stage.context().evidence.end(Verdict::Broken, Violation::new("harness", super::VALID, mistake));
             pending().await
         }
     }
@@ -150,22 +151,22 @@ struct LastError {
 }
 
 /// The parts of a run that do not depend on the types of the workload.
-struct Test {
+struct ClusterTest {
     stage: Stage,
     phases: Rc<Phases>,
     driver: Rc<Driver>,
-    tally: Tally,
-    meter: Rc<Meter>,
+    tally: SharedTally,
+    meter: Rc<OpMeter>,
     weather: Weather,
     pace: Pace,
     servers: Vec<Rc<dyn Server>>,
     /// The first group.
     reachable_servers: Vec<NodeId>,
     client_count: u64,
-    clients: Vec<engine::Client>,
+    clients: Vec<engine::StartedClient>,
     first_answers: Vec<oneshot::Receiver<()>>,
     last_errors: Rc<RefCell<Vec<LastError>>>,
-    monitors: Rc<[Monitor]>,
+    monitors: Rc<[InvariantMonitor]>,
     is_history_valid: Box<dyn Fn() -> bool>,
     reopen_history: Box<dyn Fn()>,
     kinds: Box<dyn Fn() -> Vec<OperationKind>>,
@@ -174,10 +175,10 @@ struct Test {
     may_block: bool,
 }
 
-impl Test {
-    fn new(cluster: &Cluster, plan: Plan) -> Result<Test, String> {
+impl ClusterTest {
+    fn new(cluster: &Cluster, plan: PhasePlan) -> Result<Self, String> {
         let Cluster { stage, groups, pace, leader_line, .. } = cluster;
-        if !stage.is_strict() {
+        if !stage.context().setup.story.edition.has_cluster_tests {
             return Err(
                 "a cluster test needs `edition = 2`, without which panics and errors of servers pass".into(),
             );
@@ -192,21 +193,22 @@ impl Test {
         }
         let weather = cluster.declare_actions(&reachable_servers)?;
         let monitor = |invariant: &super::Invariant| match invariant.clone().compile() {
-            Ok(invariant) => Ok(Monitor::new(stage, invariant)),
-            Err(flaw) => Err(printable(&format!("{flaw}\nin {invariant:?}"))),
+            Ok(invariant) => Ok(InvariantMonitor::new(stage, invariant)),
+            Err(error) => Err(printable(&format!("{error}\nin {invariant:?}"))),
         };
-        let monitors: Rc<[Monitor]> = cluster.invariants.iter().map(monitor).collect::<Result<_, _>>()?;
+        let monitors: Rc<[InvariantMonitor]> =
+            cluster.invariants.iter().map(monitor).collect::<Result<_, _>>()?;
         let servers = members(cluster)?;
         if !monitors.is_empty() || leader_line.is_some() {
             watch_lines(stage, servers.iter().map(|it| it.id()).collect(), monitors.clone(), *leader_line);
         }
-        let plan = Plan { expects_faults: weather.has_faults(), ..plan };
-        let (tally, last_errors) = (Tally::default(), Rc::<RefCell<Vec<LastError>>>::default());
+        let plan = PhasePlan { expects_faults: weather.has_faults(), ..plan };
+        let (tally, last_errors) = (SharedTally::default(), Rc::<RefCell<Vec<LastError>>>::default());
         let errors = last_errors.clone();
         let last_lines = Box::new(move |_: &[String]| describe_errors(&errors.borrow()));
-        let meter = Rc::new(Meter::new(stage, cluster.strictness.policy()));
+        let meter = Rc::new(OpMeter::new(stage, cluster.strictness.policy()));
         let phases = Phases::new(stage, plan, Some(tally.clone()), meter.clone(), last_lines);
-        Ok(Test {
+        Ok(Self {
             stage: stage.clone(),
             driver: Driver::new(&phases),
             phases,
@@ -231,12 +233,12 @@ impl Test {
 
     /// Tries a step of the setup on one server after the other, until it succeeds.
     async fn set_up(&self, step: &OnServer<()>) {
-        self.stage.assign_roles(&self.server_nodes(), &[]);
+        self.stage.context().clients.assign_roles(&self.server_nodes(), &[]);
         let errors = RefCell::new(vec![String::new(); self.reachable_servers.len()]);
         let attempts = async {
-            let (mut worker, limit) = (Worker::default(), self.pace.timeout.max(FINAL_TIMEOUT));
+            let (mut worker, limit) = (CallTask::default(), self.pace.timeout.max(FINAL_TIMEOUT));
             for server in (1..=self.reachable_servers.len())
-                .filter(|it| !self.stage.is_kept_down(self.reachable_servers[it - 1]))
+                .filter(|it| !self.stage.context().faults.is_kept_down(self.reachable_servers[it - 1]))
                 .cycle()
             {
                 let Err(what) = worker.ask(step, server as u64, limit).await else { return };
@@ -258,13 +260,19 @@ impl Test {
         let (has_ended, end) = oneshot::channel();
         let host = self.stage.client(&name, work.map(|()| _ = has_ended.send(())));
         let end = end.map(drop).boxed_local().shared();
-        self.clients.push(engine::Client { name, host, is_guest: false, work: Work::Generated, end });
+        self.clients.push(engine::StartedClient {
+            name,
+            host,
+            is_guest: false,
+            work: OpSource::Generated,
+            end,
+        });
         self.first_answers.push(first_answer);
     }
 
     fn run(&mut self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
-            self.stage.assign_roles(&self.server_nodes(), &self.client_nodes());
+            self.stage.context().clients.assign_roles(&self.server_nodes(), &self.client_nodes());
             let answered = join_all(std::mem::take(&mut self.first_answers));
             let describe = || {
                 let attempts =
@@ -278,13 +286,13 @@ impl Test {
             self.phases
                 .within_deadline("the cluster answers before the storm", answered, describe, Vec::new)
                 .await;
-            let cast = Cast {
+            let participants = Participants {
                 servers: self.servers.clone(),
                 clients: self.clients.clone(),
                 driver: Some(self.driver.clone()),
             };
             let supervisor = task::spawn(supervise(self.stage.clone(), self.server_nodes()));
-            self.phases.run(&cast, self).await;
+            self.phases.run(&participants, self).await;
             supervisor.abort();
         })
     }
@@ -298,7 +306,7 @@ impl Test {
     }
 }
 
-impl FrontEnd for Test {
+impl ClusterFrontEnd for ClusterTest {
     fn inject_faults(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async { self.stage.storm(self.weather, &self.server_nodes(), &self.client_nodes()).await })
     }
@@ -307,10 +315,10 @@ impl FrontEnd for Test {
         if self.weather.has(kind) { self.server_nodes() } else { Vec::new() }
     }
 
-    fn scope(&self, _: Keep) -> Scope {
+    fn scope(&self, _: ProbeLog) -> ProbeScope {
         let (world, clients) = (self.stage.world(), self.driver.names());
         let servers = self.reachable_servers.iter().zip(clients.iter().cycle());
-        Scope {
+        ProbeScope {
             servers: servers.map(|(node, client)| Participant::new(&world.name(*node), client)).collect(),
             clients: clients.iter().map(|name| Participant::new(name, name)).collect(),
             kinds: (self.kinds)(),
@@ -332,8 +340,12 @@ impl FrontEnd for Test {
         // After the storm, only the story itself can keep a server down.
         let was_stopped =
             |node| !world.is_up(node) || world.is_paused(node) || ending_of(world, node).is_some();
-        self.stage.client_nodes().count() > self.clients.len()
-            || self.server_nodes().into_iter().filter(|it| !self.stage.is_kept_down(*it)).any(was_stopped)
+        self.stage.context().clients.client_nodes().count() > self.clients.len()
+            || self
+                .server_nodes()
+                .into_iter()
+                .filter(|it| !self.stage.context().faults.is_kept_down(*it))
+                .any(was_stopped)
     }
 
     fn reopen_history(&self) {
@@ -345,9 +357,9 @@ impl FrontEnd for Test {
     }
 
     fn record_end(&self) {
-        self.monitors.iter().for_each(Monitor::finish);
+        self.monitors.iter().for_each(InvariantMonitor::finish);
         let errors = describe_errors(&self.last_errors.borrow());
-        self.stage.evidence(|evidence| evidence.last_output = errors);
+        self.stage.context().evidence.record(|facts| facts.last_output = errors);
     }
 }
 
@@ -361,8 +373,9 @@ async fn supervise(stage: Stage, servers: Vec<NodeId>) {
     let world = stage.world();
     loop {
         sleep(SUPERVISOR_INTERVAL).await;
-        for &server in servers.iter().filter(|it| stage.fault_of(**it).is_none() && !stage.is_kept_down(**it))
-        {
+        for &server in servers.iter().filter(|it| {
+            stage.context().faults.fault_of(**it).is_none() && !stage.context().faults.is_kept_down(**it)
+        }) {
             if ending_of(world, server).is_some_and(|ending| ending.had_disk_fault) {
                 restart(world, server);
             }
@@ -388,7 +401,7 @@ fn describe_errors(errors: &[LastError]) -> String {
 
 /// The server that has printed the leader's line last.
 #[derive(Clone, Copy)]
-struct Leader {
+struct LoggedLeader {
     node: NodeId,
     /// The number of its start at that time.
     start: u64,
@@ -398,10 +411,10 @@ struct Leader {
 fn watch_lines(
     stage: &Stage,
     servers: Vec<NodeId>,
-    monitors: Rc<[Monitor]>,
+    monitors: Rc<[InvariantMonitor]>,
     leader_line: Option<&'static str>,
 ) {
-    let (world, leader) = (stage.world(), Rc::new(Cell::new(None::<Leader>)));
+    let (world, leader) = (stage.world(), Rc::new(Cell::new(None::<LoggedLeader>)));
     let latest = leader.clone();
     if leader_line.is_some() {
         stage.find_leader_by(move || {
@@ -413,8 +426,8 @@ fn watch_lines(
         if servers.contains(&node) {
             monitors.iter().for_each(|monitor| monitor.observe(node, line.trim_end()));
             if leader_line.is_some_and(|text| line.contains(text)) {
-                stage.show_leader(node);
-                leader.set(Some(Leader { node, start: world.starts(node) }));
+                stage.context().evidence.show_leader(node);
+                leader.set(Some(LoggedLeader { node, start: world.starts(node) }));
             }
         }
     }));

@@ -1,7 +1,7 @@
 //! Plans, injects and records faults.
 //!
 //! ```text
-//! plan/ ── Step ──► inject/ ──► active ──► the world
+//! plan/ ── step ──► inject/ ──► active ──► the world
 //!                      ├──► administrator ──► the actions of the test
 //!                      └──► the script, which replays the run, and the record of what took effect
 //! ```
@@ -13,25 +13,25 @@ pub(crate) mod actions;
 mod active;
 pub(crate) mod administrator;
 pub(crate) mod inject;
+pub(crate) mod log;
 mod losses;
+pub(crate) mod membership;
 #[cfg(test)]
 mod overlap_tests;
 mod past;
 pub(crate) mod plan;
 mod planner;
 mod rare_syncs;
-pub(crate) mod record;
 #[cfg(test)]
 mod replay_tests;
-pub(crate) mod roster;
-pub(crate) mod shared;
 pub(crate) mod shorten;
+pub(crate) mod state;
 mod step;
 #[cfg(test)]
 mod tests;
 pub(crate) mod topology;
 mod traffic;
 
-pub(crate) use plan::mix::Mix;
-pub(crate) use record::{Applied, Injected};
+pub(crate) use self::log::{AppliedFault, InjectedFault};
+pub(crate) use plan::mix::StrategyMix;
 pub(crate) use step::Script;

@@ -1,6 +1,6 @@
 //! Tests of whole storms, on servers of which one sends heartbeats to the others.
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -9,12 +9,13 @@ use stormglass_sim::net::UdpSocket;
 use stormglass_sim::time::sleep;
 use stormglass_sim::{Seed, Sim, fs, task};
 
-use crate::story::stage::{Record, Stage};
+use crate::story::context::RunContext;
+use crate::story::stage::Stage;
 use crate::weather::{Kind, Strike, Target, Weather};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-struct Seen {
+struct ObservedStorm {
     activity: Activity,
     struck: Vec<String>,
     most_down: usize,
@@ -33,15 +34,14 @@ async fn serve(is_leader: bool) -> std::io::Result<()> {
 }
 
 /// Runs a storm of these kinds, or else these strikes. The leader is `b`.
-fn storm(seed: u64, kinds: &[Kind], max_down: usize, strikes: &[Strike]) -> Seen {
+fn storm(seed: u64, kinds: &[Kind], max_down: usize, strikes: &[Strike]) -> ObservedStorm {
     let weather = kinds
         .iter()
         .copied()
         .fold(Weather::lasting(10 * SECOND, 10 * SECOND), Weather::with)
         .max_down(max_down);
     let outcome = Sim::new(Seed(seed)).run(|world| async move {
-        let record = Rc::new(RefCell::new(Record::default()));
-        let stage = Stage::new(world, None, record.clone());
+        let stage = Stage::new(world, None, RunContext::new(Default::default()));
         let servers = ["a", "b", "c"].map(|name| world.node(name, move || serve(name == "b")));
         let client = stage.client("client", async {});
         for server in servers {
@@ -69,8 +69,8 @@ fn storm(seed: u64, kinds: &[Kind], max_down: usize, strikes: &[Strike]) -> Seen
         );
         let is_damaged =
             |it: &_| world.disk(*it, |disk| disk.content("data")).ok() != Some(b"content".into());
-        let struck = record.borrow().storm.borrow().record.entries.iter().map(ToString::to_string).collect();
-        Seen {
+        let struck = stage.context().faults.log().entries.iter().map(ToString::to_string).collect();
+        ObservedStorm {
             activity: world.activity(|it| it.clone()),
             struck,
             most_down: most_down.get(),
@@ -139,9 +139,9 @@ fn each_server_is_upgraded_once() {
 
 #[test]
 fn faults_prefer_the_server_that_sends_most() {
-    let aimed =
+    let targeted =
         (0..100).filter(|seed| storm(*seed, &[Kind::FullDisks], 1, &[]).struck[0].ends_with(": b")).count();
-    assert!((55..90).contains(&aimed), "{aimed}");
+    assert!((55..90).contains(&targeted), "{targeted}");
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn a_sequence_strikes_as_it_is_written() {
         Strike::new(Kind::Crashes, 2 * SECOND, SECOND, [Target::Follower(0), Target::Follower(1)]),
         Strike::new(Kind::Partitions, SECOND, 3 * SECOND, [Target::Leader]),
     ];
-    let Seen { struck, most_down, activity, .. } = storm(1, &[], 1, &strikes);
+    let ObservedStorm { struck, most_down, activity, .. } = storm(1, &[], 1, &strikes);
     assert!(struck[0].contains("for 3 s: partition: b from ") && struck.len() == 3, "{struck:?}");
     assert_eq!((most_down, activity.restarts), (2, 2));
 }
@@ -162,7 +162,7 @@ fn all_others_restart_while_one_server_is_cut_off() {
         has(0, "partition: b from") && ["crash: a", "crash: c"].into_iter().all(|it| has(1, it) || has(2, it))
     };
     let storms = (0..400).map(|seed| storm(seed, &[Kind::Partitions, Kind::Crashes], 1, &[]).struck);
-    // The other seeds have rhythms, which list no strikes.
+    // The other seeds have periodic faults, which list no strikes.
     let episodic = Vec::from_iter(storms.filter(|struck| !struck.is_empty()).take(100));
     let count = episodic.iter().filter(is_absence).count();
     assert!(count >= 15, "{count} of {}", episodic.len());

@@ -1,10 +1,11 @@
-//! The nodes of a storm, and the groups of servers that replicate the same data.
+//! The nodes of a storm, and the groups of servers that replicate the same data. Used by `cluster/`, `faults/` and
+//! `story/`.
 
 use std::rc::Rc;
 
 use stormglass_sim::{NodeId, World};
 
-use super::roster::Roster;
+use super::membership::MemberList;
 
 /// Returns whether `count` members of a group are more than half of it.
 pub(crate) fn is_majority(count: usize, group: usize) -> bool {
@@ -25,7 +26,7 @@ pub(crate) struct Topology {
     pub(crate) exempt: Vec<NodeId>,
     /// The groups of a cluster test, with their exempt members. In other stories all servers are one group.
     pub(crate) groups: Vec<Vec<NodeId>>,
-    pub(crate) roster: Rc<Roster>,
+    pub(crate) member_list: Rc<MemberList>,
 }
 
 impl Topology {
@@ -43,7 +44,7 @@ impl Topology {
     /// Returns the servers among which this one has a role. One without replicas counts among all.
     pub(super) fn peers_of(&self, server: NodeId) -> impl Iterator<Item = &NodeId> + Clone {
         let group = self.groups.iter().find(|group| group.len() > 1 && group.contains(&server));
-        group.unwrap_or(&self.servers).iter().filter(|peer| !self.roster.is_absent(**peer))
+        group.unwrap_or(&self.servers).iter().filter(|peer| !self.member_list.is_absent(**peer))
     }
 
     pub(super) fn are_replicas(&self, one: NodeId, other: NodeId) -> bool {
@@ -54,7 +55,7 @@ impl Topology {
     pub(super) fn quorum_groups(&self) -> Vec<Vec<NodeId>> {
         let mut groups = self.groups.clone();
         groups.iter_mut().for_each(|group| {
-            group.retain(|node| self.servers.contains(node) && !self.roster.is_absent(*node))
+            group.retain(|node| self.servers.contains(node) && !self.member_list.is_absent(*node))
         });
         groups.retain(|group| minority(group.len()) > 0);
         groups

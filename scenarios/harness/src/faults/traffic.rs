@@ -1,4 +1,5 @@
-//! Finds the server that matters from the traffic: a leader or primary sends more to its peers than any of them does.
+//! Guesses the leader from the traffic, so that faults can target it: a leader sends more to its peers than any of them
+//! does. Used by `faults/inject/mod.rs` and `planner.rs`.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -12,19 +13,19 @@ const INTERVAL: Duration = Duration::from_millis(250);
 const SAMPLES: usize = 4;
 
 /// The bytes that each server had sent to the others at recent times, oldest first.
-pub(super) struct Traffic {
+pub(super) struct PeerTraffic {
     world: World,
     servers: Vec<NodeId>,
     samples: RefCell<VecDeque<Vec<u64>>>,
 }
 
-impl Traffic {
-    pub(super) fn new(world: World, servers: &[NodeId]) -> Traffic {
-        Traffic { world, servers: servers.to_vec(), samples: RefCell::new([vec![0; servers.len()]].into()) }
+impl PeerTraffic {
+    pub(super) fn new(world: World, servers: &[NodeId]) -> Self {
+        Self { world, servers: servers.to_vec(), samples: RefCell::new([vec![0; servers.len()]].into()) }
     }
 
     fn sent(&self) -> Vec<u64> {
-        let Traffic { world, servers, .. } = self;
+        let Self { world, servers, .. } = self;
         let of = |from: &NodeId| {
             servers.iter().filter(|to| *to != from).map(|to| world.sent(*from, *to).bytes).sum()
         };

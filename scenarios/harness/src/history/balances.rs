@@ -1,4 +1,4 @@
-//! Checks that a bank's final balances reflect its acknowledged transfers.
+//! Checks that a bank's final balances reflect its acknowledged transfers. Used by `read_back.rs`.
 //!
 //! A bank that loses transfers still has the right total, so the total is not enough. The final balances must
 //! equal those of the first read, plus the transfers that were acknowledged after it, plus any subset of the
@@ -10,7 +10,7 @@ use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::Operation;
 use stormglass_checker::{CollectByInsert, Sort};
 
-use super::access::{Access, canonical};
+use super::access::{KeyAccess, canonical};
 
 /// The maximum number of balances to compute while searching for a matching subset of transfers.
 const MAX_WORK: usize = 200_000;
@@ -33,7 +33,7 @@ impl Transfer {
 
 /// Returns whether the transfers at the indices `changes` can produce the balances that `read` returned, or
 /// `None` if that cannot be decided.
-pub(super) fn is_possible(history: &[Operation], changes: &[usize], read: &Access<'_>) -> Option<bool> {
+pub(super) fn is_possible(history: &[Operation], changes: &[usize], read: &KeyAccess<'_>) -> Option<bool> {
     let is_read = |it: &&Operation| {
         it.f == "read" && it.answer().is_some() && it.key.as_ref().map(canonical) == read.key
     };

@@ -1,7 +1,7 @@
 //! Histories, the rules of their checks, and the analyses that need neither a run nor a workload.
 //!
 //! `index` knows which writes a read contains. `read_back`, `symptoms` and the disputes of reports are built on it.
-//! `cluster/checking` joins these parts into the check of a whole history.
+//! `workloads/checking/` joins these parts into the check of a whole history.
 
 #![expect(missing_docs, reason = "only the front ends use it, and clap would print some comments")]
 
@@ -10,6 +10,7 @@ mod balances;
 mod built_in;
 mod class;
 pub(crate) mod decision;
+pub(crate) mod dispute;
 pub(crate) mod entry;
 pub(crate) mod index;
 mod level;
@@ -21,12 +22,12 @@ mod symptoms;
 
 mod wording;
 
-pub use self::access::{Coverage, changes, observes};
+pub use self::access::{ReadCoverage, changes, observes};
 pub use self::built_in::{BuiltIn, ModelName};
 pub use self::class::AnomalyClass;
-pub use self::decision::{Conclusion, Contradiction, Decision};
-pub use self::entry::Entry;
+pub use self::decision::{CheckVerdict, Contradiction, Decision};
+pub use self::entry::IndexedOp;
 pub use self::level::Level;
-pub use self::read_back::{Anomaly, DueWrites};
+pub use self::read_back::{DueWrites, FoundAnomaly};
 pub use self::recorder::Recorder;
 pub use self::rules::{CheckRules, Producer, ScanRule};

@@ -1,22 +1,24 @@
-//! The result of a run, and the exit code of each verdict.
+//! The types in which every front end returns the result of a run, and the exit code of each verdict. `verdict/mod.rs`
+//! decides the verdict.
 
 mod clue;
 mod examination;
 mod exercised;
 mod failure;
-mod gap;
-mod gap_text;
+mod missing_evidence;
+mod missing_evidence_text;
 mod setting_rules;
+pub(crate) mod verdict;
 
-mod identity;
 mod kind;
 mod lineage;
 mod mask;
+mod options;
 mod phase_costs;
-mod profile;
-mod result;
+pub(crate) mod result;
 mod reworded;
-mod rules;
+mod signature;
+mod story_kind;
 mod symptoms;
 mod tested;
 
@@ -25,34 +27,32 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::missing_evidence::Severity;
+pub use self::missing_evidence::{Ability, MissingEvidence};
+pub(crate) use self::options::RunOptions;
+pub use self::signature::{ErrorOrigin, FailureSignature};
+pub(crate) use self::signature::{HistorySymptom, ID_LENGTH};
+pub use self::story_kind::{COMMAND_SUFFIX, StoryKind, names_story_file};
+pub use crate::faults::actions::ActionCounts;
 pub(crate) use crate::support::json::is_default;
+pub(crate) use crate::support::quotes::excerpt;
+pub use crate::support::quotes::{ErrorCounts, QuotedError};
 pub use clue::Clue;
-pub(crate) use exercised::Exercised;
+pub use examination::RehearsalStep;
+pub(crate) use examination::{
+    Baseline, Capability, Examination, Measurement, RequestKind, RoleCounts, RunPass, WorkingShare,
+};
+pub(crate) use exercised::UsageCounts;
 pub use failure::Failure;
 pub(crate) use failure::Tolerance;
-pub(crate) use gap::Weight;
-pub use gap::{Ability, Gap};
-pub(crate) use setting_rules::{Pins, SettingRules};
-
-pub(crate) use crate::support::quotes::excerpt;
-pub use crate::support::quotes::{Errors, Quote};
-pub use examination::Exchange;
-pub(crate) use examination::RoleCounts;
-pub(crate) use examination::{Baseline, Capability, Examination, Measurement, Pass, Request, Share};
-pub(crate) use identity::HistorySymptom;
-pub(crate) use identity::ID_LENGTH;
-pub use identity::Identity;
 pub use kind::ViolationKind;
-pub(crate) use lineage::Lineage;
+pub(crate) use lineage::RunOrigin;
 pub use mask::without_values;
 pub(crate) use phase_costs::PhaseCosts;
-pub use profile::{COMMAND_SUFFIX, Profile, names_story_file};
 pub use result::RunResult;
-pub(crate) use rules::{FINDING_FORMAT, Rules};
-pub use symptoms::{FailedTest, Identified, Origin, Symptoms, TestReport};
+pub(crate) use setting_rules::{PinnedSettings, SettingRules};
+pub use symptoms::{FailedTest, SignaturePair, Symptoms, TestReport};
 pub use tested::{Operations, Tested};
-
-pub use crate::faults::actions::ActionCounts;
 
 /// The name of the check that finds a run to have tested nothing.
 pub const UNTESTED: &str = ViolationKind::Untested.name();

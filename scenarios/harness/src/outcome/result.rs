@@ -1,4 +1,5 @@
-//! The result of one run.
+//! [`RunResult`], all that is known about a finished run. `run/mod.rs` builds it; campaigns, shrinking and reports read
+//! it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,11 +7,12 @@ use std::time::Duration;
 use stormglass_sim::Schedule;
 
 use super::{
-    Clue, EventCounts, Failure, Gap, Identity, Lineage, Profile, Rules, Tested, Tolerance, Verdict,
-    Violation, ViolationKind, is_default,
+    Clue, EventCounts, Failure, FailureSignature, MissingEvidence, RunOptions, RunOrigin, StoryKind, Tested,
+    Tolerance, Verdict, Violation, ViolationKind, is_default,
 };
-use crate::faults::{Applied, Injected, Script};
+use crate::faults::{AppliedFault, InjectedFault, Script};
 use crate::support::shell::shell_word;
+use crate::support::terminal::printable;
 
 /// Everything that one run has shown. Workers send it, findings store it, and reports are rendered
 /// from it. The module `compat` defines its JSON.
@@ -21,7 +23,7 @@ pub struct RunResult {
     /// The seed of the run.
     pub seed: u64,
     /// The seed that reproduces its failure, if any does.
-    pub lineage: Lineage,
+    pub lineage: RunOrigin,
     /// The name of the planted bug.
     pub bug: Option<String>,
     /// The schedule of the run.
@@ -29,15 +31,15 @@ pub struct RunResult {
     /// Whether the seed alone would have another schedule.
     pub has_explicit_schedule: bool,
     /// The switches of the run.
-    pub rules: Rules,
+    pub rules: RunOptions,
     /// The kind of the story.
-    pub profile: Profile,
+    pub profile: StoryKind,
     /// The verdict, for which known failures count too.
     pub verdict: Verdict,
     /// The distinct failures. Known ones come last, and otherwise the most severe comes first.
     pub failures: Vec<Failure>,
     /// The missing evidence that no failure explains.
-    pub gaps: Vec<Gap>,
+    pub gaps: Vec<MissingEvidence>,
     /// The dead connections and uncaught exceptions at the failure, the most telling first.
     pub clues: Vec<Clue>,
     /// The value that a violated history is about, if a report can search for it.
@@ -59,11 +61,11 @@ pub struct RunResult {
     /// What the run has tested.
     pub tested: Tested,
     /// The faults that struck whole nodes and links of a story file. `tested` counts all faults.
-    pub faults: Vec<Injected>,
+    pub faults: Vec<InjectedFault>,
     /// The duration of the longest fault of each kind, in nanoseconds.
     pub longest_faults_ns: BTreeMap<String, u64>,
     /// The faults of the strategy that took effect, unless the run holds.
-    pub steps: Vec<Applied>,
+    pub steps: Vec<AppliedFault>,
     /// What the injector was told in each storm with a strategy, unless the run holds.
     pub scripts: Vec<Script>,
     /// The faults in words, for people.
@@ -95,12 +97,12 @@ impl RunResult {
         RunResult {
             story: story.into(),
             seed,
-            lineage: Lineage::Seed,
+            lineage: RunOrigin::Seed,
             bug: bug.map(str::to_owned),
             schedule: Schedule::default(),
             has_explicit_schedule: false,
-            rules: Rules::default(),
-            profile: Profile::of_stored_name(story),
+            rules: RunOptions::default(),
+            profile: StoryKind::of_stored_name(story),
             verdict,
             failures: vec![Failure::new(verdict, violation)],
             gaps: Vec::new(),
@@ -141,8 +143,8 @@ impl RunResult {
         self.violation().map(Violation::signature)
     }
 
-    /// Returns the identities of that violation.
-    pub(crate) fn identities(&self) -> Vec<Identity> {
+    /// Returns the signatures of that violation.
+    pub(crate) fn identities(&self) -> Vec<FailureSignature> {
         let own = self.failures.iter().filter(|it| Some(&it.violation) == self.violation());
         own.map(|it| it.identity.clone()).collect()
     }
@@ -155,7 +157,7 @@ impl RunResult {
             it.violation == first.violation
                 && self.rules.knows(it) == self.rules.knows(first)
                 // The milder symptoms of a history may be those of another bug.
-                && !matches!(it.identity, Identity::History { .. })
+                && !matches!(it.identity, FailureSignature::History { .. })
         };
         std::iter::once(first).chain(others.iter().filter(belongs)).collect()
     }
@@ -165,7 +167,7 @@ impl RunResult {
         self.recurrences(earlier, tolerance).next().is_some()
     }
 
-    /// Returns the failures that repeat an earlier one. A coarse earlier identity does not claim a
+    /// Returns the failures that repeat an earlier one. A coarse earlier signature does not claim a
     /// failure that is known under its finer id.
     pub(crate) fn recurrences(
         &self,
@@ -200,9 +202,9 @@ impl RunResult {
     }
 
     /// Returns the lineage of a run that is shrunk from this one.
-    pub(crate) fn lineage_of_shrunk(&self) -> Lineage {
+    pub(crate) fn lineage_of_shrunk(&self) -> RunOrigin {
         match self.lineage {
-            Lineage::Seed => Lineage::Shrunk { seed: self.seed, schedule: self.explicit_schedule() },
+            RunOrigin::Seed => RunOrigin::Shrunk { seed: self.seed, schedule: self.explicit_schedule() },
             inherited => inherited,
         }
     }
@@ -222,6 +224,21 @@ impl RunResult {
         if !is_default(&self.rules.strategy) {
             reference.push_str(&format!(" --strategy {}", self.rules.strategy));
         }
-        reference + &crate::outcome::Pins::arguments(&self.rules.settings.pinned)
+        reference + &crate::outcome::PinnedSettings::arguments(&self.rules.settings.pinned)
     }
+}
+
+/// Names a run by all that is needed to reproduce its failure: `raft/generic, shrunk from seed 7, bug NAME`.
+pub(crate) fn run_name(outcome: &RunResult) -> String {
+    let (origin, schedule) = match outcome.lineage {
+        RunOrigin::Seed => (format!("seed {}", outcome.seed), outcome.explicit_schedule()),
+        RunOrigin::Shrunk { seed, schedule } => (format!("shrunk from seed {seed}"), schedule),
+        RunOrigin::Altered => ("saved run".to_owned(), None),
+    };
+    let mut parts = vec![outcome.story.clone(), origin];
+    parts.extend(outcome.bug.as_ref().map(|bug| format!("bug {bug}")));
+    parts.extend(schedule.map(|schedule| format!("schedule {schedule}")));
+    parts
+        .extend(Some(outcome.rules.strategy).filter(|it| !is_default(it)).map(|it| format!("strategy {it}")));
+    printable(&parts.join(", "))
 }

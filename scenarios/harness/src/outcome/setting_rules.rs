@@ -1,4 +1,5 @@
-//! The values of settings that do not come from the seed.
+//! The values of a story's settings that `--setting` or a finding fixes, instead of leaving them to the seed. Used
+//! throughout the harness.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,7 @@ pub(crate) struct SettingRules {
     /// The values that the user has chosen.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) pinned: BTreeMap<String, String>,
-    /// The values of a finding. One that the story no longer lists is dealt again.
+    /// The values of a finding. One that the story no longer lists is assigned again.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) recalled: BTreeMap<String, String>,
     /// The same, but these also win over overrides, so `shrink` cannot move them.
@@ -24,7 +25,7 @@ pub(crate) struct SettingRules {
 
 /// The option that pins settings.
 #[derive(clap::Args, Clone, Default)]
-pub(crate) struct Pins {
+pub(crate) struct PinnedSettings {
     /// Give one of the story's settings this value, whatever the seed. May be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = pin, hide_short_help = true)]
     setting: Vec<[String; 2]>,
@@ -35,7 +36,7 @@ fn pin(text: &str) -> Result<[String; 2], &'static str> {
     Ok([name.into(), value.into()])
 }
 
-impl Pins {
+impl PinnedSettings {
     pub(crate) fn values(&self) -> BTreeMap<String, String> {
         self.setting.iter().cloned().map(Into::into).collect()
     }

@@ -1,56 +1,11 @@
-//! Turns the evidence in a program's output and stack into the identities of its failures.
+//! Turns the evidence in a program's output and stack into the signatures of its failures. Used by `campaign/`,
+//! `history/`, `outcome/` and the front ends.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
 use stormglass_sim::process::Exit;
 
-use super::identity::Identity;
-
-/// The error message and stack frames that show why a program ended or a test failed.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Origin {
-    /// The program's panic message, exception, failed assertion or last error.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub message: Option<String>,
-    /// Without a message, the warning or complaint that the program printed just before its exit.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_line: Option<String>,
-    /// The functions at the top of the program's stack, innermost first.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub frames: Vec<String>,
-    /// A second message that may be the real reason, such as the exception that was being handled.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub context: Option<String>,
-    /// The source code of a failed assertion. It is compared exactly.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub statement: Option<String>,
-    /// The exception of a request that the program had survived. Version 0.2.2 identified the exit by it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub superseded: Option<Box<Origin>>,
-}
-
-impl Origin {
-    /// Returns an origin that has only a message.
-    pub fn of(message: impl Into<String>) -> Origin {
-        Origin { message: Some(message.into()), ..Origin::default() }
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        *self == Origin::default()
-    }
-
-    /// Returns the origin's part of a key. `mask` removes the values from a message.
-    pub(super) fn key(&self, mask: fn(&str) -> String) -> String {
-        let frames = self.frames.iter().map(|function| format!(" < {function}"));
-        let message =
-            self.message.iter().chain(&self.last_line).map(|message| format!(": {}", mask(message)));
-        let context = self.context.iter().map(|context| format!(" ({})", mask(context)));
-        let statement = self.statement.iter().map(|statement| format!(" at `{statement}`"));
-        frames.chain(message).chain(context).chain(statement).collect()
-    }
-}
+use super::signature::{ErrorOrigin, FailureSignature};
 
 /// One failure of a test. A test with several failed assertions has several.
 #[derive(Clone, Debug, Default)]
@@ -62,7 +17,7 @@ pub struct FailedTest {
     /// The message to show, with its values.
     pub assertion: Option<String>,
     /// What distinguishes this failure from others of the same test.
-    pub cause: Origin,
+    pub cause: ErrorOrigin,
     /// The names under which it may appear in [`Symptoms::tests`], the most specific first.
     pub former_names: Vec<String>,
 }
@@ -73,7 +28,7 @@ pub struct TestReport {
     /// The failures, the main one first.
     pub failures: Vec<FailedTest>,
     /// The fatal errors outside of tests, such as a build failure or an exception after the summary.
-    pub other_errors: Vec<Origin>,
+    pub other_errors: Vec<ErrorOrigin>,
     /// Whether a runner has counted failures that are not in `failures`.
     pub has_unnamed: bool,
     /// Whether a runner has ended before its summary, for an unknown reason.
@@ -90,20 +45,20 @@ pub struct Symptoms {
     /// The failed tests by which the failure is identified.
     pub report: TestReport,
     /// The main reason for the program's end.
-    pub origin: Origin,
+    pub origin: ErrorOrigin,
     /// Its further reasons, such as the other members of an exception group.
-    pub further_origins: Vec<Origin>,
+    pub further_origins: Vec<ErrorOrigin>,
     /// The origin that version 0.2.1 found. `None` stands for `origin`.
-    pub former_origin: Option<Origin>,
+    pub former_origin: Option<ErrorOrigin>,
 }
 
-/// An identity, together with the one under which users' files may list the same failure.
+/// A signature, together with the one under which users' files may list the same failure.
 #[derive(Clone, Debug)]
-pub struct Identified {
-    /// The identity of the failure.
-    pub identity: Identity,
-    /// Its identity in version 0.2.1, unless that is equal or that version did not see the failure.
-    pub former: Option<Identity>,
+pub struct SignaturePair {
+    /// The signature of the failure.
+    pub identity: FailureSignature,
+    /// Its signature in version 0.2.1, unless that is equal or that version did not see the failure.
+    pub former: Option<FailureSignature>,
 }
 
 impl Symptoms {
@@ -126,20 +81,22 @@ impl Symptoms {
         self.report = TestReport { failures, ..TestReport::default() };
     }
 
-    /// Returns the distinct identities for a program whose exit counts as a failure: those of its
+    /// Returns the distinct signatures for a program whose exit counts as a failure: those of its
     /// failed tests, plus those of the exit itself unless the tests explain it.
-    pub fn identities(self, role: &str, exit: Exit) -> Vec<Identified> {
-        let ended = |origin: &Origin| match exit {
-            Exit::Code(code) => Some(Identity::Exit { role: role.to_owned(), code, origin: origin.clone() }),
+    pub fn identities(self, role: &str, exit: Exit) -> Vec<SignaturePair> {
+        let ended = |origin: &ErrorOrigin| match exit {
+            Exit::Code(code) => {
+                Some(FailureSignature::Exit { role: role.to_owned(), code, origin: origin.clone() })
+            }
             Exit::Signal(signal) => {
-                Some(Identity::Signal { role: role.to_owned(), signal, origin: origin.clone() })
+                Some(FailureSignature::Signal { role: role.to_owned(), signal, origin: origin.clone() })
             }
             _ => None,
         };
         // In version 0.2.1, any failed test explained an exit code.
         let former_end = ended(self.former_origin.as_ref().unwrap_or(&self.origin))
             .filter(|_| self.tests.is_empty() || matches!(exit, Exit::Signal(_)));
-        let tests = self.report.failures.iter().map(|test| Identified {
+        let tests = self.report.failures.iter().map(|test| SignaturePair {
             identity: test.clone().into_identity(role),
             former: self
                 .former_test(test, role)
@@ -156,14 +113,14 @@ impl Symptoms {
             false => Vec::from_iter(other_errors),
         };
         let is_unexplained = *has_unnamed || *is_cut_short && !has_own_reason;
-        let unexplained = is_unexplained.then(|| Identity::Unexplained { role: role.to_owned() });
+        let unexplained = is_unexplained.then(|| FailureSignature::Unexplained { role: role.to_owned() });
         let ends = origins.into_iter().filter_map(ended).chain(unexplained);
 
         let mut all = Vec::from_iter(
-            tests.chain(ends.map(|identity| Identified { identity, former: former_end.clone() })),
+            tests.chain(ends.map(|identity| SignaturePair { identity, former: former_end.clone() })),
         );
         let mut keys = BTreeSet::new();
-        all.retain_mut(|Identified { identity, former }| {
+        all.retain_mut(|SignaturePair { identity, former }| {
             let key = identity.key();
             former.take_if(|former| former.key() == key);
             keys.insert(key)
@@ -175,7 +132,7 @@ impl Symptoms {
         test.former_names.iter().find(|name| self.tests.contains(name)).map(String::as_str)
     }
 
-    fn former_test(&self, test: &FailedTest, role: &str) -> Option<Identity> {
+    fn former_test(&self, test: &FailedTest, role: &str) -> Option<FailureSignature> {
         let name = self.former_name(test)?.to_owned();
         let assertion = self.assertions.get(&name).cloned();
         Some(FailedTest { name, assertion, ..FailedTest::default() }.into_identity(role))
@@ -183,8 +140,8 @@ impl Symptoms {
 }
 
 impl FailedTest {
-    fn into_identity(self, role: &str) -> Identity {
+    fn into_identity(self, role: &str) -> FailureSignature {
         let FailedTest { name, has_exact_name, assertion, cause, .. } = self;
-        Identity::Test { role: role.to_owned(), name, has_exact_name, assertion, cause }
+        FailureSignature::Test { role: role.to_owned(), name, has_exact_name, assertion, cause }
     }
 }

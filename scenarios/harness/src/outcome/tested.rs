@@ -1,4 +1,5 @@
-//! What a run or a campaign has tested.
+//! Counts what a run has tested, such as its faults, operations and checks. A campaign adds these counts up for its
+//! reports. Used by `campaign/`, `outcome/`, `recovery/`, `report/` and the front ends.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,8 +8,9 @@ use stormglass_checker::CollectByInsert;
 use stormglass_sim::activity::{Activity, Phase};
 use stormglass_sim::fs::FileSystem;
 
-use super::{Errors, Quote};
+use super::{ErrorCounts, QuotedError};
 use crate::faults::actions::ActionCounts;
+use crate::support::json::is_default;
 
 /// What a run or a campaign has tested: the key `tested` of its JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,8 +35,8 @@ pub struct Tested {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub actions: BTreeMap<String, ActionCounts>,
     /// The errors of each operation and action, and of `state`, with their numbers.
-    #[serde(skip_serializing_if = "Errors::is_empty")]
-    pub(crate) errors: Errors,
+    #[serde(skip_serializing_if = "ErrorCounts::is_empty")]
+    pub(crate) errors: ErrorCounts,
     /// The number of runs that met each feature of Linux that is not simulated.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub absent: BTreeMap<String, u64>,
@@ -65,21 +67,17 @@ pub struct Tested {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub strategies: BTreeMap<String, u64>,
     /// The number of acknowledged writes whose key was not read afterwards.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_default")]
     pub unread_writes: u64,
     /// The longest stall of a thread under `stormglass exec`, in nanoseconds.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_default")]
     pub longest_stall_ns: u64,
     /// The seeds of the startup phases that several runs shared; at most 64 are listed. They are
     /// strings because many JSON readers round large numbers.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub shared_starts: BTreeSet<String>,
     #[serde(skip_serializing_if = "super::is_default")]
-    pub(crate) exercised: super::Exercised,
-}
-
-fn is_zero(count: &u64) -> bool {
-    *count == 0
+    pub(crate) exercised: super::UsageCounts,
 }
 
 /// The clients' operations in one phase, by their outcomes.
@@ -218,7 +216,7 @@ impl Tested {
             }
             "errors" => {
                 let (subject, text) = name.rsplit_once('\n').unwrap_or_default();
-                return self.errors.add(Quote { subject, text, count });
+                return self.errors.add(QuotedError { subject, text, count });
             }
             "starts" => return self.add_start(name),
             "before" => self.before_storm.field(name),

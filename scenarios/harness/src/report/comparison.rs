@@ -1,21 +1,10 @@
-//! Compares the failures of a campaign with those of an earlier one.
+//! Compares the failures of a campaign with those of an earlier one. `cli/publish.rs` calls it for `--compare`.
 
-use serde::Serialize;
-
-use super::overview::rate;
+use super::overview::{FailureChange, rate};
 use super::{FailureOverview, Overview, StoryOverview, title};
 use crate::campaign::{CampaignResult, FailureReport, StoryTally, is_same_story};
 use crate::outcome::Tolerance;
 use crate::support::units::counted;
-
-#[derive(Clone, Copy, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Change {
-    New,
-    Ongoing,
-    #[serde(rename = "no longer seen")]
-    Gone,
-}
 
 impl<'a> Overview<'a> {
     pub(crate) fn compare(&mut self, earlier: &'a CampaignResult) {
@@ -34,7 +23,7 @@ impl<'a> StoryOverview<'a> {
         };
         for failure in &mut self.failures {
             let then = reports.iter().find(|then| recurs(then, failure));
-            failure.change = Some(if then.is_some() { Change::Ongoing } else { Change::New });
+            failure.change = Some(if then.is_some() { FailureChange::Ongoing } else { FailureChange::New });
             failure.facts.push(match then {
                 Some(then) => format!("ongoing: earlier in {}", rate(then, runs)),
                 None if runs == 0 => "new: the earlier campaign did not run this story".to_owned(),
@@ -65,6 +54,6 @@ impl<'a> StoryOverview<'a> {
             ));
         }
         let failure = FailureOverview::new(report, earlier_runs, None);
-        self.gone.push(FailureOverview { change: Some(Change::Gone), facts, ..failure });
+        self.gone.push(FailureOverview { change: Some(FailureChange::Gone), facts, ..failure });
     }
 }

@@ -1,8 +1,9 @@
-//! The steps of a rehearsal, with the system's answers.
+//! Prints the steps of a rehearsal, the run without faults, with the system's answers. Used by `cli/rehearse.rs` and
+//! `testing/story_test/seeds.rs`.
 
 use owo_colors::OwoColorize;
 
-use crate::outcome::{Exchange, RunResult, excerpt};
+use crate::outcome::{RehearsalStep, RunResult, excerpt};
 use crate::support::terminal::printable;
 use crate::support::wrap::WIDTH;
 
@@ -16,7 +17,7 @@ pub(crate) fn transcript(run: &RunResult) -> String {
     text
 }
 
-fn step(Exchange { request, answer, ok }: &Exchange) -> String {
+fn step(RehearsalStep { request, answer, ok }: &RehearsalStep) -> String {
     let [request, answer] = [request, answer].map(|text| printable(&excerpt(text)));
     let status = if *ok { "ok    ".green().to_string() } else { "error ".yellow().to_string() };
     match MARGIN + format!("{request} → {answer}").chars().count() {

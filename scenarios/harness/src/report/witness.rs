@@ -1,7 +1,8 @@
-//! The witness of a failure as readers get it: one sentence, and a few lines below it.
+//! Shortens the evidence of a failure for the terminal, to one sentence and a few lines below it. Used by
+//! `report/mod.rs`.
 
-use super::values::{cut, sentence, without_runs};
 use crate::outcome::{Violation, ViolationKind as Kind};
+use crate::support::value_text::{cut, sentence, without_runs};
 
 /// The most characters of a line.
 const LONGEST: usize = 240;

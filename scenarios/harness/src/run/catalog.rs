@@ -1,19 +1,19 @@
-//! The stories of a program: those that are compiled in, and those that a front end makes from a file or a command line.
+//! The stories of a program: those that are compiled in, and those that a front end makes from a file or a command
+//! line. Used by `campaign/`, `cli/` and the front ends.
 
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 
-use super::Unit;
+use super::source_coverage::LineReader;
 use super::visit::DebugRequest;
-use crate::outcome::{Profile, RunResult, names_story_file};
-use crate::recording;
-use crate::source_coverage::LineReader;
+use super::{RunRequest, inputs};
+use crate::outcome::{RunResult, StoryKind, names_story_file};
 use crate::story::Story;
 use crate::support::error::CommandError;
 use crate::support::inputs::{Hashes, hash_text};
 
 /// Makes stories that are not compiled in.
-pub trait FrontEnd: Sync {
+pub trait StoryLoader: Sync {
     /// Returns the story of a file, or what is wrong with the file.
     fn file(&self, path: &str) -> Result<&'static Story, String>;
 
@@ -32,8 +32,8 @@ pub trait FrontEnd: Sync {
     /// Returns what reads the debug information of executables.
     fn line_reader(&self) -> LineReader;
 
-    /// Returns the story that a worker runs for a unit; `None` if it is one that is compiled in.
-    fn story_of(&self, unit: &Unit) -> Option<Result<Story, String>>;
+    /// Returns the story that a worker runs for a request; `None` if it is one that is compiled in.
+    fn story_of(&self, request: &RunRequest) -> Option<Result<Story, String>>;
 }
 
 /// Lets a debugger follow an executable, and returns the result of the run.
@@ -43,7 +43,7 @@ type DebugServer = fn(DebugRequest<'_>) -> Result<RunResult, CommandError>;
 #[derive(Clone)]
 pub struct Catalog {
     stories: Vec<Story>,
-    front_end: Option<&'static dyn FrontEnd>,
+    front_end: Option<&'static dyn StoryLoader>,
     pub(crate) debug_server: Option<DebugServer>,
 }
 
@@ -54,7 +54,7 @@ impl Catalog {
     }
 
     /// Adds the stories of a front end.
-    pub fn with(self, front_end: &'static dyn FrontEnd) -> Catalog {
+    pub fn with(self, front_end: &'static dyn StoryLoader) -> Catalog {
         Catalog { front_end: Some(front_end), ..self }
     }
 
@@ -67,13 +67,13 @@ impl Catalog {
         let missing =
             || format!("{path}: this program does not read story files: use the command `stormglass`");
         let story = self.reader_of(path).ok_or_else(missing)?.file(path)?;
-        recording::claim_definition().map(|()| story)
+        inputs::claim_definition().map(|()| story)
     }
 
     /// Returns the profile of the named story, loading its file if necessary.
-    pub(crate) fn profile(&self, name: &str) -> Profile {
+    pub(crate) fn profile(&self, name: &str) -> StoryKind {
         let story = self.stories.iter().find(|story| story.name() == name).or_else(|| self.file(name).ok());
-        story.map_or_else(|| Profile::of_stored_name(name), Story::profile)
+        story.map_or_else(|| StoryKind::of_stored_name(name), Story::profile)
     }
 
     pub(crate) fn unpack(&self, bundle: &Path, folder: &Path) -> Result<PathBuf, String> {
@@ -83,12 +83,12 @@ impl Catalog {
     }
 
     /// Returns the front end, ready to read a story file.
-    fn reader_of(&self, name: &str) -> Option<&'static dyn FrontEnd> {
-        self.front_end.filter(|_| names_story_file(name)).inspect(|_| recording::read_for(name))
+    fn reader_of(&self, name: &str) -> Option<&'static dyn StoryLoader> {
+        self.front_end.filter(|_| names_story_file(name)).inspect(|_| inputs::read_for(name))
     }
 
     pub(crate) fn line_reader(&self) -> Option<LineReader> {
-        self.front_end.map(FrontEnd::line_reader)
+        self.front_end.map(StoryLoader::line_reader)
     }
 
     pub(crate) fn advice(&self, name: &str) -> Option<String> {
@@ -111,13 +111,13 @@ impl Catalog {
         (!all.is_empty()).then(|| hash_text(values.collect::<String>().as_bytes()))
     }
 
-    /// Returns the story that a worker runs for a unit.
-    pub(crate) fn story_of(&self, unit: &Unit) -> Result<Story, String> {
-        let has_inputs = names_story_file(&unit.story) || unit.command.is_some();
-        stormglass_sim::inputs::read_for(has_inputs.then(|| recording::key(&unit.story)));
-        self.front_end.and_then(|front_end| front_end.story_of(unit)).unwrap_or_else(|| {
-            let story = self.stories.iter().find(|story| story.name() == unit.story);
-            story.cloned().ok_or_else(|| format!("no story is called `{}` in this process", unit.story))
+    /// Returns the story that a worker runs for a request.
+    pub(crate) fn story_of(&self, request: &RunRequest) -> Result<Story, String> {
+        let has_inputs = names_story_file(&request.story) || request.command.is_some();
+        stormglass_sim::inputs::read_for(has_inputs.then(|| inputs::key(&request.story)));
+        self.front_end.and_then(|front_end| front_end.story_of(request)).unwrap_or_else(|| {
+            let story = self.stories.iter().find(|story| story.name() == request.story);
+            story.cloned().ok_or_else(|| format!("no story is called `{}` in this process", request.story))
         })
     }
 }

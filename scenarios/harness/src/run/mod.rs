@@ -1,7 +1,10 @@
-//! Runs one story with one seed, and determines the [`RunResult`].
+//! Runs one story with one seed, and determines the [`RunResult`]. Used by `campaign/`, `cli/`, `diagnosis/` and
+//! `testing/`.
 
 mod backtrace;
 pub(crate) mod branch;
+pub(crate) mod inputs;
+pub(crate) mod source_coverage;
 
 pub(crate) mod catalog;
 pub(crate) mod costs;
@@ -12,15 +15,14 @@ mod limits;
 pub(crate) mod mode;
 pub(crate) mod passes;
 mod portfolio;
+mod request;
 pub(crate) mod start;
 mod trace_end;
-mod unit;
 pub(crate) mod unsupported;
 pub(crate) mod visit;
 pub(crate) mod waits;
 
 use std::any::Any;
-use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::time::Duration;
@@ -32,16 +34,18 @@ use stormglass_sim::schedule::search::Run;
 use stormglass_sim::trace::Output;
 use stormglass_sim::{Config, Finding, FindingKind, Schedule, Seed, Sim, guard, process};
 
-pub(crate) use self::mode::Fork;
-use self::mode::{Attempt, ExecutionMode};
-use self::start::Course;
-pub use self::unit::Unit;
-use crate::faults::record::Entry;
-use crate::outcome::{EventCounts, Failure, PhaseCosts, Profile, RunResult, Verdict, Violation};
+pub(crate) use self::mode::ForkMode;
+use self::mode::{ExecutionMode, RunAttempt};
+pub use self::request::RunRequest;
+use crate::faults::log::LoggedFault;
+use crate::outcome::verdict::{self, Conclusion, RunExtent, RunRecord};
+use crate::outcome::{EventCounts, Failure, PhaseCosts, RunResult, StoryKind, Verdict, Violation};
 use crate::story::Story;
-use crate::story::stage::{FinalCheck, Record, Stage};
-use crate::support::units::counted;
-use crate::verdict::{self, Conclusion, Extent, RunRecord};
+use crate::story::context::evidence::{CollectedEvidence, FinalCheck, RunEvidence};
+use crate::story::context::{RunContext, RunSetup, SeedAndSchedule};
+use crate::story::stage::Stage;
+use crate::support::units::{counted, nanos};
+use crate::support::versions::simulator_rules;
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
 pub(crate) const MAX_EVENTS: u64 = 50_000_000;
@@ -55,34 +59,34 @@ const MAX_LISTED_FAULTS: usize = 12;
 /// The stack size of the thread on which a world runs, in bytes.
 pub(crate) const STACK: usize = 8 << 20;
 
-/// The outcome of a run, and its trace if the unit asked for one.
-pub(crate) struct Completed {
-    pub(crate) attempt: Attempt,
+/// The outcome of a run, and its trace if the request asked for one.
+pub(crate) struct CompletedRun {
+    pub(crate) attempt: RunAttempt,
     pub(crate) trace: Option<Vec<u8>>,
     endless_loop: Option<process::EndlessLoop>,
 }
 
-impl Completed {
+impl CompletedRun {
     /// Returns the loops with which the run starts again, if one more than the `known` ones has ended it.
     pub(crate) fn retry_with(&self, known: &[process::EndlessLoop]) -> Option<Vec<process::EndlessLoop>> {
-        self.endless_loop.filter(|_| known.len() < MAX_LOOPS).map(|new| [known, &[new]].concat())
+        if known.len() < MAX_LOOPS { self.endless_loop.map(|new| [known, &[new]].concat()) } else { None }
     }
 }
 
-/// Runs a unit on a new thread, so that thread-local variables of the code under test do not survive into the
+/// Runs a request on a new thread, so that thread-local variables of the code under test do not survive into the
 /// next seed. `listener` receives every decision.
 pub(crate) fn on_fresh_thread(
     story: &Story,
-    unit: &Unit,
+    request: &RunRequest,
     mode: ExecutionMode,
     listener: Option<DecisionListener>,
-) -> Completed {
-    let (story, unit) = (story.clone(), unit.clone());
-    let is_traced = unit.trace.is_some();
-    let seed = Course::shared(&story, &unit).map_or(unit.seed, |start| start.seed);
+) -> CompletedRun {
+    let (story, request) = (story.clone(), request.clone());
+    let is_traced = request.trace.is_some();
+    let seed = SeedAndSchedule::shared(&story, &request).map_or(request.seed, |start| start.seed);
     let run = move || {
         guard::on_fresh_thread(seed, STACK, move || {
-            perform(&story, &unit, &mode, |config| {
+            perform(&story, &request, &mode, |config| {
                 Sim::with(Seed(seed), Config { witness: listener, ..config })
             })
         })
@@ -92,77 +96,77 @@ pub(crate) fn on_fresh_thread(
 }
 
 /// Makes one run of a search for all orders of events. Returns it with the choices that it had.
-pub(crate) fn explore_once(story: &Story, unit: &Unit, run: Run) -> (RunResult, Run) {
-    let (story, unit) = (story.clone(), unit.clone());
-    guard::on_fresh_thread(unit.seed, STACK, move || {
+pub(crate) fn explore_once(story: &Story, request: &RunRequest, run: Run) -> (RunResult, Run) {
+    let (story, request) = (story.clone(), request.clone());
+    guard::on_fresh_thread(request.seed, STACK, move || {
         let (strategy, followed) = run.follow();
-        let ran = perform(&story, &unit, &ExecutionMode::Tasks, |config| {
-            Sim::scheduled(Seed(unit.seed), config, strategy)
+        let ran = perform(&story, &request, &ExecutionMode::Tasks, |config| {
+            Sim::scheduled(Seed(request.seed), config, strategy)
         });
         (ran.attempt.outcome, followed.run())
     })
 }
 
 /// Runs one seed on the calling thread, on behalf of the `check` function.
-pub(crate) fn for_check(story: &Story, seed: Seed, mode: &ExecutionMode) -> Attempt {
-    let unit = Unit {
+pub(crate) fn for_check(story: &Story, seed: Seed, mode: &ExecutionMode) -> RunAttempt {
+    let request = RunRequest {
         captures_stacks: true,
         runs_in_test: true,
         max_events: Some(u64::MAX),
-        ..Unit::new(story.name(), seed.0, None)
+        ..RunRequest::new(story.name(), seed.0, None)
     };
-    perform(story, &unit, mode, |config| Sim::with(seed, config)).attempt
+    perform(story, &request, mode, |config| Sim::with(seed, config)).attempt
 }
 
 /// Creates the world for a run.
 fn prepare(
     story: &Story,
-    unit: &Unit,
+    request: &RunRequest,
     mode: &ExecutionMode,
     schedule: Schedule,
     new_sim: impl FnOnce(Config) -> Sim,
 ) -> Sim {
     let config = Config {
         schedule,
-        overrides: unit.overrides.clone(),
-        trace: unit.trace.is_some(),
+        overrides: request.overrides.clone(),
+        trace: request.trace.is_some(),
         max_time: Some(story.time_limit()),
-        ends_at: unit.until_ns.map(Duration::from_nanos),
+        ends_at: request.until_ns.map(Duration::from_nanos),
         // A search covers all orders of events, not all random decisions of the code under test.
-        buggify: unit.schedule != Schedule::Asynchronous,
-        max_events: Some(mode.max_events().or(unit.max_events).unwrap_or(MAX_EVENTS)),
+        buggify: request.schedule != Schedule::Asynchronous,
+        max_events: Some(mode.max_events().or(request.max_events).unwrap_or(MAX_EVENTS)),
         epoch: story.start_of_clocks(),
         ..Config::default()
     };
     let mut sim = new_sim(config);
     sim.set_rules(SimulatorRules {
-        is_before_format_5: unit.rules.format < 5,
-        is_before_format_6: unit.rules.is_before_format_6(),
-        is_before_format_9: unit.rules.format < 9,
-        forces_ext4: unit.rules.forces_ext4,
-        gets_output_of_own_thread: !unit.runs_in_test,
+        forces_ext4: request.rules.forces_ext4,
+        gets_output_of_own_thread: !request.runs_in_test,
         owns_thread: !story.profile().has_code_in_worker(),
+        ..simulator_rules(request.rules.format)
     });
     story.rules.configure(&mut sim);
-    if !backtrace::is_captured(story, unit) {
+    if !backtrace::is_captured(story, request) {
         sim.without_backtraces();
     }
-    if unit.traces_packets {
+    if request.traces_packets {
         sim.trace_packets();
     }
-    unit.follows.as_deref().inspect(|value| sim.trace_bytes(&crate::dispute::patterns(value)));
-    unit.timeout.inspect(|timeout| sim.limit_cpu_time(*timeout));
-    unit.loops.iter().for_each(|endless| sim.pause_in(*endless));
+    request.follows.as_deref().inspect(|value| sim.trace_bytes(&crate::history::dispute::patterns(value)));
+    request.timeout.inspect(|timeout| sim.limit_cpu_time(*timeout));
+    for endless in &request.loops {
+        sim.pause_in(*endless);
+    }
     sim.output(Output::Labelled);
-    unit.cores.as_deref().inspect(|folder| process::write_cores_to(folder));
-    if let Some((folder, reader)) = unit.coverage.clone().zip(unit.line_reader) {
-        crate::source_coverage::folder::record_in(folder, reader);
+    request.cores.as_deref().inspect(|folder| process::write_cores_to(folder));
+    if let Some((folder, reader)) = request.coverage.clone().zip(request.line_reader) {
+        source_coverage::folder::record_in(folder, reader);
     }
     sim
 }
 
 /// Chooses between the file that a cluster test has kept for `--history` and the history of the final checks.
-fn choose_history(record: &mut Record, checked: Option<export::Export>) {
+fn choose_history(record: &mut CollectedEvidence, checked: Option<export::Export>) {
     if let Some(checked) = checked
         && (record.history.is_none() || record.prefers_violated_history && checked.is_violated)
     {
@@ -170,59 +174,77 @@ fn choose_history(record: &mut Record, checked: Option<export::Export>) {
     }
 }
 
+/// Runs the final checks, and returns the history that they have checked if it is wanted.
+fn check_and_export(is_wanted: bool, check: impl FnOnce()) -> Option<export::Export> {
+    if is_wanted {
+        return export::capture(check);
+    }
+    check();
+    None
+}
+
+fn new_context(story: &Story, request: &RunRequest) -> Rc<RunContext> {
+    RunContext::new(RunSetup {
+        random: SeedAndSchedule::of(story, request).into(),
+        shares_start: SeedAndSchedule::shared(story, request).is_some().into(),
+        starts: story.starts,
+        options: request.rules.clone(),
+        story: story.rules.clone(),
+        has_front_end: story.profile() != StoryKind::Linked,
+        pass: request.pass.clone(),
+        role_counts: request.role_counts.clone().unwrap_or_default(),
+        wants_history: request.traces_history,
+    })
+}
+
 fn perform(
     story: &Story,
-    unit: &Unit,
+    request: &RunRequest,
     mode: &ExecutionMode,
     new_sim: impl FnOnce(Config) -> Sim,
-) -> Completed {
+) -> CompletedRun {
     guard::refuse_files();
-    let own = Course::of(story, unit);
-    let start = Course::shared(story, unit);
-    let record = Rc::new(RefCell::new(Record::new(own, unit.rules.clone(), start.is_some())));
-    record.borrow_mut().starts = story.starts;
-    record.borrow_mut().wants_history = unit.traces_history;
-    record.borrow_mut().pass = unit.pass.clone();
-    record.borrow_mut().role_counts = unit.role_counts.clone().unwrap_or_default();
-    let mut sim = prepare(story, unit, mode, start.unwrap_or(own).schedule, new_sim);
+    let own = SeedAndSchedule::of(story, request);
+    let start = SeedAndSchedule::shared(story, request);
+    let context = new_context(story, request);
+    let evidence = &context.evidence;
+    let mut sim = prepare(story, request, mode, start.unwrap_or(own).schedule, new_sim);
     let mut stage = None;
     let mut ran = mode.run(&mut sim, |world| {
-        story.run(stage.insert(Stage::new(world, unit.bug.clone(), record.clone())).clone())
+        story.run(stage.insert(Stage::new(world, request.bug.clone(), context.clone())).clone())
     });
     if let Some(stage) = stage {
-        stage.record_programs(sim.caught_panics());
+        stage.context().record_programs(sim.caught_panics());
     }
-    let is_stalled = record.borrow().reported.ended_by == Some(Verdict::Liveness);
+    let is_stalled = evidence.ended_by() == Some(Verdict::Liveness);
     let executables = sim.executables();
-    record.borrow_mut().note_executed(&executables.usage);
+    context.note_executed(&executables.usage);
     let activity = sim.activity();
     let costs = PhaseCosts::new(sim.phase_costs());
     let file_system = sim.file_system_relied_on();
     let profile = story.profile().of_run(!executables.usage.is_empty());
     let exceeded = limits::take_violation(profile, &executables, ran.events, &mut ran.findings);
-    waits::add(&sim, &mut ran, is_stalled, unit.captures_stacks || unit.trace.is_some());
+    waits::add(&sim, &mut ran, is_stalled, request.captures_stacks || request.trace.is_some());
     drop(sim);
-    if let Some((verdict, violation)) = exceeded.filter(|_| record.borrow().reported.ended_by.is_none()) {
-        record.borrow_mut().reported.end_with(vec![Failure::new(verdict, violation)]);
+    if let Some((verdict, violation)) = exceeded
+        && evidence.ended_by().is_none()
+    {
+        evidence.note_ending(verdict, violation);
     }
     let mut failures = Vec::new();
-    let mut check = || failures = self::failures(&record, &ran.findings);
-    if unit.traces_history && profile.has_code_in_worker() {
-        let checked = export::capture(check);
-        choose_history(&mut record.borrow_mut(), checked);
-    } else {
-        check();
-    }
-    let mut record = record.take();
-    record.evidence.ended_at = ran.now;
-    let extent = extent_of(unit, &ran, &record);
-    let exercised = exercised::of(&record, &activity);
+    let check = || failures = self::failures(evidence, &ran.findings);
+    let checked = check_and_export(request.traces_history && profile.has_code_in_worker(), check);
+    let mut record = evidence.take_collected();
+    choose_history(&mut record, checked);
+    record.facts.ended_at = ran.now;
+    let extent = extent_of(request, &ran, evidence);
+    let exercised = exercised::of(&context, &record.facts, &activity);
     let mut conclusion = verdict::conclude(RunRecord {
         extent,
-        evidence: std::mem::take(&mut record.evidence),
+        evidence: std::mem::take(&mut record.facts),
         activity,
         failures,
-        rules: unit.rules.clone(),
+        rules: request.rules.clone(),
         inconclusive: record.inconclusive.take(),
     });
     let tested = &mut conclusion.tested;
@@ -231,36 +253,36 @@ fn perform(
     tested.file_systems.extend(file_system.map(|model| (model.name().to_owned(), 1)));
     tested.notes.extend(executables.throttled.iter().map(|node| (limits::throttle_note(node), 1)));
     tested.shared_starts.extend(start.map(|start| start.seed.to_string()));
-    for script in &record.storm.borrow().record.scripts {
+    for script in &context.faults.log().scripts {
         tested.strategies.extend(script.strategies.iter().map(|name| (name.clone(), 1)));
     }
 
     let history = record.history.take();
     let dispute = record.dispute.take();
-    let mut outcome = RunResult { profile, costs, ..result_of(story, unit, &ran, record, conclusion) };
-    if backtrace::is_captured(story, unit) {
+    let mut outcome =
+        RunResult { profile, costs, ..result_of(story, request, &ran, &context, record, conclusion) };
+    context.clear();
+    if backtrace::is_captured(story, request) {
         backtrace::append(&mut outcome, &ran.findings);
     }
-    trace_end::finish(unit, &mut outcome, ran.trace.as_mut(), dispute, history);
-    Completed {
-        attempt: Attempt { costs: costs::Costs::of(&executables.usage), ..Attempt::new(outcome, mode) },
-        trace: ran.trace,
-        endless_loop: executables.endless_loop,
-    }
+    trace_end::finish(request, &mut outcome, ran.trace.as_mut(), dispute, history);
+    let costs = costs::CpuCosts::of(&executables.usage);
+    let attempt = RunAttempt { costs, ..RunAttempt::new(outcome, mode) };
+    CompletedRun { attempt, trace: ran.trace, endless_loop: executables.endless_loop }
 }
 
-fn extent_of(unit: &Unit, ran: &stormglass_sim::Outcome<()>, record: &Record) -> Extent {
+fn extent_of(request: &RunRequest, ran: &stormglass_sim::Outcome<()>, evidence: &RunEvidence) -> RunExtent {
     match ran.value {
-        Some(()) if record.reported.ended_by.is_none() => Extent::Complete,
+        Some(()) if evidence.ended_by().is_none() => RunExtent::Complete,
         // The run was stopped on purpose: at `until_ns`, or by an exhaustive search that had
         // already seen this order of events.
-        None if unit.until_ns.is_some() || unit.schedule == Schedule::Asynchronous => Extent::CutOff,
-        _ => Extent::Aborted,
+        None if request.until_ns.is_some() || request.schedule == Schedule::Asynchronous => RunExtent::CutOff,
+        _ => RunExtent::Aborted,
     }
 }
 
 /// Takes the descriptions of the injected faults out of `record`, for `RunResult::weather`.
-fn take_weather(record: &mut Record, struck: &[Entry]) -> Vec<String> {
+fn take_weather(record: &mut CollectedEvidence, struck: &[LoggedFault]) -> Vec<String> {
     let mut lines = std::mem::take(&mut record.weather);
     let (earlier, latest) = struck.split_at(struck.len().saturating_sub(MAX_LISTED_FAULTS));
     lines.extend((!earlier.is_empty()).then(|| counted(earlier.len() as u64, "earlier fault")));
@@ -276,50 +298,53 @@ fn take_weather(record: &mut Record, struck: &[Entry]) -> Vec<String> {
 
 fn result_of<T>(
     story: &Story,
-    unit: &Unit,
+    request: &RunRequest,
     ran: &stormglass_sim::Outcome<T>,
-    mut record: Record,
+    context: &RunContext,
+    mut record: CollectedEvidence,
     conclusion: Conclusion,
 ) -> RunResult {
     let Conclusion { verdict, failures, gaps, inconclusive, mut tested } = conclusion;
     if verdict.is_failure() {
         tested.exercised.fail();
     }
-    for name in unit.rules.settings.pinned.keys().filter(|name| !record.settings.contains_key(*name)) {
+    for name in request.rules.settings.pinned.keys().filter(|name| !context.settings().contains_key(*name)) {
         tested.notes.insert(format!("--setting had no effect, since the story drew no setting `{name}`"), 1);
     }
-    let mut injected = record.storm.take().record;
+    let mut injected = context.faults.take_log();
     injected.close(ran.now);
     let weather = take_weather(&mut record, &injected.entries);
     let longest_faults_ns = injected.longest_faults_ns();
-    let listed = injected.entries.iter().filter(|_| story.profile() == Profile::Cluster || unit.lists_faults);
-    let faults = listed.flat_map(|entry| entry.parts.clone()).collect();
+    let lists_faults = story.profile() == StoryKind::StoryFile || request.lists_faults;
+    let listed = if lists_faults { &injected.entries[..] } else { &[] };
+    let faults = listed.iter().flat_map(|entry| entry.parts.clone()).collect();
     let kept = if verdict == Verdict::Holds { Default::default() } else { injected };
     let mut seen: EventCounts = record.seen;
     for (name, counts) in &ran.properties {
         *seen.entry(name.clone()).or_default() += counts.held;
     }
+    let SeedAndSchedule { seed, schedule } = context.setup.random.get();
     RunResult {
         story: story.name().into(),
-        seed: record.course.seed,
-        lineage: unit.lineage(),
-        bug: unit.bug.clone(),
-        schedule: record.course.schedule,
-        has_explicit_schedule: record.course.schedule != story.schedule_of(record.course.seed),
-        rules: record.rules,
+        seed,
+        lineage: request.lineage(),
+        bug: request.bug.clone(),
+        schedule,
+        has_explicit_schedule: schedule != story.schedule_of(seed),
+        rules: request.rules.clone(),
         profile: story.profile(),
         verdict,
         failures,
         gaps,
-        clues: record.reported.clues,
+        clues: record.clues,
         disputed_value: None,
         inconclusive,
         // The world notices the cut-off only at its next event, which is later.
-        at_ns: nanos(ran.now).min(unit.until_ns.unwrap_or(u64::MAX)),
+        at_ns: nanos(ran.now).min(request.until_ns.unwrap_or(u64::MAX)),
         digest: Some(ran.digest),
         events: ran.events,
         costs: PhaseCosts::default(),
-        role_counts: record.role_counts,
+        role_counts: context.setup.role_counts.clone(),
         seen,
         tested,
         faults,
@@ -327,9 +352,9 @@ fn result_of<T>(
         steps: kept.entries.into_iter().filter_map(|entry| entry.applied).collect(),
         scripts: kept.scripts,
         weather,
-        converged_ns: record.converged.map(nanos),
-        settings: record
-            .settings
+        converged_ns: context.clients.longest_wait().map(nanos),
+        settings: context
+            .settings()
             .iter()
             .map(|(name, drawn)| (name.clone(), drawn.value().to_owned()))
             .collect_by_insert(),
@@ -338,25 +363,21 @@ fn result_of<T>(
     }
 }
 
-fn nanos(duration: Duration) -> u64 {
-    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
-}
-
 /// Collects the failures that the story and the simulator have reported, and runs the final checks.
-fn failures(record: &RefCell<Record>, findings: &[Finding]) -> Vec<Failure> {
-    let ended_by = record.borrow().reported.ended_by;
+fn failures(evidence: &RunEvidence, findings: &[Finding]) -> Vec<Failure> {
+    let ended_by = evidence.ended_by();
     // A story that ends its run leaves a finding in the world, which repeats what the story reported.
-    let has_reported = ended_by.is_some() || record.borrow().inconclusive.is_some();
+    let has_reported = ended_by.is_some() || evidence.is_inconclusive();
     let repeats = |kind| has_reported && matches!(kind, FindingKind::Claim | FindingKind::Invariant);
-    let of_world =
-        Vec::from_iter(findings.iter().filter(|finding| !repeats(finding.kind)).map(verdict::failure_of));
+    let of_world: Vec<_> =
+        findings.iter().filter(|finding| !repeats(finding.kind)).map(verdict::failure_of).collect();
     let ended_by = of_world.iter().map(|failure| failure.verdict).chain(ended_by).max();
-    let mut found = std::mem::take(&mut record.borrow_mut().reported.failures);
+    let (mut found, final_checks) = evidence.take_failures();
     found.extend(of_world);
-    let final_checks = std::mem::take(&mut record.borrow_mut().final_checks);
     if !branch::is_abandoned() && ended_by != Some(Verdict::Broken) {
         // After a safety violation the state is incomplete, so a check can only show another wrong result.
-        let counts = |it: &Failure| ended_by != Some(Verdict::Safety) || it.verdict == Verdict::Safety;
+        let counts =
+            |failure: &Failure| ended_by != Some(Verdict::Safety) || failure.verdict == Verdict::Safety;
         found.extend(final_checks.into_iter().flat_map(run_final_check).filter(counts));
     }
     found

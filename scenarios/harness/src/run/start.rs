@@ -1,4 +1,5 @@
-//! Lets several seeds of a story share the same startup phase, called a shared start.
+//! Lets several seeds of a story share the same startup phase, called a shared start. Used by
+//! `cluster/engine/driver.rs` and the front ends.
 //!
 //! The world boots with the lowest of these seeds and without a scheduling strategy. The run's own
 //! seed and schedule take over when the story calls `end_shared_start`. The result is the same
@@ -8,47 +9,44 @@ use std::time::Duration;
 
 use stormglass_sim::chance::Ratio;
 use stormglass_sim::process::branch::reseed;
-use stormglass_sim::{Schedule, Seed, guard};
+use stormglass_sim::{Schedule, Seed, World, guard};
 
-use super::Unit;
+use super::RunRequest;
 use crate::story::Story;
-pub(super) use crate::story::stage::Course;
-use crate::story::stage::Stage;
+use crate::story::context::{RunContext, SeedAndSchedule};
 
-impl Course {
-    pub(super) fn of(story: &Story, unit: &Unit) -> Course {
-        Course { seed: unit.seed, schedule: story.schedule(unit.schedule) }
+impl SeedAndSchedule {
+    pub(super) fn of(story: &Story, request: &RunRequest) -> Self {
+        Self { seed: request.seed, schedule: story.schedule(request.schedule) }
     }
 
-    /// Returns the course of a run's start; `None` if it shares none.
-    pub(super) fn shared(story: &Story, unit: &Unit) -> Option<Course> {
+    /// Returns the seed and schedule of a run's start; `None` if it shares none.
+    pub(super) fn shared(story: &Story, request: &RunRequest) -> Option<Self> {
         let mut starts = story.starts.filter(|starts| starts.seeds > 1)?;
-        if unit.rules.format < 4 {
+        if !request.rules.switches().interleaves_starts {
             starts.interleaved = 1;
         }
-        let schedule = match unit.schedule {
-            _ if unit.rules.format < 3 => return None,
+        let schedule = match request.schedule {
+            _ if !request.rules.switches().shares_starts => return None,
             Schedule::Asynchronous => return None,
             Schedule::Fifo => Schedule::Fifo,
             _ => Schedule::default(),
         };
-        Some(Course { seed: starts.start_of(unit.seed), schedule })
+        Some(Self { seed: starts.start_of(request.seed), schedule })
     }
 }
 
-impl Stage {
+impl RunContext {
     /// Returns whether other seeds have had the same run so far.
-    #[doc(hidden)]
     pub fn shares_start(&self) -> bool {
-        self.record.borrow().shares_start
+        self.setup.shares_start.get()
     }
 
     /// Makes reading the clock take microseconds in some seeds. Computing takes no virtual time, so a program that
     /// measures its own work would otherwise always get zero.
-    #[doc(hidden)]
     pub fn vary_clock_reads(&self) {
-        let world = self.world();
-        if self.record.borrow().rules.format >= 7
+        let world = World::of_this_thread();
+        if self.switches().varies_clock_reads
             && let Some(extra) = world.stream("clock reads").rarely_below(Ratio::percent(40), 2000)
         {
             world.slow_down_clock_reads(Duration::from_nanos(1000 + extra));
@@ -56,13 +54,12 @@ impl Stage {
     }
 
     /// Continues with the run's own seed and schedule.
-    #[doc(hidden)]
     pub async fn end_shared_start(&self) {
-        if !std::mem::take(&mut self.record.borrow_mut().shares_start) {
+        if !self.setup.shares_start.take() {
             return;
         }
-        let own = guard::unguarded(super::branch::end_start).unwrap_or_else(|| self.record.borrow().course);
-        self.record.borrow_mut().course = own;
+        let own = guard::unguarded(super::branch::end_start).unwrap_or_else(|| self.setup.random.get());
+        self.setup.random.set(own);
         reseed(Seed(own.seed), own.schedule).await;
     }
 }

@@ -1,23 +1,16 @@
 //! A story, a named test scenario, and what its code works with: the stage, clients and histories.
 
-mod actions;
 pub(crate) mod clients;
+pub(crate) mod context;
 pub(crate) mod edition;
-mod failures;
 mod faults;
-pub(crate) mod for_reports;
 pub(crate) mod history;
 pub(crate) mod kv_history;
 pub mod lies;
 pub(crate) mod processes;
-mod programs;
-mod rehearsal;
 pub(crate) mod servers;
-mod settings;
 pub(crate) mod stage;
-mod stalls;
 pub(crate) mod starts;
-mod waiting;
 
 use std::fmt;
 use std::future::Future;
@@ -27,12 +20,12 @@ use std::time::Duration;
 use futures::future::LocalBoxFuture;
 use stormglass_sim::{Config, Schedule, guard};
 
-use crate::outcome::Profile;
-use crate::story::edition::Rules;
-use crate::story::stage::Stage;
-use crate::story::starts::SharedStarts;
+use self::edition::StoryRules;
+use self::stage::Stage;
+use self::starts::SharedStarts;
+use crate::outcome::StoryKind;
 
-type Run = Arc<dyn Fn(Stage) -> LocalBoxFuture<'static, ()> + Send + Sync>;
+type StoryFunction = Arc<dyn Fn(Stage) -> LocalBoxFuture<'static, ()> + Send + Sync>;
 
 /// A test scenario: a claim about a system, and the function that tests it.
 ///
@@ -60,23 +53,23 @@ pub struct Story {
     /// Whether preempted threads may stall for long.
     has_stalls: bool,
     epoch: Duration,
-    threads: Threads,
+    threads: ThreadPolicy,
     /// The maximum CPU time for a run, unless `--cpu-limit` overrides it.
     pub(crate) timeout: Option<Duration>,
     /// How seeds are grouped to share a startup phase, or `None` if the story's runs cannot
     /// continue from a snapshot.
     pub(crate) starts: Option<SharedStarts>,
     pub(crate) needs_role_counts: bool,
-    profile: Profile,
-    pub(crate) rules: Rules,
+    profile: StoryKind,
+    pub(crate) rules: StoryRules,
     /// The Rust path of the story's function.
     pub(crate) function_path: &'static str,
-    pub(crate) run: Run,
+    pub(crate) run: StoryFunction,
 }
 
 /// When the tasks of a story run in a fork, on threads of their own, where they may block and call tokio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Threads {
+pub(crate) enum ThreadPolicy {
     /// If a first attempt without them fails for that reason.
     AsNeeded,
     /// If a trial without them, which also has a fork, does anything that works differently with them.
@@ -99,7 +92,12 @@ impl Story {
     }
 
     /// The non-generic body of [`new`](Story::new), so that it is compiled once.
-    fn boxed(name: &'static str, claim: &'static str, function_path: &'static str, run: Run) -> Story {
+    fn boxed(
+        name: &'static str,
+        claim: &'static str,
+        function_path: &'static str,
+        run: StoryFunction,
+    ) -> Story {
         let is_valid = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_' || c == '/';
         assert!(
             !name.is_empty() && name.chars().all(is_valid),
@@ -121,12 +119,12 @@ impl Story {
             own_schedule: None,
             has_stalls: true,
             epoch: Config::default().epoch,
-            threads: Threads::AsNeeded,
+            threads: ThreadPolicy::AsNeeded,
             timeout: None,
             starts: None,
             needs_role_counts: false,
-            profile: Profile::Linked,
-            rules: Rules::default(),
+            profile: StoryKind::Linked,
+            rules: StoryRules::default(),
             function_path,
             run,
         }
@@ -185,7 +183,7 @@ impl Story {
     }
 
     /// Declares that all nodes are executables, so that runs can continue from a snapshot. Seeds
-    /// that `starts` groups together run identically until [`Stage::end_shared_start`].
+    /// that `starts` groups together run identically until `RunContext::end_shared_start`.
     #[doc(hidden)]
     pub fn branches(self, starts: SharedStarts) -> Story {
         Story { starts: Some(starts), ..self }
@@ -197,8 +195,8 @@ impl Story {
         Story { needs_role_counts, ..self }
     }
 
-    pub(crate) fn with_threads(self, threads: Threads) -> Story {
-        Story { threads: if guard::COVERED { threads } else { Threads::Never }, ..self }
+    pub(crate) fn with_threads(self, threads: ThreadPolicy) -> Story {
+        Story { threads: if guard::COVERED { threads } else { ThreadPolicy::Never }, ..self }
     }
 
     /// Declares that the story measures time from its first step. It then runs only under fair schedules. A
@@ -252,11 +250,11 @@ impl Story {
 
     /// Sets the kind of story, such as a story file or a `stormglass exec` command.
     #[doc(hidden)]
-    pub fn with_profile(self, profile: Profile) -> Story {
+    pub fn with_profile(self, profile: StoryKind) -> Story {
         Story { profile, ..self }
     }
 
-    pub(crate) fn profile(&self) -> Profile {
+    pub(crate) fn profile(&self) -> StoryKind {
         self.profile
     }
 
@@ -274,7 +272,7 @@ impl Story {
         }
     }
 
-    pub(crate) fn threads(&self) -> Threads {
+    pub(crate) fn threads(&self) -> ThreadPolicy {
         self.threads
     }
 
@@ -290,10 +288,6 @@ impl Story {
         if !self.has_stalls {
             stage.use_fair_schedule();
         }
-        stage.roles(|roles| {
-            roles.rules = self.rules.clone();
-            roles.has_front_end = self.profile() != Profile::Linked;
-        });
         let function = (self.run)(stage.clone());
         if !self.rules.covers_native_nodes() {
             return function;
@@ -301,7 +295,7 @@ impl Story {
         let limit = self.limit;
         Box::pin(async move {
             function.await;
-            stage.finish(limit).await;
+            stage.context.clients.finish(limit).await;
         })
     }
 }

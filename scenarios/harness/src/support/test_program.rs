@@ -1,4 +1,5 @@
-//! Lets a test binary act as the Stormglass command line for its own stories.
+//! Lets a test binary act as the Stormglass command line for its own stories. Used by `campaign/`, `cli/`, `report/`
+//! and `testing/`.
 //!
 //! Rust's test runner owns `main`, so the command is passed in an environment variable. The runner
 //! is told to run one story test, which sees the variable and executes the command instead.
@@ -37,7 +38,7 @@ pub struct TestProgram {
 }
 
 /// A target of a package, as cargo names it.
-pub(crate) struct Target {
+pub(crate) struct CargoTarget {
     pub(crate) kind: &'static str,
     pub(crate) name: &'static str,
 }
@@ -58,14 +59,14 @@ impl TestProgram {
         self.path.split_once("::").map_or(self.path, |(_, test)| test)
     }
 
-    pub(crate) fn target(&self) -> Target {
+    pub(crate) fn target(&self) -> CargoTarget {
         let of_crate = self.path.split("::").next().unwrap_or(self.path);
         // The name of a crate has underscores where that of its file has hyphens.
         let of_file = self.file.split(['/', '\\', '.']).rfind(|part| part.replace('-', "_") == of_crate);
         match self.binary {
-            _ if self.is_integration => Target { kind: "test", name: of_file.unwrap_or(of_crate) },
-            Some(name) => Target { kind: "bin", name },
-            None => Target { kind: "lib", name: of_crate },
+            _ if self.is_integration => CargoTarget { kind: "test", name: of_file.unwrap_or(of_crate) },
+            Some(name) => CargoTarget { kind: "bin", name },
+            None => CargoTarget { kind: "lib", name: of_crate },
         }
     }
 
@@ -76,8 +77,8 @@ impl TestProgram {
         let package = package.map_or_else(String::new, |name| format!(" -p {name}"));
         let release = if cfg!(debug_assertions) { "" } else { " --release" };
         match self.target() {
-            Target { kind: "lib", .. } => format!("{CARGO} test{release}{package} --lib"),
-            Target { kind, name } => format!("{CARGO} test{release}{package} --{kind} {name}"),
+            CargoTarget { kind: "lib", .. } => format!("{CARGO} test{release}{package} --lib"),
+            CargoTarget { kind, name } => format!("{CARGO} test{release}{package} --{kind} {name}"),
         }
     }
 

@@ -1,4 +1,4 @@
-//! Durations and sizes on the command line and in output.
+//! Durations and sizes on the command line and in output. Used throughout the harness.
 
 use std::time::Duration;
 
@@ -73,6 +73,10 @@ pub(crate) fn plural(noun: &str) -> String {
 /// Returns a number with a noun: "1 run", "2 crashes".
 pub(crate) fn counted(number: u64, noun: &str) -> String {
     if number == 1 { format!("1 {noun}") } else { format!("{number} {}", plural(noun)) }
+}
+
+pub(crate) fn nanos(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

@@ -5,8 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, join_all};
-use stormglass_harness::internal::cluster::availability::Scope;
-use stormglass_harness::internal::cluster::{FrontEnd, Keep};
+use stormglass_harness::internal::cluster::{ClusterFrontEnd, ProbeLog};
+use stormglass_harness::internal::recovery::ProbeScope;
 use stormglass_harness::weather::{DEFAULT_STORM, Kind};
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
@@ -33,7 +33,7 @@ pub(super) struct Started {
     pub(super) overtime: Cell<Duration>,
 }
 
-impl FrontEnd for Started {
+impl ClusterFrontEnd for Started {
     fn inject_faults(&self) -> LocalBoxFuture<'_, ()> {
         match &self.run.setup.storm {
             Some(storm) => Box::pin(self.storm(storm)),
@@ -46,11 +46,11 @@ impl FrontEnd for Started {
         storm.flat_map(|storm| &storm.nodes).map(|at| self.nodes[*at].id).collect()
     }
 
-    fn scope(&self, keep: Keep) -> Scope {
+    fn scope(&self, keep: ProbeLog) -> ProbeScope {
         let adapters =
             self.clients.iter().map(|client| client.member).filter(|member| member.adapter.is_some());
         let kinds = self.workload.iter().flat_map(|workload| workload.kinds(&self.run)).collect();
-        Scope { kinds, ..directed::scope(&self.run, adapters, keep) }
+        ProbeScope { kinds, ..directed::scope(&self.run, adapters, keep) }
     }
 
     fn has_final_phase(&self) -> bool {
@@ -123,7 +123,10 @@ impl Started {
         let running = storm.nodes.iter().map(|at| &nodes[*at]).filter(|node| !node.service.is_done.get());
         let servers = Vec::from_iter(running.map(|node| node.id).filter(|id| !hosts.contains(id)));
         let peers = nodes.iter().filter(|node| !node.service.is_done.get()).map(|node| node.id);
-        run.stage.set_exempt_peers(peers.filter(|id| !servers.contains(id) && !hosts.contains(id)).collect());
+        run.stage
+            .context()
+            .faults
+            .set_exempt_peers(peers.filter(|id| !servers.contains(id) && !hosts.contains(id)).collect());
         if !storm.sequence.is_empty() {
             let strikes = storm.sequence.iter().filter_map(|fault| fault.strike(run.world, from)).collect();
             return run.stage.inject(strikes, &servers, &hosts).await;
@@ -139,7 +142,7 @@ impl Started {
         }
         let planned_end = run.world.now() + storm.lasts - from;
         let dependencies = &self.dependencies(&servers);
-        run.stage.storm_of_application(weather, &servers, &hosts, dependencies).await;
+        run.stage.context().faults.storm_of_application(weather, &servers, &hosts, dependencies).await;
         self.overtime.set(run.world.now().saturating_sub(planned_end));
     }
 

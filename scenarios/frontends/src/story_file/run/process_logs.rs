@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use stormglass_harness::internal::verdict::{Expectation, Process, ProcessLog, Subject};
+use stormglass_harness::internal::verdict::{Expectation, Process, ProcessKind, ProcessLog};
 
 use super::Run;
 use crate::story_file::member::Member;
@@ -21,7 +21,7 @@ impl Logs {
         let add = |subject, expectation| {
             let process = Process::new(&member.host.name, &member.host.group, subject, expectation)
                 .optional(member.host.is_spare);
-            run.stage.add_process(process.with_identity_role(identity_role(member, &run.setup.nodes)))
+            ProcessLog::new(&run.stage, process.with_identity_role(identity_role(member, &run.setup.nodes)))
         };
         let expectation = match member {
             _ if member.is_job || run.awaits_completion_of(member) => Expectation::Job,
@@ -34,9 +34,9 @@ impl Logs {
             _ => Expectation::Unknown,
         };
         Logs {
-            main: add(Subject::Node, expectation),
-            setup: member.setup.as_ref().map(|_| add(Subject::Setup, Expectation::Job)),
-            started: member.started.as_ref().map(|_| add(Subject::Started, Expectation::Companion)),
+            main: add(ProcessKind::Node, expectation),
+            setup: member.setup.as_ref().map(|_| add(ProcessKind::Setup, Expectation::Job)),
+            started: member.started.as_ref().map(|_| add(ProcessKind::Started, Expectation::Companion)),
             is_started_running: Cell::default(),
         }
     }

@@ -1,24 +1,28 @@
-//! The tally of a campaign, one story at a time: counts, distinct failures, and warnings.
+//! The tally of a campaign, one story at a time: counts, distinct failures, and warnings. Used by `campaign/`, `cli/`,
+//! `report/` and `testing/`.
 
 mod failures;
+pub(crate) mod known;
+pub(crate) mod rehearsal;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 use stormglass_checker::CollectByInsert;
 use stormglass_sim::Schedule;
 
-use self::failures::{Counted, Group, MAX_FAILURES};
+use self::failures::{FailureGroup, MAX_FAILURES, TallyUpdate};
 pub(crate) use self::failures::{FailureReport, Rejection};
-use super::Rate;
-use super::rehearsal::Rehearsed;
-use super::schedules::read_counts;
+use self::rehearsal::RehearsalSummary;
+use super::FailureRate;
+use crate::outcome::verdict::is_mostly_untested;
 use crate::outcome::{
-    EventCounts, Gap, PhaseCosts, Profile, RunResult, Tested, Verdict, ViolationKind, Weight, is_default,
+    EventCounts, MissingEvidence, PhaseCosts, RunResult, Severity, StoryKind, Tested, Verdict, ViolationKind,
+    is_default,
 };
 use crate::story::Story;
 use crate::support::terminal::printable;
-use crate::verdict::is_mostly_untested;
 
 /// The percentage of inconclusive runs above which a story gets a warning.
 const MAX_INCONCLUSIVE_PERCENT: u64 = 2;
@@ -56,9 +60,9 @@ pub(crate) struct StoryTally {
     #[serde(default, skip_serializing_if = "Tested::is_empty")]
     pub(crate) tested: Tested,
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(crate) rehearsal: Rehearsed,
-    /// The distinct failures, indexed by identity key.
-    pub(crate) failures: BTreeMap<String, Group>,
+    pub(crate) rehearsal: RehearsalSummary,
+    /// The distinct failures, indexed by signature key.
+    pub(crate) failures: BTreeMap<String, FailureGroup>,
     /// The number of failed runs beyond [`MAX_FAILURES`] distinct failures.
     #[serde(default, rename = "further")]
     pub(crate) uncounted_failures: u64,
@@ -69,14 +73,14 @@ pub(crate) struct StoryTally {
     /// Whether no finding of the corpus ran, because their stories are gone.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) corpus_orphaned: bool,
-    /// The known failures that occurred: maps each identity key to the reason in the `--known`
+    /// The known failures that occurred: maps each signature key to the reason in the `--known`
     /// file.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) known: BTreeMap<String, String>,
-    /// The rates that the file states, by identity key.
+    /// The rates that the file states, by signature key.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    known_rates: BTreeMap<String, Rate>,
-    /// The identity keys of the corpus's failures that have come back. No known entry accepts them.
+    known_rates: BTreeMap<String, FailureRate>,
+    /// The signature keys of the corpus's failures that have come back. No known entry accepts them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) regressions: BTreeSet<String>,
     /// The number of runs that a failure ended before their last checks.
@@ -103,10 +107,10 @@ pub(crate) struct StoryTally {
     /// The number of runs after which an event that never occurred causes a warning.
     #[serde(rename = "enough")]
     pub(crate) min_runs: u64,
-    /// The kind of system that the runs tested. `None` for `Profile::Linked` and in results written
+    /// The kind of system that the runs tested. `None` for `StoryKind::Linked` and in results written
     /// by older versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    profile: Option<Profile>,
+    profile: Option<StoryKind>,
 }
 
 impl StoryTally {
@@ -127,7 +131,7 @@ impl StoryTally {
             slowest_convergence_ns: 0,
             seen: story.expected().iter().map(|event| ((*event).to_owned(), 0)).collect_by_insert(),
             tested: Tested::default(),
-            rehearsal: Rehearsed::default(),
+            rehearsal: RehearsalSummary::default(),
             failures: BTreeMap::new(),
             uncounted_failures: 0,
             corpus_failures: BTreeMap::new(),
@@ -199,7 +203,7 @@ impl StoryTally {
     }
 
     /// Counts a run.
-    pub(crate) fn count(&mut self, outcome: &RunResult) -> Counted {
+    pub(crate) fn count(&mut self, outcome: &RunResult) -> TallyUpdate {
         self.runs += 1;
         self.events += outcome.events;
         self.costs.add(&outcome.costs);
@@ -207,16 +211,18 @@ impl StoryTally {
         self.slowest_convergence_ns = self.slowest_convergence_ns.max(outcome.converged_ns.unwrap_or(0));
         let tested = &outcome.tested;
         self.tested.add(tested);
-        self.unblocked +=
-            u64::from(matches!(outcome.gaps[..], [Gap::NoTrafficBlocked | Gap::FaultsUnobserved]));
-        self.profile = Some(outcome.profile).filter(|it| *it != Profile::Linked).or(self.profile);
+        self.unblocked += u64::from(matches!(
+            outcome.gaps[..],
+            [MissingEvidence::NoTrafficBlocked | MissingEvidence::FaultsUnobserved]
+        ));
+        self.profile = Some(outcome.profile).filter(|it| *it != StoryKind::Linked).or(self.profile);
         add(&mut self.seen, &outcome.seen);
         let schedule = BTreeMap::from([(outcome.schedule, 1)]);
         add(&mut self.schedules, &schedule);
         if outcome.violation_kind() == Some(ViolationKind::Untested) && tested.untested_runs() > 0 {
             // Do not count a run that tested nothing as undecided. Such runs affect the story's
             // verdict only if they are the majority.
-            return Counted::default();
+            return TallyUpdate::default();
         }
         *match outcome.verdict {
             Verdict::Holds => &mut self.holds,
@@ -234,18 +240,20 @@ impl StoryTally {
     }
 
     /// Counts the evidence that a run would still lack if its failures were known.
-    fn count_gaps_of_failed_run(&mut self, gaps: &[Gap]) {
+    fn count_gaps_of_failed_run(&mut self, gaps: &[MissingEvidence]) {
         for gap in gaps {
-            if let Gap::CheckSkipped { check } = gap {
+            if let MissingEvidence::CheckSkipped { check } = gap {
                 self.skipped_checks.insert(check.clone());
             }
         }
-        match Gap::worst(gaps) {
-            Some(Gap::StoryUnfinished | Gap::ClientsEndedBeforeStorm | Gap::ClientsEndedBeforeFault) => {
-                self.ended_early += 1
-            }
+        match MissingEvidence::worst(gaps) {
+            Some(
+                MissingEvidence::StoryUnfinished
+                | MissingEvidence::ClientsEndedBeforeStorm
+                | MissingEvidence::ClientsEndedBeforeFault,
+            ) => self.ended_early += 1,
             // A suspicious gap is a failure of its own.
-            Some(gap) if gap.weight() != Weight::Suspicious => {
+            Some(gap) if gap.weight() != Severity::Suspicious => {
                 *self.nothing_else.entry(gap.summary()).or_default() += 1
             }
             _ => {}
@@ -352,7 +360,7 @@ impl StoryTally {
     /// Warns of the events that a cluster test or the programs of a story file have declared and never reached.
     pub(crate) fn warn_of_missed_assertions(&mut self) {
         let is_file =
-            self.profile.unwrap_or_else(|| Profile::of_stored_name(&self.story)).is_loaded_from_file();
+            self.profile.unwrap_or_else(|| StoryKind::of_stored_name(&self.story)).is_loaded_from_file();
         let is_required = |event| is_file || self.tested.missed.contains_key(event);
         for (event, _) in self.seen.iter().filter(|(event, times)| **times == 0 && is_required(*event)) {
             self.warnings.push(format!("never seen in {} runs: {}", self.runs, printable(event)));
@@ -384,3 +392,12 @@ fn add<K: Ord + Clone>(sums: &mut BTreeMap<K, u64>, counts: &BTreeMap<K, u64>) {
 
 #[cfg(test)]
 mod tests;
+
+/// Reads the number of runs under each schedule. In files of version 0.1.0 several names mean one schedule.
+pub(super) fn read_counts<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<Schedule, u64>, D::Error> {
+    let mut counts = BTreeMap::new();
+    for (name, runs) in BTreeMap::<String, u64>::deserialize(from)? {
+        *counts.entry(name.parse().map_err(D::Error::custom)?).or_default() += runs;
+    }
+    Ok(counts)
+}

@@ -1,4 +1,5 @@
-//! Awaits the actions that outlast the storm, brings back the members that have left, and records the outcomes.
+//! The step of a cluster test after the storm that waits for running actions, such as a compaction, lets removed
+//! servers join again, and records which actions succeeded. Used by `evidence.rs`, `mod.rs` and `rehearsal.rs`.
 
 use std::future::pending;
 use std::time::Duration;
@@ -6,10 +7,10 @@ use std::time::Duration;
 use stormglass_sim::time::{sleep, timeout};
 
 use super::recovery::READY_AGAIN;
-use super::{Cast, Phases};
-use crate::faults::actions::{Outcome, Running};
+use super::{Participants, Phases};
+use crate::faults::actions::{ActionEnd, RunningAction};
+use crate::faults::membership::MemberStatus;
 use crate::faults::plan::LATE;
-use crate::faults::roster::Status;
 use crate::outcome::{Verdict, Violation};
 use crate::support::terminal::printable;
 use crate::support::units::span;
@@ -21,112 +22,123 @@ const LATE_REQUESTS: Duration = Duration::from_secs(10);
 
 impl Phases {
     /// Returns when no action runs, and each server that has ever been a member is one.
-    pub(super) async fn finish_actions(&self, cast: &Cast) {
-        let (administrator, roster) = (self.stage.administrator(), self.stage.roster());
-        self.await_actions(cast).await;
-        for server in roster.all(Status::Removed) {
-            if roster.is_doubtful(server) {
+    pub(super) async fn finish_actions(&self, participants: &Participants) {
+        let (administrator, member_list) =
+            (self.stage.context().faults.administrator(), self.stage.context().faults.member_list());
+        self.await_actions(participants).await;
+        for server in member_list.all(MemberStatus::Removed) {
+            if member_list.is_doubtful(server) {
                 sleep(LATE_REQUESTS).await;
             }
             self.world.note_on(server, "it is asked to join, since the storm is over");
             administrator.add(server, None);
-            self.await_actions(cast).await;
+            self.await_actions(participants).await;
         }
-        let timed_out = self.stage.shared(|storm| std::mem::take(&mut storm.actions.timed_out));
-        // A late request of a cancelled action would undo its repetition. A test with `progress` has no late messages, and
-        // findings of earlier formats replay with the times that they had.
-        if !timed_out.is_empty() && self.plan.progress.is_none() && self.stage.rules().format >= 8 {
+        let timed_out = self.stage.context().faults.actions(|actions| std::mem::take(&mut actions.timed_out));
+        // A late request of a cancelled action would undo its repetition. A test with `progress` has no late messages.
+        if !timed_out.is_empty()
+            && self.plan.progress.is_none()
+            && self.stage.context().switches().awaits_late_actions
+        {
             sleep(LATE).await;
         }
         // Only an attempt without faults shows whether an action hangs.
         for (name, target) in timed_out {
             if self.world.is_up(target) {
                 // A server that has just restarted would refuse it.
-                self.wait_until_ready(&cast.servers, READY_AGAIN).await;
+                self.wait_until_ready(&participants.servers, READY_AGAIN).await;
                 sleep(self.plan.recovery).await;
                 administrator.repeat(&name, target);
-                self.await_actions(cast).await;
+                self.await_actions(participants).await;
             }
         }
     }
 
-    pub(super) async fn await_actions(&self, cast: &Cast) {
+    pub(super) async fn await_actions(&self, participants: &Participants) {
         let end = async || {
-            while self.stage.shared(|storm| !storm.actions.running.is_empty()) {
+            while self.stage.context().faults.actions(|actions| !actions.running.is_empty()) {
                 sleep(POLL).await;
             }
         };
-        if self.stage.shared(|storm| storm.actions.running.is_empty())
+        if self.stage.context().faults.actions(|actions| actions.running.is_empty())
             || timeout(self.plan.deadline, end()).await.is_ok()
         {
             return;
         }
         self.abandon_commands();
-        let Some(running) = self.stage.shared(|storm| storm.actions.running.values().next().cloned()) else {
+        let Some(running) =
+            self.stage.context().faults.actions(|actions| actions.running.values().next().cloned())
+        else {
             return;
         };
         let claim = format!("the action `{}` finishes", printable(&running.name));
-        let witness = self.describe_action(cast, &running);
-        if self.may_refuse_writes(cast) {
+        let witness = self.describe_action(participants, &running);
+        if self.may_refuse_writes(participants) {
             let witness = format!("{witness}\na failed disk may explain that");
-            self.stage.end(Verdict::Undecided, Violation::new("unfinished action", claim, witness));
+            self.stage
+                .context()
+                .evidence
+                .end(Verdict::Undecided, Violation::new("unfinished action", claim, witness));
             return pending().await;
         }
-        self.stage.stall(&claim, witness, &[self.world.name(running.target)]).await;
+        self.stage.context().evidence.stall(&claim, witness, &[self.world.name(running.target)]).await;
     }
 
     /// Stops waiting for the commands that could hang in a correct system: those that may be endless, and those whose
     /// peer a fault may have removed.
     fn abandon_commands(&self) {
-        for (key, Running { name, .. }) in self.stage.shared(|storm| storm.actions.running.clone()) {
-            let may_be_correct = self.stage.shared(|storm| {
-                let actions = &storm.actions;
+        for (key, RunningAction { name, .. }) in
+            self.stage.context().faults.actions(|actions| actions.running.clone())
+        {
+            let may_be_correct = self.stage.context().faults.actions(|actions| {
                 actions.all.get(&name).is_some_and(|it| it.ignores_timeout)
                     && (actions.has_had_fault || !actions.durations.contains_key(&name))
             });
             if may_be_correct && !self.plan.strictness.is_strict {
-                self.stage.shared(|storm| storm.actions.abandon(key));
+                self.stage.context().faults.actions(|actions| actions.abandon(key));
                 let what = format!("the action `{name}` has not finished");
                 let declaration =
                     format!("give its [[node]] `endless = [{name:?}]`, or its requests a timeout");
-                self.stage
-                    .evidence(|evidence| evidence.note(self.plan.strictness.advise(&what, &declaration)));
+                self.stage.context().evidence.note(self.plan.strictness.advise(&what, &declaration));
             }
         }
     }
 
     fn describe_action(
         &self,
-        cast: &Cast,
-        Running { name, target, since, attempts, .. }: &Running,
+        participants: &Participants,
+        RunningAction { name, target, since, attempts, .. }: &RunningAction,
     ) -> String {
         let (server, waited) = (self.world.name(*target), span(self.world.now() - *since));
         let mut lines = vec![format!(
             "`{name}` of {server} has not finished after {waited} (`deadline` gives more time)"
         )];
-        if !attempts.values().any(|outcome| *outcome == Outcome::Done) {
+        if !attempts.values().any(|outcome| *outcome == ActionEnd::Done) {
             lines.extend(
                 attempts
                     .iter()
                     .map(|(node, it)| format!("{} {:.300}", self.world.name(*node), it.describe())),
             );
         }
-        let obstacle = cast.servers.iter().find(|it| it.id() == *target).and_then(|it| it.obstacle());
+        let obstacle = participants.servers.iter().find(|it| it.id() == *target).and_then(|it| it.obstacle());
         lines.extend(obstacle.map(|obstacle| format!("{server} {obstacle}")));
         printable(&lines.join("\n")) + &(self.last_lines)(&[])
     }
 
     /// A fault may make all attempts of one run fail, but some run of a campaign must succeed.
     pub(super) fn record_actions(&self) {
-        for (name, counts) in self.stage.shared(|storm| storm.actions.counts.clone()) {
+        for (name, counts) in self.stage.context().faults.actions(|actions| actions.counts.clone()) {
             if counts.ok + counts.failed > 0 {
                 let note = (counts.ok == 0).then(|| format!("the action `{name}` never succeeded"));
                 self.require_once(format!("the action `{name}` succeeds"), note);
-            } else if !self.stage.shared(|storm| storm.actions.all.get(&name).is_some_and(|it| it.is_endless))
+            } else if !self
+                .stage
+                .context()
+                .faults
+                .actions(|actions| actions.all.get(&name).is_some_and(|it| it.is_endless))
             {
                 // It may stop its own node on purpose.
-                self.stage
-                    .evidence(|evidence| evidence.note(format!("the action `{name}` was never seen to end")));
+                self.stage.context().evidence.note(format!("the action `{name}` was never seen to end"));
             }
         }
     }

@@ -1,9 +1,10 @@
-//! Records the facts from which the verdict decides whether a cluster test has tested enough.
+//! Records the facts from which the verdict decides whether a cluster test has tested enough. Used by
+//! `administration.rs`, `convergence.rs`, `mod.rs` and the front ends.
 
 use stormglass_sim::activity::Phase;
 
-use super::{Cast, FrontEnd, Phases, Work};
-use crate::outcome::Gap;
+use super::{ClusterFrontEnd, OpSource, Participants, Phases};
+use crate::outcome::MissingEvidence;
 
 impl Phases {
     /// Records when the clients finished, and whether that was before any expected fault was
@@ -16,57 +17,65 @@ impl Phases {
             {
                 None
             }
-            Phase::Before => Some(Gap::ClientsEndedBeforeStorm),
-            Phase::Storm => Some(Gap::ClientsEndedBeforeFault),
+            Phase::Before => Some(MissingEvidence::ClientsEndedBeforeStorm),
+            Phase::Storm => Some(MissingEvidence::ClientsEndedBeforeFault),
             Phase::Calm => None,
         });
-        self.stage.evidence(|evidence| {
-            evidence.clients_finished_at = Some(self.world.now());
-            gap.into_iter().for_each(|gap| evidence.add_gap(gap));
+        self.stage.context().evidence.record(|facts| {
+            facts.clients_finished_at = Some(self.world.now());
+            gap.into_iter().for_each(|gap| facts.add_gap(gap));
         });
     }
 
     /// Requires a rare operation to succeed once per campaign rather than once per run, because all of its few attempts in
     /// one run may time out.
     pub fn record_rare_operation(&self, name: &str, is_answered: bool) {
-        self.stage.evidence(|it| *it.operations.entry(name.to_owned()).or_default() |= is_answered);
+        self.stage
+            .context()
+            .evidence
+            .record(|it| *it.operations.entry(name.to_owned()).or_default() |= is_answered);
         let event = format!("the operation `{name}` is answered");
         self.require_once(event, (!is_answered).then(|| format!("no `{name}` of the workload was answered")));
     }
 
     /// Records an event that some run of a campaign must have. If this run lacks it, `note` says so.
     pub(super) fn require_once(&self, event: String, note: Option<String>) {
-        self.stage.expect_event(&event);
+        self.stage.context().evidence.count_event(&event, 0);
         let Some(note) = note else { return self.stage.sometimes(&event) };
-        self.stage.evidence(|evidence| {
-            evidence.missed.insert(event);
-            evidence.note(note);
+        self.stage.context().evidence.record(|facts| {
+            facts.missed.insert(event);
+            facts.note(note);
         });
     }
 
-    pub(super) fn record_end(&self, cast: &Cast, front_end: &dyn FrontEnd) {
+    pub(super) fn record_end(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         front_end.record_end();
         self.record_actions();
         // Some servers only have work after a fault.
-        if !self.stage.is_rehearsal() {
-            self.record_idle_servers(cast);
+        if !self.stage.context().is_rehearsal() {
+            self.record_idle_servers(participants);
         }
         let mut gaps = Vec::new();
-        if cast.driver.is_none() {
-            self.record_unprobed_outages(cast);
-            gaps.extend(self.have_last_writes_failed(cast).then_some(Gap::LastWritesFailed));
+        if participants.driver.is_none() {
+            self.record_unprobed_outages(participants);
+            gaps.extend(
+                self.have_last_writes_failed(participants).then_some(MissingEvidence::LastWritesFailed),
+            );
         }
         if let Some(answers) = self.answers.as_ref().map(|answers| answers.borrow()) {
             let rare = answers.was_answered.iter().filter(|(name, _)| answers.rare.contains(&name.as_str()));
             rare.for_each(|(name, is_answered)| self.record_rare_operation(name, *is_answered));
         }
-        let is_generated = cast.driver.is_some() && cast.clients.iter().all(|it| it.work == Work::Generated);
+        let is_generated = participants.driver.is_some()
+            && participants.clients.iter().all(|it| it.work == OpSource::Generated);
         if let Some(answers) = self.answers.as_ref().filter(|_| is_generated) {
-            gaps.extend(answers.borrow().unanswered_operation().map(|name| Gap::OperationFailed { name }));
+            gaps.extend(
+                answers.borrow().unanswered_operation().map(|name| MissingEvidence::OperationFailed { name }),
+            );
         }
-        self.stage.evidence(|evidence| {
-            gaps.into_iter().for_each(|gap| evidence.add_gap(gap));
-            evidence.expects_faults = self.plan.expects_faults;
+        self.stage.context().evidence.record(|facts| {
+            gaps.into_iter().for_each(|gap| facts.add_gap(gap));
+            facts.expects_faults = self.plan.expects_faults;
         });
     }
 }

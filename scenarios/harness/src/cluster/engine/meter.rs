@@ -1,15 +1,16 @@
-//! Records the operations of a simulated run for its examination, and for the counts and errors in its result.
+//! Counts the outcome of each client operation by client and server, for the check of the recovery and for the run's
+//! result. Used by `cluster/` and the front ends.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 
 use stormglass_sim::NodeId;
 
-use super::availability::{Access, Attempt, Availability, Ending, PartialOutages};
 use crate::Stage;
+use crate::recovery::{Attempt, Availability, DataAccess, OpEnding, PartialOutages};
 
 /// Records the operations of a run.
-pub struct Meter {
+pub struct OpMeter {
     stage: Stage,
     pub(super) availability: RefCell<Availability>,
     /// Whether the operations before the first fault are to become the baseline.
@@ -21,10 +22,10 @@ pub struct Meter {
     latest_servers: RefCell<BTreeMap<NodeId, NodeId>>,
 }
 
-impl Meter {
+impl OpMeter {
     /// Creates the record of a run.
-    pub fn new(stage: &Stage, policy: PartialOutages) -> Meter {
-        Meter {
+    pub fn new(stage: &Stage, policy: PartialOutages) -> Self {
+        Self {
             stage: stage.clone(),
             availability: Availability::new(policy).into(),
             awaits_first_fault: Cell::default(),
@@ -49,14 +50,17 @@ impl Meter {
     pub fn add_operation(&self, client: &str, operation: &Attempt) {
         self.with(|availability| availability.add_operation(client, operation));
         self.quote_error(operation);
-        if operation.access != Access::Read && operation.ending == Ending::Answered {
-            self.stage.shared(|storm| storm.progress.written_at.update(|at| at.max(operation.during.start)));
+        if operation.access != DataAccess::Read && operation.ending == OpEnding::Answered {
+            self.stage
+                .context()
+                .faults
+                .progress(|progress| progress.written_at.update(|at| at.max(operation.during.start)));
         }
     }
 
     fn quote_error(&self, operation: &Attempt) {
         if let Some(error) = operation.error.as_ref().filter(|_| !operation.ending.is_answer()) {
-            self.stage.evidence(|evidence| evidence.quote_error(&operation.name, error));
+            self.stage.context().evidence.record(|facts| facts.quote_error(&operation.name, error));
         }
     }
 
@@ -64,7 +68,7 @@ impl Meter {
     /// only their failures can be probed.
     pub fn add_own_operation(&self, client: &str, operation: &Attempt) {
         let has_begun = !self.servers.borrow().is_empty();
-        match has_begun && !self.stage.shared(|storm| storm.has_workload) {
+        match has_begun && !self.stage.context().faults.has_workload() {
             true => self.add_operation(client, operation),
             false => self.quote_error(operation),
         }
@@ -85,8 +89,10 @@ impl Meter {
             let has_served = has_replied && asked.len() == 1;
             match operation.ending.is_answer() {
                 // A rehearsal asks each server itself, since a run can only repeat such a request.
-                true if has_served && !self.stage.is_rehearsal() => self.add_request(host, server, operation),
-                true if !has_served => self.count(server, Ending::Unknown),
+                true if has_served && !self.stage.context().is_rehearsal() => {
+                    self.add_request(host, server, operation)
+                }
+                true if !has_served => self.count(server, OpEnding::Unknown),
                 _ => self.count(server, operation.ending),
             }
         }
@@ -106,7 +112,7 @@ impl Meter {
         let replies = self.counted.borrow().get(&[server, host]).copied().unwrap_or(0);
         self.add_request(host, server, request);
         if request.ending.is_answer() && self.stage.world().data_messages(server, host) > replies {
-            self.stage.note_ready(server, request.during.start);
+            self.stage.context().faults.note_ready(server, request.during.start);
         }
     }
 
@@ -120,18 +126,18 @@ impl Meter {
         self.counted.borrow_mut().insert([from, to], messages).unwrap_or(0) < messages
     }
 
-    fn count(&self, server: NodeId, ending: Ending) {
+    fn count(&self, server: NodeId, ending: OpEnding) {
         let name = self.stage.world().name(server);
-        self.stage.evidence(|evidence| ending.count_in(evidence.servers.entry(name).or_default()));
+        self.stage.context().evidence.record(|facts| ending.count_in(facts.servers.entry(name).or_default()));
     }
 
     /// Adds the outcomes of the actions to the evidence.
     pub(super) fn record_outcomes(&self) {
-        let actions = self.stage.shared(|storm| storm.actions.counts.clone());
-        let errors = self.stage.shared(|storm| storm.actions.errors.clone());
-        self.stage.evidence(|evidence| {
-            evidence.actions = actions;
-            errors.all().for_each(|quote| evidence.errors.add(quote));
+        let actions = self.stage.context().faults.actions(|actions| actions.counts.clone());
+        let errors = self.stage.context().faults.actions(|actions| actions.errors.clone());
+        self.stage.context().evidence.record(|facts| {
+            facts.actions = actions;
+            errors.all().for_each(|quote| facts.errors.add(quote));
         });
     }
 }

@@ -1,4 +1,5 @@
-//! The check `progress`: while a majority is connected, some write is acknowledged in time.
+//! The check `progress`: while a majority is connected, some write is acknowledged in time. Used by
+//! `cluster/engine/mod.rs`.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -6,31 +7,27 @@ use std::time::Duration;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::{Cast, Phases, Server};
+use super::{Participants, Phases, Server};
 use crate::faults::topology::is_majority;
 use crate::support::units::span;
 
 const INTERVAL: Duration = Duration::from_millis(20);
 
 /// Watches the run indefinitely.
-pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
+pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit: Duration) {
     let Phases { stage, world, answers: Some(answers), .. } = &*phases else { return };
     let reaches = |from, to| !world.is_cut(from, to) && !world.is_held(from, to);
     let are_connected = |one, other| reaches(one, other) && reaches(other, one);
     let (mut since, mut known) = (world.now(), Vec::new());
-    let roster = stage.roster();
+    let member_list = stage.context().faults.member_list();
     loop {
         sleep(INTERVAL).await;
-        let running = Vec::from_iter(cast.clients.iter().filter(|client| !client.has_ended()));
+        let running = Vec::from_iter(participants.clients.iter().filter(|client| !client.has_ended()));
         // A job that has finished does not count towards a majority. A server that leaves or joins counts as a
         // member that does not work, so the others are a majority both with and without it.
-        let nodes = Vec::from_iter(
-            cast.servers
-                .iter()
-                .filter(|node| !roster.is_absent(node.id()))
-                .filter(|node| !node.has_finished() || stage.is_damaged(node.id()))
-                .cloned(),
-        );
+        let mut nodes = participants.servers.clone();
+        nodes.retain(|node| !member_list.is_absent(node.id()));
+        nodes.retain(|node| !node.has_finished() || stage.is_damaged(node.id()));
         let is_reachable = |node| {
             // Ignore clients whose node is down, because they make no requests.
             let mut active = running.iter().filter(|client| !client.is_guest || world.is_up(client.host));
@@ -38,9 +35,9 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
         };
         let works = |node: &&Rc<dyn Server>| {
             is_reachable(node.id())
-                && roster.is_member(node.id())
+                && member_list.is_member(node.id())
                 && world.is_up(node.id())
-                && stage.fault_of(node.id()).is_none()
+                && stage.context().faults.fault_of(node.id()).is_none()
                 && !stage.is_damaged(node.id())
         };
         let working = Vec::from_iter(nodes.iter().filter(works));
@@ -55,7 +52,8 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
             since = world.now();
         }
         let answers = answers.borrow();
-        let tried = &answers.writes_in_vain[answers.writes_in_vain.partition_point(|at| *at < since)..];
+        let tried =
+            &answers.unacknowledged_writes[answers.unacknowledged_writes.partition_point(|at| *at < since)..];
         // The clients must have kept trying.
         let waited = match tried {
             [first, .., last] => *last - *first,
@@ -64,9 +62,10 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
         // The faults stay as they are while a stall lasts longer than an election usually does.
         let suspicious = (limit / 3).min(phases.plan.storm / 8)..3 * limit;
         let is_suspicious = tried.first().is_some_and(|first| {
-            suspicious.contains(&(world.now() - *first)) && !stage.waits_for_removed_steps(*first)
-        }) && !stage.shared(|storm| storm.active.has_wrong_clock());
-        stage.shared(|storm| storm.progress.is_stalled = false);
+            suspicious.contains(&(world.now() - *first))
+                && !stage.context().clients.waits_for_removed_steps(*first)
+        }) && !stage.context().faults.has_wrong_clock();
+        stage.context().faults.progress(|progress| progress.is_stalled = false);
         if waited < limit && !is_suspicious || running.is_empty() {
             continue;
         }
@@ -77,11 +76,11 @@ pub(super) async fn watch(phases: Rc<Phases>, cast: Cast, limit: Duration) {
             since = world.now();
         } else if waited < limit {
             // Few systems replace a leader that is only slow, so such a fault ends as planned.
-            if awake.any(|it| stage.fault_of(it).is_some()) {
+            if awake.any(|it| stage.context().faults.fault_of(it).is_some()) {
                 continue;
             }
-            stage.shared(|storm| storm.progress.is_stalled = true);
-            stage.shared(|storm| storm.progress.stalled_for += INTERVAL);
+            stage.context().faults.progress(|progress| progress.is_stalled = true);
+            stage.context().faults.progress(|progress| progress.stalled_for += INTERVAL);
         } else if warns_of_guess(&phases, &nodes, &group) {
             since = world.now();
         } else {
@@ -98,7 +97,7 @@ fn warns_of_guess(phases: &Phases, nodes: &[Rc<dyn Server>], majority: &[NodeId]
     let Some(absent) = absent.filter(|_| !strictness.is_strict) else { return false };
     let what =
         format!("writes stop while one of {} has a fault, and these look like replicas", absent.group());
-    phases.stage.evidence(|it| it.note(strictness.advise(&what, "set `replicas = []`")));
+    phases.stage.context().evidence.note(strictness.advise(&what, "set `replicas = []`"));
     true
 }
 
@@ -110,7 +109,7 @@ fn report(phases: &Phases, majority: &[NodeId], waiting: &[String], limit: Durat
         span(since),
         (phases.last_lines)(waiting)
     );
-    phases.stage.stall_now("a connected majority acknowledges a write", witness, waiting);
+    phases.stage.context().evidence.stall_now("a connected majority acknowledges a write", witness, waiting);
 }
 
 /// Returns working servers that all reach each other, and are a majority of each group of replicas.
@@ -129,7 +128,7 @@ fn connected_majority(
         connected
     };
     (0..working.len()).map(around).find(|connected| {
-        Cast::groups(all).all(|group| {
+        Participants::groups(all).all(|group| {
             is_majority(group.iter().filter(|it| connected.contains(&it.id())).count(), group.len())
         })
     })

@@ -1,4 +1,5 @@
-//! The steps that take the place of the storm in a rehearsal.
+//! Runs the rehearsal of a cluster test: instead of a storm, it tries each part of the test once without faults.
+//! `Phases::run` calls it.
 //!
 //! ```text
 //! workload ► examination ► state, writes, state ► actions ► examination ► leave, join ► graceful restart
@@ -13,11 +14,14 @@ use futures::future::join_all;
 use stormglass_sim::NodeId;
 use stormglass_sim::time::sleep;
 
-use super::availability::{PROBE_TIMEOUT, Probe, Task};
 use super::convergence::reads_like_error;
-use super::{Cast, Driver, FrontEnd, Keep, Phases, RETRY, Server};
-use crate::outcome::{Baseline, Capability, Exchange, Gap, Pass, Request, Share, Verdict, excerpt};
-use crate::verdict::failure_of_gap;
+use super::{ClusterFrontEnd, Driver, Participants, Phases, ProbeLog, RETRY, Server};
+use crate::outcome::verdict::failure_of_gap;
+use crate::outcome::{
+    Baseline, Capability, MissingEvidence, RehearsalStep, RequestKind, RunPass, Verdict, WorkingShare,
+    excerpt,
+};
+use crate::recovery::{PROBE_TIMEOUT, Probe, ProbeOp};
 use crate::weather::{Kind, Strike, Target};
 
 /// The time for which the ordinary workload runs first.
@@ -32,62 +36,68 @@ const STATE_KEYS: usize = 16;
 const DOWNTIME: Duration = Duration::from_millis(100);
 
 impl Phases {
-    pub(super) async fn rehearse(&self, cast: &Cast, front_end: &dyn FrontEnd, repeats: u64) {
+    pub(super) async fn rehearse(
+        &self,
+        participants: &Participants,
+        front_end: &dyn ClusterFrontEnd,
+        repeats: u64,
+    ) {
         self.show(
             "the servers start",
             &format!("ready after {}", crate::support::units::span(self.world.now())),
             true,
         );
         sleep(WORKLOAD).await;
-        match &cast.driver {
+        match &participants.driver {
             Some(driver) => self.rehearse_operations(driver, front_end).await,
-            None => self.stage.examination(|it| it.baseline = Some(Baseline::default())),
+            None => self.stage.context().evidence.examination(|it| it.baseline = Some(Baseline::default())),
         }
-        let described = Vec::from_iter(cast.servers.iter().filter(|it| it.describes_state()).cloned());
-        for group in Cast::groups(&described) {
-            self.rehearse_state(group, cast.driver.as_deref()).await;
+        let described =
+            Vec::from_iter(participants.servers.iter().filter(|it| it.describes_state()).cloned());
+        for group in Participants::groups(&described) {
+            self.rehearse_state(group, participants.driver.as_deref()).await;
         }
         if !front_end.targets_of(Kind::Commands).is_empty() {
-            self.rehearse_actions(cast, front_end, repeats).await;
+            self.rehearse_actions(participants, front_end, repeats).await;
         }
-        let roster = self.stage.roster();
+        let member_list = self.stage.context().faults.member_list();
         let mut members = front_end.targets_of(Kind::Membership);
-        members.retain(|it| roster.has(*it) && roster.is_member(*it));
+        members.retain(|it| member_list.has(*it) && member_list.is_member(*it));
         if let [_, .., last] = members[..] {
-            self.rehearse_membership(cast, last).await;
+            self.rehearse_membership(participants, last).await;
         }
         let targets = front_end.targets_of(Kind::Restarts);
-        for group in Cast::groups(&cast.servers) {
+        for group in Participants::groups(&participants.servers) {
             if let Some(server) =
                 group.iter().rfind(|it| targets.contains(&it.id()) && self.world.is_up(it.id()))
             {
-                self.rehearse_restart(cast, server.id()).await;
+                self.rehearse_restart(participants, server.id()).await;
             }
         }
     }
 
     /// Adds a step to the transcript.
     pub(super) fn show(&self, request: &str, answer: &str, ok: bool) {
-        let exchange = Exchange { request: request.into(), answer: excerpt(answer), ok };
-        self.stage.examination(|it| it.transcript.push(exchange));
+        let exchange = RehearsalStep { request: request.into(), answer: excerpt(answer), ok };
+        self.stage.context().evidence.examination(|it| it.transcript.push(exchange));
     }
 
     /// Shows a step that may end the run. It returns its output.
     async fn show_step(&self, request: &str, step: impl Future<Output = String>) {
         self.show(request, "the run ended here", false);
         let output = step.await;
-        self.stage.examination(|it| it.transcript.pop());
+        self.stage.context().evidence.examination(|it| it.transcript.pop());
         self.show(request, &output, true);
     }
 
     /// Ends the rehearsal, because the test cannot work.
-    async fn give_up(&self, gap: Gap) {
-        let failure = self.stage.evidence(|evidence| failure_of_gap(&gap, evidence));
-        self.stage.end(Verdict::Undecided, failure.violation);
+    async fn give_up(&self, gap: MissingEvidence) {
+        let failure = self.stage.context().evidence.record(|facts| failure_of_gap(&gap, facts));
+        self.stage.context().evidence.end(Verdict::Undecided, failure.violation);
         pending().await
     }
 
-    async fn rehearse_operations(&self, driver: &Driver, front_end: &dyn FrontEnd) {
+    async fn rehearse_operations(&self, driver: &Driver, front_end: &dyn ClusterFrontEnd) {
         // Servers that are ready may still have to elect a leader.
         let give_up_at = self.world.now() + self.plan.deadline.min(PROBE_TIMEOUT);
         while self.answers.as_ref().is_some_and(|it| it.borrow().awaits_first_success())
@@ -96,26 +106,28 @@ impl Phases {
             sleep(RETRY).await;
         }
         driver.pause();
-        if let Pass::Rehearsal { operations, .. } = self.stage.pass() {
+        if let RunPass::Rehearsal { operations, .. } = self.stage.context().setup.pass.clone() {
             for (name, successes) in operations {
                 // Attempts with unknown outcomes may have taken effect too.
                 for client in driver.names().into_iter().cycle().take(2 * successes as usize) {
                     driver
                         .probe(
-                            Probe { client, server: None, task: Task::Operation(name.clone()) },
-                            Keep::InHistory,
+                            Probe { client, server: None, task: ProbeOp::Operation(name.clone()) },
+                            ProbeLog::InHistory,
                         )
                         .await;
                 }
             }
         }
-        self.examiner(driver, self.scope(front_end, Keep::InHistory), Keep::InHistory).rehearse().await;
+        self.examiner(driver, self.scope(front_end, ProbeLog::InHistory), ProbeLog::InHistory)
+            .rehearse()
+            .await;
         for found in self.meter.with(|it| it.baseline.measurements.clone()) {
             match found.capability {
-                _ if found.share != Share::Only(0) => {}
-                Capability::Clients(Request::Read) => self.give_up(Gap::NoRead).await,
-                Capability::Clients(Request::Write) => self.give_up(Gap::NoWrite).await,
-                Capability::Clients(Request::Operation(name)) => {
+                _ if found.share != WorkingShare::Only(0) => {}
+                Capability::Clients(RequestKind::Read) => self.give_up(MissingEvidence::NoRead).await,
+                Capability::Clients(RequestKind::Write) => self.give_up(MissingEvidence::NoWrite).await,
+                Capability::Clients(RequestKind::Operation(name)) => {
                     self.warn(format!("no `{name}` succeeded without faults"));
                 }
                 _ => {}
@@ -124,7 +136,10 @@ impl Phases {
     }
 
     pub(super) fn warn(&self, text: String) {
-        self.stage.examination(|it| it.warnings.extend((!it.warnings.contains(&text)).then_some(text)));
+        self.stage
+            .context()
+            .evidence
+            .examination(|it| it.warnings.extend((!it.warnings.contains(&text)).then_some(text)));
     }
 
     /// Checks that the state of some replica depends on the data. Otherwise equal states would show nothing.
@@ -142,15 +157,17 @@ impl Phases {
         let Some(driver) = driver.filter(|_| !group.iter().all(|it| it.has_static_state())) else { return };
         let mut after = before.clone();
         for round in 0..STATE_ROUNDS {
-            let mut tasks = vec![Task::Write];
+            let mut tasks = vec![ProbeOp::Write];
             // A state may show only some keys, and a plain probe writes a new one.
             if round == 1 {
                 let keys = self.meter.with(|availability| availability.written_keys());
-                tasks.extend(keys.into_iter().take(STATE_KEYS).map(Task::WriteKey));
+                tasks.extend(keys.into_iter().take(STATE_KEYS).map(ProbeOp::WriteKey));
             }
             for task in tasks {
                 for client in driver.names() {
-                    driver.probe(Probe { client, server: None, task: task.clone() }, Keep::InHistory).await;
+                    driver
+                        .probe(Probe { client, server: None, task: task.clone() }, ProbeLog::InHistory)
+                        .await;
                 }
             }
             sleep(RETRY).await;
@@ -171,20 +188,23 @@ impl Phases {
         }
         show(&after, " after writes");
         let Some(state) = after.iter().flatten().next().filter(|_| after == before) else { return };
-        let gap = Gap::StateNeverChanges { group: group[0].group().into(), state: excerpt(state) };
+        let gap =
+            MissingEvidence::StateNeverChanges { group: group[0].group().into(), state: excerpt(state) };
         match must_change {
-            true => self
-                .stage
-                .examination(|it| it.obstacle = Some(format!("{}; {}", gap.text().what, gap.text().advice))),
+            true => {
+                self.stage.context().evidence.examination(|it| {
+                    it.obstacle = Some(format!("{}; {}", gap.text().what, gap.text().advice))
+                })
+            }
             false => self.warn(self.plan.strictness.warning(&gap)),
         }
     }
 
-    async fn rehearse_membership(&self, cast: &Cast, member: NodeId) {
-        let (administrator, name) = (self.stage.administrator(), self.world.name(member));
+    async fn rehearse_membership(&self, participants: &Participants, member: NodeId) {
+        let (administrator, name) = (self.stage.context().faults.administrator(), self.world.name(member));
         let end = async || {
-            self.await_actions(cast).await;
-            self.stage.shared(|storm| std::mem::take(&mut storm.actions.output))
+            self.await_actions(participants).await;
+            self.stage.context().faults.actions(|actions| std::mem::take(&mut actions.output))
         };
         administrator.remove(member, DOWNTIME, None);
         self.show_step(&format!("{name} leaves"), end()).await;
@@ -192,11 +212,11 @@ impl Phases {
         self.show_step(&format!("{name} joins"), end()).await;
     }
 
-    async fn rehearse_restart(&self, cast: &Cast, server: NodeId) {
+    async fn rehearse_restart(&self, participants: &Participants, server: NodeId) {
         let restart = async {
             let strike = Strike::new(Kind::Restarts, Duration::ZERO, DOWNTIME, [Target::Node(server)]);
-            self.stage.strike_now(vec![strike], &[server]).await;
-            self.wait_until_ready(&cast.servers, "the nodes are ready again after a restart").await;
+            self.stage.context().faults.strike_now(vec![strike], &[server]).await;
+            self.wait_until_ready(&participants.servers, "the nodes are ready again after a restart").await;
             "ready".to_owned()
         };
         self.show_step(&format!("{} restarts gracefully", self.world.name(server)), restart).await;

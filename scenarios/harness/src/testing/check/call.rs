@@ -1,4 +1,5 @@
-//! The identity of a call of `check`, by which a program that is started again finds the same call and no other.
+//! Identifies one call of `check`, so that a test program that is started again runs that call and no other. Used by
+//! `testing/check/mod.rs` and `rerun.rs`.
 #![expect(clippy::disallowed_types, reason = "locked outside of worlds")]
 
 use std::cell::RefCell;
@@ -22,7 +23,7 @@ thread_local! {
 
 /// A call of `check`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Call {
+pub(super) struct CheckCall {
     /// The name of its thread. A test harness names the thread after the test.
     pub(super) thread: Option<String>,
     /// The results of the earlier calls on that thread.
@@ -35,18 +36,18 @@ pub(super) struct Call {
     settings: String,
 }
 
-impl Call {
+impl CheckCall {
     /// Describes the `check` call that is about to run `story`, so that a re-executed test binary
     /// can recognise the same call.
     #[track_caller]
-    pub(super) fn begin(story: &Story) -> Call {
+    pub(super) fn begin(story: &Story) -> Self {
         let path = story.function_path;
         let thread = std::thread::current().name().map(str::to_owned);
         let earlier = RESULTS.with_borrow(Vec::clone);
         if earlier.is_empty() {
             THREADS.lock().unwrap_or_else(PoisonError::into_inner).extend(thread.clone());
         }
-        Call {
+        Self {
             thread,
             earlier,
             place: format!("{} {path}", Location::caller()),

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use stormglass_harness::internal::cluster::{Action, Changes, Move, Outcome, Perform, reads_like_error};
+use stormglass_harness::internal::cluster::{
+    Action, ActionEnd, MemberChange, MembershipHooks, PerformAction, reads_like_error,
+};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::NodeId;
 use stormglass_sim::process::{Exit, Program, Stream};
@@ -35,24 +37,24 @@ pub(super) struct Finished {
 }
 
 impl Finished {
-    fn outcome(&self) -> Outcome {
+    fn outcome(&self) -> ActionEnd {
         match self.exit {
-            None => Outcome::TimedOut,
-            Some(Exit::Stopped) => Outcome::Unknown,
-            Some(exit) if exit.is_success() => Outcome::Done,
-            Some(exit) if self.last_line.is_empty() => Outcome::Failed(format!("ended with {exit}")),
-            Some(exit) => Outcome::Failed(format!("ended with {exit}: {}", self.last_line)),
+            None => ActionEnd::TimedOut,
+            Some(Exit::Stopped) => ActionEnd::Unknown,
+            Some(exit) if exit.is_success() => ActionEnd::Done,
+            Some(exit) if self.last_line.is_empty() => ActionEnd::Failed(format!("ended with {exit}")),
+            Some(exit) => ActionEnd::Failed(format!("ended with {exit}: {}", self.last_line)),
         }
     }
 
     /// Returns the outcome in a strict test, where a command also fails if its stdout starts with an error message.
     ///
     /// The exit code is not enough: `redis-cli` and `curl` exit with 0 even if the server returns an error.
-    fn strict_outcome(&self) -> Outcome {
+    fn strict_outcome(&self) -> ActionEnd {
         let output = String::from_utf8_lossy(&self.output);
         match (self.outcome(), output.trim().lines().next()) {
-            (Outcome::Done, Some(line)) if reads_like_error(line) => {
-                Outcome::Failed(format!("printed an error, despite exit code 0: {line}"))
+            (ActionEnd::Done, Some(line)) if reads_like_error(line) => {
+                ActionEnd::Failed(format!("printed an error, despite exit code 0: {line}"))
             }
             (outcome, _) => outcome,
         }
@@ -90,6 +92,8 @@ impl Node {
         let last_line = last(&errors).or_else(|| last(&output)).unwrap_or_default();
         self.run
             .stage
+            .context()
+            .faults
             .keep_action_output(&String::from_utf8_lossy(&[output.trim_ascii(), &errors].join(&b'\n')));
         Finished { exit, output, last_line }
     }
@@ -100,10 +104,10 @@ pub(super) fn declare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
     let all = Nodes(Rc::downgrade(nodes));
     let members = Vec::from_iter(nodes.iter().filter(|it| it.member.membership.is_some()).map(|it| it.id));
     if let Some(membership) = run.setup.nodes.iter().find_map(|node| node.membership.as_ref()) {
-        run.stage.set_membership(membership.rules, &members, changes(all.clone()));
+        run.stage.context().faults.set_membership(membership.rules, &members, changes(all.clone()));
     }
     let Some(storm) = &run.setup.storm else { return };
-    run.stage.set_max_actions(storm.max_actions);
+    run.stage.context().faults.set_max_actions(storm.max_actions);
     let targets = || storm.nodes.iter().map(|at| &nodes[*at]);
     let names = BTreeSet::from_iter(targets().flat_map(|node| node.member.commands.keys()));
     for (kind, is_declared) in [(Kind::Commands, !names.is_empty()), (Kind::Membership, !members.is_empty())]
@@ -111,17 +115,17 @@ pub(super) fn declare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
         if is_declared && !storm.kinds.contains(&kind) && storm.sequence.is_empty() {
             let note =
                 format!("the nodes have {0}, but `kinds` in [faults] lacks {0}", serde_json::json!(kind));
-            run.stage.evidence(|evidence| evidence.note(note));
+            run.stage.context().evidence.note(note);
         }
     }
     for name in nodes.iter().flat_map(|node| node.member.commands.keys()).filter(|it| !names.contains(it)) {
         let note = format!("the action `{name}` never runs, because [faults] leaves out its nodes");
-        run.stage.evidence(|evidence| evidence.note(note));
+        run.stage.context().evidence.note(note);
     }
     for name in names {
         let all = all.clone();
         // Killing a command could leave its work half done, so it has no timeout.
-        let perform: Perform = Rc::new(move |id, _| {
+        let perform: PerformAction = Rc::new(move |id, _| {
             let node = all.get(id);
             Box::pin(async move {
                 let finished = node.execute(&node.member.commands[name], None).await;
@@ -141,13 +145,13 @@ pub(super) fn declare(run: &Run, nodes: &Rc<[Rc<Node>]>) {
             ignores_timeout: true,
             ..Action::new(servers, perform)
         };
-        run.stage.add_action(name, action);
+        run.stage.context().faults.add_action(name, action);
     }
 }
 
-fn changes(all: Nodes) -> Changes {
+fn changes(all: Nodes) -> MembershipHooks {
     let nodes = all.clone();
-    let request = Rc::new(move |direction, id| -> Perform {
+    let request = Rc::new(move |direction, id| -> PerformAction {
         let nodes = nodes.clone();
         Rc::new(move |asked, limit| Box::pin(change(nodes.get(id), direction, nodes.get(asked), limit)))
     });
@@ -156,14 +160,14 @@ fn changes(all: Nodes) -> Changes {
         node.has_joined.set(true);
         node.install();
     });
-    Changes { request, prepare }
+    MembershipHooks { request, prepare }
 }
 
-async fn change(node: Rc<Node>, direction: Move, asked: Rc<Node>, limit: Duration) -> Outcome {
+async fn change(node: Rc<Node>, direction: MemberChange, asked: Rc<Node>, limit: Duration) -> ActionEnd {
     let commands = node.member.membership.as_ref().expect("only nodes with `membership` change");
-    let command = if direction == Move::Join { &commands.join } else { &commands.leave };
+    let command = if direction == MemberChange::Join { &commands.join } else { &commands.leave };
     let finished = asked.execute(command, Some(limit)).await;
-    if direction == Move::Join && node.run.stage.is_kept_down(node.id) {
+    if direction == MemberChange::Join && node.run.stage.context().faults.is_kept_down(node.id) {
         node.join_environment.replace(assignments(&String::from_utf8_lossy(&finished.output)));
     }
     finished.outcome()

@@ -11,8 +11,8 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use futures::future::{LocalBoxFuture, join, join_all, select};
-use stormglass_harness::internal::cluster::{Monitor, Server};
-use stormglass_harness::internal::verdict::{COMPANION_STAYS, End, ProcessLog};
+use stormglass_harness::internal::cluster::{InvariantMonitor, Server};
+use stormglass_harness::internal::verdict::{COMPANION_STAYS, ProcessEnd, ProcessLog};
 use stormglass_harness::weather::Kind;
 use stormglass_sim::process::{Exit, Program, Stream};
 use stormglass_sim::time::{sleep, timeout};
@@ -21,7 +21,6 @@ use stormglass_sim::{NodeId, task};
 use super::Run;
 use super::process_logs::Logs;
 use super::service::Service;
-
 use crate::output;
 use crate::story_file::member::{Command, Member};
 use crate::story_file::schema::Condition;
@@ -57,7 +56,7 @@ pub(super) struct Node {
     has_finished: Cell<bool>,
     logs: Logs,
     /// The monitors of the invariants, which all nodes share.
-    pub(super) monitors: Rc<[Monitor]>,
+    pub(super) monitors: Rc<[InvariantMonitor]>,
     /// The reason why the node is not ready yet, while the story waits for the node.
     obstacle: RefCell<Option<String>>,
     /// For each command of its `failover` that has run, whether it has ever exited with 0.
@@ -135,8 +134,9 @@ impl Server for Node {
 impl Node {
     /// Starts the nodes, and tells the storm about their commands.
     pub(super) fn start_all(run: &Rc<Run>) -> Rc<[Rc<Node>]> {
-        let monitors =
-            Rc::from_iter(run.setup.invariants.iter().map(|it| Monitor::new(&run.stage, it.clone())));
+        let monitors = Rc::from_iter(
+            run.setup.invariants.iter().map(|it| InvariantMonitor::new(&run.stage, it.clone())),
+        );
         let nodes: Rc<[Rc<Node>]> =
             (0..run.setup.nodes.len()).map(|position| Node::start(run, position, &monitors)).collect();
         nodes.iter().for_each(|node| drop(task::spawn(node.clone().supervise(nodes.clone()))));
@@ -172,7 +172,7 @@ impl Node {
         nodes
     }
 
-    fn start(run: &Rc<Run>, position: usize, monitors: &Rc<[Monitor]>) -> Rc<Node> {
+    fn start(run: &Rc<Run>, position: usize, monitors: &Rc<[InvariantMonitor]>) -> Rc<Node> {
         let member = &run.setup.nodes[position];
         let logs = Logs::new(run, member);
         let node = Rc::new_cyclic(|me| Node {
@@ -242,7 +242,7 @@ impl Node {
 
     /// Follows each start: runs `started`, and starts the node again after its setup or if it has `restart`.
     async fn supervise(self: Rc<Node>, all: Rc<[Rc<Node>]>) {
-        while self.run.stage.is_kept_down(self.id) {
+        while self.run.stage.context().faults.is_kept_down(self.id) {
             sleep(POLL).await;
         }
         self.start_after(all).await;
@@ -251,7 +251,8 @@ impl Node {
             let (starts, since) = (world.starts(id), world.now());
             self.observe();
             select(pin!(world.wait(id)), pin!(join(self.run_started(), self.rejoin()))).await;
-            let may_restart = || world.starts(id) == starts && !self.run.stage.is_kept_down(id);
+            let may_restart =
+                || world.starts(id) == starts && !self.run.stage.context().faults.is_kept_down(id);
             if self.has_quit.take() && may_restart() {
                 if !self.is_set_up.get() && world.exit_of(id).is_some_and(Exit::is_success) {
                     // A failing disk is a fault, which the server must cope with.
@@ -323,7 +324,7 @@ impl Node {
         let mut start = self.start.get();
         start.has_printed_ready |= has(&self.member.ready);
         if has(&self.member.leader) {
-            self.run.stage.show_leader(self.id);
+            self.run.stage.context().evidence.show_leader(self.id);
             start.printed_leader_at = Some(self.run.world.now());
         }
         self.start.set(start);
@@ -331,23 +332,26 @@ impl Node {
 
     /// Adds to a process's exit record whether a fault asked it to stop and whether it is restarted
     /// automatically. After a requested stop, the node's `stop-code` counts as exit code 0.
-    fn end(&self, end: End) -> End {
-        let was_asked = matches!(self.run.stage.fault_of(self.id), Some(Kind::Restarts | Kind::Upgrades));
+    fn end(&self, end: ProcessEnd) -> ProcessEnd {
+        let was_asked = matches!(
+            self.run.stage.context().faults.fault_of(self.id),
+            Some(Kind::Restarts | Kind::Upgrades)
+        );
         let signal = self.member.base.as_ref().map_or(SIGTERM, |base| base.container.stop_signal);
         let has_stop_code = self.member.stop_code.is_some_and(|code| end.exit == Exit::Code(code as i32));
-        End {
+        ProcessEnd {
             exit: if was_asked && has_stop_code { Exit::Code(0) } else { end.exit },
             stop_signal: was_asked.then_some(signal),
             is_supervised: self.restarts_after(end.exit) && self.is_set_up.get(),
             is_programming_error: (!self.run.setup.application.is_empty()
-                || self.run.stage.is_leaving(self.id) && !self.restarts_after(end.exit))
+                || self.run.stage.context().faults.is_leaving(self.id) && !self.restarts_after(end.exit))
                 && output::is_programming_error(&end.symptoms.origin),
             output: end.output + self.run.output.advice(),
             ..end
         }
     }
 
-    fn ended(&self, end: End) {
+    fn ended(&self, end: ProcessEnd) {
         let exit = end.exit;
         let end = self.end(end);
         // A requested stop never counts as quitting, because the storm restarts the node
@@ -355,7 +359,10 @@ impl Node {
         let has_quit = exit != Exit::Stopped && end.stop_signal.is_none();
         self.has_quit.set(has_quit);
         self.has_finished.set(
-            has_quit && self.is_set_up.get() && !end.is_supervised && !self.run.stage.is_leaving(self.id),
+            has_quit
+                && self.is_set_up.get()
+                && !end.is_supervised
+                && !self.run.stage.context().faults.is_leaving(self.id),
         );
         if (self.member.is_service || self.member.is_job) && self.has_finished.get() && exit.is_success() {
             self.service.is_done.set(true);

@@ -1,0 +1,55 @@
+//! Stores how often runs similar to a finding (*tries*) failed before a fix, and computes how many must pass to confirm
+//! the fix. Used by `campaign/`, `cli/`, `diagnosis/` and `testing/`.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+/// The accepted probability of declaring a bug fixed although it is still there.
+const RISK: f64 = 0.01;
+
+/// The measured failure rate is divided by this safety factor, because the sample is small and an
+/// edit may make a bug rarer without fixing it.
+const MARGIN: f64 = 3.0;
+
+/// How often a finding's failure reproduces, stored under the JSON key `reproduction`. The default
+/// value means that the rate was not measured.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Reproduction {
+    /// How many of the `tries` runs reproduced the finding's failure.
+    pub(crate) failed: u64,
+    pub(crate) tries: u64,
+    /// The ids of any other failures that occurred during the measurement.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) others: BTreeSet<String>,
+}
+
+impl Reproduction {
+    pub(crate) fn is_unmeasured(&self) -> bool {
+        self.tries == 0
+    }
+
+    /// Returns how many similar runs must pass before the failure counts as fixed, or `None` if the
+    /// measurement never reproduced it.
+    pub(crate) fn needed_tries(&self) -> Option<u64> {
+        // Adding 2 to the number of tries keeps a tiny sample from giving a rate of 100 %.
+        let rate = self.failed as f64 / (self.tries as f64 + 2.0) / MARGIN;
+        // If the bug is still there, n runs all pass with a probability below exp(-n * rate).
+        // Choose the smallest n for which that bound is at most `RISK`.
+        (self.failed > 0).then(|| (-RISK.ln() / rate).ceil() as u64)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rarer_failure_needs_more_tries() {
+        let needed = |failed, tries| Reproduction { failed, tries, ..Reproduction::default() }.needed_tries();
+        assert_eq!(
+            [needed(8, 8), needed(1, 1), needed(8, 40), needed(0, 200)],
+            [Some(18), Some(42), Some(73), None]
+        );
+    }
+}

@@ -1,0 +1,163 @@
+//! Generates runs that are similar to a finding: they have its faults at nearby times and for longer, under other seeds
+//! and schedules. Used by `campaign/` and `diagnosis/`.
+
+use stormglass_sim::chance::{Decision, Overrides, StreamName};
+
+use crate::campaign::{RunRequest, seed_of};
+use crate::faults::AppliedFault;
+use crate::faults::plan::repeat::TimeStretch;
+use crate::outcome::RunOptions;
+use crate::support::streams::{RandomStream, WORKLOAD_PHASES};
+use crate::support::versions;
+
+/// The factors by which the faults of a finding are stretched. A longer timeout would otherwise pass as a fix.
+const STRETCHES: [u32; 3] = [2, 4, 16];
+
+/// Which of the finding's decisions a generated run copies. All others come from a new seed,
+/// including delays, preemptions and scheduling choices, which any program edit would also change.
+#[derive(Clone, Copy, PartialEq)]
+enum KeptDecisions {
+    /// The workload and the faults that remain after shrinking.
+    Everything,
+    /// The faults that remain after shrinking and what the story has drawn for itself, but not the workload.
+    Faults,
+    /// The original fault plan, including the faults that shrinking removed.
+    Plan,
+    Nothing,
+}
+
+/// Successive generated runs cycle through these choices of what to copy from the finding.
+const TURNS: [KeptDecisions; 4] =
+    [KeptDecisions::Everything, KeptDecisions::Plan, KeptDecisions::Faults, KeptDecisions::Nothing];
+
+impl KeptDecisions {
+    fn stream(self, name: &str) -> bool {
+        use RandomStream::*;
+        match RandomStream::from(name) {
+            Kind(_) | Weather(_) | Other(StreamName::Named(WORKLOAD_PHASES)) => self != Self::Nothing,
+            Happens(_) | StoryFault(_) | Servers => {
+                matches!(self, Self::Everything | Self::Faults)
+            }
+            Timing(_) | Clients | Step(_) => self == Self::Everything,
+            Setting(_) => self != Self::Nothing,
+            // Node speeds are never copied: like scheduling choices, they come from the new seed.
+            Other(StreamName::Named(name)) if name.starts_with("speed/") => false,
+            Other(StreamName::Named(name)) => {
+                self == Self::Everything || self == Self::Faults && !name.starts_with("workload")
+            }
+            Lie { .. } | Switches(_) | Other(_) => false,
+        }
+    }
+}
+
+/// Generates runs similar to one finding. Faults select their targets by role, so a copied fault
+/// may hit a different node than it did in the finding.
+pub(crate) struct SimilarRuns {
+    /// The finding's run, with an override for each decision that a generated run may copy.
+    request: RunRequest,
+    /// The steps that the finding has stored. A finding without strategies, or of an earlier format, has none.
+    steps: Vec<AppliedFault>,
+}
+
+impl SimilarRuns {
+    /// Creates the generator from a finding's run and the `decisions` recorded while replaying it.
+    pub(crate) fn new(mut request: RunRequest, decisions: &[Decision], mut steps: Vec<AppliedFault>) -> Self {
+        steps.retain(|step| !step.is_at_crash_point);
+        for decision in decisions.iter().filter(|decision| KeptDecisions::Everything.stream(&decision.stream))
+        {
+            if !request.overrides.calms(&decision.stream) {
+                request.overrides.set(decision.stream.clone(), decision.index, decision.value);
+            }
+        }
+        Self { request, steps }
+    }
+
+    /// Generates the similar run number `index`, and sets its tag to `index`. The run does not stop
+    /// at the finding's end time, since the failure may occur later.
+    pub(super) fn nth(&self, index: usize) -> RunRequest {
+        let keeps = TURNS[index % TURNS.len()];
+        let mut request = self.keeping(keeps, index);
+        if matches!(keeps, KeptDecisions::Everything | KeptDecisions::Faults) && !self.steps.is_empty() {
+            // Half of these runs keep the durations, and the others go through the longer ones.
+            let round = index / TURNS.len();
+            let is_stretched = round.is_multiple_of(2) == (keeps == KeptDecisions::Faults);
+            let factor = if is_stretched { STRETCHES[round % STRETCHES.len()] } else { 1 };
+            request = request.with_steps(self.steps.clone());
+            if is_stretched {
+                for script in request.rules.scripts.iter_mut() {
+                    script.restore_length();
+                }
+            }
+            request.rules.stretch = Some(TimeStretch { factor, per_mille: self.draw("shift", index) % 1000 });
+        }
+        request
+    }
+
+    /// Returns whether the similar run number `index` is a plain new seed.
+    pub(super) fn is_plain(index: usize) -> bool {
+        TURNS[index % TURNS.len()] == KeptDecisions::Nothing
+    }
+
+    /// Returns a plain seed that differs from those of the similar runs.
+    pub(crate) fn plain(&self, index: usize) -> RunRequest {
+        RunRequest {
+            seed: self.draw("plain seed", index) % (1 << 32),
+            ..self.keeping(KeptDecisions::Nothing, index)
+        }
+    }
+
+    /// Returns a run with the finding's settings and a new seed, which is derived from `index`.
+    pub(crate) fn with_other_seed(&self, index: usize) -> RunRequest {
+        self.keeping(KeptDecisions::Faults, index)
+    }
+
+    fn draw(&self, purpose: &str, index: usize) -> u64 {
+        seed_of(&format!("{purpose} of try {index} around {}", self.request.seed))
+    }
+
+    fn keeping(&self, keeps: KeptDecisions, index: usize) -> RunRequest {
+        let RunRequest { story, bug, schedule, overrides: all, rules, .. } = &self.request;
+        let mut overrides = Overrides { redraws: Vec::new(), ..all.clone() };
+        overrides.calm_streams.retain(|stream| keeps.stream(stream));
+        overrides.points.retain(|stream, _| keeps.stream(stream));
+        let format = versions::for_verification(rules.format);
+        let mut rules = RunOptions { format, steps: None, stretch: None, ..rules.clone() };
+        if let KeptDecisions::Plan | KeptDecisions::Nothing = keeps {
+            rules.scripts.clear();
+        }
+        if keeps == KeptDecisions::Nothing {
+            rules.settings.recalled.clear();
+            rules.settings.kept.clear();
+        }
+        let seed = self.draw("seed", index) % (1 << 32);
+
+        RunRequest {
+            overrides,
+            rules,
+            tag: index,
+            ..RunRequest::new(story, seed, bug.as_deref()).under(*schedule)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tries_have_new_seeds_and_keep_the_faults_the_plan_or_nothing() {
+        let mut request = RunRequest::new("s", 1, None);
+        request.rules.known.insert("0123456789".into());
+        let streams = ["weather/crashes/happens", "weather/episodes", "db/disk"];
+        for stream in streams.iter() {
+            request.overrides.set(*stream, 0, 1);
+        }
+        let similar = SimilarRuns::new(request.clone(), &[], Vec::new());
+        let tries: Vec<_> = (0..8).map(|index| similar.nth(index)).collect();
+        let keeping = |stream: &str| {
+            tries.iter().filter(|request| request.overrides.points.contains_key(stream)).count()
+        };
+        assert_eq!(streams.map(keeping), [4, 6, 0]);
+        assert!(tries.iter().all(|run| run.seed != request.seed && run.rules == request.rules));
+    }
+}

@@ -1,0 +1,341 @@
+//! Holds the smallest failing run so far, and shrinks it by resetting random decisions to their fault-free (calm)
+//! values. Used by the other files of this folder.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+
+use stormglass_sim::chance::{Decision, Overrides};
+
+use super::candidates::Candidates;
+use super::part::{RunPart, RunSize, is_delay, is_independent, is_operation};
+use super::{Minimality, OtherFailure, ShrinkResult, ddmin};
+use crate::campaign::{Reproduction, SavedRun};
+use crate::outcome::{RunResult, Violation};
+use crate::support::error::CommandError;
+use crate::support::fault_table::FaultName;
+use crate::support::streams::{EPISODES, RandomStream, STYLE};
+
+pub(super) type PassResult = Result<(), CommandError>;
+
+/// The number of intervals into which the search for an earlier end divides a run.
+const PARTS: u64 = 16;
+
+/// One `SHARE`th of the remaining budget is reserved for the environment, and as much limits a search that
+/// may find nothing.
+pub(super) const SHARE: u64 = 8;
+
+/// The number of delays and choices that a continuation changes. All later ones then meet other messages.
+const CHANGED: usize = 20;
+
+/// The virtual time that a costly run keeps after its violation, in nanoseconds. In a candidate the violation may come a
+/// little later, and servers often log its cause only afterwards.
+const AFTERMATH: u64 = 2_000_000_000;
+
+pub(super) struct Shrinker<'a> {
+    pub(super) candidates: &'a mut dyn Candidates,
+    progress: &'a mut dyn FnMut(&RunSize),
+    pub(super) overrides: Overrides,
+    pub(super) decisions: Vec<Decision>,
+    pub(super) outcome: RunResult,
+    /// Whether every decision has an override, after redraws were replaced. Then single decisions of all
+    /// parts are calmed, so that no unnecessary override is left.
+    pub(super) all_overridden: bool,
+    pub(super) minimal: Minimality,
+    /// The most faults that an otherwise minimal run may have.
+    pub(super) max_faults: usize,
+    /// The operations of the original run. A cluster with fewer faults completes more, but no result may have more.
+    pub(super) max_operations: usize,
+    pub(super) other: Option<OtherFailure>,
+    /// The latest run with the fewest faults. Removing one fault may delay the failure, so a later run can have more.
+    mildest: Option<ShrinkResult>,
+}
+
+impl<'a> Shrinker<'a> {
+    pub(super) fn new(
+        candidates: &'a mut dyn Candidates,
+        progress: &'a mut dyn FnMut(&RunSize),
+    ) -> Result<Shrinker<'a>, CommandError> {
+        let overrides = candidates.subject().overrides.clone();
+        let (outcome, decisions) = candidates.record(&overrides)?;
+        let mut search = Shrinker {
+            max_faults: RunSize::of(&decisions).faults(),
+            max_operations: RunSize::of(&decisions).operations,
+            other: None,
+            candidates,
+            progress,
+            overrides,
+            decisions,
+            outcome,
+            all_overridden: false,
+            minimal: Minimality::Nothing,
+            mildest: None,
+        };
+        search.remember();
+        Ok(search)
+    }
+
+    pub(super) fn finish(mut self, before: RunSize) -> Result<ShrinkResult, CommandError> {
+        let made = keys(&self.decisions);
+        self.overrides.points.retain(|stream, points| {
+            points.retain(|index, _| made.contains(&(stream.as_str(), *index)));
+            !points.is_empty()
+        });
+        self.refresh()?;
+        let last = self.result();
+        // A run with minimal operations is easier to read than one with fewer faults.
+        let is_acceptable = last.minimal >= Minimality::Operations
+            && last.after.faults() <= self.max_faults
+            && last.after.operations <= self.max_operations;
+        let best = ShrinkResult {
+            before,
+            runs: last.runs,
+            ..if is_acceptable { last } else { self.mildest.unwrap_or(last) }
+        };
+        let other = self.other.filter(|other| other.size.is_much_smaller_than(&best.after));
+        Ok(ShrinkResult { other, ..best })
+    }
+
+    fn result(&mut self) -> ShrinkResult {
+        let until_ns = self.candidates.subject().until_ns;
+        ShrinkResult {
+            finding: SavedRun { until_ns, ..SavedRun::new(self.outcome.clone(), self.overrides.clone()) },
+            before: RunSize::default(),
+            after: RunSize::of(&self.decisions),
+            runs: self.candidates.runs(),
+            minimal: self.minimal,
+            ended_by: None,
+            baseline: Reproduction::default(),
+            other: None,
+        }
+    }
+
+    fn remember(&mut self) {
+        let current = self.result();
+        (self.progress)(&current.after);
+        if self.mildest.as_ref().is_none_or(|mildest| current.after.faults() <= mildest.after.faults())
+            && current.after.operations <= self.max_operations
+        {
+            self.mildest = Some(current);
+        }
+    }
+
+    /// Runs the current overrides again and records the decisions.
+    pub(super) fn refresh(&mut self) -> PassResult {
+        (self.outcome, self.decisions) = self.candidates.record(&self.overrides)?;
+        self.remember();
+        Ok(())
+    }
+
+    /// Notes what the passes so far have shown, unless the budget has ended them.
+    pub(super) fn reach(&mut self, minimal: Minimality) -> PassResult {
+        if !self.candidates.is_exhausted() {
+            self.minimal = self.minimal.max(minimal);
+            self.remember();
+        }
+        Ok(())
+    }
+
+    /// Returns the decisions of the current run that are wanted and not calm.
+    pub(super) fn select(&self, is_wanted: impl Fn(&Decision) -> bool) -> Vec<Decision> {
+        self.decisions
+            .iter()
+            .filter(|decision| decision.value != decision.calm && is_wanted(decision))
+            .cloned()
+            .collect()
+    }
+
+    /// Replaces the redraws of a run by an override for every decision. A
+    /// [`Redraw`](stormglass_sim::chance::Redraw) takes place after a number of decisions and drops the
+    /// overrides after it, so a run with one cannot be reduced decision by decision.
+    ///
+    /// Returns whether the run has no redraws afterwards.
+    pub(super) fn replace_redraws(&mut self) -> Result<bool, CommandError> {
+        if self.overrides.redraws.is_empty() {
+            return Ok(true);
+        }
+        let overrides = keep_only(&Overrides::default(), &self.decisions, &self.select(|_| true));
+        self.all_overridden |= self.adopt(overrides)?;
+        Ok(self.overrides.redraws.is_empty())
+    }
+
+    /// Continues with these overrides if they have the failure, and returns whether they do.
+    pub(super) fn adopt(&mut self, overrides: Overrides) -> Result<bool, CommandError> {
+        if overrides == self.overrides || self.candidates.first(1, &|_| overrides.clone())?.is_none() {
+            return Ok(false);
+        }
+        self.overrides = overrides;
+        self.refresh().map(|()| true)
+    }
+
+    /// Keeps later candidates from getting further operations or new kinds of faults. The run stays the same.
+    pub(super) fn forbid_growth(&mut self) -> PassResult {
+        if self.candidates.is_exhausted() || !self.overrides.redraws.is_empty() {
+            return Ok(());
+        }
+        for stream in FaultName::all().map(|fault| RandomStream::Happens(fault).to_string()) {
+            if self.decisions.iter().all(|decision| decision.stream != stream) {
+                self.overrides.calm(stream);
+            }
+        }
+        let operations = self.select(is_operation);
+        self.overrides = keep_only(&self.overrides, &operations, &operations);
+        Ok(())
+    }
+
+    /// Cuts a long run off soon after its history has become wrong. Other violations end the run by themselves.
+    pub(super) fn cut_after_violation(&mut self) -> PassResult {
+        let end = self.outcome.at_ns;
+        let mut unknown = 0..end;
+        while self.outcome.violation().is_some_and(Violation::is_of_history)
+            && unknown.end - unknown.start > (4 * AFTERMATH).max(end / PARTS)
+        {
+            let middle = unknown.start.midpoint(unknown.end);
+            match self.candidates.end_at(&self.overrides, middle)? {
+                true => unknown.end = middle,
+                false => unknown.start = middle,
+            }
+        }
+        if unknown.end == end {
+            return Ok(());
+        }
+        self.candidates.end_at(&self.overrides, unknown.end + AFTERMATH)?;
+        self.refresh()
+    }
+
+    /// Cuts the run off as early as possible, which helps if the violation is found in the history after the run. A
+    /// contradiction in the history remains one if the run continues, so a binary search is correct.
+    pub(super) fn end_earlier(&mut self) -> PassResult {
+        let (mut passes, mut fails, mut step) = (0, PARTS, PARTS - 1);
+        // The time of a run that ended its process is unknown.
+        while fails - passes > 1 && self.outcome.at_ns > 0 {
+            match self.candidates.end_at(&self.overrides, self.outcome.at_ns / PARTS * step)? {
+                true => fails = step,
+                false => passes = step,
+            }
+            step = u64::midpoint(passes, fails);
+        }
+        if fails < PARTS { self.refresh() } else { Ok(()) }
+    }
+
+    /// Keeps a storm without episodes from getting some, as it would once its own kinds of faults are removed.
+    pub(super) fn keep_periodic_faults(&mut self) -> PassResult {
+        if self.decisions.iter().any(|decision| decision.stream == EPISODES.to_string()) {
+            return Ok(());
+        }
+        self.calm_together(|decision| decision.stream == STYLE.to_string())
+    }
+
+    /// Tries once to calm all streams that have such a decision.
+    pub(super) fn calm_together(&mut self, is_wanted: impl Fn(&Decision) -> bool) -> PassResult {
+        self.adopt(keep_only(&self.overrides, &self.select(is_wanted), &[])).map(drop)
+    }
+
+    pub(super) fn calm_all_streams(&mut self) -> PassResult {
+        RunPart::ALL.into_iter().try_for_each(|part| self.calm_streams(part))
+    }
+
+    /// Calms whole streams of a part, as many as possible.
+    fn calm_streams(&mut self, part: RunPart) -> PassResult {
+        let (base, has_scripts) = (&self.overrides, !self.candidates.subject().rules.scripts.is_empty());
+        let has_effect = |stream: &str| match stream.into() {
+            RandomStream::Kind(_) | RandomStream::Weather(_) if has_scripts => false,
+            _ => !base.calms(stream) || base.points.contains_key(stream),
+        };
+        let used: BTreeSet<&str> = self.decisions.iter().map(|decision| decision.stream.as_str()).collect();
+        let streams: Vec<_> =
+            used.into_iter().filter(|stream| RunPart::of(stream) == part && has_effect(stream)).collect();
+        if streams.is_empty() || self.candidates.is_exhausted() {
+            return Ok(());
+        }
+        let keeping =
+            |kept: Vec<&str>| calming(base, streams.iter().copied().filter(|stream| !kept.contains(stream)));
+        let mut first =
+            |count, kept: &dyn Fn(usize) -> _| self.candidates.first(count, &|nth| keeping(kept(nth)));
+        self.overrides = keeping(ddmin::ddmin(streams.clone(), &mut first, &mut ddmin::all_present)?);
+        self.refresh()
+    }
+
+    /// Calms single decisions of some parts, as many as possible.
+    pub(super) fn calm_points(&mut self, is_wanted: fn(RunPart) -> bool) -> PassResult {
+        let all = self.all_overridden;
+        for part in
+            RunPart::ALL.into_iter().filter(|part| is_wanted(*part) && (all || part.has_single_decisions()))
+        {
+            let belongs = |decision: &Decision| {
+                RunPart::of(&decision.stream) == part && (all || is_independent(decision))
+            };
+            let keeps_delays =
+                self.candidates.keeps_many_delays() && RunSize::of(&self.select(belongs)).has_many_delays();
+            self.remove(|decision| belongs(decision) && !(keeps_delays && is_delay(decision)), 1)?;
+        }
+        Ok(())
+    }
+
+    /// Calms as many of these decisions as possible. Without a fault a real program takes another path, in which the
+    /// failure recurs only by chance. So further `attempts` at a removal also change some delays: *continuations*.
+    pub(super) fn remove(&mut self, is_wanted: impl Fn(&Decision) -> bool, attempts: usize) -> PassResult {
+        let all = self.select(&is_wanted);
+        if all.is_empty() || self.candidates.is_exhausted() {
+            return Ok(());
+        }
+        let streams: BTreeSet<&str> = all.iter().map(|decision| &*decision.stream).collect();
+        let neighbours = self.select(|decision| !is_wanted(decision) && streams.contains(&*decision.stream));
+        let timing = self.select(|decision| decision.cause >= all[0].cause && is_delay(decision));
+        let keeping =
+            |base: &Overrides, kept: &[Decision]| keep_only(base, &all, &[kept, &neighbours].concat());
+        // Even if every decision is necessary, the overrides then list what the run consists of.
+        let best = RefCell::new(keeping(&self.overrides, &all));
+        let (candidates, mut round) = (RefCell::new(&mut *self.candidates), 0);
+        let mut first = |count: usize, kept: &dyn Fn(usize) -> Vec<Decision>| {
+            round += 1;
+            // A failure that needs no fault at all is rarely missed.
+            let attempts = if timing.is_empty() || kept(0).is_empty() { 1 } else { attempts };
+            let candidate = |nth: usize| {
+                let mut overrides = keeping(&best.borrow(), &kept(nth % count));
+                if let attempt @ 1.. = nth / count {
+                    for changed in
+                        timing.iter().cycle().skip((round * attempts + attempt) * CHANGED).take(CHANGED)
+                    {
+                        overrides.set(changed.stream.clone(), changed.index, changed.calm);
+                    }
+                }
+                overrides
+            };
+            let found = candidates.borrow_mut().first(count * attempts, &candidate)?;
+            found.map(|nth| best.replace(candidate(nth)));
+            Ok::<_, CommandError>(found.map(|nth| nth % count))
+        };
+        let mut present = |kept: &[Decision]| {
+            let (_, decisions) = candidates.borrow_mut().record(&best.borrow())?;
+            let made = keys(&decisions);
+            Ok(kept.iter().map(|one| made.contains(&(one.stream.as_str(), one.index))).collect())
+        };
+        let kept = ddmin::ddmin(all.clone(), &mut first, &mut present)?;
+        self.overrides = keeping(&best.borrow(), &kept);
+        if kept.len() < all.len() { self.refresh() } else { Ok(()) }
+    }
+}
+
+/// Returns overrides under which these streams are calm.
+fn calming<'a>(base: &Overrides, streams: impl Iterator<Item = &'a str>) -> Overrides {
+    let mut overrides = base.clone();
+    for stream in streams.into_iter().collect::<BTreeSet<_>>() {
+        overrides.points.remove(stream);
+        overrides.calm(stream);
+    }
+    overrides
+}
+
+/// Returns overrides under which the streams of `all` are calm, except for the decisions that are `kept`.
+pub(super) fn keep_only(base: &Overrides, all: &[Decision], kept: &[Decision]) -> Overrides {
+    let mut overrides = calming(base, all.iter().map(|decision| &*decision.stream));
+    for decision in kept {
+        overrides.set(decision.stream.clone(), decision.index, decision.value);
+    }
+    overrides
+}
+
+/// Returns the stream and index of each decision, by which overrides name it.
+fn keys(decisions: &[Decision]) -> BTreeSet<(&str, u64)> {
+    decisions.iter().map(|decision| (decision.stream.as_str(), decision.index)).collect()
+}

@@ -1,0 +1,45 @@
+//! The pass of the shrinker that removes the thread stalls of executables which a failure does not need. Used by
+//! `passes.rs` and `shorter_run.rs`.
+//!
+//! Each place in a program has its own stream. Without one stall a run reaches other places, which would draw new ones. So
+//! all of these streams are calmed at once, and a candidate lists its stalls.
+
+use stormglass_checker::Sort;
+use stormglass_sim::chance::{Decision, Overrides};
+
+use super::part::{RunPart, is_switch};
+use super::search::keep_only;
+use super::{Shrinker, ddmin};
+use crate::support::error::CommandError;
+
+impl Shrinker<'_> {
+    pub(super) fn remove_stalls(&mut self) -> Result<(), CommandError> {
+        // Only executables draw a speed. A linked process has one stream for all its preemptions.
+        let has_executables = self.decisions.iter().any(|decision| decision.stream.starts_with("speed/"));
+        let mut stalls = self.select(is_switch);
+        if !has_executables || stalls.is_empty() || !self.overrides.redraws.is_empty() {
+            return Ok(());
+        }
+        let mut base = self.overrides.clone();
+        base.points.retain(|stream, _| !stream.starts_with("switches/"));
+        base.calm(Overrides::SWITCHES);
+        // A calm schedule does not change with each stall that is removed.
+        let steady = keep_only(
+            &base,
+            &self.select(|decision| RunPart::of(&decision.stream) == RunPart::Schedule),
+            &[],
+        );
+        let bases = [steady, base];
+        let Some(found) = self.candidates.first(2, &|nth| keep_only(&bases[nth], &[], &stalls))? else {
+            return Ok(());
+        };
+        // The shortest are removed first.
+        stalls.order_by_key(|stall| stall.value);
+        let mut first = |count, kept: &dyn Fn(usize) -> Vec<Decision>| {
+            self.candidates.first(count, &|nth| keep_only(&bases[found], &[], &kept(nth)))
+        };
+        let kept = ddmin::ddmin(stalls, &mut first, &mut ddmin::all_present)?;
+        self.overrides = keep_only(&bases[found], &[], &kept);
+        self.refresh()
+    }
+}

@@ -1,0 +1,317 @@
+//! Derives candidates from a failing run: a shorter storm, some of its faults at earlier times, fewer operations. Used
+//! by `diagnosis/shrink/storm/mod.rs`.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::Duration;
+
+use stormglass_sim::chance::Decision;
+
+use crate::campaign::{RunRequest, SimilarRuns};
+use crate::diagnosis::shrink::candidates::{RecordedRun, ShrinkGoal};
+use crate::diagnosis::shrink::part::{RunPart, RunSize, is_fault, is_operation};
+use crate::diagnosis::shrink::search::keep_only;
+use crate::faults::shorten::{MaxIntervals, bridge, close_gaps, widen};
+use crate::faults::{AppliedFault, Script};
+use crate::support::rng::SmallRng;
+use crate::support::streams::{RandomStream, WORKLOAD_PHASES};
+
+/// The most faults that a variation picks. The last ones usually do the damage, and a few before them prepare it.
+const WINDOW: usize = 8;
+
+/// A failing run whose request has the scripts of its storms. Only the last storm is varied.
+pub(super) struct FailingStorm {
+    pub(super) record: RecordedRun,
+    pub(super) size: RunSize,
+    similar: SimilarRuns,
+    script: Script,
+    /// The faults of whole nodes and links that took effect in this storm.
+    steps: Vec<AppliedFault>,
+}
+
+/// The order of runs, the smallest first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct StormSize {
+    faults: usize,
+    operations: usize,
+}
+
+impl FailingStorm {
+    /// Returns `None` if the run had no storm with a strategy.
+    pub(super) fn new(mut record: RecordedRun) -> Option<Self> {
+        let RecordedRun { request, outcome, decisions } = &mut record;
+        let storm = outcome.scripts.len().checked_sub(1)?;
+        // Scripts that the request already has must stay, because its overrides count their steps.
+        if request.rules.steps.is_some() || request.rules.scripts.len() <= storm {
+            *request = request.clone().with_scripts(&outcome.scripts);
+        }
+        request.rules.scripts.truncate(storm + 1);
+        Some(Self {
+            size: RunSize::of(decisions),
+            similar: SimilarRuns::new(request.clone(), decisions, Vec::new()),
+            script: request.rules.scripts.last()?.clone(),
+            steps: outcome.steps.iter().filter(|fault| fault.storm == storm).cloned().collect(),
+            record,
+        })
+    }
+
+    pub(super) fn has(&self, goal: &ShrinkGoal) -> bool {
+        goal.matches_within(&self.record.outcome, self.record.request.max_events)
+    }
+
+    pub(super) fn rank(&self) -> StormSize {
+        StormSize { faults: self.size.faults(), operations: self.size.operations }
+    }
+
+    /// Returns the length of the storm, or of the run if that ended sooner.
+    pub(super) fn length(&self) -> Duration {
+        self.script.lasts.min(self.record.outcome.at())
+    }
+
+    pub(super) fn ending_at(&self, time: Duration) -> RunRequest {
+        edited(self.record.request.clone(), |script| script.end_at(time))
+    }
+
+    pub(super) fn without_background(&self) -> RunRequest {
+        edited(self.record.request.clone(), |script| script.retain_background(|| false))
+    }
+
+    /// The seed 0 stands for the run's own. Healthy servers are the most costly to run, so other seeds get less time.
+    pub(super) fn without_faults(&self, seed: usize) -> RunRequest {
+        edited(self.with_steps(Vec::new(), seed), |script| {
+            script.retain_background(|| false);
+            script.final_restart = None;
+            script.end_at(if seed == 0 { self.length() } else { self.length() / 2 });
+        })
+    }
+
+    pub(super) fn at_fixed_times(&self, seed: usize) -> RunRequest {
+        let mut request = self.with_steps(self.steps.clone(), seed);
+        for fault in request.rules.steps.iter_mut().flatten() {
+            fault.forget_progress();
+        }
+        request
+    }
+
+    pub(super) fn with_fewer_faults(&self, rng: &mut SmallRng) -> RunRequest {
+        match rng.below(100) {
+            0..25 => self.moved_forward(self.window(rng), rng),
+            25..60 => self.moved_forward(self.related(rng), rng),
+            60..80 => self.moved_forward(self.thinned(rng), rng),
+            // A run that depends on many small faults is hard to vary, and a frequent bug has simpler ones.
+            80..90 if self.size.faults() > self.steps.len() + WINDOW => {
+                self.similar.plain(below(rng, u32::MAX as usize))
+            }
+            80..85 => self.ending_sooner(rng),
+            // The run stays the same up to the first removed fault, so a lucky beginning is kept.
+            _ => self.without(is_fault, |count| {
+                let start = count.saturating_sub(1 + below(rng, count.min(WINDOW)));
+                start..count.min(start + 1 + below(rng, count.div_ceil(4).min(3)))
+            }),
+        }
+    }
+
+    pub(super) fn with_fewer_operations(&self, rng: &mut SmallRng) -> RunRequest {
+        match rng.below(100) {
+            0..10 => self.ending_sooner(rng),
+            10..50 => self.with_lighter_load(rng),
+            _ => self.without(is_operation, |count| {
+                let length = (count * (1 + below(rng, 5))).div_ceil(8);
+                let starts = [0, below(rng, count - length), count - length, count - length];
+                let start = rng.pick(&starts).unwrap_or(0);
+                start..start + length
+            }),
+        }
+    }
+
+    fn ending_sooner(&self, rng: &mut SmallRng) -> RunRequest {
+        self.ending_at(self.length() / 10 * (5 + rng.below(5) as u32))
+    }
+
+    /// Calms some consecutive decisions of a kind. `choose` gets their number.
+    fn without(
+        &self,
+        is_of_kind: fn(&Decision) -> bool,
+        choose: impl FnOnce(usize) -> Range<usize>,
+    ) -> RunRequest {
+        let RecordedRun { request, decisions, .. } = &self.record;
+        let taken = decisions.iter().filter(|decision| decision.value != decision.calm);
+        let mut kept: Vec<_> = taken.clone().filter(|decision| is_of_kind(decision)).cloned().collect();
+        let all = kept.clone();
+        kept.drain(choose(all.len()));
+        let streams: BTreeSet<_> = all.iter().map(|decision| &decision.stream).collect();
+        kept.extend(
+            taken.filter(|decision| streams.contains(&decision.stream) && !is_of_kind(decision)).cloned(),
+        );
+        RunRequest { overrides: keep_only(&request.overrides, &all, &kept), ..request.clone() }
+    }
+
+    fn with_lighter_load(&self, rng: &mut SmallRng) -> RunRequest {
+        let mut request = self.moved_forward(self.steps.clone(), rng);
+        let clients = RandomStream::Clients.to_string();
+        for client in
+            self.record.decisions.iter().filter(|decision| decision.stream == clients && rng.percent(50))
+        {
+            request.overrides.set(client.stream.clone(), client.index, client.calm);
+        }
+        if rng.percent(50) {
+            request.overrides.points.remove(WORKLOAD_PHASES);
+            request.overrides.calm(WORKLOAD_PHASES);
+        }
+        if rng.percent(70) {
+            for fault in request.rules.steps.iter_mut().flatten() {
+                fault.forget_progress();
+            }
+        }
+        edited(request, |script| script.final_restart = self.script.final_restart)
+    }
+
+    /// Returns whether the run has faults other than its steps and its final restart.
+    fn has_background_faults(&self) -> bool {
+        self.size.faults() > self.steps.len() + usize::from(self.script.final_restart.is_some())
+    }
+
+    /// Draws how many steps a variation keeps, so that it has fewer faults.
+    fn draw_count(&self, rng: &mut SmallRng) -> usize {
+        let most = self.steps.len().saturating_sub(usize::from(!self.has_background_faults()));
+        let most = most.min(self.size.faults().saturating_sub(1)).min(WINDOW);
+        most.min(1 + below(rng, most).max(below(rng, most.min(4))))
+    }
+
+    /// Picks consecutive steps, mostly the last ones.
+    fn window(&self, rng: &mut SmallRng) -> Vec<AppliedFault> {
+        let count = self.draw_count(rng);
+        let latest = self.steps.len() - count;
+        let start = if rng.percent(60) { latest } else { below(rng, latest + 1) };
+        self.steps[start..start + count].to_vec()
+    }
+
+    /// Picks one of the last steps, and preferably steps that are near it, last long, or strike the same server.
+    fn related(&self, rng: &mut SmallRng) -> Vec<AppliedFault> {
+        let count = self.draw_count(rng);
+        if count == 0 {
+            return Vec::new();
+        }
+        let common_server = rng.skewed(self.steps.len());
+        let mut lots = Vec::new();
+        for (index, step) in self.steps.iter().enumerate() {
+            let reasons = [
+                step.targets.iter().any(|target| self.steps[common_server].targets.contains(target)),
+                step.end.saturating_sub(step.at) > self.beat() / 2,
+                step.is_triggered(),
+                step.end >= self.steps[common_server].at,
+                index.abs_diff(common_server) < WINDOW,
+            ];
+            lots.extend(std::iter::repeat_n(
+                index,
+                reasons.map(|applies| if applies { 3 } else { 1 }).iter().product(),
+            ));
+        }
+        let mut chosen = BTreeSet::from([common_server]);
+        while chosen.len() < count {
+            chosen.extend(rng.pick(&lots));
+        }
+        chosen.into_iter().map(|index| self.steps[index].clone()).collect()
+    }
+
+    /// Leaves out all steps of one kind, or up to a third of all.
+    fn thinned(&self, rng: &mut SmallRng) -> Vec<AppliedFault> {
+        let mut steps = self.steps.clone();
+        if steps.len() > WINDOW / 2 && rng.percent(30) {
+            let kind = steps[below(rng, steps.len())].kind;
+            steps.retain(|fault| fault.kind != kind);
+            return steps;
+        }
+        let least = usize::from(!self.has_background_faults());
+        for _ in 0..steps.len().min(least + below(rng, steps.len() / 3 + 1)) {
+            steps.remove(below(rng, steps.len()));
+        }
+        steps
+    }
+
+    /// Returns the request of the times in variations. A story with slower servers has a longer storm.
+    fn beat(&self) -> Duration {
+        self.script.planned_length() / 10
+    }
+
+    /// Returns a run whose storm ends with these steps. Mostly it begins with them too, and has no other faults.
+    fn moved_forward(&self, mut steps: Vec<AppliedFault>, rng: &mut SmallRng) -> RunRequest {
+        let beat = self.beat();
+        let is_bridged = steps.len() < self.steps.len() && rng.percent(35) && bridge(&mut steps, beat);
+        let stretch = if !is_bridged && rng.percent(20) { 2 } else { 1 };
+        let mut draw = |percents: &[u32]| beat / 100 * rng.pick(percents).unwrap_or(100);
+        let gaps = MaxIntervals {
+            stretch,
+            before_first: draw(&[25, 50, 50, 100, 300]),
+            between_faults: draw(&[50, 100, 200]),
+            during_faults: draw(if is_bridged { &[500, 1000] } else { &[100, 200, 1000, 1000] }),
+            extra_timeout: draw(&[0, 50, 100]),
+        };
+        let tail = draw(&[30, 80]);
+        // Some failures need what servers only do after a while, such as taking a snapshot.
+        let is_similar = self.steps.len() <= WINDOW || 2 * steps.len() > self.steps.len();
+        let keeps_times = rng.percent(if is_similar { 25 } else { 10 });
+        if !keeps_times {
+            close_gaps(&mut steps, gaps);
+        }
+        if rng.percent(25) {
+            widen(&mut steps, beat / 3);
+        }
+        let end = steps.iter().map(|fault| fault.end).max().unwrap_or(self.length() / 2) + tail;
+        // A restart at the end can stand in for the crashes that only showed what was wrong on a disk.
+        let may_restart = self.record.request.rules.strategy.final_restart > 0
+            && self.steps.iter().any(|fault| fault.kind.restarts());
+        let has_room_for_restart = steps.len() + 1 < self.size.faults();
+        let keeps_rates = self.has_background_faults() && rng.percent(self.percent_with_rates());
+        let seed = if rng.percent(40) { 0 } else { below(rng, u32::MAX as usize) };
+        edited(self.with_steps(steps, seed), |script| {
+            script.end_at(end);
+            script.retain_background(|| keeps_rates && rng.percent(70));
+            let drawn = (may_restart && rng.percent(50)).then_some(0);
+            script.final_restart = if has_room_for_restart { script.final_restart.or(drawn) } else { None };
+        })
+    }
+
+    /// Returns how many of a hundred variations keep some rates. If few faults remain, each is likely to be necessary.
+    fn percent_with_rates(&self) -> u64 {
+        if self.steps.is_empty() {
+            100
+        } else if self.size.faults() <= WINDOW {
+            50
+        } else {
+            25
+        }
+    }
+
+    /// Returns a run with the same settings, clients and operations. The seed 0 stands for the run's own.
+    fn with_steps(&self, steps: Vec<AppliedFault>, seed: usize) -> RunRequest {
+        let RecordedRun { request: own, outcome, .. } = &self.record;
+        let mut request = self.similar.with_other_seed(seed);
+        if seed == 0 {
+            request.seed = own.seed;
+        }
+        let is_of_story = |stream: &String| RunPart::of(stream) == RunPart::Story;
+        request
+            .overrides
+            .calm_streams
+            .extend(own.overrides.calm_streams.iter().filter(|stream| is_of_story(stream)).cloned());
+        request
+            .overrides
+            .points
+            .extend(own.overrides.points.clone().into_iter().filter(|(stream, _)| is_of_story(stream)));
+        let earlier = outcome.steps.iter().filter(|fault| fault.storm + 1 < outcome.scripts.len());
+        request.with_steps(earlier.cloned().chain(steps).collect())
+    }
+}
+
+/// Changes the script of the last storm.
+fn edited(mut request: RunRequest, edit: impl FnOnce(&mut Script)) -> RunRequest {
+    if let Some(script) = request.rules.scripts.last_mut() {
+        edit(script);
+    }
+    request
+}
+
+fn below(rng: &mut SmallRng, limit: usize) -> usize {
+    rng.below(limit as u64) as usize
+}

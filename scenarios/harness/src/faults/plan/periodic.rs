@@ -1,0 +1,108 @@
+//! Plans faults of which each kind recurs independently, at its own rate. Used by `faults/plan/mod.rs`.
+
+use std::time::Duration;
+
+use stormglass_sim::chance::{Ratio, Stream};
+use stormglass_sim::time::ClockFault;
+
+use crate::faults::planner::{Planner, StormView};
+use crate::faults::step::{Fault, FaultOrigin, FaultTargets, PlanStep};
+use crate::support::streams::RandomStream;
+use crate::weather::{ClockFaults, FaultPlan, Kind, PartitionShape, PeriodicFault, Setting, about};
+
+struct PeriodicPlanner {
+    periodic: PeriodicFault,
+    shapes: Vec<PartitionShape>,
+    clocks: Option<ClockFaults>,
+    is_due: bool,
+}
+
+pub(super) fn of(plan: &FaultPlan) -> impl Iterator<Item = Box<dyn Planner>> {
+    let periodic_faults =
+        plan.periodic_faults.iter().copied().chain(plan.clocks.map(|clocks| clocks.periodic));
+    periodic_faults.map(|periodic| {
+        Box::new(PeriodicPlanner {
+            periodic,
+            shapes: plan.shapes.clone(),
+            clocks: plan.clocks,
+            is_due: false,
+        }) as _
+    })
+}
+
+impl Planner for PeriodicPlanner {
+    fn next(&mut self, view: &StormView<'_>) -> Option<Vec<PlanStep>> {
+        if view.left.is_zero() {
+            return None;
+        }
+        let stream = RandomStream::Timing(self.periodic.kind.name()).open(view.world);
+        self.is_due = !self.is_due;
+        if self.is_due {
+            return Some(vec![PlanStep::Sleep(about(stream, self.periodic.every))]);
+        }
+        Some(match self.draw(view, stream) {
+            None => Vec::new(),
+            Some(fault)
+                if fault.setting.is_some_and(|setting| setting != Setting::Clock(ClockFault::Freeze)) =>
+            {
+                vec![PlanStep::Begin(fault)]
+            }
+            Some(fault) => {
+                let lasts = about(stream, self.periodic.lasts);
+                vec![
+                    PlanStep::Begin(Fault { lasts, label: Some(0), ..fault }),
+                    PlanStep::Sleep(lasts),
+                    PlanStep::End(0),
+                ]
+            }
+        })
+    }
+
+    fn is_periodic(&self) -> bool {
+        true
+    }
+}
+
+impl PeriodicPlanner {
+    fn draw(&self, view: &StormView<'_>, stream: Stream) -> Option<Fault> {
+        let (world, kind, mut nodes) = (view.world, self.periodic.kind, view.topology.nodes());
+        let fault_of = |node| Fault {
+            origin: FaultOrigin::Periodic,
+            ..Fault::new(kind, FaultTargets::at(world, &[node]), Duration::ZERO, 0)
+        };
+        match kind {
+            Kind::Partitions => {
+                let shape = stream.pick(&self.shapes).copied().unwrap_or_default();
+                stream.shuffle(&mut nodes);
+                // The first node is the bridge, and the target is at one of its ends.
+                let target = *nodes.get(usize::from(shape == PartitionShape::Bridge && nodes.len() > 2))?;
+                let mut fault = Fault { shape, ..fault_of(target) };
+                fault.targets.others = FaultTargets::at(world, &nodes).nodes;
+                fault.random = if shape == PartitionShape::OneWay { stream.below(2) << 63 } else { 0 };
+                Some(fault)
+            }
+            Kind::Clocks => {
+                let fault = fault_of(*stream.pick(&nodes)?);
+                Some(Fault { setting: Some(Setting::Clock(draw_clock_fault(self.clocks?, stream))), ..fault })
+            }
+            _ => {
+                nodes.retain(|node| view.topology.servers.contains(node) && world.is_up(*node));
+                let server = *stream.pick(&nodes)?;
+                view.has_room.then(|| fault_of(server))
+            }
+        }
+    }
+}
+
+fn draw_clock_fault(clocks: ClockFaults, stream: Stream) -> ClockFault {
+    let signed = |max: i64| {
+        let size = stream.below(max.unsigned_abs().max(1)) as i64;
+        if stream.below(2) == 0 { size } else { -size }
+    };
+    match stream.below(3) {
+        0 => ClockFault::Step(signed(clocks.jump)),
+        1 => ClockFault::Drift(signed(clocks.drift)),
+        _ if clocks.freezes && stream.chance(Ratio::percent(50)) => ClockFault::Freeze,
+        _ => ClockFault::Offset(signed(clocks.jump)),
+    }
+}

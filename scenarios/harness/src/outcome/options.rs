@@ -1,0 +1,70 @@
+//! The options that decide a run together with its seed and its overrides, such as the fault strategy. Findings store
+//! them. Used by `campaign/`, `outcome/`, `run/` and `story/`.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Failure, SettingRules, is_default};
+use crate::faults::plan::repeat::TimeStretch;
+use crate::faults::{AppliedFault, Script, StrategyMix};
+use crate::support::versions::{FINDING_FORMAT, FormatSwitches};
+
+/// The switches of a run. Shrinking and verification keep them.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RunOptions {
+    /// The format of the findings whose behaviour the run has.
+    pub(crate) format: u32,
+    /// Whether all programs get the ext4 model, whatever the story says.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) forces_ext4: bool,
+    /// The ids of the known failures. The run continues after one if the system can.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) known: BTreeSet<String>,
+    /// The fault strategies from which the seed chooses.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) strategy: StrategyMix,
+    /// The values of settings that do not come from the seed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) settings: SettingRules,
+    /// The scripts that replace the planners of the first storms.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) scripts: Vec<Script>,
+    /// The faults of another run that replace those of the strategy or of the scripts. Rates and periodic faults stay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) steps: Option<Vec<AppliedFault>>,
+    /// How these faults are moved in time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) stretch: Option<TimeStretch>,
+}
+
+impl Default for RunOptions {
+    fn default() -> Self {
+        Self {
+            format: FINDING_FORMAT,
+            forces_ext4: false,
+            known: BTreeSet::new(),
+            strategy: StrategyMix::default(),
+            settings: SettingRules::default(),
+            scripts: Vec::new(),
+            steps: None,
+            stretch: None,
+        }
+    }
+}
+
+impl RunOptions {
+    pub(crate) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    pub(crate) fn knows(&self, failure: &Failure) -> bool {
+        !self.known.is_empty() && failure.listable_ids().any(|id| self.known.contains(&id))
+    }
+
+    /// Returns the behaviour that follows from the format.
+    pub fn switches(&self) -> FormatSwitches {
+        FormatSwitches::of(self.format)
+    }
+}

@@ -1,0 +1,239 @@
+//! Records what a story expects of a process, and how each execution of that process ended. Used by `outcome/`,
+//! `story/` and the front ends.
+
+use std::time::Duration;
+
+use stormglass_sim::NodeId;
+use stormglass_sim::process::Exit;
+
+use crate::outcome::{ErrorOrigin, Symptoms};
+
+/// What a story expects of a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expectation {
+    /// The process must be running after recovery, and must not exit by itself.
+    Server,
+    /// The process must never exit, not even with code 0 at the end of the run.
+    Resident,
+    /// The process has not passed its readiness test yet. Once it passes, it counts as a server.
+    Starting,
+    /// The process is a service without a readiness test: probably a server, but perhaps a job.
+    Service,
+    /// The story does not say whether the process is a server or a job.
+    Unknown,
+    /// The process is rerun until it exits with 0. If it keeps running, it counts as a server.
+    Companion,
+    /// The process must finish with exit code 0.
+    Job,
+    /// The process must finish with exit code 0 before the story can continue.
+    Prerequisite,
+    /// The process may run until its node goes down or the run ends.
+    Workload,
+}
+
+/// The purpose of a process in its story. Messages use this to describe the process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProcessKind {
+    /// The main program of a node.
+    Node,
+    /// The command that prepares a node.
+    Setup,
+    /// A node's `started` command, which runs alongside its main program.
+    Started,
+    /// A client.
+    Client,
+    /// The program that is run by `stormglass exec`.
+    Command,
+}
+
+/// An injected fault that affected a node, and so may explain why its process exited.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PriorFault {
+    /// A fault has destroyed data that the node had synced.
+    Damage,
+    /// An injected fault made a disk operation fail since the process last started.
+    DiskError,
+    /// One of the story's commands ran, which may have removed the node from its cluster.
+    Command,
+    /// The node was being removed from its cluster.
+    Removal,
+}
+
+/// How one execution of a process ended.
+#[derive(Clone, Debug)]
+pub struct ProcessEnd {
+    /// The exit status.
+    pub exit: Exit,
+    /// The signal that a graceful restart sent to stop the process.
+    pub stop_signal: Option<i32>,
+    /// Whether a supervisor restarts the process after this exit.
+    pub is_supervised: bool,
+    /// Whether the process ended with an error that the story does not accept even under a supervisor.
+    pub is_programming_error: bool,
+    /// The last output lines of the process, each preceded by a newline.
+    pub output: String,
+    /// The failed tests, error message and stack, which tell apart exits with the same status.
+    pub symptoms: Symptoms,
+}
+
+impl ProcessEnd {
+    /// Creates the record of an exit that was not requested and that no supervisor handles.
+    pub fn new(exit: Exit, output: String) -> Self {
+        Self {
+            exit,
+            stop_signal: None,
+            is_supervised: false,
+            is_programming_error: false,
+            output,
+            symptoms: Symptoms::default(),
+        }
+    }
+
+    /// Returns whether the simulator caused this exit: a fault killed the process, or the process
+    /// shut down cleanly on a stop signal.
+    pub fn is_injected(&self) -> bool {
+        // Shells and the JVM report a signal as 128 plus its number.
+        let is_proper =
+            |signal| [Exit::Code(0), Exit::Code(128 + signal), Exit::Signal(signal)].contains(&self.exit);
+        self.exit == Exit::Stopped || self.stop_signal.is_some_and(is_proper)
+    }
+}
+
+/// The unsuccessful end of a process that a story's program has started, directly or not.
+#[derive(Clone, Debug)]
+pub struct ChildExit {
+    /// The name of the process.
+    pub name: String,
+    /// Its exit status.
+    pub exit: Exit,
+    /// Its error message and stack, as far as they are known.
+    pub origin: ErrorOrigin,
+}
+
+/// A [`ChildExit`], and the circumstances of its end.
+#[derive(Clone, Debug)]
+pub(crate) struct ChildRecord {
+    pub(crate) child: ChildExit,
+    pub(crate) at: Duration,
+    pub(crate) prior_fault: Option<PriorFault>,
+}
+
+/// One execution of a process, from a start or restart until its exit.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Execution {
+    pub(crate) at: Duration,
+    /// How long the process had run when it ended or was last observed.
+    pub(crate) lasted: Duration,
+    /// Whether the process has listened on a TCP port that other nodes can reach.
+    pub(crate) has_listened: bool,
+    /// Whether the process and all other replicas were listening when it ended.
+    pub(crate) had_listening_peers: bool,
+    /// Whether the process has passed its readiness test.
+    pub(crate) was_ready: bool,
+    /// Whether the readiness test was a connection or a command, which is stronger evidence than a log line.
+    pub(crate) was_probed: bool,
+    pub(crate) prior_fault: Option<PriorFault>,
+    pub(crate) children: Vec<ChildRecord>,
+    /// Whether the process was killed because it did not end in time after a stop signal.
+    pub(crate) ignored_stop: bool,
+    pub(crate) end: Option<ProcessEnd>,
+}
+
+impl Execution {
+    /// Returns how the process ended, unless it is still running or an injected fault stopped it.
+    pub(super) fn own_end(&self) -> Option<&ProcessEnd> {
+        self.end.as_ref().filter(|end| !end.is_injected())
+    }
+}
+
+/// The record of one process across all its restarts.
+#[derive(Clone, Debug)]
+pub struct Process {
+    pub(crate) name: String,
+    /// The name that the process shares with its replicas: `db` for `db2`.
+    pub(crate) role: String,
+    /// The role that appears in the signature of this process's failures. It defaults to `role`.
+    pub(crate) identity_role: String,
+    pub(crate) subject: ProcessKind,
+    pub(crate) expectation: Expectation,
+    pub(crate) node: Option<NodeId>,
+    pub(crate) starts: Vec<Execution>,
+    pub(super) is_optional: bool,
+}
+
+impl Process {
+    /// Creates the record of a process that has not started yet.
+    pub fn new(name: &str, role: &str, subject: ProcessKind, expectation: Expectation) -> Process {
+        Process {
+            name: name.into(),
+            role: role.into(),
+            identity_role: role.into(),
+            subject,
+            expectation,
+            node: None,
+            starts: Vec::new(),
+            is_optional: false,
+        }
+    }
+
+    /// Groups this process's failures with those of other processes that are given the same role.
+    pub fn with_identity_role(self, role: &str) -> Process {
+        Process { identity_role: role.into(), ..self }
+    }
+
+    /// Sets whether it may never start, as that of a spare.
+    pub fn optional(self, is_optional: bool) -> Process {
+        Process { is_optional, ..self }
+    }
+
+    pub(crate) fn is_unused(&self) -> bool {
+        self.is_optional && self.starts.is_empty()
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.starts.last().is_some_and(|start| start.end.is_none())
+    }
+
+    /// Returns the record of the current execution, creating one if the process is not running.
+    pub(crate) fn current_start(&mut self, now: Duration) -> &mut Execution {
+        if !self.is_running() {
+            self.starts.push(Execution { at: now, ..Execution::default() });
+        }
+        self.starts.last_mut().expect("a running process has a start")
+    }
+
+    /// Returns how the latest execution ended, or `None` if there is none or it is still running.
+    pub(super) fn last_end(&self) -> Option<&ProcessEnd> {
+        self.starts.last()?.end.as_ref()
+    }
+
+    /// Returns the error with which the process last ended by itself.
+    pub(crate) fn last_exit_message(&self) -> Option<String> {
+        let origin = &self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin;
+        // The ids of stalls have no room for two messages, so they keep the one that users have listed.
+        origin.superseded.as_deref().unwrap_or(origin).message.clone()
+    }
+
+    pub(crate) fn last_exit_line(&self) -> Option<String> {
+        self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin.last_line.clone()
+    }
+
+    pub(super) fn has_succeeded(&self) -> bool {
+        self.starts.iter().filter_map(Execution::own_end).any(|end| end.exit.is_success())
+    }
+
+    /// Returns whether this process is a node's main program and is not known to be a job.
+    pub(crate) fn may_be_server(&self) -> bool {
+        self.subject == ProcessKind::Node
+            && !matches!(self.expectation, Expectation::Job | Expectation::Workload)
+    }
+
+    /// Describes the process for a message. `name` is either the process name or the role name.
+    pub(super) fn title(&self, name: &str) -> String {
+        match self.subject {
+            ProcessKind::Node | ProcessKind::Client | ProcessKind::Command => name.to_owned(),
+            ProcessKind::Setup => format!("the setup of {name}"),
+            ProcessKind::Started => format!("the `started` command of {name}"),
+        }
+    }
+}

@@ -1,0 +1,246 @@
+//! Decides whether a system has recovered: what works without faults must work after them. An *examination* tries each
+//! kind of operation through each client and each server.
+//!
+//! A front end adds the outcome of each operation to an [`Availability`], and performs the operations that [`ProbeRounds`]
+//! asks for. Without faults that gives a baseline, and after them the [`Outage`]s. This module has no world and no
+//! clock, so simulated runs, Maelstrom tests and recordings all use it.
+
+mod attempts;
+mod outages;
+mod probes;
+mod scope;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use stormglass_checker::Sort;
+
+use self::attempts::AttemptCounts;
+pub use self::attempts::{Attempt, DataAccess, OpEnding};
+pub use self::outages::{Outage, PartialOutages};
+pub use self::probes::{Probe, ProbeOp, ProbeRounds, ProbeStep};
+pub use self::scope::{OpCategory, OperationKind, Participant, ProbeDepth, ProbeScope};
+use crate::outcome::{Baseline, Capability, Measurement, RequestKind, RoleCounts, WorkingShare};
+
+/// How long a simulated system may take to work again after its recovery time.
+pub const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The number of keys that are written again after the recovery although their last write succeeded.
+const SAMPLED_KEYS: usize = 8;
+
+/// The attempts of each participant at one capability.
+#[derive(Debug)]
+struct CapabilityAttempts {
+    capability: Capability,
+    participants: BTreeMap<String, AttemptCounts>,
+}
+
+/// Which clients, servers and keys work.
+#[derive(Debug, Default)]
+pub struct Availability {
+    policy: PartialOutages,
+    /// What is examined.
+    pub scope: ProbeScope,
+    /// What must work. A capability that it lacks is only measured.
+    pub(crate) baseline: Baseline,
+    /// How many must work before the others are no longer asked, where the baseline does not say.
+    pub(crate) role_counts: RoleCounts,
+    /// When each client or server last took part in an answered operation, if there are roles.
+    answered_at: BTreeMap<String, Duration>,
+    /// All writes, as if one client had made them.
+    writes: AttemptCounts,
+    keys: BTreeMap<String, AttemptCounts>,
+    rows: Vec<CapabilityAttempts>,
+    /// The time from which operations show whether the system has recovered.
+    recovered_from: Option<Duration>,
+    /// The keys that must be written again, with those that were written most often first.
+    due_keys: Vec<String>,
+    /// Whether something may have removed a member from the cluster on purpose.
+    pub may_have_shrunk: bool,
+    /// Whether a disk has failed or lost data, after which many databases refuse work on purpose.
+    pub may_refuse: bool,
+}
+
+impl Availability {
+    /// Creates the record of a run that has not had a fault yet.
+    pub fn new(policy: PartialOutages) -> Availability {
+        Availability { policy, ..Availability::default() }
+    }
+
+    /// Takes the latest attempts for the baseline. Call it before the first fault.
+    pub fn take_baseline(&mut self) {
+        let found = self.measure(AttemptCounts::works, &|all| all.iter().any(|attempts| attempts.is_known()));
+        self.baseline.extend(&found);
+    }
+
+    /// Measures the capabilities for which all were asked, by their latest attempts.
+    pub(crate) fn measure_survey(&self) -> Vec<Measurement> {
+        self.measure(AttemptCounts::works, &|all| {
+            !all.is_empty() && all.iter().all(|attempts| attempts.is_known())
+        })
+    }
+
+    /// Measures what has succeeded in the latest examination.
+    pub(crate) fn measure_recovery(&self) -> Vec<Measurement> {
+        self.measure(|attempts| attempts.has_recovered, &|all| {
+            all.iter().any(|attempts| attempts.has_recovered || attempts.is_down())
+        })
+    }
+
+    fn measure(
+        &self,
+        works: fn(&AttemptCounts) -> bool,
+        suffices: &dyn Fn(&[&AttemptCounts]) -> bool,
+    ) -> Vec<Measurement> {
+        let mut found = Vec::new();
+        for capability in self.scope.capabilities() {
+            let asked = self.scope.asked_for(&capability).into_iter();
+            if suffices(&asked.map(|participant| self.attempts(&capability, participant)).collect::<Vec<_>>())
+            {
+                found.push(Measurement { share: self.share(&capability, works), capability });
+            }
+        }
+        found
+    }
+
+    /// Notes that operations that begin from the time `from` on must work. Call it again after further faults.
+    pub fn begin_recovered(&mut self, from: Duration) {
+        self.recovered_from = Some(from);
+        let participants = self.rows.iter_mut().flat_map(|row| row.participants.values_mut());
+        for attempts in participants.chain(self.keys.values_mut()).chain([&mut self.writes]) {
+            attempts.forget_recovery();
+        }
+        // No write may have met the outage of a key yet, if the last fault has caused it.
+        let mut keys: Vec<_> = self.keys.iter().collect();
+        keys.order_by_key(|(_, key)| std::cmp::Reverse(key.successes));
+        let is_due = |rank, key: &AttemptCounts| !key.works() || rank < SAMPLED_KEYS && key.successes > 1;
+        let due = keys.into_iter().enumerate().filter(|(rank, (_, key))| is_due(*rank, key));
+        self.due_keys = due.map(|(_, (name, _))| name.clone()).collect();
+    }
+
+    /// Adds an operation of a client.
+    pub fn add_operation(&mut self, client: &str, operation: &Attempt) {
+        self.count_request(Capability::Clients, client, operation);
+        self.note_answer(client, operation);
+        let DataAccess::Write(keys) = &operation.access else { return };
+        // That one kind of operation fails, or that a key can be deleted, says nothing about plain writes.
+        if self.recovered_from.is_some() && !self.is_plain(operation) {
+            return;
+        }
+        let was_down = self.writes.is_down();
+        self.writes.add(operation, operation.ending, self.recovered_from);
+        for key in keys {
+            let attempts = self.keys.entry(key.clone()).or_default();
+            let failures = attempts.failures;
+            attempts.add(operation, operation.ending, self.recovered_from);
+            attempts.failed_clients.extend((attempts.failures > failures).then(|| client.to_owned()));
+        }
+        if was_down && self.writes.has_recovered {
+            // The outage of the whole system explains the failures so far.
+            let participants = self.rows.iter_mut().flat_map(|row| row.participants.values_mut());
+            for attempts in participants {
+                attempts.failures = attempts.failures.min(1);
+            }
+            for key in self.keys.values_mut() {
+                key.failed_clients.clear();
+            }
+        }
+    }
+
+    /// Adds a request that was directed to this server. An error message counts as a reply.
+    pub fn add_request(&mut self, server: &str, request: &Attempt, has_replied: bool) {
+        let reply =
+            if has_replied || request.ending.is_answer() { OpEnding::Answered } else { OpEnding::Unknown };
+        self.count(Capability::Replies, server, request, reply);
+        self.count_request(Capability::Servers, server, request);
+        self.note_answer(server, request);
+    }
+
+    /// Notes that a client or server has taken part in an operation. If that was answered, it probably has a role.
+    pub(crate) fn note_answer(&mut self, name: &str, attempt: &Attempt) {
+        if attempt.ending.is_answer() && self.role_counts != RoleCounts::default() {
+            self.answered_at.insert(name.to_owned(), attempt.during.end);
+        }
+    }
+
+    /// Returns whether as many have recovered as have a role in the rehearsal, and no baseline demands more.
+    pub(crate) fn are_roles_filled(&self, capability: &Capability) -> bool {
+        let Some(expected) = self.role_counts.share_of(capability) else { return false };
+        let expected = self.baseline.share_of(capability).unwrap_or(expected);
+        self.share(capability, |attempts| attempts.has_recovered) >= expected
+    }
+
+    /// Notes that the workload has no operation for a probe, for example because it has moved on to other keys.
+    pub(crate) fn skip(&mut self, probe: &Probe) {
+        if let ProbeOp::WriteKey(key) = &probe.task
+            && let Some(attempts) = self.keys.get_mut(key)
+        {
+            // Each client may fail once for a reason of its own, such as an expired session.
+            let clients = &attempts.failed_clients;
+            attempts.is_unconfirmed = clients.iter().collect::<BTreeSet<_>>().len() == clients.len();
+        }
+    }
+
+    fn is_plain(&self, attempt: &Attempt) -> bool {
+        self.scope.category_of(&attempt.name).is_none_or(|category| category == OpCategory::Custom)
+    }
+
+    fn count_request(&mut self, through: fn(RequestKind) -> Capability, name: &str, attempt: &Attempt) {
+        if self.is_plain(attempt) {
+            let request =
+                if attempt.access == DataAccess::Read { RequestKind::Read } else { RequestKind::Write };
+            self.count(through(request), name, attempt, attempt.ending);
+        }
+        if self.scope.category_of(&attempt.name).is_some() {
+            self.count(through(RequestKind::Operation(attempt.name.clone())), name, attempt, attempt.ending);
+        }
+    }
+
+    fn count(&mut self, capability: Capability, name: &str, attempt: &Attempt, ending: OpEnding) {
+        let index = self.rows.iter().position(|row| row.capability == capability).unwrap_or_else(|| {
+            self.rows.push(CapabilityAttempts { capability, participants: BTreeMap::new() });
+            self.rows.len() - 1
+        });
+        self.rows[index].participants.entry(name.to_owned()).or_default().add(
+            attempt,
+            ending,
+            self.recovered_from,
+        );
+    }
+
+    fn attempts(&self, capability: &Capability, participant: &Participant) -> &AttemptCounts {
+        let row = self.rows.iter().find(|row| row.capability == *capability);
+        row.and_then(|row| row.participants.get(&participant.name)).unwrap_or(AttemptCounts::NONE)
+    }
+
+    fn share(&self, capability: &Capability, works: fn(&AttemptCounts) -> bool) -> WorkingShare {
+        let (mut working, mut is_all) = (Vec::new(), true);
+        for participant in self.scope.asked_for(capability) {
+            if !works(self.attempts(capability, participant)) {
+                is_all &= participant.is_optional;
+            } else if !working.contains(&&participant.servers) {
+                working.push(&participant.servers);
+            }
+        }
+        if is_all { WorkingShare::All } else { WorkingShare::Only(working.len()) }
+    }
+
+    /// Returns the keys that a client has tried to write.
+    pub(super) fn written_keys(&self) -> Vec<String> {
+        self.keys.keys().cloned().collect()
+    }
+
+    /// Returns whether the latest write has succeeded.
+    pub fn is_writable(&self) -> bool {
+        self.writes.works()
+    }
+
+    /// Returns whether writes have worked, and none has since the recovery.
+    pub fn lacks_write(&self) -> bool {
+        let in_baseline =
+            self.baseline.share_of(&Capability::Clients(RequestKind::Write)) > Some(WorkingShare::Only(0));
+        (self.writes.successes > 0 || in_baseline) && !self.writes.has_recovered
+    }
+}

@@ -1,0 +1,236 @@
+//! Chooses the probes, extra operations that test whether each client, server and key works, and decides when to give
+//! up. Used by `cluster/`, `recovery/`, `workloads/` and the front ends.
+
+use std::cmp::Reverse;
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use stormglass_checker::Sort;
+
+use super::attempts::{AttemptCounts, MIN_TRIES};
+use super::{Availability, Participant};
+use crate::outcome::{Capability, RequestKind};
+
+/// The pause between two rounds doubles from the first value to the second. Few attempts keep a history with
+/// their unknown outcomes easy to check.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const MAX_PAUSE: Duration = Duration::from_secs(4);
+
+/// An outage that is only a warning is given up after this many rounds in which nothing began to work.
+const ROUNDS_FOR_WARNING: u32 = 6;
+
+/// Any other outage gets at least this many, however short the timeout is.
+const MIN_ROUNDS: u32 = 8;
+
+/// An operation that a front end is to perform, and to add to the [`Availability`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Probe {
+    /// The client that performs it.
+    pub client: String,
+    /// The only server on which to try it.
+    pub server: Option<String>,
+    /// The operation.
+    pub task: ProbeOp,
+}
+
+/// The operation of a [`Probe`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ProbeOp {
+    /// Any read.
+    Read,
+    /// Any write, preferably of a new key.
+    Write,
+    /// A write of this key.
+    WriteKey(String),
+    /// An operation of this further kind, on the key of the latest `Write`.
+    Operation(String),
+}
+
+/// What a front end is to do next.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ProbeStep {
+    /// Perform an operation.
+    Probe(Probe),
+    /// Let this time pass.
+    Pause(Duration),
+}
+
+/// What a probe is to find out about a participant.
+struct ProbeGoal {
+    topic: ProbeSubject,
+    participant: Participant,
+    times_asked: u64,
+}
+
+enum ProbeSubject {
+    Capability(Capability),
+    Key(String),
+}
+
+/// Rounds of probes, which continue until everything works or the time is over. They ask only what has not succeeded
+/// since the recovery.
+pub struct ProbeRounds {
+    questions: Vec<ProbeGoal>,
+    timeout: Duration,
+    give_up_at: Duration,
+    /// The indices of the questions that remain in this round.
+    round: VecDeque<usize>,
+    /// The probe for which the previous one has prepared a key.
+    prepared: Option<Probe>,
+    /// The number of rounds since the last one in which something began to work.
+    rounds: u32,
+    /// The least number of questions that a round has begun with.
+    fewest: usize,
+    /// The latest key of this round.
+    last_key: Option<String>,
+}
+
+impl ProbeRounds {
+    /// Plans an examination from the time `now` on.
+    pub fn new(availability: &Availability, now: Duration, timeout: Duration) -> Self {
+        let (scope, mut questions) = (&availability.scope, Vec::new());
+        let mut ask = |topic, participant: &Participant| {
+            questions.push(ProbeGoal { topic, participant: participant.clone(), times_asked: 0 });
+        };
+        let writes = Capability::Clients(RequestKind::Write);
+        for capability in scope.capabilities() {
+            let mut participants = scope.asked_for(&capability);
+            participants.order_by_key(|participant| {
+                Reverse(availability.answered_at.get(&participant.name).copied())
+            });
+            for participant in participants {
+                ask(ProbeSubject::Capability(capability.clone()), participant);
+            }
+            if capability == writes {
+                // The clients that have written last come first, since the others may wait for a follower.
+                let mut clients = scope.asked_for(&writes);
+                clients.order_by_key(|client| !availability.attempts(&writes, client).works());
+                for key in &availability.due_keys {
+                    for client in clients.iter() {
+                        ask(ProbeSubject::Key(key.clone()), client);
+                    }
+                }
+            }
+        }
+        Self {
+            questions,
+            timeout,
+            give_up_at: now + timeout,
+            round: VecDeque::new(),
+            prepared: None,
+            rounds: 0,
+            fewest: usize::MAX,
+            last_key: None,
+        }
+    }
+
+    /// Returns `None` when [`Availability::outages`] has the result.
+    pub fn next(&mut self, availability: &Availability, now: Duration) -> Option<ProbeStep> {
+        if let Some(probe) = self.prepared.take().or_else(|| self.next_of_round(availability)) {
+            return Some(ProbeStep::Probe(probe));
+        }
+        self.last_key = None;
+        self.round = (0..self.questions.len()).collect();
+        let open = self.questions.iter().filter(|question| availability.is_open(question)).count();
+        // The first write that succeeds opens further questions.
+        let unanswered = open + if availability.lacks_write() { self.questions.len() } else { 0 };
+        if unanswered < self.fewest {
+            self.fewest = unanswered;
+            self.rounds = 0;
+        }
+        let is_hopeless = || match availability.outages().iter().any(|outage| outage.prevents_pass) {
+            true => self.rounds >= MIN_ROUNDS && now >= self.give_up_at,
+            false => self.rounds >= ROUNDS_FOR_WARNING,
+        };
+        if open == 0 || is_hopeless() {
+            return None;
+        }
+        let pause = FIRST_PAUSE * ((1 << self.rounds.min(MIN_ROUNDS)) - 1);
+        self.rounds += 1;
+        Some(ProbeStep::Pause(pause.min(MAX_PAUSE).min(self.timeout / MIN_ROUNDS)))
+    }
+
+    fn next_of_round(&mut self, availability: &Availability) -> Option<Probe> {
+        loop {
+            let question = &mut self.questions[self.round.pop_front()?];
+            if !availability.is_open(question) {
+                continue;
+            }
+            if let ProbeSubject::Key(key) = &question.topic {
+                // Each failure may cost a timeout, and one key is enough for a verdict.
+                if self
+                    .last_key
+                    .as_ref()
+                    .is_some_and(|last| last != key && availability.keys[last].is_suspect())
+                {
+                    continue;
+                }
+                self.last_key = Some(key.clone());
+            }
+            question.times_asked += 1;
+            let probe = question.probe();
+            if question.times_asked == 1 || !matches!(probe.task, ProbeOp::Operation(_)) {
+                return Some(probe);
+            }
+            // The earlier attempt may have failed because of what its key held.
+            self.prepared = Some(probe.clone());
+            return Some(Probe { task: ProbeOp::Write, ..probe });
+        }
+    }
+}
+
+impl ProbeGoal {
+    fn probe(&self) -> Probe {
+        let task = match &self.topic {
+            ProbeSubject::Key(key) => ProbeOp::WriteKey(key.clone()),
+            ProbeSubject::Capability(Capability::Servers(request) | Capability::Clients(request)) => {
+                match request {
+                    RequestKind::Read => ProbeOp::Read,
+                    RequestKind::Write => ProbeOp::Write,
+                    RequestKind::Operation(name) => ProbeOp::Operation(name.clone()),
+                }
+            }
+            ProbeSubject::Capability(_) => ProbeOp::Read,
+        };
+        let is_directed =
+            matches!(self.topic, ProbeSubject::Capability(Capability::Replies | Capability::Servers(_)));
+        let Participant { name, client, .. } = &self.participant;
+        Probe { client: client.clone(), server: is_directed.then(|| name.clone()), task }
+    }
+}
+
+impl Availability {
+    /// Returns whether a probe could show something that is not known yet.
+    fn is_open(&self, ProbeGoal { topic, participant, times_asked }: &ProbeGoal) -> bool {
+        // A workload may have no such operation.
+        let is_pointless =
+            |attempts: &AttemptCounts| attempts.has_recovered || *times_asked > 0 && attempts.tries == 0;
+        let capability = match topic {
+            ProbeSubject::Key(key) => return self.writes.successes > 0 && !is_pointless(&self.keys[key]),
+            ProbeSubject::Capability(capability) => capability,
+        };
+        let attempts = self.attempts(capability, participant);
+        if is_pointless(attempts) {
+            return false;
+        }
+        let is_serving = |through: fn(RequestKind) -> Capability| {
+            [RequestKind::Read, RequestKind::Write]
+                .into_iter()
+                .any(|kind| self.attempts(&through(kind), participant).has_recovered)
+        };
+        match capability {
+            Capability::Clients(RequestKind::Write) if self.lacks_write() => true,
+            _ if self.lacks_write() && self.writes.is_suspect() => false,
+            Capability::Servers(RequestKind::Operation(_)) if !is_serving(Capability::Servers) => false,
+            Capability::Clients(RequestKind::Operation(_)) if !is_serving(Capability::Clients) => false,
+            // The system answers, but declines each write that the workload can draw.
+            _ if *times_asked >= MIN_TRIES && attempts.failures == 0 => false,
+            _ => match self.baseline.share_of(capability) {
+                Some(expected) => self.share(capability, |attempts| attempts.has_recovered) < expected,
+                None if self.are_roles_filled(capability) => false,
+                // Failures of the final reads may be long ago.
+                None => !attempts.is_down() || *times_asked == 0,
+            },
+        }
+    }
+}

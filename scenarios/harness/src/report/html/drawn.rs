@@ -1,0 +1,101 @@
+//! Defines the data that an HTML report's JavaScript draws. An event is referred to by its index in the lists of
+//! [`EventColumns`]. Used by the other files of this folder.
+
+use crate::support::json::is_default;
+use std::collections::BTreeSet;
+
+use rustc_hash::FxHashMap;
+use serde::Serialize;
+
+/// A run, or a history.
+#[derive(Default, Serialize)]
+pub(super) struct RunData {
+    pub(super) name: String,
+    pub(super) nodes: Vec<String>,
+    /// The nodes that call operations; they are drawn on the left.
+    pub(super) clients: BTreeSet<usize>,
+    pub(super) kinds: Vec<String>,
+    pub(super) events: EventColumns,
+    pub(super) steps: Vec<StepData>,
+    /// The events on the chain of causes of the violation, the latest first.
+    pub(super) chain: Vec<usize>,
+    pub(super) end: usize,
+    pub(super) node: usize,
+    pub(super) decided_by: usize,
+    /// Pairs of a node and the last of its events that `decided_by` could know of.
+    pub(super) known: Vec<(usize, usize)>,
+    /// The number of events in the whole run.
+    pub(super) total: usize,
+    /// The number of steps that the report omits.
+    pub(super) left_out: usize,
+    pub(super) ends_at: u64,
+    /// The edges of a dependency cycle: two events on the operations' bars, and a sentence.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) cycle: Vec<(usize, usize, String)>,
+}
+
+/// One list for each property of an event.
+#[derive(Default, Serialize)]
+pub(super) struct EventColumns {
+    pub(super) id: Vec<u64>,
+    pub(super) at: Vec<u64>,
+    pub(super) node: Vec<usize>,
+    /// For each event, the index of its nearest cause that the report includes, or -1 if there is
+    /// none.
+    pub(super) cause: Vec<i64>,
+    /// An index into `texts`.
+    pub(super) text: Vec<usize>,
+    pub(super) texts: Vec<String>,
+    pub(super) payload: FxHashMap<usize, String>,
+}
+
+#[derive(Default, Serialize)]
+pub(super) struct StepData {
+    pub(super) first: usize,
+    pub(super) last: usize,
+    pub(super) node: usize,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) other_nodes: Vec<usize>,
+    pub(super) text: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) said: String,
+    pub(super) score: f32,
+    pub(super) look: &'static str,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) short: String,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) lane: usize,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) messages: Vec<MessageData>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) alike: usize,
+    /// The position of an operation in the linearization, and the event after which it took effect.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) place: Option<(usize, usize)>,
+    /// Whether it is an operation that contradicts others.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) wrong: bool,
+    /// Further details, each with its label.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) facts: Vec<(&'static str, String)>,
+    /// The number of steps before this one that are not in the report.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) gap: usize,
+}
+
+#[derive(Serialize)]
+pub(super) struct MessageData {
+    pub(super) kind: usize,
+    pub(super) from: usize,
+    pub(super) to: usize,
+    pub(super) sent: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) arrived: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) lost: Option<usize>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) answer: bool,
+    /// Whether it is a duplicate or late.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) odd: bool,
+}

@@ -1,0 +1,102 @@
+//! Locates in the trace the operations that the checker has found contradictory, so that a report can mark them. Used
+//! by `past.rs`, `trail/disputed.rs` and `trail/operations.rs`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use stormglass_checker::{CollectByInsert, Sort};
+
+use super::spans::{Span, SpanEnd, SpanKind};
+use super::trace::{EventKind, Trace};
+use crate::history::dispute::{Dispute, TraceTime};
+
+/// The most nanoseconds by which a history's time exceeds that of the trace. It counts up within one instant.
+const MAX_LEAD: u64 = 100_000;
+
+/// The result of a check. Operations are indices of spans, except in `dispute`.
+#[derive(Debug)]
+pub(super) struct LocatedDispute {
+    /// An order that explains as many operations as possible.
+    pub(super) order: Vec<usize>,
+    /// Operations that contradict each other.
+    pub(super) contradiction: Vec<usize>,
+    /// The one of them whose result cannot be explained.
+    pub(super) culprit: usize,
+    /// The acknowledged writes that the last read of their key lacks.
+    pub(super) missing: BTreeSet<usize>,
+    pub(super) dispute: Dispute,
+    /// The span of each operation that `dispute` mentions.
+    pub(super) spans: BTreeMap<usize, usize>,
+}
+
+impl LocatedDispute {
+    pub(super) fn of(trace: &Trace<'_>, all: &[Span]) -> Option<Self> {
+        let line = trace.events.iter().rposition(|event| event.kind == EventKind::Order)?;
+        let dispute: Dispute = serde_json::from_str(trace.line(line)).ok()?;
+        let spans = if dispute.stamps.is_empty() {
+            let is_checked = |index: &usize| {
+                all[*index].what == SpanKind::Operation && all[*index].answer != SpanEnd::Failed
+            };
+            (0..all.len()).filter(is_checked).enumerate().collect_by_insert()
+        } else {
+            by_time(trace, all, &dispute.stamps)
+        };
+        let find = |numbers: &[usize]| {
+            numbers.iter().filter_map(|number| spans.get(number).copied()).collect::<Vec<_>>()
+        };
+        let contradiction = find(&dispute.named.operations);
+        let latest = contradiction.iter().max_by_key(|span| all[**span].last);
+        let culprit = *dispute.named.culprit.and_then(|number| spans.get(&number)).or(latest)?;
+        let (order, missing) = (find(&dispute.named.order), find(&dispute.missing).into_iter().collect());
+        Some(Self { order, contradiction, culprit, missing, dispute, spans })
+    }
+
+    /// Returns the name by which the witness calls a transaction, with a space after it; nothing for other operations.
+    pub(super) fn label(&self, span: usize) -> String {
+        if !self.dispute.has_transactions {
+            return String::new();
+        }
+        let mut named = self.dispute.named.operations.iter();
+        named
+            .find(|number| self.spans.get(number) == Some(&span))
+            .map(|number| format!("T{number} "))
+            .unwrap_or_default()
+    }
+}
+
+/// The call or the end of an operation in the trace.
+struct OpBoundary {
+    event: usize,
+    span: usize,
+    is_end: bool,
+    /// The time that a history gives it.
+    time: u64,
+}
+
+fn by_time(trace: &Trace<'_>, spans: &[Span], stamps: &[TraceTime]) -> BTreeMap<usize, usize> {
+    let mut edges = Vec::new();
+    for (span, it) in spans.iter().enumerate().filter(|(_, span)| span.what == SpanKind::Operation) {
+        let end = it.known_end();
+        let edge =
+            |event| OpBoundary { event, span, is_end: event != it.first, time: trace.events[event].at };
+        edges.extend([it.first].into_iter().chain(end).map(edge));
+    }
+    edges.order_by_key(|edge| edge.event);
+    let mut latest = 0_u64;
+    for edge in &mut edges {
+        latest = edge.time.max(latest.saturating_add(1));
+        edge.time = latest;
+    }
+    let at = |edge: &OpBoundary| trace.events[edge.event].at;
+    let find = |stamp: &TraceTime| {
+        let earlier = &edges[..edges.partition_point(|edge| at(edge) <= stamp.at)];
+        let instant = earlier.last().map(at).filter(|at| stamp.at.abs_diff(*at) <= MAX_LEAD)?;
+        let near = earlier.iter().rev().take_while(|edge| at(edge) == instant);
+        let is_foreign =
+            |edge: &OpBoundary| spans[edge.span].client.map(|(client, _)| client) != stamp.client;
+        let edge = near
+            .filter(|boundary| boundary.is_end == stamp.is_end)
+            .min_by_key(|boundary| (is_foreign(boundary), boundary.time.abs_diff(stamp.at)))?;
+        Some((stamp.operation, edge.span))
+    };
+    stamps.iter().filter_map(find).collect_by_insert()
+}

@@ -1,0 +1,106 @@
+//! Classifies the TCP segments of a trace, so that a report shows data, its answers and failed connections, and hides
+//! the rest. Used by the other files of this folder.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::trace::EventDetail;
+
+/// What a message is to a reader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SegmentRole {
+    /// A typed call, or its reply.
+    Call,
+    /// Bytes of a stream or a datagram.
+    Data,
+    /// Data that was sent before.
+    Resent,
+    Connect,
+    Refusal,
+    Reset,
+    /// An acknowledgement, the rest of a handshake, or the end of a stream.
+    Control,
+}
+
+/// One direction of a connection.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct TcpFlow {
+    from: (usize, u64),
+    to: (usize, u64),
+}
+
+/// The connections of a run so far.
+#[derive(Default)]
+pub(super) struct TcpConnections {
+    /// The direction from each client to its server, with whether the server has accepted.
+    opened: FxHashMap<TcpFlow, bool>,
+    /// The latest data of each client that has no answer.
+    unanswered: FxHashMap<TcpFlow, usize>,
+    sent: FxHashSet<(TcpFlow, u64)>,
+}
+
+/// A message that was classified.
+pub(super) struct TcpSegment {
+    pub(super) role: SegmentRole,
+    /// The data that it answers.
+    pub(super) answers: Option<usize>,
+    /// Earlier data without an answer that it continues.
+    pub(super) continues: Option<usize>,
+}
+
+impl TcpConnections {
+    /// Classifies the message with this index.
+    pub(super) fn send(
+        &mut self,
+        message: usize,
+        from: usize,
+        to: usize,
+        detail: &EventDetail<'_>,
+    ) -> TcpSegment {
+        let flow = TcpFlow { from: (from, detail.from_port), to: (to, detail.to_port) };
+        let back = TcpFlow { from: flow.to, to: flow.from };
+        let (mut answers, mut continues) = (None, None);
+        let role = match &*detail.kind {
+            "udp" => SegmentRole::Data,
+            "tcp syn" => {
+                self.opened.insert(flow, false);
+                self.unanswered.remove(&flow);
+                SegmentRole::Connect
+            }
+            "tcp syn-ack" => {
+                self.opened.insert(back, true);
+                SegmentRole::Control
+            }
+            "tcp rst" if self.opened.get(&back) == Some(&false) => SegmentRole::Refusal,
+            "tcp rst" => SegmentRole::Reset,
+            "tcp data" if detail.seq.is_some_and(|seq| !self.sent.insert((flow, seq))) => SegmentRole::Resent,
+            "tcp data" => {
+                if self.opened.contains_key(&flow) {
+                    continues = self.unanswered.insert(flow, message);
+                } else {
+                    answers = self.unanswered.remove(&back);
+                }
+                SegmentRole::Data
+            }
+            "tcp ack" | "tcp fin" | "tcp probe" | "icmp" => SegmentRole::Control,
+            _ => SegmentRole::Call,
+        };
+        TcpSegment { role, answers, continues }
+    }
+}
+
+/// Returns the name by which a message is grouped with others: for text, its first word.
+pub(super) fn kind(role: SegmentRole, detail: &EventDetail<'_>) -> String {
+    let word =
+        detail.payload.trim_start_matches('"').split(|c: char| !c.is_ascii_alphabetic() && c != '_').next();
+    let is_dump = detail.payload.split(' ').next().is_some_and(|first| u8::from_str_radix(first, 16).is_ok());
+    match role {
+        SegmentRole::Data | SegmentRole::Resent => {
+            word.filter(|word| (2..20).contains(&word.len()) && !is_dump).unwrap_or(&detail.kind)
+        }
+        SegmentRole::Connect => "failed connection",
+        SegmentRole::Refusal => "refused connection",
+        SegmentRole::Reset => "reset",
+        SegmentRole::Call | SegmentRole::Control => &detail.kind,
+    }
+    .to_owned()
+}

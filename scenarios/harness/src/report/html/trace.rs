@@ -1,0 +1,290 @@
+//! Parses a trace into events, keeping only the fields that an HTML report needs. Used by the other files of this
+//! folder.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use rustc_hash::FxHashMap;
+use serde::Deserialize;
+
+use crate::story::context::evidence::for_reports::{ANSWERED_BY, FAILING_STACK};
+use crate::support::log_line::LogLine;
+
+/// A kind of event: the values of `event`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum EventKind {
+    Spawn,
+    Run,
+    Exit,
+    Timer,
+    Send,
+    Deliver,
+    Drop,
+    Node,
+    Clock,
+    Link,
+    Disk,
+    Client,
+    Property,
+    Finding,
+    Order,
+    State,
+    /// A state named `progress`, which changes too often for reports. Only `--logs` shows it.
+    Progress,
+    /// The states [`FAILING_STACK`] and [`ANSWERED_BY`].
+    Stack,
+    Answerer,
+    Log,
+    /// A printed line that holds an assertion as JSON. Only `--logs` shows it.
+    SdkMessage,
+    Syscall,
+    Note,
+    Error,
+    Wait,
+    Thread,
+    Found,
+    #[serde(other)]
+    Other,
+}
+
+impl EventKind {
+    /// Tells apart the states and log lines that reports treat specially.
+    fn refined(self, line: &str) -> Self {
+        let detail = || serde_json::from_str::<EventDetail<'_>>(line).unwrap_or_default();
+        match self {
+            Self::State => match &*detail().name {
+                "progress" => Self::Progress,
+                FAILING_STACK => Self::Stack,
+                ANSWERED_BY => Self::Answerer,
+                _ => self,
+            },
+            Self::Log if LogLine::is_sdk_message(detail().message.as_bytes()) => Self::SdkMessage,
+            _ => self,
+        }
+    }
+}
+
+/// What every line has.
+#[derive(Deserialize)]
+struct EventHeader<'a> {
+    #[serde(default)]
+    id: u64,
+    at: u64,
+    #[serde(borrow)]
+    node: Cow<'a, str>,
+    event: EventKind,
+    #[serde(default)]
+    cause: u64,
+    #[serde(default)]
+    sent: u64,
+    #[serde(default)]
+    task: u64,
+}
+
+/// The fields that only some events have.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct EventDetail<'a> {
+    #[serde(borrow)]
+    pub(super) to: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) from: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) kind: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) payload: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) text: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) reply: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) why: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) what: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) message: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) name: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) value: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) op: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) path: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) error: Cow<'a, str>,
+    #[serde(borrow)]
+    pub(super) level: Cow<'a, str>,
+    pub(super) len: u64,
+    pub(super) from_port: u64,
+    pub(super) to_port: u64,
+    pub(super) seq: Option<u64>,
+    pub(super) client: u64,
+    pub(super) number: Option<u64>,
+    pub(super) bytes: u64,
+    pub(super) thread: Option<serde_json::Value>,
+}
+
+impl EventDetail<'_> {
+    /// Returns the error with which a program has ended, as one line.
+    pub(super) fn exit_reason(&self) -> String {
+        let lines = self.message.lines().filter(|line| !LogLine::is_sdk_message(line.as_bytes()));
+        super::words::join_lines(&lines.into_iter().collect::<Vec<_>>().join("\n"))
+    }
+
+    /// Returns a line of a log, after its level unless that is the usual one.
+    pub(super) fn logged(&self) -> String {
+        match &*self.level {
+            "" | "INFO" => self.message.to_string(),
+            level => format!("{level} {}", self.message),
+        }
+    }
+}
+
+/// One event.
+pub(super) struct TraceEvent {
+    /// Its number in the trace; 0 for lines that are not events.
+    pub(super) id: u64,
+    /// Virtual time, in nanoseconds.
+    pub(super) at: u64,
+    pub(super) node: usize,
+    pub(super) kind: EventKind,
+    pub(super) task: u64,
+    /// The index of the event that caused it; for a delivery, the send.
+    pub(super) cause: Option<usize>,
+    line: (usize, usize),
+}
+
+/// A line `found`: the disputed value is in the preceding message, or its presence in a file has changed.
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct ValueMatch {
+    /// The index of the preceding event.
+    #[serde(skip)]
+    pub(super) event: usize,
+    #[serde(skip)]
+    pub(super) node: usize,
+    /// `None` for a message.
+    pub(super) inode: Option<u64>,
+    pub(super) path: String,
+    pub(super) readable: u8,
+    pub(super) synced: u8,
+    pub(super) durable: u8,
+    pub(super) unlinked: u8,
+    pub(super) copies: u64,
+}
+
+/// A trace that has been read.
+pub(super) struct Trace<'a> {
+    text: &'a str,
+    pub(super) events: Vec<TraceEvent>,
+    /// They are not among the events, so that a run can be compared with one that did not search.
+    pub(super) value_matches: Vec<ValueMatch>,
+    /// The names of the nodes, in the order in which they appear.
+    pub(super) nodes: Vec<String>,
+}
+
+/// The name of the test itself in a trace.
+const WORLD: &str = "world";
+
+impl<'a> Trace<'a> {
+    /// Parses a trace. The error names the invalid line.
+    pub(super) fn read(text: &'a str) -> Result<Trace<'a>, String> {
+        let mut trace =
+            Trace { text, events: Vec::new(), value_matches: Vec::new(), nodes: vec![WORLD.into()] };
+        let mut by_id: FxHashMap<u64, usize> = FxHashMap::default();
+        let mut nodes = BTreeMap::from([(WORLD.to_owned(), 0)]);
+        let mut start = 0;
+        for (number, line) in text.split_inclusive('\n').enumerate() {
+            let (from, until) = (start, start + line.len());
+            start = until;
+            if line.trim().is_empty() {
+                continue;
+            }
+            let head: EventHeader<'_> =
+                serde_json::from_str(line).map_err(|error| format!("line {}: {error}", number + 1))?;
+            let node = nodes.get(&*head.node).copied().unwrap_or_else(|| {
+                trace.nodes.push(head.node.clone().into_owned());
+                nodes.insert(head.node.into_owned(), trace.nodes.len() - 1);
+                trace.nodes.len() - 1
+            });
+            let index = trace.events.len();
+            if head.event == EventKind::Found {
+                let value_match = serde_json::from_str(line).unwrap_or_default();
+                trace.value_matches.push(ValueMatch { event: index.saturating_sub(1), node, ..value_match });
+                continue;
+            }
+            // Causes can only refer to earlier events, so even a corrupt trace has no cycles.
+            let by = if head.sent != 0 { head.sent } else { head.cause };
+            let cause = by_id.get(&by).copied();
+            if head.id != 0 {
+                by_id.insert(head.id, index);
+            }
+            let kind = head.event.refined(line);
+            let EventHeader { id, at, task, .. } = head;
+            trace.events.push(TraceEvent { id, at, node, kind, task, cause, line: (from, until) });
+        }
+        if trace.events.is_empty() {
+            return Err("it has no events".into());
+        }
+        Ok(trace)
+    }
+
+    /// Returns the line of an event.
+    pub(super) fn line(&self, index: usize) -> &'a str {
+        let (from, until) = self.events[index].line;
+        &self.text[from..until]
+    }
+
+    /// Returns the other fields of an event. Fields of an unexpected type count as absent.
+    pub(super) fn detail(&self, index: usize) -> EventDetail<'a> {
+        serde_json::from_str(self.line(index)).unwrap_or_default()
+    }
+
+    /// Returns the events of one kind, with their indices.
+    pub(super) fn of_kind(&self, kind: EventKind) -> impl Iterator<Item = (usize, &TraceEvent)> {
+        self.events.iter().enumerate().filter(move |(_, event)| event.kind == kind)
+    }
+
+    /// Returns the index of a node.
+    pub(super) fn node(&self, name: &str) -> Option<usize> {
+        self.nodes.iter().position(|node| node == name)
+    }
+
+    /// Returns the name of a node in a sentence.
+    pub(super) fn called(&self, node: usize) -> &str {
+        if node == 0 { "the test" } else { &self.nodes[node] }
+    }
+
+    /// Returns the number of events, without other lines.
+    pub(super) fn count(&self) -> usize {
+        self.events.iter().filter(|event| event.id != 0).count()
+    }
+
+    /// Returns the events that led to this one, the latest first, without itself.
+    pub(super) fn causes(&self, index: usize) -> impl Iterator<Item = usize> {
+        std::iter::successors(self.events[index].cause, |index| self.events[*index].cause)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_trace_is_read_with_its_causes() {
+        let text = r#"{"id":1,"at":5,"node":"a","event":"send","cause":9,"to":"b","kind":"Put \"x\"","bytes":3}
+{"at":5,"node":"b","event":"news","cause":1}
+
+{"id":2,"at":7,"node":"b","event":"deliver","sent":1,"from":"a","client":"three"}"#;
+        let trace = Trace::read(text).unwrap();
+        let causes: Vec<_> = trace.events.iter().map(|event| event.cause).collect();
+        assert_eq!(causes, [None, Some(0), Some(0)], "a cause that comes later is none");
+        assert_eq!((trace.nodes.len(), trace.events[1].kind), (3, EventKind::Other));
+        assert_eq!((&*trace.detail(0).kind, trace.detail(0).bytes), ("Put \"x\"", 3));
+        assert_eq!(&*trace.detail(2).from, "", "a client is a number");
+        assert_eq!(Trace::read("{}\n").err().unwrap().split(':').next(), Some("line 1"));
+        assert!(Trace::read("\n").is_err());
+    }
+}

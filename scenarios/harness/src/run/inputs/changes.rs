@@ -1,0 +1,128 @@
+//! Compares the files that a finding has recorded with those that are on the host now. Used by `campaign/`, `cli/`,
+//! `run/` and the front ends.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use stormglass_sim::inputs::{self, Answer, Kind, Noted, Query};
+
+use super::store::{Manifest, has_hash, machine};
+use crate::support::inputs::hash_text;
+use crate::support::terminal::printable;
+
+/// The most paths that a message names.
+const MAX_NAMED: usize = 8;
+
+#[derive(Default)]
+pub(crate) struct InputChanges {
+    /// The files with another content.
+    pub(crate) edited: BTreeSet<PathBuf>,
+    /// The files that were read, and are gone.
+    pub(crate) missing: BTreeSet<PathBuf>,
+    /// The paths with another type, mode or target, and those that have appeared or disappeared.
+    others: BTreeSet<PathBuf>,
+    /// The environment variables of a Compose file whose values have changed since the recording.
+    pub(crate) variables: Vec<String>,
+}
+
+/// Returns whether a path belongs to the packages of the system. A change there is not taken for a fix.
+pub fn is_installed(path: &Path) -> bool {
+    let tops = ["/bin", "/etc", "/lib", "/lib64", "/sbin", "/usr"];
+    tops.iter().any(|top| path.starts_with(top)) && !path.starts_with("/usr/local")
+}
+
+/// Names some paths, if there are any.
+pub(crate) fn listed(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Option<String> {
+    let mut seen = BTreeSet::new();
+    let names =
+        paths.into_iter().map(|path| printable(&path.as_ref().to_string_lossy()).replace('\n', "\\n"));
+    let mut names: Vec<_> = names.filter(|name| seen.insert(name.clone())).collect();
+    if names.len() > MAX_NAMED {
+        names[MAX_NAMED] = format!("and {} more", names.len() - MAX_NAMED);
+        names.truncate(MAX_NAMED + 1);
+    }
+    (!names.is_empty()).then(|| names.join(", "))
+}
+
+/// Lists the host files that a story's runs have read and that satisfy `is_meant`.
+pub(crate) fn read_here(story: &str, is_meant: impl Fn(&Noted) -> bool) -> Option<String> {
+    let all = inputs::noted(super::key(story)).into_iter();
+    let read =
+        all.filter(|(query, noted)| matches!(query.kind, Kind::Content | Kind::Names) && is_meant(noted));
+    listed(read.map(|(query, _)| query.path()))
+}
+
+/// Returns whether a query reads an environment variable that configures a story. `PATH`, `HOME`
+/// and `PWD` are excluded: they vary by host, and the files they locate are compared directly.
+fn is_setting(query: &Query) -> bool {
+    query.kind == Kind::Variable && !["PATH", "HOME", "PWD"].contains(&&*query.name)
+}
+
+/// Returns a hash of the environment variables that these loaded stories use, if they use any.
+pub(crate) fn hash_of_variables(stories: &[String]) -> Option<String> {
+    let noted = stories.iter().flat_map(|story| inputs::noted(super::key(story)));
+    let settings: Vec<_> = noted
+        .filter(|(query, _)| is_setting(query))
+        .map(|(query, noted)| (query.name, noted.answer))
+        .collect();
+    if settings.is_empty() {
+        return None;
+    }
+    let text = serde_json::to_vec(&settings).ok()?;
+    Some(hash_text(&text[..]))
+}
+
+impl Manifest {
+    /// Names both machines, if this one is of another kind.
+    pub(crate) fn other_machine(&self) -> Option<String> {
+        let here = machine();
+        (self.machine != here)
+            .then(|| printable(&format!("it was recorded on {}; this is {here}", self.machine)))
+    }
+}
+
+impl InputChanges {
+    pub(crate) fn since(manifest: &Manifest) -> Self {
+        let mut changes = Self::default();
+        let of_files =
+            manifest.answers.iter().filter(|(query, _)| !matches!(query.kind, Kind::Variable | Kind::Value));
+        for (query, then) in of_files {
+            changes.compare(query, then);
+        }
+        let variables =
+            manifest.answers.iter().filter(|(query, then)| is_setting(query) && query.ask() != **then);
+        changes.variables = variables.map(|(query, _)| query.name.clone()).collect();
+        changes.others.retain(|path| !manifest.path().starts_with(path));
+        changes
+    }
+
+    fn compare(&mut self, query: &Query, then: &Answer) {
+        let path = query.path();
+        match (then, &query.ask()) {
+            (Answer::Stored { hash, size }, Answer::Metadata(now)) => {
+                self.edited.extend((now.size != *size || !has_hash(&path, hash)).then_some(path));
+            }
+            (Answer::Stored { .. }, _) => _ = self.missing.insert(path),
+            (Answer::Metadata(then), Answer::Metadata(now)) => {
+                self.others.extend((then.mode != now.mode || then.size != now.size).then_some(path));
+            }
+            (Answer::Names(then), Answer::Names(now)) => {
+                let [then, now] = [then, now].map(BTreeSet::from_iter);
+                self.others.extend(then.symmetric_difference(&now).map(|name| path.join(name)));
+            }
+            // It could not be opened.
+            (Answer::Errno(_), _) if query.kind == Kind::Content => {}
+            (then, now) => self.others.extend((then != now).then_some(path)),
+        }
+    }
+
+    /// Returns the edited files that are the user's own.
+    pub(crate) fn own(&self) -> impl Iterator<Item = &PathBuf> {
+        self.edited.iter().filter(|path| !is_installed(path))
+    }
+
+    /// Names the paths, the most telling first.
+    pub(crate) fn describe(&self) -> Option<String> {
+        listed(self.own().chain(&self.edited).chain(&self.missing).chain(&self.others))
+    }
+}

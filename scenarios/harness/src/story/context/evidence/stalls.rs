@@ -1,0 +1,93 @@
+//! Ends a run that has missed a deadline, after asking its programs where they are stuck. Used by
+//! `cluster/engine/progress.rs` and the front ends.
+
+use std::future::pending;
+
+use futures::future::{LocalBoxFuture, join_all};
+
+use super::RunEvidence;
+use crate::outcome::verdict::{ProcessKind, keeps_failing};
+use crate::outcome::{Failure, Verdict, Violation};
+
+impl RunEvidence {
+    pub(crate) fn read_last_error_with(&self, process: usize, read: Box<dyn Fn() -> Option<String>>) {
+        self.state.borrow_mut().last_errors.insert(process, read);
+    }
+
+    /// Registers a future that collects diagnostics if the run stalls. The future returns lines for
+    /// the witness, each preceded by a newline.
+    pub fn on_stall(&self, diagnostics: LocalBoxFuture<'static, String>) {
+        self.state.borrow_mut().stall_diagnostics.push(diagnostics);
+    }
+
+    /// Ends the run with a liveness violation, and never returns. `stuck` names the processes that
+    /// the story has waited for.
+    pub async fn stall(&self, claim: &str, mut witness: String, stuck: &[String]) {
+        let suspects = self.suspects(stuck);
+        let diagnostics = std::mem::take(&mut self.state.borrow_mut().stall_diagnostics);
+        self.state.borrow_mut().is_diagnosing = true;
+        let answers = join_all(diagnostics).await.concat();
+        self.state.borrow_mut().is_diagnosing = false;
+        witness.insert_str(witness.find('\n').unwrap_or(witness.len()), &answers);
+        self.end_with(failures(claim, witness, suspects));
+        pending().await
+    }
+
+    /// Like [`stall`](Self::stall), but ends the run at once, without asking the programs.
+    pub fn stall_now(&self, claim: &str, witness: String, stuck: &[String]) {
+        self.end_with(failures(claim, witness, self.suspects(stuck)));
+    }
+
+    /// Returns the nodes that keep failing, and the processes with these names. Clients and the
+    /// replicas of a failing node are left out, since they probably wait for it.
+    fn suspects(&self, stuck: &[String]) -> Vec<StuckProcess> {
+        let now = self.world.now();
+        let state = &mut *self.state.borrow_mut();
+        let processes = &mut state.collected.facts.processes;
+        for process in processes.iter_mut().filter(|process| process.is_running()) {
+            let start = process.current_start(now);
+            start.lasted = now - start.at;
+        }
+        let failing: Vec<_> = processes.iter().filter(|process| keeps_failing(process)).collect();
+        let mut suspects = Vec::new();
+        for (index, process) in processes.iter().enumerate() {
+            let is_explained = failing.iter().any(|other| {
+                process.subject == ProcessKind::Client || other.identity_role == process.identity_role
+            });
+            let error = if keeps_failing(process) {
+                process.last_exit_message()
+            } else if stuck.contains(&process.name) && !is_explained {
+                let of_exit = || if process.is_running() { None } else { process.last_exit_message() };
+                state.last_errors.get(&index).and_then(|read| read()).or_else(of_exit)
+            } else {
+                continue;
+            };
+            let last_line = if keeps_failing(process) { process.last_exit_line() } else { None };
+            suspects.push(StuckProcess { role: process.identity_role.clone(), error, last_line });
+        }
+        suspects
+    }
+}
+
+/// A process that is stuck.
+struct StuckProcess {
+    role: String,
+    error: Option<String>,
+    last_line: Option<String>,
+}
+
+/// Returns a failure for each suspect. One that printed no error is left out if another of its role did.
+fn failures(claim: &str, witness: String, suspects: Vec<StuckProcess>) -> Vec<Failure> {
+    let failure = Failure::new(Verdict::Liveness, Violation::new("converges", claim, witness));
+    if suspects.is_empty() {
+        return vec![failure];
+    }
+    let has_error =
+        |role: &str| suspects.iter().any(|suspect| suspect.role == role && suspect.error.is_some());
+    let telling = suspects.iter().filter(|suspect| suspect.error.is_some() || !has_error(&suspect.role));
+    telling
+        .map(|suspect| {
+            failure.clone().stuck(&suspect.role, suspect.error.clone()).after_line(suspect.last_line.clone())
+        })
+        .collect()
+}

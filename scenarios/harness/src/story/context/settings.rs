@@ -1,0 +1,166 @@
+//! Draws the settings of the system under test, for `Stage::setting` and story files. Consecutive seeds get the values
+//! in shuffled rounds, so that a short campaign tries each. Used by `story/context/mod.rs`, `story/stage.rs` and the
+//! front ends.
+
+use std::cell::Ref;
+use std::collections::BTreeMap;
+
+use super::RunContext;
+use crate::outcome::{Verdict, Violation};
+use crate::story::starts::SharedStarts;
+use crate::support::streams::RandomStream;
+
+/// A setting that a run has drawn.
+pub(crate) struct DrawnSetting {
+    pub(crate) values: Vec<String>,
+    index: usize,
+}
+
+impl DrawnSetting {
+    pub(crate) fn value(&self) -> &str {
+        &self.values[self.index]
+    }
+}
+
+/// A place in the order in which values are assigned: a seed, or a boot snapshot.
+#[derive(Clone, Copy)]
+struct SeedPosition {
+    number: u64,
+    /// The number of turns through which consecutive seeds cycle.
+    cycle: u64,
+}
+
+impl SeedPosition {
+    fn of(seed: u64, starts: Option<SharedStarts>) -> Self {
+        let starts = starts.unwrap_or(SharedStarts { seeds: 1, interleaved: 1 });
+        let cycle = starts.interleaved;
+        Self { number: seed / starts.block() * cycle + seed % cycle, cycle }
+    }
+
+    /// Returns the position of the value that this turn gets of a setting with `count` values.
+    fn assign(self, name: &str, count: usize) -> usize {
+        // Each cycle begins a new round if one fits into it.
+        let place =
+            if count as u64 <= self.cycle { self.number % self.cycle } else { self.number } % count as u64;
+        let key = name.bytes().fold(mix(self.number - place), |key, byte| mix(key ^ u64::from(byte)));
+        let mut round: Vec<_> = (0..count).collect();
+        for last in 1..count {
+            round.swap(last, (mix(key ^ last as u64) % (last as u64 + 1)) as usize);
+        }
+        round[place as usize]
+    }
+}
+
+/// Scrambles a number, with one step of SplitMix64.
+fn mix(number: u64) -> u64 {
+    let z = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    let z = (z ^ z >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let z = (z ^ z >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+    z ^ z >> 31
+}
+
+impl RunContext {
+    pub(crate) fn settings(&self) -> Ref<'_, BTreeMap<String, DrawnSetting>> {
+        self.settings.borrow()
+    }
+
+    /// Draws a setting whose values are given as reports show them, and returns the position of its value.
+    pub fn setting_index(&self, name: &str, values: &[String]) -> usize {
+        let earlier = self
+            .settings
+            .borrow()
+            .get(name)
+            .map(|setting| (setting.values == values).then_some(setting.index));
+        if let Some(index) = earlier {
+            return index.unwrap_or_else(|| {
+                let witness = format!("the setting `{name}` is drawn from two different lists");
+                self.evidence.end(
+                    Verdict::Broken,
+                    Violation::new("harness", "each setting has a name of its own", witness),
+                );
+                0
+            });
+        }
+        let assigned = self.assigned_index(name, values);
+        let index = self.pinned_index(name, values).unwrap_or(assigned);
+        self.world.note(&format!("setting {name} = {}", values[index]));
+        self.settings.borrow_mut().insert(name.to_owned(), DrawnSetting { values: values.to_vec(), index });
+        index
+    }
+
+    fn assigned_index(&self, name: &str, values: &[String]) -> usize {
+        let setup = &self.setup;
+        let rules = &setup.options.settings;
+        let turn = SeedPosition::of(
+            setup.random.get().seed,
+            if setup.shares_start.get() { setup.starts } else { None },
+        );
+        let assigned = setup.options.switches().rotates_settings.then(|| turn.assign(name, values.len()));
+        let [recalled, kept] = [&rules.recalled, &rules.kept].map(|all| {
+            let value = all.get(name)?;
+            // A list may have a value several times.
+            let index = assigned.into_iter().chain(0..values.len()).find(|index| values[*index] == *value);
+            if index.is_none() {
+                self.evidence
+                    .note(format!("the finding has {name} = {value}, which the story no longer lists"));
+            }
+            index
+        });
+        // Each step to the next value is a decision that `shrink` can take back.
+        let stream = RandomStream::Setting(name).open(self.world);
+        let preset = recalled.or(assigned);
+        let moves_on = |index: &usize| {
+            let left = (values.len() - index) as u64;
+            preset.map_or_else(
+                || stream.below(left),
+                |preset| stream.preset_below(left, (*index < preset).into()),
+            ) > 0
+        };
+        let decided = (0..values.len() - 1).take_while(moves_on).count();
+        kept.unwrap_or(decided)
+    }
+
+    fn pinned_index(&self, name: &str, values: &[String]) -> Option<usize> {
+        let wanted = self.setup.options.settings.pinned.get(name)?.clone();
+        // A Rust test shows a text in quotes.
+        let index = [wanted.clone(), format!("{wanted:?}")]
+            .iter()
+            .find_map(|text| values.iter().position(|value| value == text));
+        if index.is_none() {
+            let witness =
+                format!("--setting: `{name}` has no value `{wanted}`, but only {}", values.join(", "));
+            self.evidence.end(
+                Verdict::Broken,
+                Violation::new("harness", "a pinned value is one of the story's", witness),
+            );
+        }
+        index
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn a_few_consecutive_seeds_get_every_value() {
+        let snapshots = Some(SharedStarts { seeds: 4, interleaved: 8 });
+        for count in 1..=8 {
+            for (starts, seeds) in [(None, 2 * count as u64 - 1), (snapshots, 15)] {
+                for from in (0..100).chain([u64::MAX - 99]) {
+                    let assigned = (from..from + seeds)
+                        .map(|seed| SeedPosition::of(seed, starts).assign("codec", count));
+                    assert_eq!(assigned.collect::<BTreeSet<_>>().len(), count, "from {from}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn two_settings_meet_in_all_combinations() {
+        let pairs = (0..60).map(|seed| ["a", "b"].map(|name| SeedPosition::of(seed, None).assign(name, 3)));
+        assert_eq!(pairs.collect::<BTreeSet<_>>().len(), 9);
+    }
+}
