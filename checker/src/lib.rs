@@ -68,6 +68,7 @@ mod role;
 mod round_robin;
 mod shrink;
 mod sort;
+mod split_mix;
 pub mod transactions;
 mod verdict;
 mod wing_gong;
@@ -96,6 +97,8 @@ pub use renamed::{Judge, judge, judge_by, judge_on, tell};
 pub use role::{Answer, Role};
 #[doc(hidden)]
 pub use sort::{CollectByInsert, Sort};
+#[doc(hidden)]
+pub use split_mix::split_mix;
 #[expect(deprecated, reason = "programs that use the old names compile")]
 pub use verdict::Judgement;
 pub use verdict::{Budget, CheckResult, Counterexample, Verdict, Why};

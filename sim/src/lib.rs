@@ -179,6 +179,8 @@ pub use engine::crash_point::CrashPoint as Juncture;
 /// `a>b/link` is 0", and all other decisions stay the same.
 pub mod chance {
     pub use crate::engine::stream::Stream;
+    #[doc(hidden)]
+    pub use crate::model::random::split_mix;
     pub use crate::model::random::{
         Decision, DecisionKind, DecisionListener, Overrides, Ratio, Redraw, StreamName,
     };

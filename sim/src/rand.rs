@@ -74,7 +74,7 @@ pub fn first_branch(branches: u32) -> u32 {
 /// Returns random bits outside of a world: the next ChaCha8 stream under a key of this thread.
 fn real_u64() -> u64 {
     thread_local! {
-        static KEY: [u32; 8] = std::array::from_fn(|_| crate::Seed::fresh().0 as u32);
+        static KEY: [u8; 32] = std::array::from_fn(|_| crate::Seed::fresh().0 as u8);
         static STREAM: std::cell::Cell<u64> = const { std::cell::Cell::new(0) };
     }
     KEY.with(|key| crate::model::random::first_bits(key, STREAM.replace(STREAM.get() + 1))[0])

@@ -198,10 +198,8 @@ impl<'s> Store<'s> {
 /// Returns 128 bits for a number of one of three kinds, by the function that ends SplitMix64.
 fn hash(number: usize, kind: u64) -> u128 {
     let mix = |half: u64| {
-        let mut bits = (8 * number as u64 + 2 * kind + half + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        u128::from(bits ^ (bits >> 31))
+        let mut state = (8 * number as u64 + 2 * kind + half).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        u128::from(crate::split_mix(&mut state))
     };
     mix(0) << 64 | mix(1)
 }

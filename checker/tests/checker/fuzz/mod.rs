@@ -21,11 +21,7 @@ fn inputs(target: &str) -> Vec<PathBuf> {
 
 /// The random number generator SplitMix64.
 fn noise(seed: &mut u64) -> u64 {
-    *seed = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mut z = *seed;
-    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
+    stormglass_checker::split_mix(seed)
 }
 
 #[test]

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use stormglass_sim::chance::split_mix;
+
 /// A SplitMix64 generator. Each operation or fault draws its details from a separate generator, so
 /// that `shrink` can remove one without changing the others.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -11,10 +13,7 @@ pub struct SmallRng(pub u64);
 impl SmallRng {
     /// Draws a number in `0..limit`. Returns 0 if `limit` is 0.
     pub fn below(&mut self, limit: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((u128::from(mixed ^ mixed >> 31) * u128::from(limit)) >> 64) as u64
+        ((u128::from(split_mix(&mut self.0)) * u128::from(limit)) >> 64) as u64
     }
 
     /// Returns true with a probability of this many percent.

@@ -99,11 +99,7 @@ impl Source {
 pub(super) fn split_mix(seed: u64, bytes: &mut [u8]) {
     let mut state = seed;
     for chunk in bytes.chunks_mut(8) {
-        state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut word = state;
-        word = (word ^ (word >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        word = (word ^ (word >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        word ^= word >> 31;
+        let word = crate::chance::split_mix(&mut state);
         chunk.copy_from_slice(&word.to_le_bytes()[..chunk.len()]);
     }
 }

@@ -5,7 +5,6 @@
 //! decisions can be overridden.
 
 mod branch;
-mod chacha;
 mod kind;
 mod listener;
 mod overrides;
@@ -14,7 +13,6 @@ mod stream_name;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use chacha::first_bits;
 pub use kind::{DecisionKind, DiskDetail, FaultKind};
 pub use listener::DecisionListener;
 pub use overrides::{Decision, Overrides, Redraw};
@@ -22,6 +20,9 @@ pub use ratio::Ratio;
 pub use stream_name::StreamName;
 
 use std::rc::Rc;
+
+use rand_chacha::ChaCha8Rng;
+use rand_core::{Rng, SeedableRng};
 
 use crate::Seed;
 
@@ -63,7 +64,7 @@ impl Watched {
 /// All random streams of a run.
 pub(crate) struct Chance {
     /// The root key, from which the keys of the streams are derived.
-    root: [u32; 8],
+    root: [u8; 32],
     sources: Vec<Source>,
     overrides: Overrides,
     record: Option<Vec<Decision>>,
@@ -88,7 +89,7 @@ impl Chance {
             redraws: Vec::new(),
         };
         Chance {
-            root: [0; 8],
+            root: [0; 32],
             sources: Vec::new(),
             overrides,
             record: None,
@@ -122,7 +123,7 @@ impl Chance {
 
     /// Returns bits that depend only on the seed, for hashes that must not change during a run.
     pub(crate) fn hash_key(&self) -> u64 {
-        u64::from(self.root[0]) << 32 | u64::from(self.root[1])
+        u64::from_le_bytes(self.root.as_chunks().0[0]).rotate_left(32)
     }
 
     /// Performs the redraws that are due after `done` decisions, and updates the countdown to the next.
@@ -154,8 +155,8 @@ impl Chance {
     }
 
     /// Changes the keys of the open streams, and of those that are opened later.
-    fn add_salt(&mut self, key: &[u32; 8]) {
-        let more = chacha::first_bits(key, 0);
+    fn add_salt(&mut self, key: &[u8; 32]) {
+        let more = first_bits(key, 0);
         for source in &mut self.sources {
             source.key = [source.key[0] ^ more[0], source.key[1] ^ more[1]];
         }
@@ -165,7 +166,7 @@ impl Chance {
     /// Opens the stream whose name has the hash `id`. `name` is only called if decisions are recorded or
     /// overridden.
     pub(crate) fn open<'a>(&mut self, id: u64, name: impl FnOnce() -> StreamName<'a>) -> StreamId {
-        let bits = chacha::first_bits(&self.root, id);
+        let bits = first_bits(&self.root, id);
         let key = [bits[0] ^ self.salt[0], bits[1] ^ self.salt[1]];
         let watching = self.record.is_some() || self.witness.is_some() || !self.overrides.is_empty();
         let watched = watching.then(|| Watched::new(name().to_string().into(), &self.overrides));
@@ -285,11 +286,18 @@ impl Chance {
 }
 
 /// Returns the ChaCha key for a number and its purpose.
-fn root(number: u64, purpose: &[u8; 18]) -> [u32; 8] {
+fn root(number: u64, purpose: &[u8; 18]) -> [u8; 32] {
     let mut key = [0; 32];
     key[..8].copy_from_slice(&number.to_le_bytes());
     key[8..26].copy_from_slice(purpose);
-    std::array::from_fn(|word| u32::from_le_bytes(std::array::from_fn(|byte| key[word * 4 + byte])))
+    key
+}
+
+/// Returns the first 128 bits of a ChaCha8 stream.
+pub(crate) fn first_bits(key: &[u8; 32], stream: u64) -> [u64; 2] {
+    let mut generator = ChaCha8Rng::from_seed(*key);
+    generator.set_stream(stream);
+    [generator.next_u64(), generator.next_u64()]
 }
 
 /// The id of the stream [`StreamName::Schedule`].
@@ -312,6 +320,13 @@ pub(crate) fn mix(mut z: u64) -> u64 {
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     z ^ (z >> 31)
+}
+
+/// Advances a SplitMix64 generator, and returns its next number. Unlike a stream, it records no decision.
+#[inline]
+pub fn split_mix(state: &mut u64) -> u64 {
+    *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    mix(*state)
 }
 
 /// Hashes a name with FNV-1a. The ids of streams depend on it, so it must stay the same in all versions.

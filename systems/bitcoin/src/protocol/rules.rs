@@ -157,12 +157,7 @@ mod tests {
     /// Returns a generator that is good enough for a test: SplitMix64.
     fn generator() -> impl FnMut() -> u64 {
         let mut state = 0_u64;
-        move || {
-            state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-            let mixed = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-            let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-            mixed ^ (mixed >> 31)
-        }
+        move || stormglass_sim::chance::split_mix(&mut state)
     }
 
     #[test]

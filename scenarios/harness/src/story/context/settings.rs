@@ -52,11 +52,8 @@ impl SeedPosition {
 }
 
 /// Scrambles a number, with one step of SplitMix64.
-fn mix(number: u64) -> u64 {
-    let z = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let z = (z ^ z >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let z = (z ^ z >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ z >> 31
+fn mix(mut number: u64) -> u64 {
+    stormglass_sim::chance::split_mix(&mut number)
 }
 
 impl RunContext {

@@ -133,12 +133,7 @@ async fn run_difficulty(stage: Stage) {
 fn check_times(stage: &Stage, rules: &Rules, seed: u64) {
     // SplitMix64: a stream would record each of these numbers.
     let mut state = seed;
-    let mut random = || {
-        state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
-    };
+    let mut random = || stormglass_sim::chance::split_mix(&mut state);
     let times: Vec<f64> =
         (0..4000).map(|_| rules.time_to_block(HASH_RATE, HASH_RATE, &mut random).as_secs_f64()).collect();
     let (mean, soon) = (times.iter().sum::<f64>() / 4000.0, times.iter().filter(|time| **time < 0.1).count());
