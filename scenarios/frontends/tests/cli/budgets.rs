@@ -12,7 +12,7 @@ pub(crate) const TESTS: &[Test] = &[
     ("budgets::shrinking_for_a_report_is_announced", shrinking_for_a_report_is_announced),
     ("budgets::a_shrunk_run_does_not_idle", a_shrunk_run_does_not_idle),
     ("budgets::costs_are_shown_by_phase_and_role", costs_are_shown_by_phase_and_role),
-    ("budgets::silent_followers_are_not_asked", silent_followers_are_not_asked),
+    ("budgets::silent_followers_are_asked_but_not_awaited", silent_followers_are_asked_but_not_awaited),
     (
         "budgets::a_server_that_answers_with_other_settings_is_awaited",
         a_server_that_answers_with_other_settings_is_awaited,
@@ -121,12 +121,13 @@ read -r first <starts
 if [ "$2" = db2 ] && { [ "$FOLLOWER" = silent ] || [ "${uptime%.*}" -gt $((first + 18)) ]; }; then exec sleep 999; fi
 "#;
 
-fn silent_followers_are_not_asked() {
+fn silent_followers_are_asked_but_not_awaited() {
     let Some(folder) = story(REPLICAS, &[FOLLOWER, include_str!("rehearsal.sh")].concat()) else { return };
     let run = json_of(&folder, "run s.toml --seed 1 --json");
     assert_eq!(run["verdict"], "holds");
     let servers = &run["tested"]["servers"];
-    assert!(servers["db1"]["ok"].as_u64() > Some(0) && servers["db2"].is_null(), "{run}");
+    assert!(servers["db1"]["ok"].as_u64() > Some(0) && servers["db2"]["unknown"] == 2, "{run}");
+    assert!(run["costs"]["ending"]["simulated_ns"].as_u64().unwrap() < 2_000_000_000, "{run}");
     let campaign = json_of(&folder, "fuzz s.toml --from 1 --seeds 1 --json -");
     assert_eq!(campaign["stories"][0]["costs"], run["costs"]);
 }

@@ -338,7 +338,7 @@ mod tests {
         };
         assert!(error("{").contains("not JSON"));
         assert!(error("{}").contains("`format` is missing"));
-        assert!(error("{\"format\":9}").contains("format 9, this version reads format 1"));
+        assert!(error("{\"format\":99}").contains("format 99, this version reads format 1"));
         assert!(error("{\"format\":1}").contains("missing field"));
         fs::remove_file(&path).unwrap();
         assert!(SavedRun::load(&path).unwrap_err().contains("x.json"));

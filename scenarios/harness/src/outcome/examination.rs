@@ -83,8 +83,8 @@ impl Baseline {
 
 /// How many servers or clients reply, read and write in the rehearsal, where not all do: for example, only a leader.
 ///
-/// A run stops asking once as many work. That only saves time: what it has found is still compared with the
-/// [`Baseline`] of its own settings.
+/// Once as many work, a run asks the others only once and briefly. What it has found is still compared with
+/// the [`Baseline`] of its own settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RoleCounts(Vec<Measurement>);
 
@@ -161,7 +161,8 @@ impl RoleCounts {
             Capability::Replies
             | Capability::Servers(RequestKind::Read | RequestKind::Write)
             | Capability::Clients(RequestKind::Read | RequestKind::Write) => found.share != WorkingShare::All,
-            _ => false,
+            Capability::Servers(_) | Capability::Clients(_) => matches!(found.share, WorkingShare::Only(1..)),
+            Capability::Action(_) => false,
         };
         RoleCounts(baseline.measurements.iter().filter(is_role).cloned().collect())
     }

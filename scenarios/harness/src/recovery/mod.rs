@@ -45,7 +45,7 @@ pub struct Availability {
     pub scope: ProbeScope,
     /// What must work. A capability that it lacks is only measured.
     pub(crate) baseline: Baseline,
-    /// How many must work before the others are no longer asked, where the baseline does not say.
+    /// How many must work before the others are no longer awaited, where the baseline does not say.
     pub(crate) role_counts: RoleCounts,
     /// When each client or server last took part in an answered operation, if there are roles.
     answered_at: BTreeMap<String, Duration>,
@@ -165,8 +165,15 @@ impl Availability {
         }
     }
 
+    /// Returns whether all clients have a capability in the rehearsal, although the servers have roles.
+    pub(crate) fn may_seek_leader(&self, capability: &Capability) -> bool {
+        matches!(capability, Capability::Clients(_))
+            && self.role_counts != RoleCounts::default()
+            && self.role_counts.share_of(capability).is_none()
+    }
+
     /// Returns whether as many have recovered as have a role in the rehearsal, and no baseline demands more.
-    pub(crate) fn are_roles_filled(&self, capability: &Capability) -> bool {
+    fn are_roles_filled(&self, capability: &Capability) -> bool {
         let Some(expected) = self.role_counts.share_of(capability) else { return false };
         let expected = self.baseline.share_of(capability).unwrap_or(expected);
         self.share(capability, |attempts| attempts.has_recovered) >= expected

@@ -70,7 +70,7 @@ impl Availability {
         failing.map(measure).collect()
     }
 
-    /// Measures the capabilities for which not all were asked, because the roles were filled.
+    /// Measures the capabilities for which not all were awaited, because the roles were filled.
     pub(crate) fn filled_roles(&self) -> Vec<Measurement> {
         let filled =
             self.scope.capabilities().into_iter().filter(|capability| self.are_roles_filled(capability));

@@ -31,6 +31,15 @@ pub struct Probe {
     pub server: Option<String>,
     /// The operation.
     pub task: ProbeOp,
+    /// Whether it is not worth a whole timeout, because as many work already as in the rehearsal.
+    pub is_brief: bool,
+}
+
+impl Probe {
+    /// Returns a probe for which the client chooses the server.
+    pub(crate) fn new(client: String, task: ProbeOp) -> Probe {
+        Probe { client, server: None, task, is_brief: false }
+    }
 }
 
 /// The operation of a [`Probe`].
@@ -168,7 +177,7 @@ impl ProbeRounds {
                 self.last_key = Some(key.clone());
             }
             question.times_asked += 1;
-            let probe = question.probe();
+            let probe = question.probe(availability);
             if question.times_asked == 1 || !matches!(probe.task, ProbeOp::Operation(_)) {
                 return Some(probe);
             }
@@ -180,7 +189,7 @@ impl ProbeRounds {
 }
 
 impl ProbeGoal {
-    fn probe(&self) -> Probe {
+    fn probe(&self, availability: &Availability) -> Probe {
         let task = match &self.topic {
             ProbeSubject::Key(key) => ProbeOp::WriteKey(key.clone()),
             ProbeSubject::Capability(Capability::Servers(request) | Capability::Clients(request)) => {
@@ -195,7 +204,8 @@ impl ProbeGoal {
         let is_directed =
             matches!(self.topic, ProbeSubject::Capability(Capability::Replies | Capability::Servers(_)));
         let Participant { name, client, .. } = &self.participant;
-        Probe { client: client.clone(), server: is_directed.then(|| name.clone()), task }
+        let is_brief = matches!(&self.topic, ProbeSubject::Capability(capability) if availability.are_roles_filled(capability));
+        Probe { client: client.clone(), server: is_directed.then(|| name.clone()), task, is_brief }
     }
 }
 
@@ -227,7 +237,13 @@ impl Availability {
             _ if *times_asked >= MIN_TRIES && attempts.failures == 0 => false,
             _ => match self.baseline.share_of(capability) {
                 Some(expected) => self.share(capability, |attempts| attempts.has_recovered) < expected,
-                None if self.are_roles_filled(capability) => false,
+                // Even a request that a follower ignores may crash it.
+                None if self.are_roles_filled(capability) => attempts.tries == 0,
+                None if self.may_seek_leader(capability)
+                    && attempts.tries < self.scope.servers.len() as u64 =>
+                {
+                    true
+                }
                 // Failures of the final reads may be long ago.
                 None => !attempts.is_down() || *times_asked == 0,
             },

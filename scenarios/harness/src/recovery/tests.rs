@@ -148,8 +148,7 @@ fn nothing_is_asked_that_has_succeeded_since_the_recovery() {
     run.work(WORKS);
     let mut probes = ProbeRounds::new(&run.availability, run.now, SECOND);
     let steps: Vec<_> = std::iter::from_fn(|| probes.next(&run.availability, run.now)).collect();
-    let reads = CLIENTS
-        .map(|client| ProbeStep::Probe(Probe { client: client.into(), server: None, task: ProbeOp::Read }));
+    let reads = CLIENTS.map(|client| ProbeStep::Probe(Probe::new(client.into(), ProbeOp::Read)));
     assert_eq!(steps[1..], reads);
 }
 
@@ -189,6 +188,7 @@ fn one_failure_of_each_client_is_only_a_warning_if_the_key_cannot_be_written_aga
         }
         run.write("c3", "b", WORKS);
         run.availability.skip(&Probe {
+            is_brief: false,
             client: "c1".into(),
             server: None,
             task: ProbeOp::WriteKey("a".into()),

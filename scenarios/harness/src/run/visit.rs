@@ -23,10 +23,6 @@ pub(crate) fn visit(
     time: Duration,
     visitor: impl AsyncFnOnce(World) + Clone + Send + 'static,
 ) -> RunResult {
-    // The run of a finding ends as it did in its worker.
-    if request.role_counts.is_some() {
-        request.pass = RunPass::First;
-    }
     past_loops(story, &mut request, move |sim| sim.visit_at(time, visitor))
 }
 

@@ -32,6 +32,9 @@ const DAMAGED_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long to retry a final read that another adapter could make, unless all can read without faults.
 const FOLLOWER_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The timeout of a probe that is not expected to work.
+const BRIEF_TIMEOUT: Duration = Duration::from_millis(200);
+
 /// Why an operation is performed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
@@ -205,7 +208,8 @@ impl Driver {
                     self.reading.borrow_mut().retain(|other| other != name);
                 }
                 FinalTask::Probe { probe, keep, done } => {
-                    _ = done.send(adapter.probe(&probe, rng.below(u64::MAX), keep, pace.timeout).await);
+                    let timeout = if probe.is_brief { pace.timeout.min(BRIEF_TIMEOUT) } else { pace.timeout };
+                    _ = done.send(adapter.probe(&probe, rng.below(u64::MAX), keep, timeout).await);
                 }
             }
         }
@@ -239,7 +243,7 @@ impl Driver {
                         false
                     }
                     GroupDamage::None => {
-                        let skips = world.now() >= skip_at || index == 0 && self.have_enough_read();
+                        let skips = world.now() >= if self.may_seek_leader() { give_up_at } else { skip_at };
                         self.has_skipped_reads.update(|has| has || skips);
                         skips
                     }
@@ -259,9 +263,9 @@ impl Driver {
         self.has_any_read.set(true);
     }
 
-    /// Returns whether as many adapters can read as in the rehearsal, in which some cannot.
-    fn have_enough_read(&self) -> bool {
-        self.meter.with(|availability| availability.are_roles_filled(&Capability::Clients(RequestKind::Read)))
+    /// Returns whether an adapter whose reads fail is probably still trying one server after the other.
+    fn may_seek_leader(&self) -> bool {
+        self.meter.with(|availability| availability.may_seek_leader(&Capability::Clients(RequestKind::Read)))
     }
 
     /// Returns `false` if another adapter already makes the same final reads on the server of this one.

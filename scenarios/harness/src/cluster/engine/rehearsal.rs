@@ -111,10 +111,7 @@ impl Phases {
                 // Attempts with unknown outcomes may have taken effect too.
                 for client in driver.names().into_iter().cycle().take(2 * successes as usize) {
                     driver
-                        .probe(
-                            Probe { client, server: None, task: ProbeOp::Operation(name.clone()) },
-                            ProbeLog::InHistory,
-                        )
+                        .probe(Probe::new(client, ProbeOp::Operation(name.clone())), ProbeLog::InHistory)
                         .await;
                 }
             }
@@ -165,9 +162,7 @@ impl Phases {
             }
             for task in tasks {
                 for client in driver.names() {
-                    driver
-                        .probe(Probe { client, server: None, task: task.clone() }, ProbeLog::InHistory)
-                        .await;
+                    driver.probe(Probe::new(client, task.clone()), ProbeLog::InHistory).await;
                 }
             }
             sleep(RETRY).await;
