@@ -1,9 +1,5 @@
 //! A small durable store, which the ledger of costs tests as an embedded library and as a linked process.
-#![expect(
-    clippy::disallowed_methods,
-    clippy::disallowed_types,
-    reason = "a linked process uses std and tokio"
-)]
+#![expect(clippy::disallowed_methods, reason = "a linked process uses std and tokio")]
 
 use std::fs::{self, File};
 use std::io::{self, Write};

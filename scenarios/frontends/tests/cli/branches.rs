@@ -161,7 +161,7 @@ fn a_block_of_seeds_has_one_start() {
     );
     call(folder.path(), "fuzz s.toml --from 0 --seeds 6 --jobs 1 -v")
         .stderr("in 4 of the runs")
-        .stderr("bin/od");
+        .stderr("db (od)");
 }
 
 fn overrides_branch_from_the_latest_snapshot() {

@@ -72,7 +72,8 @@ fn a_shrunk_run_does_not_idle() {
 }
 
 fn costs_are_shown_by_phase_and_role() {
-    let toml = STORY.replace("[]", "['pauses']").replace("sleep 999", "sh -c \"while :; do sleep 1; done\"");
+    let toml =
+        STORY.replace("[]", "['pauses']").replace("'sleep 999'", "['sh', '-c', 'while :; do sleep 1; done']");
     let Some(folder) = story(&toml.replace("c.sh", "c.sh adapt"), include_str!("rehearsal.sh")) else {
         return;
     };
