@@ -1,5 +1,4 @@
-//! Decides whether a campaign can expect to finish another run within `--cpu` and `--time`. Used by `campaign/` and
-//! `cli/`.
+//! Decides whether a campaign can expect to finish another run within `--cpu` and `--time`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

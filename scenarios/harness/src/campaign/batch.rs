@@ -1,5 +1,4 @@
-//! Runs a fixed list of requests in worker processes, or a single one, optionally with a record of its decisions. Used
-//! by `cli/`, `diagnosis/` and the front ends.
+//! Runs a fixed list of requests in worker processes, or a single one, optionally with a record of its decisions.
 
 use std::path::{Path, PathBuf};
 

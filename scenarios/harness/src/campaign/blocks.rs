@@ -1,5 +1,4 @@
-//! Gives the seeds that share a boot snapshot to one worker, so that it boots their cluster only once. Used by
-//! `campaign/mod.rs`.
+//! Gives the seeds that share a boot snapshot to one worker, so that it boots their cluster only once.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::iter::Peekable;

@@ -1,5 +1,4 @@
-//! Limits the real time and CPU time of a search, such as shrinking or the verification of a fix. Used by `campaign/`,
-//! `cli/`, `diagnosis/`, `testing/` and the front ends.
+//! Limits the real time and CPU time of a search, such as shrinking or the verification of a fix.
 
 use std::cell::Cell;
 use std::rc::Rc;

@@ -1,5 +1,4 @@
-//! The corpus: findings of earlier campaigns, which a campaign runs before its own seeds. Used by `campaign/`, `cli/`
-//! and `testing/`.
+//! The corpus: findings of earlier campaigns, which a campaign runs before its own seeds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -1,5 +1,4 @@
-//! Remembers the environment variables of a failed Rust test, to explain why the same program later passes. Used by
-//! `finding.rs`.
+//! Remembers the environment variables of a failed Rust test, to explain why the same program later passes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,4 @@
-//! Finds out why a worker process has died, and turns that into the result of the seed that it was running. Used by
-//! `pool.rs` and `campaign/process/mod.rs`.
+//! Finds out why a worker process has died, and turns that into the result of the seed that it was running.
 
 use std::process::ExitStatus;
 use std::time::Duration;

@@ -1,5 +1,4 @@
-//! Reads and writes findings, the files from which a failure replays. Used by `campaign/`, `cli/`, `diagnosis/` and
-//! `testing/`.
+//! Reads and writes findings, the files from which a failure replays.
 
 use std::path::Path;
 use std::{fs, io};

@@ -1,5 +1,4 @@
-//! Keeps the first run of each story file, so that checking its determinism takes only one more. Used by
-//! `campaign/mod.rs` and `cli/second_run.rs`.
+//! Keeps the first run of each story file, so that checking its determinism takes only one more.
 
 use super::{Campaign, RunRequest};
 use crate::outcome::{RunResult, names_story_file};

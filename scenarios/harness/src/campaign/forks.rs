@@ -1,5 +1,4 @@
-//! Lets a worker make a run in a forked process, which isolates code under test that has global state. Used by
-//! `worker.rs`.
+//! Lets a worker make a run in a forked process, which isolates code under test that has global state.
 //!
 //! A fork inherits all static variables and the heap. Each earlier run would change them, if only std's counter of threads,
 //! from which `fastrand` and `tempfile` derive their numbers. So a server makes the forks, which is copied before the first run.

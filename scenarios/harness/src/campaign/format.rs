@@ -1,5 +1,4 @@
-//! The format number of a campaign's result and state files. That of findings is in `support/versions.rs`. Used by
-//! `campaign/result/mod.rs` and `state.rs`.
+//! The format number of a campaign's result and state files. That of findings is in `support/versions.rs`.
 
 use serde_json::Value;
 

@@ -1,5 +1,4 @@
-//! Reads this job's shard from the environment variables of CI servers and job schedulers. Used by `cli/fuzz.rs` and
-//! `cli/search.rs`.
+//! Reads this job's shard from the environment variables of CI servers and job schedulers.
 
 use super::Shard;
 use super::shard::shard;

@@ -1,5 +1,4 @@
-//! Limits on runs, and the number of workers: arguments of every command that runs stories. Used by `campaign/`,
-//! `cli/`, `diagnosis/`, `testing/` and the front ends.
+//! Limits on runs, and the number of workers: arguments of every command that runs stories.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Locks a campaign's state file, so that two processes cannot run the same shard. Used by `campaign/mod.rs`.
+//! Locks a campaign's state file, so that two processes cannot run the same shard.
 
 use std::fs::{self, File, TryLockError};
 use std::io;

@@ -1,4 +1,4 @@
-//! Merges the results of a campaign's shards, including shards that are still running. Used by `campaign/` and `cli/`.
+//! Merges the results of a campaign's shards, including shards that are still running.
 
 use std::collections::BTreeMap;
 use std::fs;

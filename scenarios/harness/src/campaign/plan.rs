@@ -1,5 +1,4 @@
-//! The plan of a campaign: its stories, seeds and schedule, and the order of its runs. Used by `campaign/`, `cli/`,
-//! `report/` and `testing/`.
+//! The plan of a campaign: its stories, seeds and schedule, and the order of its runs.
 
 use std::collections::BTreeMap;
 

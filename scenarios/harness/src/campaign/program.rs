@@ -1,5 +1,5 @@
 //! Finds the file of the running program and identifies its build, so that a finding can tell whether the code has
-//! changed. Used by `campaign/`, `cli/`, `diagnosis/` and the front ends.
+//! changed.
 
 use std::fs::File;
 use std::io::{self, Read};

@@ -1,5 +1,4 @@
 //! Builds the command line of a worker process, and defines the markers that set its messages apart from other output.
-//! Used by `campaign/process/mod.rs` and `worker.rs`.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,5 +1,4 @@
-//! Decides statistically whether a known failure occurs clearly more often than its listed rate. Used by `campaign/`
-//! and `report/`.
+//! Decides statistically whether a known failure occurs clearly more often than its listed rate.
 
 use std::fmt;
 

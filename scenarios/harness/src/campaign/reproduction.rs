@@ -1,5 +1,5 @@
 //! Stores how often runs similar to a finding (*tries*) failed before a fix, and computes how many must pass to confirm
-//! the fix. Used by `campaign/`, `cli/`, `diagnosis/` and `testing/`.
+//! the fix.
 
 use std::collections::BTreeSet;
 

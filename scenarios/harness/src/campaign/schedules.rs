@@ -1,4 +1,4 @@
-//! Parses `--schedule`, and gives each seed of a campaign its schedule. Used by `campaign/`, `cli/` and `testing/`.
+//! Parses `--schedule`, and gives each seed of a campaign its schedule.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,5 +1,4 @@
-//! Divides a campaign's seeds into shards, so that several machines can run it. Used by `campaign/`, `cli/` and
-//! `report/`.
+//! Divides a campaign's seeds into shards, so that several machines can run it.
 
 use std::fmt;
 

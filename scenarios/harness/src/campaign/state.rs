@@ -1,5 +1,4 @@
-//! Saves a campaign's progress to disk, so that it can resume after an interruption. Used by `merge.rs` and
-//! `campaign/mod.rs`.
+//! Saves a campaign's progress to disk, so that it can resume after an interruption.
 //!
 //! Each shard of each campaign has its own file, so that any number of them can share a folder.
 

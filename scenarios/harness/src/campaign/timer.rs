@@ -1,5 +1,4 @@
-//! Measures all the real time and CPU time of a command, whichever pools make its runs. Used by `campaign/`, `cli/`,
-//! `report/` and `testing/`.
+//! Measures all the real time and CPU time of a command, whichever pools make its runs.
 
 use std::ops::Add;
 use std::sync::atomic::AtomicU64;

@@ -1,5 +1,4 @@
-//! Writes files whose paths Stormglass chooses, without following a symbolic link at such a path. Used by `campaign/`,
-//! `cli/`, `testing/` and the front ends.
+//! Writes files whose paths Stormglass chooses, without following a symbolic link at such a path.
 
 use std::fs::{self, File};
 use std::io::{self, Write};

@@ -1,4 +1,4 @@
-//! Parsers of arguments that several commands take. Used by the other files of this folder and the front ends.
+//! Parsers of arguments that several commands take.
 
 use stormglass_sim::Seed;
 

@@ -1,4 +1,4 @@
-//! Writes a campaign's HTML reports: an overview, and one report for each distinct failure. Used by `publish.rs`.
+//! Writes a campaign's HTML reports: an overview, and one report for each distinct failure.
 
 use std::collections::BTreeMap;
 use std::path::Path;

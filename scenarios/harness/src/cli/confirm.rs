@@ -1,4 +1,4 @@
-//! Prepares a finding for `stormglass confirm`, whose front end runs it on the real kernel. Used by the front ends.
+//! Prepares a finding for `stormglass confirm`, whose front end runs it on the real kernel.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

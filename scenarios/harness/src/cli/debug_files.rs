@@ -1,4 +1,4 @@
-//! Gives gdb the recorded programs and libraries when the host's versions differ. Used by `debug.rs`.
+//! Gives gdb the recorded programs and libraries when the host's versions differ.
 
 use std::fs::{self, File};
 use std::io::{self, Read};

@@ -1,5 +1,4 @@
-//! Checks whether a finding is fixed, when `stormglass replay` no longer reproduces it with a changed program. Used by
-//! `replay.rs`.
+//! Checks whether a finding is fixed, when `stormglass replay` no longer reproduces it with a changed program.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Suggests the command that a mistaken command line probably meant. Used by the other files of this folder.
+//! Suggests the command that a mistaken command line probably meant.
 
 use std::ffi::OsString;
 use std::sync::OnceLock;

@@ -1,4 +1,4 @@
-//! The first page of `--help`: the commands in groups, and examples. Used by `cli/mod.rs`.
+//! The first page of `--help`: the commands in groups, and examples.
 
 use std::ffi::OsString;
 

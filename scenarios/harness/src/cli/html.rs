@@ -1,5 +1,4 @@
-//! Implements the `--html` option, which writes a report that explains a run. Used by the other files of this folder
-//! and the front ends.
+//! Implements the `--html` option, which writes a report that explains a run.
 
 use std::fs;
 use std::io::Write;

@@ -1,5 +1,5 @@
 //! Decides whether a missing input, such as the folder of `--corpus`, is a misspelt path, or is only missing because no
-//! earlier campaign has written it. Used by `fuzz.rs` and `publish.rs`.
+//! earlier campaign has written it.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! The command line: one file per subcommand. Used by `internal/macros.rs` and the front ends.
+//! The command line: one file per subcommand.
 
 pub(crate) mod args;
 mod bugs;

@@ -1,5 +1,4 @@
-//! Parses file arguments and writes the output files of commands. `-` stands for stdout. Used by the other files of
-//! this folder and the front ends.
+//! Parses file arguments and writes the output files of commands. `-` stands for stdout.
 //!
 //! Every argument that names an output uses [`output_file`], so a command that would replace an
 //! input or a file of another kind is refused while its arguments are parsed.

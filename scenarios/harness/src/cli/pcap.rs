@@ -1,4 +1,4 @@
-//! The option `--pcap`: the packets of a trace, as a file for Wireshark and tcpdump. Used by `replay.rs`.
+//! The option `--pcap`: the packets of a trace, as a file for Wireshark and tcpdump.
 
 use std::path::Path;
 

@@ -1,5 +1,5 @@
 //! The campaign of `stormglass exec`. Its front end runs the seeds of one program after another, and this file counts
-//! and reports them by the rules of `fuzz`. Used by the front ends.
+//! and reports them by the rules of `fuzz`.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

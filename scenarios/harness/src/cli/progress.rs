@@ -1,5 +1,4 @@
-//! Progress on stderr: a bar on a terminal, otherwise a line from time to time. Used by the other files of this folder
-//! and the front ends.
+//! Progress on stderr: a bar on a terminal, otherwise a line from time to time.
 
 use std::cell::Cell;
 use std::io::{self, IsTerminal};

@@ -1,5 +1,4 @@
-//! Writes the result of a campaign to files, to GitHub and to the terminal. Used by `fuzz.rs`, `merge.rs`,
-//! `programs.rs` and the front ends.
+//! Writes the result of a campaign to files, to GitHub and to the terminal.
 
 use std::fs;
 use std::io::{self, Write};

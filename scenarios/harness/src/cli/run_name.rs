@@ -1,5 +1,4 @@
-//! Parses the ways to name a run: `STORY:SEED[:BUG]`, `STORY --seed N --bug NAME`, or a file. Used by the other files
-//! of this folder.
+//! Parses the ways to name a run: `STORY:SEED[:BUG]`, `STORY --seed N --bug NAME`, or a file.
 
 use std::fmt::Display;
 use std::path::Path;

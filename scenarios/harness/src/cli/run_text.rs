@@ -1,5 +1,4 @@
-//! The terminal output about one run: its verdict, the evidence, what was checked, and the next command. Used by the
-//! other files of this folder and the front ends.
+//! The terminal output about one run: its verdict, the evidence, what was checked, and the next command.
 
 use clap::Args;
 

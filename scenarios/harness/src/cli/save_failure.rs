@@ -1,5 +1,5 @@
 //! Saves a failure that a front end found outside a campaign. Writes the original finding, the shrunk finding and an
-//! HTML report. Used by the front ends.
+//! HTML report.
 
 use std::path::{Path, PathBuf};
 

@@ -1,5 +1,4 @@
-//! Runs a seed a second time, to detect executables that depend on something outside of the simulation. Used by
-//! `fuzz.rs`, `replay.rs` and the front ends.
+//! Runs a seed a second time, to detect executables that depend on something outside of the simulation.
 
 use super::trace_diff::{TraceDiff, TracedRun, trace_diff};
 use crate::campaign::{Campaign, FirstRun, RunRequest, Workers};

@@ -1,5 +1,4 @@
-//! Finds stories and bugs by the names given on the command line, and suggests the closest name for a wrong one. Used
-//! by the other files of this folder.
+//! Finds stories and bugs by the names given on the command line, and suggests the closest name for a wrong one.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
 //! Resolves the arguments of a command to the run that they name, and loads the recorded inputs with which a finding
-//! replays. Used by the other files of this folder and the front ends.
+//! replays.
 
 use std::fs::File;
 use std::io::{self, Read};

@@ -1,5 +1,5 @@
 //! Finds and prints the first difference between two runs of one seed: the event on both sides, and the random
-//! decisions behind it. Used by `determinism.rs` and `second_run.rs`.
+//! decisions behind it.
 
 use std::path::{Path, PathBuf};
 

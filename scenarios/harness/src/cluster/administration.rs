@@ -1,5 +1,5 @@
 //! The methods with which a Rust cluster test declares actions, such as a compaction, and changes of members. They are
-//! registered so that the storm can start them. Used by `embedded.rs` and `cluster/mod.rs`.
+//! registered so that the storm can start them.
 
 use std::rc::Rc;
 

@@ -1,5 +1,5 @@
 //! Runs the user's functions for one client. They get a task of their own, because a timeout cannot interrupt a call
-//! that blocks its thread. Such a call is abandoned with its task. Used by the other files of this folder.
+//! that blocks its thread. Such a call is abandoned with its task.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! The clients of a cluster test in Rust: each passes generated operations to the user's function. Used by `run.rs`.
+//! The clients of a cluster test in Rust: each passes generated operations to the user's function.
 
 use std::cell::RefCell;
 use std::rc::Rc;

@@ -1,5 +1,4 @@
-//! The process of an embedded library: it opens the handle, performs calls, and closes it on a graceful stop. Used by
-//! `embedded.rs`.
+//! The process of an embedded library: it opens the handle, performs calls, and closes it on a graceful stop.
 #![expect(
     clippy::disallowed_types,
     reason = "the threads of processes take turns, so the lock is never contended"

@@ -1,5 +1,5 @@
 //! Implements `Server` for the nodes of a Rust cluster test, so that the shared phases in `cluster/engine/mod.rs` can
-//! wait for them and ask for their state. Used by `run.rs`.
+//! wait for them and ask for their state.
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! Performs `Cluster::run`: validates a Rust cluster test, starts its clients, and hands them to the phases that it
-//! shares with story files. Used by `embedded.rs` and `cluster/mod.rs`.
+//! shares with story files.
 
 use std::cell::{Cell, RefCell};
 use std::future::pending;

@@ -1,6 +1,5 @@
 //! Records the history of a simulated cluster test: stamps each call and reply with virtual time, shows it in the
-//! trace, and has the whole checked after the final reads. Used by `workload/custom.rs`, `workload/mod.rs` and
-//! `workload/untyped.rs` and the front ends.
+//! trace, and has the whole checked after the final reads.
 
 #![expect(missing_docs, reason = "only the front ends use it")]
 

@@ -1,5 +1,5 @@
 //! The only code with which faults change the world. The state of a node or link follows from all active effects, so
-//! that ending one fault neither ends nor prolongs another. Used by the other files of this folder.
+//! that ending one fault neither ends nor prolongs another.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};

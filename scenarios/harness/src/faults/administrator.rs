@@ -1,5 +1,4 @@
-//! Performs actions and changes of members. Each has a task of its own, because it may outlast its storm. Used by
-//! `faults/inject/administration.rs` and `story/context/faults/mod.rs`.
+//! Performs actions and changes of members. Each has a task of its own, because it may outlast its storm.
 
 use std::cell::{RefCell, RefMut};
 use std::future::ready;

@@ -1,4 +1,4 @@
-//! Records which servers have lost synced data, and so may refuse to run. Used by `state.rs`.
+//! Records which servers have lost synced data, and so may refuse to run.
 
 use std::ops::Range;
 use std::time::Duration;

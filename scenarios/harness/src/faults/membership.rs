@@ -1,5 +1,4 @@
-//! Says which servers are members of their cluster, in a test that changes them. Used by `cluster/`, `faults/`,
-//! `story/` and the front ends.
+//! Says which servers are members of their cluster, in a test that changes them.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

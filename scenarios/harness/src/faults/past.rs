@@ -1,5 +1,4 @@
-//! Summarizes the earlier events of a storm, which decide whether a new event triggers a fault. Used by
-//! `faults/inject/mod.rs`.
+//! Summarizes the earlier events of a storm, which decide whether a new event triggers a fault.
 
 use std::collections::BTreeMap;
 

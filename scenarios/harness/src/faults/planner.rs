@@ -1,4 +1,4 @@
-//! The interface between the planners and the injector. Used by the other files of this folder.
+//! The interface between the planners and the injector.
 
 use std::cell::Ref;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! Counts syncs by kind of file, so that crashes can target rare ones. Recovery after a snapshot's sync is far less
-//! tested than recovery after a routine sync of the log. Used by `faults/inject/crash_points.rs`.
+//! tested than recovery after a routine sync of the log.
 
 use std::collections::BTreeMap;
 use std::path::Path;

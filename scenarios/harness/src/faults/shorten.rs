@@ -1,5 +1,4 @@
-//! Edits recorded storms for `shrink`: their length, their rates, and the times of their faults. Used by
-//! `diagnosis/shrink/storm/variations.rs`.
+//! Edits recorded storms for `shrink`: their length, their rates, and the times of their faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

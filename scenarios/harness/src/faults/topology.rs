@@ -1,5 +1,4 @@
-//! The nodes of a storm, and the groups of servers that replicate the same data. Used by `cluster/`, `faults/` and
-//! `story/`.
+//! The nodes of a storm, and the groups of servers that replicate the same data.
 
 use std::rc::Rc;
 

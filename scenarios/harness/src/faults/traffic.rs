@@ -1,5 +1,5 @@
 //! Guesses the leader from the traffic, so that faults can target it: a leader sends more to its peers than any of them
-//! does. Used by `faults/inject/mod.rs` and `planner.rs`.
+//! does.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;

@@ -1,5 +1,4 @@
-//! Classifies operations by what they read and write, since each workload names them differently. Used by `cluster/`,
-//! `history/`, `workloads/` and the front ends.
+//! Classifies operations by what they read and write, since each workload names them differently.
 
 use std::collections::BTreeMap;
 

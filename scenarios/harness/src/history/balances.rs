@@ -1,4 +1,4 @@
-//! Checks that a bank's final balances reflect its acknowledged transfers. Used by `read_back.rs`.
+//! Checks that a bank's final balances reflect its acknowledged transfers.
 //!
 //! A bank that loses transfers still has the right total, so the total is not enough. The final balances must
 //! equal those of the first read, plus the transfers that were acknowledged after it, plus any subset of the

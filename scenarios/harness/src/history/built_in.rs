@@ -1,4 +1,4 @@
-//! The names of the built-in models and workloads. Used by `cluster/`, `history/`, `workloads/` and the front ends.
+//! The names of the built-in models and workloads.
 
 use clap::ValueEnum;
 use stormglass_checker::transactions::Keys;

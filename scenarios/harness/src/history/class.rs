@@ -1,5 +1,4 @@
-//! Classifies the anomalies of a history, and decides which are only side effects of a more serious one. Used by
-//! `decision.rs`, `workloads/checking/checkers.rs` and the front ends.
+//! Classifies the anomalies of a history, and decides which are only side effects of a more serious one.
 
 use stormglass_checker::transactions::Phenomenon;
 use stormglass_checker::workloads::Kind;

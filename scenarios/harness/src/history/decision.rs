@@ -1,5 +1,4 @@
-//! The result of a checker in a form that all checkers share, and its conversion to failures. Used by `cluster/`,
-//! `history/`, `story/`, `workloads/` and the front ends.
+//! The result of a checker in a form that all checkers share, and its conversion to failures.
 
 use serde::{Deserialize, Serialize};
 use stormglass_checker::{

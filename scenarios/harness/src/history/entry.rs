@@ -1,5 +1,5 @@
 //! Reduces the operations of any model to reads and writes of values, so that lost and stale data is found in the same
-//! way for all. Used by `history/`, `workloads/` and the front ends.
+//! way for all.
 
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::models::Text;

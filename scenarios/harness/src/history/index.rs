@@ -1,4 +1,4 @@
-//! Finds, for each key, which writes a read contains and which it misses. Used by `history/` and `workloads/`.
+//! Finds, for each key, which writes a read contains and which it misses.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,4 @@
-//! Consistency levels, and the models that they go with. Used by `cluster/`, `history/`, `story/`, `workloads/` and the
-//! front ends.
+//! Consistency levels, and the models that they go with.
 
 use clap::ValueEnum;
 use stormglass_checker::consistency::Guarantee;

@@ -1,5 +1,4 @@
-//! Converts between operations and the JSON objects of clients, recordings and exports. Used by `cluster/`,
-//! `workloads/` and the front ends.
+//! Converts between operations and the JSON objects of clients, recordings and exports.
 //!
 //! An operation keeps the fields that its client has printed as its details, because only its model knows them all.
 

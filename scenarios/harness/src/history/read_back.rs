@@ -1,5 +1,4 @@
-//! Checks that the reads at the end of a simulated run reflect every acknowledged write. Used by `cluster/`,
-//! `history/`, `workloads/` and the front ends.
+//! Checks that the reads at the end of a simulated run reflect every acknowledged write.
 //!
 //! Consistency levels that ignore real time allow arbitrarily stale reads, so their checks can miss
 //! data loss. But the final reads happen after the faults have ended and the system has had time to

@@ -1,5 +1,5 @@
 //! Collects the calls and replies of clients into a history. The caller supplies the times, which may be virtual or
-//! real. Used by `cluster/`, `history/`, `story/`, `workloads/` and the front ends.
+//! real.
 
 use std::time::Duration;
 

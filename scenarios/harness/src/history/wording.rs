@@ -1,5 +1,5 @@
 //! The texts of the failures of a history's check. Failure ids and stored findings depend on them, so each front end
-//! keeps its own wording. Used by `decision.rs` and `workloads/checking/mod.rs`.
+//! keeps its own wording.
 
 use stormglass_checker::workloads::Kind;
 

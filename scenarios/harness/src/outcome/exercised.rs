@@ -1,5 +1,4 @@
 //! Counts the runs for each setting, fault, action and operation that a story offers, so that the unused ones show.
-//! Used by `tested.rs` and `run/exercised.rs`.
 
 use std::collections::BTreeMap;
 

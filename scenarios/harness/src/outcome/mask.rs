@@ -1,5 +1,4 @@
-//! Removes the parts of a program's error message that differ from run to run. Used by `signature.rs`,
-//! `verdict/exits.rs` and `verdict/sanitizers.rs` and the front ends.
+//! Removes the parts of a program's error message that differ from run to run.
 
 /// The number of characters of a message that are compared.
 const MAX_LENGTH: usize = 160;

@@ -1,5 +1,5 @@
 //! The options that decide a run together with its seed and its overrides, such as the fault strategy. Findings store
-//! them. Used by `campaign/`, `outcome/`, `run/` and `story/`.
+//! them.
 
 use std::collections::BTreeSet;
 

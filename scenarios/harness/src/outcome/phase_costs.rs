@@ -1,5 +1,4 @@
-//! What the phases of a run or a campaign have cost, in counts that need no clock. Used by `campaign/`, `outcome/`,
-//! `report/` and `run/`.
+//! What the phases of a run or a campaign have cost, in counts that need no clock.
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::activity::Cost;

@@ -1,5 +1,4 @@
-//! Claims that were reworded since version 0.1.0, so that its findings still match their failures. Used by
-//! `failure.rs`.
+//! Claims that were reworded since version 0.1.0, so that its findings still match their failures.
 
 use super::Violation;
 

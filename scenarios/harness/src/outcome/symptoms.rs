@@ -1,5 +1,4 @@
-//! Turns the evidence in a program's output and stack into the signatures of its failures. Used by `campaign/`,
-//! `history/`, `outcome/` and the front ends.
+//! Turns the evidence in a program's output and stack into the signatures of its failures.
 
 use std::collections::{BTreeMap, BTreeSet};
 

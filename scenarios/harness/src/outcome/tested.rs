@@ -1,5 +1,5 @@
 //! Counts what a run has tested, such as its faults, operations and checks. A campaign adds these counts up for its
-//! reports. Used by `campaign/`, `outcome/`, `recovery/`, `report/` and the front ends.
+//! reports.
 
 use std::collections::{BTreeMap, BTreeSet};
 

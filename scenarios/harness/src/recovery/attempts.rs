@@ -1,5 +1,4 @@
-//! Counts the successes and failures of one server, client or key, to decide whether it works after the faults. Used by
-//! `cluster/`, `recovery/` and the front ends.
+//! Counts the successes and failures of one server, client or key, to decide whether it works after the faults.
 
 use std::ops::Range;
 use std::time::Duration;

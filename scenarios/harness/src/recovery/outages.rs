@@ -1,5 +1,4 @@
-//! Finds the outages: operations that work without faults, in the *baseline*, and fail after them. Used by `cluster/`,
-//! `recovery/` and the front ends.
+//! Finds the outages: operations that work without faults, in the *baseline*, and fail after them.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! Chooses the probes, extra operations that test whether each client, server and key works, and decides when to give
-//! up. Used by `cluster/`, `recovery/`, `workloads/` and the front ends.
+//! up.
 
 use std::cmp::Reverse;
 use std::collections::VecDeque;

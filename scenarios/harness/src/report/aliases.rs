@@ -1,5 +1,4 @@
-//! Short names for distinctive values: `v12` is the twelfth value that a run has generated. Used by the other files of
-//! this folder.
+//! Short names for distinctive values: `v12` is the twelfth value that a run has generated.
 
 use crate::workloads::values::serial_of;
 

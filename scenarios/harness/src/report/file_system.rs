@@ -1,5 +1,4 @@
-//! Tells the user which file system model (POSIX or ext4) a failed run used. Used by `text.rs` and
-//! `testing/story_test/failure.rs`.
+//! Tells the user which file system model (POSIX or ext4) a failed run used.
 
 use stormglass_sim::fs::FileSystem;
 

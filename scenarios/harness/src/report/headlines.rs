@@ -1,4 +1,4 @@
-//! Formats a one-line headline for each distinct failure. Used by `cli/`, `report/`, `testing/` and the front ends.
+//! Formats a one-line headline for each distinct failure.
 
 use stormglass_sim::process::Exit;
 

@@ -1,5 +1,4 @@
-//! How this program was invoked, so that a printed command can be copied and run. Used by `cli/`, `report/`, `testing/`
-//! and the front ends.
+//! How this program was invoked, so that a printed command can be copied and run.
 
 use std::path::Path;
 

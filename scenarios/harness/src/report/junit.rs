@@ -1,4 +1,4 @@
-//! The result of a campaign as JUnit XML. Used by `report/mod.rs`.
+//! The result of a campaign as JUnit XML.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;

@@ -1,5 +1,5 @@
 //! The overview of a campaign. `fuzz`, `merge`, `exec`, `maelstrom` and Rust tests all build one, and the terminal,
-//! Markdown, JUnit and HTML are rendered from it. Used by `cli/`, `report/` and `testing/`.
+//! Markdown, JUnit and HTML are rendered from it.
 
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};

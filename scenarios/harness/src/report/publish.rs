@@ -1,4 +1,4 @@
-//! The result of a campaign as GitHub annotations and Markdown. Used by `cli/publish.rs` and `junit.rs`.
+//! The result of a campaign as GitHub annotations and Markdown.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;

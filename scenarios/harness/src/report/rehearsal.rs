@@ -1,5 +1,4 @@
-//! Prints the steps of a rehearsal, the run without faults, with the system's answers. Used by `cli/rehearse.rs` and
-//! `testing/story_test/seeds.rs`.
+//! Prints the steps of a rehearsal, the run without faults, with the system's answers.
 
 use owo_colors::OwoColorize;
 

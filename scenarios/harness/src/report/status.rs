@@ -1,5 +1,4 @@
 //! Sums up a story or a campaign as one status, such as passed or failed, with the number of runs for each verdict.
-//! Used by `cli/` and `report/`.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! The overview of a campaign as text for the terminal. Used by `cli/`, `report/` and `testing/`.
+//! The overview of a campaign as text for the terminal.
 
 use std::collections::BTreeMap;
 

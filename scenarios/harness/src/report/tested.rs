@@ -1,5 +1,4 @@
-//! Formats what a run or a campaign has tested, such as its faults and operations, as lines for the terminal. Used by
-//! `cli/`, `report/`, `testing/` and the front ends.
+//! Formats what a run or a campaign has tested, such as its faults and operations, as lines for the terminal.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -1,5 +1,4 @@
 //! The text of one run. A failure has three parts: the violated claim, the witness, and the command that replays it.
-//! Used by `cli/`, `report/`, `testing/` and the front ends.
 
 use owo_colors::{OwoColorize, Style};
 

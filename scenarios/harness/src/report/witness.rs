@@ -1,5 +1,4 @@
-//! Shortens the evidence of a failure for the terminal, to one sentence and a few lines below it. Used by
-//! `report/mod.rs`.
+//! Shortens the evidence of a failure for the terminal, to one sentence and a few lines below it.
 
 use crate::outcome::{Violation, ViolationKind as Kind};
 use crate::support::value_text::{cut, sentence, without_runs};

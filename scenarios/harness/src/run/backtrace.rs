@@ -1,4 +1,4 @@
-//! Adds a panic's backtrace to the failure report if the `RUST_BACKTRACE` variable is set. Used by `run/mod.rs`.
+//! Adds a panic's backtrace to the failure report if the `RUST_BACKTRACE` variable is set.
 
 use stormglass_sim::{Finding, FindingKind};
 

@@ -1,5 +1,5 @@
 //! The stories of a program: those that are compiled in, and those that a front end makes from a file or a command
-//! line. Used by `campaign/`, `cli/` and the front ends.
+//! line.
 
 use std::ops::Deref;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,5 @@
 //! Tracks the CPU time that each role and program uses. The figures are not reproducible, so outcomes do not include
-//! them. Used by `campaign/` and `run/`.
+//! them.
 
 use std::collections::BTreeMap;
 

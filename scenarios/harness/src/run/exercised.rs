@@ -1,4 +1,4 @@
-//! Finds which of its settings, faults, actions and operations a run has used. Used by `run/mod.rs`.
+//! Finds which of its settings, faults, actions and operations a run has used.
 
 use stormglass_sim::activity::Activity;
 

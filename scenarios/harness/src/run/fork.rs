@@ -1,5 +1,4 @@
-//! Makes a run in a fork of this program, which worlds with linked processes and mutants need. Used by `campaign/` and
-//! `testing/`.
+//! Makes a run in a fork of this program, which worlds with linked processes and mutants need.
 
 use std::fs::File;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Holds back what a fork prints, until its parent knows whether the run counts. Used by `campaign/forks.rs`.
+//! Holds back what a fork prints, until its parent knows whether the run counts.
 
 use std::fs::File;
 use std::io::{self, Seek};

@@ -1,4 +1,4 @@
-//! Decides the verdict for a run that reached a simulator limit, such as CPU time or memory. Used by `run/mod.rs`.
+//! Decides the verdict for a run that reached a simulator limit, such as CPU time or memory.
 
 use stormglass_sim::process::{Report, Resource};
 use stormglass_sim::{Finding, FindingKind};

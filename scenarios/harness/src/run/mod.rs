@@ -1,5 +1,4 @@
-//! Runs one story with one seed, and determines the [`RunResult`]. Used by `campaign/`, `cli/`, `diagnosis/` and
-//! `testing/`.
+//! Runs one story with one seed, and determines the [`RunResult`].
 
 mod backtrace;
 pub(crate) mod branch;

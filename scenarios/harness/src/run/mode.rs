@@ -1,5 +1,5 @@
 //! Selects whether a run's tasks share one thread or get a thread each, and detects when a run must be retried in a
-//! forked process. Used by `campaign/`, `cli/`, `run/` and `testing/`.
+//! forked process.
 //!
 //! `#[stormglass::story]` begins each run with a trial in a fork, and repeats it on threads if that is abandoned.
 //! A story that needs threads in its first step has no trials. So the mode never follows from earlier runs.

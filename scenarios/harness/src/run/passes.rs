@@ -1,5 +1,4 @@
-//! Compares a run with the rehearsal of its test, if something has not worked after the faults. Used by `campaign/`,
-//! `cli/` and `run/`.
+//! Compares a run with the rehearsal of its test, if something has not worked after the faults.
 //!
 //! ```text
 //! first pass ── all works ─────────────────────────────────────► result

@@ -1,4 +1,4 @@
-//! Chooses the schedule of each seed from a fixed mix, unless `--schedule` names one. Used by `request.rs`.
+//! Chooses the schedule of each seed from a fixed mix, unless `--schedule` names one.
 
 use stormglass_sim::Schedule;
 

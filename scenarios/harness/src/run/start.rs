@@ -1,5 +1,4 @@
-//! Lets several seeds of a story share the same startup phase, called a shared start. Used by
-//! `cluster/engine/driver.rs` and the front ends.
+//! Lets several seeds of a story share the same startup phase, called a shared start.
 //!
 //! The world boots with the lowest of these seeds and without a scheduling strategy. The run's own
 //! seed and schedule take over when the story calls `end_shared_start`. The result is the same

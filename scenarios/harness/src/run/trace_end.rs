@@ -1,5 +1,5 @@
 //! Appends to a trace what is only known after the final checks: the history, and the operations that contradict each
-//! other. Used by `run/mod.rs`.
+//! other.
 
 use serde::Serialize;
 use serde_json::json;

@@ -1,5 +1,4 @@
-//! Recognises the runs that ended because the platform lacks something. They say nothing about the system. Used by
-//! `run/` and `testing/`.
+//! Recognises the runs that ended because the platform lacks something. They say nothing about the system.
 
 use stormglass_sim::guard;
 use stormglass_sim::process::{NO_EXECUTABLES, NO_PROCESSES};

@@ -1,5 +1,4 @@
 //! Makes a run in the command's own process instead of a worker, so that `debug` and `inspect` can look into its world.
-//! Used by `cli/`, `run/` and the front ends.
 
 use std::ffi::OsString;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! Explains a run that hangs, by adding to its failure what each task and thread waits for. Used by `run/mod.rs`.
+//! Explains a run that hangs, by adding to its failure what each task and thread waits for.
 
 use serde_json::json;
 use stormglass_sim::{FindingKind, Outcome, Sim, Waiting};

@@ -1,4 +1,4 @@
-//! The settings of a Rust story that say how strictly its programs are checked. Used by `story/` and `testing/`.
+//! The settings of a Rust story that say how strictly its programs are checked.
 
 use stormglass_sim::Sim;
 use stormglass_sim::fs::FileSystem;

@@ -1,5 +1,4 @@
-//! The history that a story records: the calls of its clients and the answers, in the world's true time. Used by
-//! `cluster/` and `story/`.
+//! The history that a story records: the calls of its clients and the answers, in the world's true time.
 //!
 //! Several calls and answers may happen at one instant. The history gives each a different time, in the order
 //! in which they are recorded, because the checker takes equal times as concurrent.

@@ -1,5 +1,4 @@
-//! A handle with which the stories of built-in systems crash, restart and partition servers by their index. Used by
-//! `faults/active.rs`.
+//! A handle with which the stories of built-in systems crash, restart and partition servers by their index.
 
 use std::cell::RefCell;
 use std::rc::Rc;

@@ -1,4 +1,4 @@
-//! Groups the seeds whose runs share the same startup phase. Used by `campaign/`, `story/` and the front ends.
+//! Groups the seeds whose runs share the same startup phase.
 
 /// Divides seeds into groups whose runs share the same startup phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

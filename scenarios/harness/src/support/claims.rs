@@ -1,5 +1,5 @@
 //! Tracks the files that the current command reads and writes, so that an output cannot overwrite an input or another
-//! kind of output. Used by `campaign/`, `cli/` and `run/`.
+//! kind of output.
 
 use std::io;
 use std::path::{Component, Path, PathBuf};

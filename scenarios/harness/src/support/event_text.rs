@@ -1,4 +1,4 @@
-//! Describes one event of a trace in words, such as "a sent Put to b". Used by `cli/`, `diagnosis/` and `report/`.
+//! Describes one event of a trace in words, such as "a sent Put to b".
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Turns the result of a command into an exit code. Used by `cli/`, `testing/` and the front ends.
+//! Turns the result of a command into an exit code.
 
 use std::io::{self, IsTerminal, Write};
 use std::process::ExitCode;

@@ -1,5 +1,4 @@
-//! Inspects a file's content to find out which kind of Stormglass output it is. Used by `campaign/`, `cli/`,
-//! `support/`, `workloads/` and the front ends.
+//! Inspects a file's content to find out which kind of Stormglass output it is.
 
 use std::collections::BTreeMap;
 use std::fs::File;

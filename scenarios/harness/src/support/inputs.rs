@@ -1,5 +1,4 @@
-//! The hashes of what a story file runs. A seed means the same run only with the same programs and files. Used by
-//! `campaign/`, `cli/`, `outcome/`, `run/` and the front ends.
+//! The hashes of what a story file runs. A seed means the same run only with the same programs and files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;

@@ -1,4 +1,4 @@
-//! Lets a command save its results after Ctrl-C or SIGTERM. Used by `campaign/`, `cli/` and `support/`.
+//! Lets a command save its results after Ctrl-C or SIGTERM.
 //!
 //! After the first signal, every pool of workers returns an error. The command writes what it has, and the
 //! process then ends by that signal, as its shell expects. A later signal ends it at once.

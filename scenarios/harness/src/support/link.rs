@@ -1,4 +1,4 @@
-//! Formats paths as `file://` URLs that can be clicked in a terminal. Used by `cli/` and `testing/`.
+//! Formats paths as `file://` URLs that can be clicked in a terminal.
 
 use std::path::{Path, PathBuf};
 

@@ -1,5 +1,4 @@
 //! Parses the level and the message of a server's log line, in the usual formats: JSON, logfmt, and text after a date.
-//! Used by `report/` and the front ends.
 
 use serde::Serialize;
 use serde_json::{Map, Value};

@@ -1,5 +1,5 @@
 //! Keeps the arguments that precede the subcommand when this program starts itself as a worker, so that the worker
-//! finds the same stories. Used by `campaign/`, `cli/`, `report/` and the front ends.
+//! finds the same stories.
 
 use std::ffi::OsString;
 use std::sync::OnceLock;

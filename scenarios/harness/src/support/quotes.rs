@@ -1,5 +1,4 @@
-//! Counts the errors with which a system has answered, so that a result can quote the commonest. Used by `cluster/`,
-//! `faults/`, `outcome/`, `report/` and the front ends.
+//! Counts the errors with which a system has answered, so that a result can quote the commonest.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,4 @@
-//! Derives many random numbers from a single recorded decision, which seeds a small generator. Used by `cluster/`,
-//! `diagnosis/`, `faults/`, `workloads/` and the front ends.
+//! Derives many random numbers from a single recorded decision, which seeds a small generator.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! Lets a test binary act as the Stormglass command line for its own stories. Used by `campaign/`, `cli/`, `report/`
-//! and `testing/`.
+//! Lets a test binary act as the Stormglass command line for its own stories.
 //!
 //! Rust's test runner owns `main`, so the command is passed in an environment variable. The runner
 //! is told to run one story test, which sees the variable and executes the command instead.

@@ -1,5 +1,4 @@
-//! The advice for a seed that does not replay on a platform where the simulator cannot intercept calls of libc. Used by
-//! `campaign/`, `cli/`, `diagnosis/` and `testing/`.
+//! The advice for a seed that does not replay on a platform where the simulator cannot intercept calls of libc.
 
 use stormglass_sim::guard;
 

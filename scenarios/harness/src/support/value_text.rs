@@ -1,5 +1,5 @@
 //! Shortens the values in a text for readers: `Debug` output loses its punctuation, long lists and strings are cut, and
-//! long numbers get short names. Traces and JSON keep the whole text. Used by `diagnosis/` and `report/`.
+//! long numbers get short names. Traces and JSON keep the whole text.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! Real time, for progress, `--time` and the detection of hanging runs. Nothing inside a world reads it. Used by
-//! `campaign/`, `cli/`, `support/`, `testing/` and the front ends.
+//! Real time, for progress, `--time` and the detection of hanging runs. Nothing inside a world reads it.
 #![expect(
     clippy::disallowed_types,
     clippy::disallowed_methods,

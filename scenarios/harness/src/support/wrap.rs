@@ -1,4 +1,4 @@
-//! Wraps messages for the terminal. Used by `cli/`, `report/`, `support/` and the front ends.
+//! Wraps messages for the terminal.
 
 /// The number of columns that a line may have, unless it holds a command, a path or quoted text.
 pub(crate) const WIDTH: usize = 100;

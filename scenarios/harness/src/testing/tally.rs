@@ -1,5 +1,5 @@
 //! Computes a test's result from its runs, using the same rules as a campaign. Also prints warnings, which `cargo test`
-//! shows even if the test passes. Used by the other files of this folder.
+//! shows even if the test passes.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

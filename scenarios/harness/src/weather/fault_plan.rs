@@ -1,4 +1,4 @@
-//! Draws from a seed which kinds of faults it gets, and at which rates. Used by `faults/` and `weather/`.
+//! Draws from a seed which kinds of faults it gets, and at which rates.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! The shapes of partitions (after Jepsen's nemeses; most failures need only one isolated node, Alquraan et al.
-//! OSDI'18). Used by `faults/` and `weather/`.
+//! OSDI'18).
 
 use std::fmt;
 

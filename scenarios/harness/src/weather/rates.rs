@@ -1,5 +1,4 @@
-//! The faults that strike single messages, disk operations and crash points with a probability. Used by `faults/`,
-//! `run/` and `weather/`.
+//! The faults that strike single messages, disk operations and crash points with a probability.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! The trait that converts the typed operations of a Rust test to the untyped ones that all front ends share. Used by
-//! `cluster/` and `workloads/`.
+//! The trait that converts the typed operations of a Rust test to the untyped ones that all front ends share.
 
 use stormglass_checker::workloads::Operation;
 

@@ -1,5 +1,4 @@
-//! Generates random client operations, for cluster tests and `stormglass maelstrom`. Used by `logs.rs`, `mod.rs`,
-//! `store.rs` and the front ends.
+//! Generates random client operations, for cluster tests and `stormglass maelstrom`.
 //!
 //! Most operations compete for a few keys at a time, which exposes concurrency bugs. However,
 //! overwriting a key hides the loss of its earlier value. Some writes therefore go to a fresh key

@@ -1,5 +1,4 @@
-//! The workload of gets and puts: its operations, and their conversion for the history and the checker. Used by
-//! `cluster/` and `workloads/`.
+//! The workload of gets and puts: its operations, and their conversion for the history and the checker.
 
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::models::kv::{self, Kv};

@@ -1,4 +1,4 @@
-//! Large values, and the short form in which histories and reports have them. Used by `store.rs` and the front ends.
+//! Large values, and the short form in which histories and reports have them.
 //!
 //! A large value is `NUMBER.LENGTH.` and that many letters, which follow from the number. Its short form has `…` for
 //! the letters. Appended text follows either form.

@@ -1,5 +1,4 @@
 //! The workload of appends and reads on one list: its operations, and their conversion for the history and the checker.
-//! Used by `cluster/workload/built_in.rs` and `workloads/checking/checkers.rs`.
 
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::models::Text;

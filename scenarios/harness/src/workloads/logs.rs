@@ -1,5 +1,4 @@
-//! Sends and polls on append-only logs, with the generator and the checker of the workload `kafka`. Used by
-//! `cluster/workload/built_in.rs`, `workloads/checking/mod.rs` and the front ends.
+//! Sends and polls on append-only logs, with the generator and the checker of the workload `kafka`.
 //!
 //! A client needs no state: this module keeps its assignment and its positions, and each poll names its offset.
 

@@ -1,6 +1,5 @@
 //! The workloads that Stormglass generates. Each file has the generator of one, the validation of its replies, and its
-//! conversion for the checker. `generator` draws the operations that need none of the latter two. Used by
-//! `cluster/workload/built_in.rs`, `cluster/workload/mod.rs` and the front ends.
+//! conversion for the checker. `generator` draws the operations that need none of the latter two.
 
 #![expect(missing_docs, reason = "users see only what `cluster` re-exports")]
 

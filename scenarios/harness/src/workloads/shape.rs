@@ -1,5 +1,4 @@
-//! The types of the operations that `generator.rs` draws, and of its settings. Used by `cluster/`, `workloads/` and the
-//! front ends.
+//! The types of the operations that `generator.rs` draws, and of its settings.
 
 use serde_json::Value;
 

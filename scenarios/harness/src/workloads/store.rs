@@ -1,5 +1,4 @@
-//! The workload of a key/value store that offers more than get and put. Used by `cluster/workload/built_in.rs`,
-//! `workloads/checking/scans.rs` and the front ends.
+//! The workload of a key/value store that offers more than get and put.
 
 use std::collections::BTreeMap;
 

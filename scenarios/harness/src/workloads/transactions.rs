@@ -1,4 +1,4 @@
-//! The workload of transactions on lists. Used by `cluster/workload/built_in.rs`.
+//! The workload of transactions on lists.
 
 use stormglass_checker::format::edn::Value;
 use stormglass_checker::workloads::Operation;

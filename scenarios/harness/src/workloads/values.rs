@@ -1,5 +1,5 @@
 //! Chooses the numbers that generated operations write: small ones, or distinctive ones that a report can find in
-//! network and disk bytes. Used by `cluster/`, `report/`, `workloads/` and the front ends.
+//! network and disk bytes.
 
 use serde::Deserialize;
 

@@ -1,4 +1,4 @@
-//! The public view of a finding, and the migration of findings in earlier formats. Used by the front ends.
+//! The public view of a finding, and the migration of findings in earlier formats.
 
 use std::io;
 use std::path::{Path, PathBuf};

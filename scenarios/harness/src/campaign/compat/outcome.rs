@@ -1,5 +1,5 @@
 //! [`Outcome`], the released view of a run's result, and its conversions. Users' programs may build it from its fields,
-//! so it cannot gain any. Used by `finding.rs`.
+//! so it cannot gain any.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

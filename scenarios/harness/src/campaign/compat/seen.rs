@@ -1,5 +1,5 @@
 //! Keeps the JSON keys for which [`Outcome`](super::Outcome) has no field in its map of events, so that a program that
-//! loads and saves a finding loses nothing. Used by `outcome.rs`.
+//! loads and saves a finding loses nothing.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Reads the list of the mutants that `stormglass-mutants` has built into this program. Used by `campaign/` and `cli/`.
+//! Reads the list of the mutants that `stormglass-mutants` has built into this program.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The results of mutation testing as Markdown. Used by `campaign/mutants/mod.rs`.
+//! The results of mutation testing as Markdown.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;

@@ -1,4 +1,4 @@
-//! The results of mutation testing, as data and as text for the terminal. Used by `markdown.rs` and `cli/mutants.rs`.
+//! The results of mutation testing, as data and as text for the terminal.
 
 use std::collections::BTreeSet;
 

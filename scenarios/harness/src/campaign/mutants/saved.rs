@@ -1,5 +1,4 @@
-//! Saves the result of each mutant, so that an interrupted `stormglass mutants` resumes. Used by `campaign/` and
-//! `cli/`.
+//! Saves the result of each mutant, so that an interrupted `stormglass mutants` resumes.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};

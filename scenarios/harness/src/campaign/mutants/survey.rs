@@ -1,4 +1,4 @@
-//! Runs the stories without a mutant, to find out which mutants each run reaches. Used by `campaign/` and `cli/`.
+//! Runs the stories without a mutant, to find out which mutants each run reaches.
 
 use std::cell::RefCell;
 use std::path::Path;

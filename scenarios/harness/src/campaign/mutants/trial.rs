@@ -1,4 +1,4 @@
-//! Switches mutants on, one at a time, and repeats the runs that reach them. Used by `campaign/` and `cli/`.
+//! Switches mutants on, one at a time, and repeats the runs that reach them.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};

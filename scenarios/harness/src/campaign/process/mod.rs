@@ -1,5 +1,4 @@
-//! The parent's handle to one worker process: sends it requests, reads its results, and notices a hang or an exit. Used
-//! by `campaign/pool.rs`.
+//! The parent's handle to one worker process: sends it requests, reads its results, and notices a hang or an exit.
 
 use std::cell::Cell;
 use std::collections::VecDeque;

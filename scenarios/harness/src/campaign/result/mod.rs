@@ -1,5 +1,4 @@
-//! The result of a campaign, as `fuzz --json` writes it and `merge` reads it. Used by `campaign/`, `cli/`, `report/`
-//! and `testing/`.
+//! The result of a campaign, as `fuzz --json` writes it and `merge` reads it.
 
 pub(crate) mod never_tested;
 

@@ -1,5 +1,4 @@
-//! Lists what no run of a campaign has exercised, such as a kind of fault or a function, for its reports. Used by
-//! `campaign/result/mod.rs` and `report/html/campaign.rs`.
+//! Lists what no run of a campaign has exercised, such as a kind of fault or a function, for its reports.
 
 use std::cmp::Reverse;
 use std::fmt;

@@ -1,5 +1,4 @@
-//! Groups a story's failed runs into distinct failures, and chooses the runs to save as findings. Used by `campaign/`,
-//! `cli/` and `report/`.
+//! Groups a story's failed runs into distinct failures, and chooses the runs to save as findings.
 
 use std::collections::BTreeMap;
 

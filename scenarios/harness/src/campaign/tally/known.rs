@@ -1,5 +1,5 @@
 //! The failures that are counted but do not fail a campaign: those of the `--known` file, and of a test's setting
-//! `known`. Used by `campaign/`, `cli/`, `report/` and `testing/`.
+//! `known`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

@@ -1,5 +1,4 @@
-//! The tally of a campaign, one story at a time: counts, distinct failures, and warnings. Used by `campaign/`, `cli/`,
-//! `report/` and `testing/`.
+//! The tally of a campaign, one story at a time: counts, distinct failures, and warnings.
 
 mod failures;
 pub(crate) mod known;

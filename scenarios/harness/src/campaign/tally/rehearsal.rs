@@ -1,5 +1,5 @@
 //! Decides from a story's rehearsal, its run without faults, whether the campaign can test the story, and what to warn
-//! about. Used by `campaign/` and `testing/`.
+//! about.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,5 +1,4 @@
 //! Describes how much the passing runs have tested when a fix is verified, so that the user knows what they rule out.
-//! Used by `campaign/verify/mod.rs`.
 
 use std::fmt;
 use std::time::Duration;

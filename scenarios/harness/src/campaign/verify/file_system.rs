@@ -1,5 +1,4 @@
-//! Checks whether a failure found with the POSIX file system model also occurs with the ext4 model. Used by
-//! `cli/shrink.rs`.
+//! Checks whether a failure found with the POSIX file system model also occurs with the ext4 model.
 
 use std::fmt;
 use std::ops::ControlFlow;

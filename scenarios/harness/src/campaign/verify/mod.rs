@@ -1,4 +1,4 @@
-//! Decides whether the failure of a finding is fixed. Used by `campaign/`, `cli/`, `diagnosis/` and `testing/`.
+//! Decides whether the failure of a finding is fixed.
 //!
 //! After any edit of a program, the same seed gives a different run, so one passing replay proves nothing.
 //! [`verify`] therefore makes runs that are similar to the finding, called *tries*. [`measure`] makes such

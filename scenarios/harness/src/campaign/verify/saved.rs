@@ -1,4 +1,4 @@
-//! Measures how often each finding saved by a campaign reproduces. Used by `cli/fuzz.rs`.
+//! Measures how often each finding saved by a campaign reproduces.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! Generates runs that are similar to a finding: they have its faults at nearby times and for longer, under other seeds
-//! and schedules. Used by `campaign/` and `diagnosis/`.
+//! and schedules.
 
 use stormglass_sim::chance::{Decision, Overrides, StreamName};
 

@@ -1,5 +1,5 @@
 //! The step of a cluster test after the storm that waits for running actions, such as a compaction, lets removed
-//! servers join again, and records which actions succeeded. Used by `evidence.rs`, `mod.rs` and `rehearsal.rs`.
+//! servers join again, and records which actions succeeded.
 
 use std::future::pending;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Summarizes a history while it grows, for the checks of progress and for the evidence of a pass. Used by `cluster/`.
+//! Summarizes a history while it grows, for the checks of progress and for the evidence of a pass.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -1,5 +1,5 @@
 //! Limits how long a client repeats a final read that lacks acknowledged writes, because its replica may still catch
-//! up. Used by `cluster/client.rs`, `cluster/run.rs` and the front ends.
+//! up.
 
 use std::cell::Cell;
 use std::time::Duration;

@@ -1,5 +1,4 @@
-//! Checks after the storm that the replicas of each group eventually report the same state. Used by the other files of
-//! this folder and the front ends.
+//! Checks after the storm that the replicas of each group eventually report the same state.
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -1,5 +1,4 @@
 //! Gives generated operations to clients: at a varying pace until the storm is over, and then final reads and probes.
-//! Used by `cluster/` and the front ends.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};

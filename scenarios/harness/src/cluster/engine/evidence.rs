@@ -1,5 +1,4 @@
-//! Records the facts from which the verdict decides whether a cluster test has tested enough. Used by
-//! `administration.rs`, `convergence.rs`, `mod.rs` and the front ends.
+//! Records the facts from which the verdict decides whether a cluster test has tested enough.
 
 use stormglass_sim::activity::Phase;
 

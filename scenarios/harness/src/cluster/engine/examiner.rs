@@ -1,5 +1,5 @@
 //! Sends the probes that [`recovery`](crate::recovery) asks for in a simulated world, to find out which operations
-//! work. Used by `probing.rs` and the front ends.
+//! work.
 
 use std::cell::RefCell;
 use std::time::Duration;

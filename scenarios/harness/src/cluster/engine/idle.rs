@@ -1,5 +1,4 @@
-//! Reports the servers that took no part in a cluster test while others did, since the run has not tested them. Used by
-//! `evidence.rs`.
+//! Reports the servers that took no part in a cluster test while others did, since the run has not tested them.
 
 use stormglass_sim::NodeId;
 

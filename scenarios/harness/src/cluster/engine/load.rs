@@ -1,5 +1,4 @@
-//! Varies a generated workload from seed to seed, and over the course of a storm. Used by `cluster/` and the front
-//! ends.
+//! Varies a generated workload from seed to seed, and over the course of a storm.
 //!
 //! A constant mix of operations hides bugs: writes repair a stale replica before anyone reads it,
 //! and the server never runs its code for being idle or overloaded.

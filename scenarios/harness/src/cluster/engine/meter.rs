@@ -1,5 +1,5 @@
 //! Counts the outcome of each client operation by client and server, for the check of the recovery and for the run's
-//! result. Used by `cluster/` and the front ends.
+//! result.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;

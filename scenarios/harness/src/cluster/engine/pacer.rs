@@ -1,5 +1,4 @@
-//! Decides when each client performs its next operation, and how that operation is drawn. Used by `cluster/` and the
-//! front ends.
+//! Decides when each client performs its next operation, and how that operation is drawn.
 
 use std::cell::OnceCell;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! The interface that Rust tests and story files implement for the phases of a cluster test: their servers, their
-//! clients, and their own steps between the phases. Used by `cluster/` and the front ends.
+//! clients, and their own steps between the phases.
 
 use std::future::ready;
 use std::rc::Rc;

@@ -1,4 +1,4 @@
-//! Adds short periods of heavy load to a storm. Used by `cluster/` and the front ends.
+//! Adds short periods of heavy load to a storm.
 //!
 //! In a *spike*, the clients of a single server work without pauses, which fills logs and memtables, and keeps operations
 //! in flight when a fault strikes. During *contention*, clients use one key at the same instant, which exposes races.

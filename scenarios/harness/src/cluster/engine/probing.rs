@@ -1,5 +1,5 @@
 //! The step of a cluster test that probes its clients and servers, and reports what worked without faults but no longer
-//! does. [`recovery`](crate::recovery) has the rule. Used by the other files of this folder.
+//! does. [`recovery`](crate::recovery) has the rule.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! The check `progress`: while a majority is connected, some write is acknowledged in time. Used by
-//! `cluster/engine/mod.rs`.
+//! The check `progress`: while a majority is connected, some write is acknowledged in time.
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -1,5 +1,4 @@
-//! The phase after the storm, which gives the nodes time to show that they have recovered. Used by the other files of
-//! this folder.
+//! The phase after the storm, which gives the nodes time to show that they have recovered.
 
 use std::time::Duration;
 

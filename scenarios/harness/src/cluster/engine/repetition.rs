@@ -1,5 +1,5 @@
 //! Checks that actions, such as a compaction, still work after the faults. Only those count that could be repeated in
-//! the rehearsal, the run without faults. Used by `cluster/engine/mod.rs` and `rehearsal.rs`.
+//! the rehearsal, the run without faults.
 //!
 //! A run repeats them last, because an action may change anything.
 

@@ -1,5 +1,5 @@
 //! Reports suspicious behaviour that a correct system could show too: as a warning, or in a strict test as missing
-//! evidence. Used by `cluster/` and the front ends.
+//! evidence.
 
 use crate::Stage;
 use crate::outcome::MissingEvidence;

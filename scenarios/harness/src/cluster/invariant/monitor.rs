@@ -1,5 +1,4 @@
-//! Matches the servers' log lines against one invariant while a story runs, and fails the run at a violation. Used by
-//! `cluster/run.rs` and the front ends.
+//! Matches the servers' log lines against one invariant while a story runs, and fails the run at a violation.
 
 use std::cell::{Cell, RefCell};
 use std::cmp::Ordering;

@@ -1,5 +1,4 @@
-//! Records the typed operations of a Rust cluster test in the untyped history that all front ends share. Used by
-//! `cluster/workload/mod.rs`.
+//! Records the typed operations of a Rust cluster test in the untyped history that all front ends share.
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Finds the decision that made a failure likely. Used by `cli/explain.rs` and `report/html/mod.rs`.
+//! Finds the decision that made a failure likely.
 //!
 //! The run is repeated up to a moment, with other random decisions after it, many times. The share of these
 //! continuations that fail is the probability of the failure at that moment. The decision at which it rises

@@ -1,4 +1,4 @@
-//! Plots as text how the probability of a failure rises during its run. Used by `diagnosis/explain/mod.rs`.
+//! Plots as text how the probability of a failure rises during its run.
 
 use std::time::Duration;
 

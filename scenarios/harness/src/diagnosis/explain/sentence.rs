@@ -1,5 +1,5 @@
 //! Describes in a sentence the random decision that made a failure likely, from the events that followed it in the
-//! trace. Used by `diagnosis/explain/mod.rs`.
+//! trace.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! Runs the smaller variants of a failing run that the shrinker proposes, and checks whether they have the same
-//! failure. Used by `diagnosis/`.
+//! failure.
 
 use stormglass_sim::chance::{Decision, Overrides};
 

@@ -1,4 +1,4 @@
-//! Delta debugging: finds the necessary part of a list. Used by `search.rs` and `stalls.rs`.
+//! Delta debugging: finds the necessary part of a list.
 
 /// Tests a number of candidates, which it creates one after another. Returns the index of the first that
 /// still fails.

@@ -1,5 +1,5 @@
 //! Reduces a failing run: finds the same failure with as few faults, operations and choices of the schedule as
-//! possible. Used by `cli/` and `testing/`.
+//! possible.
 //!
 //! A run is a seed with overrides. A smaller run has more of its decisions set to their calm values. Overrides name a
 //! decision by its stream and index, so they stay valid when other streams have more or fewer decisions. A candidate

@@ -1,5 +1,5 @@
 //! Classifies the random decisions of a run by what they control, such as faults or operations, and counts them to
-//! measure the size of the run. Used by `cli/`, `diagnosis/` and `testing/`.
+//! measure the size of the run.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,4 +1,4 @@
-//! The passes of the shrinker, in their order. Used by `diagnosis/shrink/mod.rs`.
+//! The passes of the shrinker, in their order.
 
 use stormglass_sim::chance::{Decision, DecisionKind};
 

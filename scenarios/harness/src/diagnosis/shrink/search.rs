@@ -1,5 +1,5 @@
 //! Holds the smallest failing run so far, and shrinks it by resetting random decisions to their fault-free (calm)
-//! values. Used by the other files of this folder.
+//! values.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

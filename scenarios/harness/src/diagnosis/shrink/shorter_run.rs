@@ -1,4 +1,4 @@
-//! Finds a shorter run with the same failure. Used by `passes.rs`.
+//! Finds a shorter run with the same failure.
 //!
 //! In a run of thousands of messages, a change of one decision changes everything after it, and the new run
 //! has the same failure only by chance. So single decisions cannot be calmed one after another. Instead, all

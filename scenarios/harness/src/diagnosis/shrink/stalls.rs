@@ -1,5 +1,4 @@
-//! The pass of the shrinker that removes the thread stalls of executables which a failure does not need. Used by
-//! `passes.rs` and `shorter_run.rs`.
+//! The pass of the shrinker that removes the thread stalls of executables which a failure does not need.
 //!
 //! Each place in a program has its own stream. Without one stall a run reaches other places, which would draw new ones. So
 //! all of these streams are calmed at once, and a candidate lists its stalls.

@@ -1,5 +1,4 @@
-//! Decides when actions and changes of members may begin, and hands them to the administrator. Used by `limits.rs` and
-//! `faults/inject/mod.rs`.
+//! Decides when actions and changes of members may begin, and hands them to the administrator.
 
 use std::time::Duration;
 

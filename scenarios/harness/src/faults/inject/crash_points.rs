@@ -1,5 +1,5 @@
 //! Crashes right after an fsync or right before a reply. A crash at a random time rarely falls between two steps that
-//! follow each other at once. Used by `faults/inject/mod.rs`.
+//! follow each other at once.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;

@@ -1,5 +1,4 @@
-//! Translates each kind of fault into its effects on nodes, links and disks, when the injector begins it. Used by
-//! `limits.rs` and `faults/inject/mod.rs`.
+//! Translates each kind of fault into its effects on nodes, links and disks, when the injector begins it.
 
 use std::rc::Rc;
 use std::time::Duration;

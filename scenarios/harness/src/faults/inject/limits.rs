@@ -1,5 +1,5 @@
 //! Lets the injector skip a random fault that would exceed what the story tolerates, such as too many servers being
-//! down. Used by `administration.rs`, `crash_points.rs` and `wait.rs`.
+//! down.
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! The injector, which runs a storm: it asks each planner for steps, waits as they say, and begins and ends their
-//! faults. Used by `story/context/faults/storm.rs`.
+//! faults.
 
 mod administration;
 mod crash_points;

@@ -1,4 +1,4 @@
-//! Adds each fault that the injector has applied to the log of faults, with its description. Used by `effects.rs`.
+//! Adds each fault that the injector has applied to the log of faults, with its description.
 
 use std::future::poll_fn;
 use std::task::Poll;

@@ -1,5 +1,4 @@
-//! Resolves fault targets such as "the leader" or "the first follower" to actual servers. Used by `effects.rs`,
-//! `mod.rs` and `report.rs`.
+//! Resolves fault targets such as "the leader" or "the first follower" to actual servers.
 
 use std::time::Duration;
 

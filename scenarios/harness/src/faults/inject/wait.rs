@@ -1,4 +1,4 @@
-//! Waits for acknowledged writes and for the events that trigger faults. Used by the other files of this folder.
+//! Waits for acknowledged writes and for the events that trigger faults.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

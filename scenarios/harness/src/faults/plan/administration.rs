@@ -1,5 +1,4 @@
-//! Plans the actions and the changes of members, each at its own rate, and faults that strike during them. Used by
-//! `strategy.rs`.
+//! Plans the actions and the changes of members, each at its own rate, and faults that strike during them.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
 //! Plans the storms of an application that uses dependencies, such as a database or a queue.
-//! Used by `story/context/faults/storm.rs`.
 //!
 //! Restarting an application repairs its pools, subscriptions and background threads, which are the
 //! state under test. Most seeds therefore strike only the dependencies.

@@ -1,5 +1,5 @@
 //! Plans the faults at the end of a run: an outage right after the storm, and a restart after the final reads, which
-//! expose data that was not durable. Used by `cluster/`, `faults/` and `story/`.
+//! expose data that was not durable.
 
 use std::time::Duration;
 

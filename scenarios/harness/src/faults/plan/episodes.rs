@@ -1,5 +1,4 @@
-//! Draws episodes: a fault, and up to three more that strike with it, during it, or right after it. Used by
-//! `faults/plan/mod.rs` and `strategy.rs`.
+//! Draws episodes: a fault, and up to three more that strike with it, during it, or right after it.
 //!
 //! The timeouts of the system are unknown, but a story makes its storm several of them long. So durations are shares of the storm.
 

@@ -1,5 +1,4 @@
-//! Plans faults in response to disk changes, log lines and messages, independently of the other faults. Used by
-//! `strategy.rs`.
+//! Plans faults in response to disk changes, log lines and messages, independently of the other faults.
 
 use std::time::Duration;
 

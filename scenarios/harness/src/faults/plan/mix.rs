@@ -1,5 +1,4 @@
-//! The probabilities with which a seed gets each fault strategy and the final restart. Used by `campaign/`, `cli/`,
-//! `faults/` and `outcome/`.
+//! The probabilities with which a seed gets each fault strategy and the final restart.
 
 use std::fmt;
 use std::str::FromStr;

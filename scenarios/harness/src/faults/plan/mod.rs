@@ -1,5 +1,4 @@
-//! The planners, and the choice among them. No strategy is best for all bugs, so a campaign mixes them. Used by
-//! `cluster/engine/administration.rs` and `story/context/faults/storm.rs`.
+//! The planners, and the choice among them. No strategy is best for all bugs, so a campaign mixes them.
 
 mod administration;
 pub(crate) mod application;

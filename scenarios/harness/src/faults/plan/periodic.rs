@@ -1,4 +1,4 @@
-//! Plans faults of which each kind recurs independently, at its own rate. Used by `faults/plan/mod.rs`.
+//! Plans faults of which each kind recurs independently, at its own rate.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! Plans faults like those that another run has recorded, which may have had another seed, program or kernel. Used by
-//! `campaign/`, `outcome/` and `story/`.
+//! Plans faults like those that another run has recorded, which may have had another seed, program or kernel.
 //!
 //! Their waits, beginnings and ends keep their order and the times between them. A wait may take more or less time
 //! than it did, which moves everything after it.

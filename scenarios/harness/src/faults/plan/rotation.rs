@@ -1,4 +1,4 @@
-//! Plans a storm in which a changing minority of the servers is always unavailable. Used by `strategy.rs`.
+//! Plans a storm in which a changing minority of the servers is always unavailable.
 //!
 //! A full cluster repairs one member's mistake before a client notices it. Here every write reaches
 //! only a minimal quorum. In each round, or *turn*, the leader becomes unavailable and the servers

@@ -1,5 +1,4 @@
 //! Draws the strategy of a seed, and combines its planners with the rates of other faults.
-//! Used by `story/context/faults/storm.rs`.
 
 use std::time::Duration;
 

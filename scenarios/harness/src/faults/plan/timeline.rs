@@ -1,5 +1,4 @@
-//! The planner for faults whose times are known in advance: it turns them into steps for the injector. Used by
-//! `faults/` and `story/`.
+//! The planner for faults whose times are known in advance: it turns them into steps for the injector.
 
 use std::collections::VecDeque;
 use std::time::Duration;

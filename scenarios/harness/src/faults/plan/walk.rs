@@ -1,5 +1,4 @@
-//! The *walk*: a strategy that draws each step from the state that the earlier ones have left. Used by `events.rs` and
-//! `strategy.rs`.
+//! The *walk*: a strategy that draws each step from the state that the earlier ones have left.
 //!
 //! A deep bug needs lag, a fault at the right moment and a change of the quorum in one chain. Otherwise the leader
 //! repairs the damage before a client sees it. So a minority of the servers is *away* for most of a walk, and each round

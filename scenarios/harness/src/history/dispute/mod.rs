@@ -1,5 +1,5 @@
 //! What a report needs to know about a violated history: the operations that contradict each other, and the value that
-//! they disagree about. Nothing here affects a verdict. Used by `report/`, `run/`, `story/` and `workloads/`.
+//! they disagree about. Nothing here affects a verdict.
 
 mod patterns;
 #[cfg(test)]

@@ -1,5 +1,5 @@
 //! Encodes a value as common wire and file formats do, so that the simulator can find its copies in messages and on
-//! disks. Used by `history/dispute/mod.rs` and `value.rs`.
+//! disks.
 
 /// The shortest text, and the smallest number, that are unlikely to occur by chance.
 const MIN_LENGTH: usize = 8;

@@ -1,5 +1,5 @@
 //! Chooses the value that a report follows for a violated history, such as that of a lost write, and the reads that saw
-//! or missed it. Used by `history/` and `report/`.
+//! or missed it.
 
 use serde::{Deserialize, Serialize};
 use stormglass_checker::difference::{first_difference, list_around};

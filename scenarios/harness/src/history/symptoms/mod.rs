@@ -1,4 +1,4 @@
-//! Names what is wrong with a history that is not linearizable. Used by `history/decision.rs`.
+//! Names what is wrong with a history that is not linearizable.
 //!
 //! The checker stops at its first counterexample, which may be a mild one. This module looks at
 //! every read, so that a stale read does not hide lost data. It never decides a verdict.

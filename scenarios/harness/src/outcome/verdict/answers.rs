@@ -1,5 +1,4 @@
-//! Decides from the answered operations of a run whether the check of its history could have found a violation. Used by
-//! `cluster/`, `outcome/`, `story/` and the front ends.
+//! Decides from the answered operations of a run whether the check of its history could have found a violation.
 
 use stormglass_sim::activity::{Activity, Phase};
 

@@ -1,4 +1,4 @@
-//! Finds in a backtrace where the code under test has made a call that the simulator refuses. Used by `findings.rs`.
+//! Finds in a backtrace where the code under test has made a call that the simulator refuses.
 
 /// The crates whose functions only pass a call on.
 const PASSING: [&str; 7] = ["std", "core", "alloc", "stormglass_sim", "libc", "rustix", "nix"];

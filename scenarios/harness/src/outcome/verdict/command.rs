@@ -1,5 +1,4 @@
-//! Describes how a program run by `stormglass exec` failed: by hanging or by an unsuccessful exit. Used by `cli/`,
-//! `outcome/`, `story/` and the front ends.
+//! Describes how a program run by `stormglass exec` failed: by hanging or by an unsuccessful exit.
 
 use std::time::Duration;
 

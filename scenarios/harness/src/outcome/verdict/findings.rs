@@ -1,4 +1,4 @@
-//! Converts the findings of a world, such as panics and false assertions, to failures. Used by `run/mod.rs`.
+//! Converts the findings of a world, such as panics and false assertions, to failures.
 
 use stormglass_sim::{Finding, FindingKind};
 

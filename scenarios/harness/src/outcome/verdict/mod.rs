@@ -1,4 +1,4 @@
-//! Turns the record of a run into its verdict. Used by `campaign/`, `cli/`, `cluster/` and `run/`.
+//! Turns the record of a run into its verdict.
 //!
 //! Front ends only record what they expect of each process and what happened, as [`Evidence`].
 //! [`conclude`] is the only function that lets a run pass, and it does so only if no check has

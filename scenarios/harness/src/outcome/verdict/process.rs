@@ -1,5 +1,4 @@
-//! Records what a story expects of a process, and how each execution of that process ended. Used by `outcome/`,
-//! `story/` and the front ends.
+//! Records what a story expects of a process, and how each execution of that process ended.
 
 use std::time::Duration;
 

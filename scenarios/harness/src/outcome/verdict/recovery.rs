@@ -1,5 +1,4 @@
-//! Decides whether the servers are up and the jobs have finished at the end of a run. Used by `outcome/`, `story/` and
-//! the front ends.
+//! Decides whether the servers are up and the jobs have finished at the end of a run.
 //!
 //! A process fails the run only if it violates an expectation that the story declared. If it merely
 //! looks like a server that has died, the run is undecided.

@@ -1,5 +1,4 @@
-//! Checks the recorded nodes and histories of a Rust story by the rules of its edition. Used by `outcome/` and
-//! `story/`.
+//! Checks the recorded nodes and histories of a Rust story by the rules of its edition.
 //!
 //! Every correct test must keep passing in edition 1, so that edition only rejects runs that tested
 //! nothing. Everything else that fails in edition 2 is a warning in edition 1.

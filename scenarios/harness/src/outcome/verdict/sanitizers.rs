@@ -1,4 +1,4 @@
-//! Turns the reports of sanitizers into failures. Used by `evidence.rs` and the front ends.
+//! Turns the reports of sanitizers into failures.
 
 use std::time::Duration;
 

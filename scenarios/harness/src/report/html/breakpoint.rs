@@ -1,4 +1,4 @@
-//! Chooses the server and the time at which to debug a failure. Used by `report/html/mod.rs`.
+//! Chooses the server and the time at which to debug a failure.
 
 use super::steps::ParsedRun;
 use super::trace::EventKind;

@@ -1,5 +1,5 @@
 //! Builds a campaign's HTML report: the result of each story, links to the reports of its distinct failures, and what
-//! was tested. Used by `cli/campaign_pages.rs`.
+//! was tested.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,5 +1,4 @@
-//! Prints the few steps of a run that best explain its failure, as text for the terminal. Used by `log.rs` and
-//! `report/html/mod.rs`.
+//! Prints the few steps of a run that best explain its failure, as text for the terminal.
 
 use stormglass_checker::Sort;
 

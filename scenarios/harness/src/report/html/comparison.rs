@@ -1,5 +1,4 @@
-//! Finds where a failed run departs from a passing one, for the HTML report that shows both. Used by
-//! `report/html/mod.rs`.
+//! Finds where a failed run departs from a passing one, for the HTML report that shows both.
 
 use std::cmp::Ordering;
 

@@ -1,5 +1,4 @@
-//! Selects the steps, messages and events of a run that an HTML report shows. Used by `comparison.rs`, `history.rs` and
-//! `mod.rs`.
+//! Selects the steps, messages and events of a run that an HTML report shows.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,4 @@
-//! Assembles the HTML file of a report from its JSON data and the styles and scripts in this folder. Used by
-//! `campaign.rs`, `history.rs` and `mod.rs`.
+//! Assembles the HTML file of a report from its JSON data and the styles and scripts in this folder.
 
 use serde::Serialize;
 

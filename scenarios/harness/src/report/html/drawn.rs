@@ -1,5 +1,5 @@
 //! Defines the data that an HTML report's JavaScript draws. An event is referred to by its index in the lists of
-//! [`EventColumns`]. Used by the other files of this folder.
+//! [`EventColumns`].
 
 use crate::support::json::is_default;
 use std::collections::BTreeSet;

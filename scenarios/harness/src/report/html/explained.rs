@@ -1,5 +1,4 @@
-//! Locates in the trace the operations that the checker has found contradictory, so that a report can mark them. Used
-//! by `past.rs`, `trail/disputed.rs` and `trail/operations.rs`.
+//! Locates in the trace the operations that the checker has found contradictory, so that a report can mark them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

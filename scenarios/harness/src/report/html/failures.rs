@@ -1,4 +1,4 @@
-//! Builds failure headlines from the error messages that executables printed. Used by `report/html/mod.rs`.
+//! Builds failure headlines from the error messages that executables printed.
 
 use serde::Serialize;
 

@@ -1,5 +1,4 @@
-//! Collects one node's file operations from a trace, and picks those that may explain its failure. Used by
-//! `report/html/steps/relevance.rs` and `report/html/trail/server.rs`.
+//! Collects one node's file operations from a trace, and picks those that may explain its failure.
 
 use super::trace::{EventKind, Trace};
 

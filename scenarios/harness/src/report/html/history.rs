@@ -1,5 +1,5 @@
 //! The HTML report of a recorded history with the checker's result: each client's operations as bars, the
-//! linearization, and the operations that contradict each other. Used by the front ends.
+//! linearization, and the operations that contradict each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 

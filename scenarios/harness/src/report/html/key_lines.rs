@@ -1,5 +1,5 @@
 //! Chooses the few log lines that tell the cause of a failure: by their level, by their words, and by what the story
-//! does not print when it passes. Used by `cluster/mod.rs`, `trail/disputed.rs` and `trail/server.rs`.
+//! does not print when it passes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,4 @@
-//! A whole run as lines for `--logs`: what the nodes print, their states and operations, and the faults. Used by
-//! `report/html/mod.rs`.
+//! A whole run as lines for `--logs`: what the nodes print, their states and operations, and the faults.
 
 use stormglass_checker::Sort;
 

@@ -1,5 +1,4 @@
-//! Collects what the nodes printed from a trace, in the order of time. A stack trace is one entry. Used by the other
-//! files of this folder.
+//! Collects what the nodes printed from a trace, in the order of time. A stack trace is one entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 

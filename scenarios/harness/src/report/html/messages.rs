@@ -1,5 +1,5 @@
 //! Joins the send, delivery and loss events of a trace into messages, and pairs requests with their answers, for the
-//! steps and arrows of a report. Used by the other files of this folder.
+//! steps and arrows of a report.
 
 use std::collections::{BTreeMap, VecDeque};
 

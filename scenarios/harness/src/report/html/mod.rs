@@ -1,5 +1,4 @@
-//! The HTML report that explains a run: a single file that loads nothing else. Used by `cli/`, `testing/` and the front
-//! ends.
+//! The HTML report that explains a run: a single file that loads nothing else.
 //!
 //! This module reads the trace and decides what matters; the scripts only draw. [`trace`] reads the events,
 //! [`messages`] and [`spans`] join them into messages and intervals, [`past`] follows the causes of the

@@ -1,5 +1,5 @@
 //! Follows the causes of a violation backwards through the trace, and finds the events that the failing node could not
-//! know of. Used by the other files of this folder.
+//! know of.
 
 use std::collections::{BTreeMap, BTreeSet};
 

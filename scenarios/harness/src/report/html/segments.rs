@@ -1,5 +1,5 @@
 //! Classifies the TCP segments of a trace, so that a report shows data, its answers and failed connections, and hides
-//! the rest. Used by the other files of this folder.
+//! the rest.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 

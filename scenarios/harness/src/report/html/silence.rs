@@ -1,5 +1,5 @@
 //! Finds the peers from which the node that caused a failure had received nothing, so that a report can name that as a
-//! cause. Used by `report/html/mod.rs`.
+//! cause.
 //!
 //! A silence alone is no cause. It is shown if faults made it, and a run without them both breaks the silence and holds.
 

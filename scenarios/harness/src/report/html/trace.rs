@@ -1,5 +1,4 @@
-//! Parses a trace into events, keeping only the fields that an HTML report needs. Used by the other files of this
-//! folder.
+//! Parses a trace into events, keeping only the fields that an HTML report needs.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Formats names, times and faults for the sentences of a report. Used by the other files of this folder.
+//! Formats names, times and faults for the sentences of a report.
 
 use std::time::Duration;
 

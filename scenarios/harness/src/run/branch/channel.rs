@@ -1,5 +1,4 @@
-//! The messages between a world and the worker or snapshot that has created it: JSON lines on a socket. Used by
-//! `run/branch/mod.rs` and `world.rs`.
+//! The messages between a world and the worker or snapshot that has created it: JSON lines on a socket.
 
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::net::Shutdown;

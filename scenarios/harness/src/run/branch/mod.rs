@@ -1,5 +1,5 @@
 //! Runs seeds of executables as *branches*, forks of a cluster that has already booted. That only saves time: the
-//! outcome is the same as from time 0. Used by `campaign/worker.rs`.
+//! outcome is the same as from time 0.
 //!
 //! ```text
 //! worker ──► boot snapshot: a world that has stopped ──► branch: a fork, which runs to the end

@@ -1,5 +1,5 @@
 //! The part of branching that runs in a simulation's process: it pauses the world as a snapshot, and forks a copy for
-//! each requested run. Used by `run/`.
+//! each requested run.
 
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};

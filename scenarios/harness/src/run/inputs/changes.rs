@@ -1,5 +1,4 @@
-//! Compares the files that a finding has recorded with those that are on the host now. Used by `campaign/`, `cli/`,
-//! `run/` and the front ends.
+//! Compares the files that a finding has recorded with those that are on the host now.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

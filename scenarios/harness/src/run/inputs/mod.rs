@@ -1,5 +1,5 @@
 //! Records the files and other inputs that a story file's runs take from the host, so that its findings replay
-//! elsewhere. Used by `campaign/`, `cli/`, `run/` and the front ends.
+//! elsewhere.
 //!
 //! ```text
 //! command, workers, forks ──► journal ──► save ──► stormglass-inputs/ ──► replay_with ──► command, workers, forks

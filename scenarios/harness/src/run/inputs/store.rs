@@ -1,5 +1,4 @@
-//! The folder of recorded inputs: contents and manifests, each in a file that is named by its hash. Used by
-//! `campaign/`, `cli/`, `run/` and the front ends.
+//! The folder of recorded inputs: contents and manifests, each in a file that is named by its hash.
 
 use std::collections::BTreeMap;
 use std::env::consts::ARCH;

@@ -1,5 +1,5 @@
 //! Decides whether a story may run commands on the host. This needs checking because a finding includes a copy of its
-//! story, and may come from an untrusted source. Used by `cli/subject.rs` and `run/inputs/mod.rs`.
+//! story, and may come from an untrusted source.
 
 use std::path::{Path, PathBuf};
 

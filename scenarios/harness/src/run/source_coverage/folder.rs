@@ -1,5 +1,4 @@
-//! The folder next to a campaign's state in which its workers record coverage. Used by `campaign/`, `run/` and the
-//! front ends.
+//! The folder next to a campaign's state in which its workers record coverage.
 //!
 //! For each file of code it has `KEY.json` with an [`ProgramCoverage`], and `KEY.code`, the copy with probes. The first worker
 //! that meets the file writes both.

@@ -1,5 +1,4 @@
-//! The source coverage of a campaign's executables. It is only reported, and never guides the search. Used by
-//! `campaign/`, `cli/` and `report/`.
+//! The source coverage of a campaign's executables. It is only reported, and never guides the search.
 //!
 //! ```text
 //! DWARF ──► line table ──► copy with probes, in the folder ──► runs ──► Coverage ──► JSON, LCOV

@@ -1,5 +1,4 @@
-//! The statements and functions of a program, as a front end reads them from its debug information. Used by `run/` and
-//! the front ends.
+//! The statements and functions of a program, as a front end reads them from its debug information.
 
 use std::fmt;
 use std::fs::File;

@@ -1,5 +1,4 @@
-//! Adds the nodes and histories of a Rust story to the evidence, when its run is over. Used by `run/mod.rs` and
-//! `story/stage.rs`.
+//! Adds the nodes and histories of a Rust story to the evidence, when its run is over.
 
 use stormglass_checker::Model;
 use stormglass_sim::NodeId;

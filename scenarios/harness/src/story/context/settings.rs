@@ -1,6 +1,5 @@
 //! Draws the settings of the system under test, for `Stage::setting` and story files. Consecutive seeds get the values
-//! in shuffled rounds, so that a short campaign tries each. Used by `story/context/mod.rs`, `story/stage.rs` and the
-//! front ends.
+//! in shuffled rounds, so that a short campaign tries each.
 
 use std::cell::Ref;
 use std::collections::BTreeMap;

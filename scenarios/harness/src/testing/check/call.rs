@@ -1,5 +1,4 @@
-//! Identifies one call of `check`, so that a test program that is started again runs that call and no other. Used by
-//! `testing/check/mod.rs` and `rerun.rs`.
+//! Identifies one call of `check`, so that a test program that is started again runs that call and no other.
 #![expect(clippy::disallowed_types, reason = "locked outside of worlds")]
 
 use std::cell::RefCell;

@@ -1,4 +1,4 @@
-//! Runs the seeds of a `check` call, each in its own fork of this program. Used by `rerun.rs`.
+//! Runs the seeds of a `check` call, each in its own fork of this program.
 
 use std::io::{Read, Seek};
 

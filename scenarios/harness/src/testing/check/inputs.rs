@@ -1,5 +1,5 @@
 //! Hashes the inputs of a test closure, to tell whether a re-executed test binary has reached a `check` call with the
-//! same values as its parent. Used by `call.rs`.
+//! same values as its parent.
 //!
 //! Rust cannot compare closures, so this compares their bytes. Padding may make equal values look
 //! different. That is harmless: the seeds then run in forks of this process.

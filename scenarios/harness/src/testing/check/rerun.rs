@@ -1,4 +1,4 @@
-//! Reruns a test in a fresh process. Used by `testing/check/mod.rs`.
+//! Reruns a test in a fresh process.
 //!
 //! A world with linked processes needs a fork for each seed. Forking the test binary directly is
 //! unreliable: its other threads may hold locks, and its addresses, from which some crates derive

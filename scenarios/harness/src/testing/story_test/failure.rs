@@ -1,4 +1,4 @@
-//! Handles a test's failure: shrinks it, saves it, writes an HTML report and prints a summary. Used by `seeds.rs`.
+//! Handles a test's failure: shrinks it, saves it, writes an HTML report and prints a summary.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,4 @@
-//! A story as a test of `cargo test`: what `#[stormglass::story]` expands to. Used by `internal/macros.rs`.
+//! A story as a test of `cargo test`: what `#[stormglass::story]` expands to.
 //!
 //! The test is a small campaign. Its workers are further starts of the test program: see [`crate::support::test_program`].
 

@@ -1,4 +1,4 @@
-//! Suggests the Cargo profile of the tutorials when a test is slow without it. Used by `seeds.rs`.
+//! Suggests the Cargo profile of the tutorials when a test is slow without it.
 
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;

@@ -1,4 +1,4 @@
-//! Notes on the progress of a long test. Used by `failure.rs` and `seeds.rs`.
+//! Notes on the progress of a long test.
 
 use std::cell::Cell;
 use std::fmt::Display;

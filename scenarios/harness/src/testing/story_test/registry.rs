@@ -1,5 +1,4 @@
-//! The stories of a test program, and the commands for them: `cargo test --test NAME -- stormglass fuzz`. Used by
-//! `testing/story_test/mod.rs` and `seeds.rs`.
+//! The stories of a test program, and the commands for them: `cargo test --test NAME -- stormglass fuzz`.
 #![expect(clippy::disallowed_types, reason = "locked outside of worlds")]
 
 use std::ffi::OsString;

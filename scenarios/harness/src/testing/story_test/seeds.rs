@@ -1,4 +1,4 @@
-//! Runs a `#[stormglass::story]` test: first its saved failures, then its seeds. Used by `testing/story_test/mod.rs`.
+//! Runs a `#[stormglass::story]` test: first its saved failures, then its seeds.
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;

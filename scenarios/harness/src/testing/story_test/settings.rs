@@ -1,5 +1,4 @@
-//! The arguments of `#[stormglass::story]`. Its documentation says what they mean. Used by the other files of this
-//! folder.
+//! The arguments of `#[stormglass::story]`. Its documentation says what they mean.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Calls the checkers that Rust tests and Maelstrom tests need. Used by `cluster/workload/mod.rs` and the front ends.
+//! Calls the checkers that Rust tests and Maelstrom tests need.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
 //! Writes and reads the file of `--history`: the operations of a run, below comments from which `stormglass check`
-//! repeats the same check. Used by `cluster/run_history.rs`, `run/trace_end.rs` and the front ends.
+//! repeats the same check.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,4 @@
-//! The path of every history, from the calls of clients to failures. Used by `cluster/run_history.rs` and the front
-//! ends.
+//! The path of every history, from the calls of clients to failures.
 //!
 //! ```text
 //! front end ► Recorder ► check(operations, CheckRules, CheckContext) ► failures, notes, dispute

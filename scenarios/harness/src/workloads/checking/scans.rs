@@ -1,5 +1,4 @@
-//! Checks the scans and clears of a key/value store, which touch several keys at once. Used by `export.rs` and
-//! `workloads/checking/mod.rs`.
+//! Checks the scans and clears of a key/value store, which touch several keys at once.
 //!
 //! The model sees a scan as one get for each key of its range, and a clear as one delete for each key. These *parts* have
 //! the client and the times of the whole.

@@ -1,4 +1,4 @@
-//! Searches for a shorter storm with fewer faults that gives the same failure. Used by `diagnosis/shrink/passes.rs`.
+//! Searches for a shorter storm with fewer faults that gives the same failure.
 //!
 //! Without one fault, servers take another path, and the failure recurs only by chance. So this search tries many
 //! short [`variations`] of the smallest run so far, also under other seeds. A bug often has a second symptom that needs

@@ -1,5 +1,4 @@
-//! Derives candidates from a failing run: a shorter storm, some of its faults at earlier times, fewer operations. Used
-//! by `diagnosis/shrink/storm/mod.rs`.
+//! Derives candidates from a failing run: a shorter storm, some of its faults at earlier times, fewer operations.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

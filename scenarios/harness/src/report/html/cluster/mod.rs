@@ -1,5 +1,4 @@
 //! Builds the first screen of the HTML report for executables: a lane for each node, and the log lines that matter.
-//! Used by `report/html/cause.rs` and `report/html/mod.rs`.
 //!
 //! Their messages are many and mostly binary, so the story is told by faults, the clients' results and logs.
 

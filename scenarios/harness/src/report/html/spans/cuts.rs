@@ -1,5 +1,5 @@
 //! Recognises in a trace the partitions that a story has made itself: links that are cut and restored at the same time
-//! are shown as one fault. Used by `injected.rs` and `report/html/spans/mod.rs`.
+//! are shown as one fault.
 
 use std::collections::BTreeMap;
 

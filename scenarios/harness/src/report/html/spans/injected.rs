@@ -1,5 +1,5 @@
 //! Turns the injector's log into the intervals of faults in a report. The trace alone does not tell overlapping
-//! partitions apart, and has no end for faults such as a stalled disk. Used by `report/html/spans/mod.rs`.
+//! partitions apart, and has no end for faults such as a stalled disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
 //! Joins the events of a trace into the intervals that a report draws: faults, the states of protocols, and the
-//! operations of clients. Used by `report/`.
+//! operations of clients.
 
 pub(crate) mod cuts;
 pub(crate) mod injected;

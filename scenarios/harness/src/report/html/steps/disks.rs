@@ -1,5 +1,5 @@
 //! Describes the disk events of a trace as steps of a report: operations by path, and the data that a power loss
-//! destroyed. Used by `report/html/steps/mod.rs` and `report/html/trail/server.rs`.
+//! destroyed.
 
 use std::collections::BTreeMap;
 

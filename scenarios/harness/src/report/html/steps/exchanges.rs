@@ -1,5 +1,5 @@
 //! Describes the messages of a trace as steps of a report: what a node sent, to whom, and whether it was answered or
-//! lost. Used by `report/html/log.rs` and `report/html/steps/mod.rs`.
+//! lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 

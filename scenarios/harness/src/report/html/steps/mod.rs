@@ -1,5 +1,5 @@
 //! Describes a run as a list of steps, each with a sentence and an importance score. The HTML report initially shows
-//! only the most important steps. Used by `report/`.
+//! only the most important steps.
 
 pub(crate) mod disks;
 pub(crate) mod exchanges;

@@ -1,5 +1,4 @@
-//! Describes preemptions as steps of a report: where a thread was interrupted, and where another one continued. Used by
-//! `report/html/steps/mod.rs`.
+//! Describes preemptions as steps of a report: where a thread was interrupted, and where another one continued.
 
 use super::{ParsedRun, ReportStep, StepKind};
 use crate::report::html::trace::EventKind;

@@ -1,5 +1,4 @@
-//! Raises the score of the steps that are related to the failure, so that a report shows them first. Used by
-//! `report/html/steps/mod.rs`.
+//! Raises the score of the steps that are related to the failure, so that a report shows them first.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
 //! Finds the requests that a client sent again although they had arrived. A report shows them, since a server may have
-//! executed one operation twice. Used by `relevance.rs`.
+//! executed one operation twice.
 
 use super::{ParsedRun, ReportStep, StepKind, values};
 use crate::report::html::messages::TracedMessage;

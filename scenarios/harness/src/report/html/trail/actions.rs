@@ -1,5 +1,4 @@
-//! Collects the texts in which a value is searched for: the nodes' log entries and network messages. Used by `mod.rs`,
-//! `rows.rs` and `suspects.rs`.
+//! Collects the texts in which a value is searched for: the nodes' log entries and network messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
 //! Builds the rows of a report that tell in which messages and files the value behind a violated history was found, and
-//! what removed it from a file. Used by `disputed.rs`, `duplicates.rs` and `operations.rs`.
+//! what removed it from a file.
 //!
 //! Compression and encryption hide bytes, so no sentence here says that a server lacks the value.
 

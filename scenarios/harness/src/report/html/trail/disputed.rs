@@ -1,5 +1,5 @@
 //! Builds the table that explains a violated history: its contradicting operations, the copies of the value that they
-//! disagree about, and the faults, elections and log lines between them. Used by `report/html/cluster/mod.rs`.
+//! disagree about, and the faults, elections and log lines between them.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

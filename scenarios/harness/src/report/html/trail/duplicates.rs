@@ -1,5 +1,5 @@
 //! Finds the events that may explain why a read returned one value twice, for the table that follows that value in a
-//! report. Used by `disputed.rs`.
+//! report.
 
 use std::collections::{BTreeMap, BTreeSet};
 

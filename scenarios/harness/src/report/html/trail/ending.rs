@@ -1,5 +1,5 @@
 //! Builds the table that explains a failed assertion or a crash: the latest faults, what servers were doing when they
-//! were stopped, their last log lines, and the stack of the failing thread. Used by `report/html/cluster/mod.rs`.
+//! were stopped, their last log lines, and the stack of the failing thread.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

@@ -1,4 +1,4 @@
-//! Follows the values of a failed assertion through the logs and messages of all nodes. Used by `report/`.
+//! Follows the values of a failed assertion through the logs and messages of all nodes.
 //!
 //! A *trail* lists where one value was mentioned, the faults that probably disrupted its processing, and the
 //! last step before each of those faults. It is a heuristic, and never affects a verdict. For a violated history,

@@ -1,5 +1,4 @@
-//! Builds a report's rows for the contradicting operations of a history, each with the server that answered it. Used by
-//! `report/`.
+//! Builds a report's rows for the contradicting operations of a history, each with the server that answered it.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,4 @@
 //! Builds the table rows that show what happened to a value, and chooses those that are visible when the report opens.
-//! Used by `report/`.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,5 +1,5 @@
 //! Builds a report's rows about one server before a failed assertion or a crash: its stops, its file operations and its
-//! last log lines. Used by `ending.rs`.
+//! last log lines.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -1,5 +1,4 @@
 //! Selects the faults that most likely disrupted the processing of a value named in a failure, such as an order id.
-//! Used by `report/html/trail/mod.rs` and `rows.rs`.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

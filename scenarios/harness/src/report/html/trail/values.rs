@@ -1,4 +1,4 @@
-//! Finds the values that a failed assertion is about, such as `order-106`. Used by the other files of this folder.
+//! Finds the values that a failed assertion is about, such as `order-106`.
 
 use std::cmp::Reverse;
 

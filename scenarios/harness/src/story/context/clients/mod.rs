@@ -1,5 +1,4 @@
-//! Owns the clients of a run, and what the story expects of each node. Used by `story/context/faults/mod.rs` and
-//! `story/context/mod.rs`.
+//! Owns the clients of a run, and what the story expects of each node.
 //!
 //! `Stage` starts its clients here. `roles.rs` decides which other nodes count as clients, and `waiting.rs` waits for them.
 

@@ -1,5 +1,5 @@
 //! Decides whether each node of a Rust story is a server or a client, from the story's declarations and the node's
-//! traffic. The waits at the end of the story and the verdict both depend on that. Used by `cluster/` and `story/`.
+//! traffic. The waits at the end of the story and the verdict both depend on that.
 
 use std::time::Duration;
 

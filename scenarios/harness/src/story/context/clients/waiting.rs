@@ -1,5 +1,5 @@
 //! Waits for clients and conditions on behalf of `Stage`, and reports a liveness violation at the timeout. It also
-//! gives the programs time to finish after the story's function has returned. Used by `cluster/`, `run/` and `story/`.
+//! gives the programs time to finish after the story's function has returned.
 
 use std::future::poll_fn;
 use std::time::Duration;

@@ -1,5 +1,4 @@
-//! Ends a run that has missed a deadline, after asking its programs where they are stuck. Used by
-//! `cluster/engine/progress.rs` and the front ends.
+//! Ends a run that has missed a deadline, after asking its programs where they are stuck.
 
 use std::future::pending;
 
