@@ -12,7 +12,7 @@ use stormglass_harness::internal::verdict::{
     COMMAND_CLAIM, Expectation, Hang, MissingEvidence, Process, ProcessEnd, ProcessKind, ProcessLog,
 };
 use stormglass_harness::internal::{EXEC, RunRequest, RunResult, StoryKind, seed_of, span};
-use stormglass_harness::{Stage, Story, Verdict, Violation};
+use stormglass_harness::{Stage, Story};
 use stormglass_sim::Config;
 use stormglass_sim::process::Program;
 
@@ -145,10 +145,7 @@ impl Command {
         if let Some(Err(why)) =
             self.keep.as_ref().map(|it| it.copy(world, node, &self.folder, seed, is_unsuccessful))
         {
-            return stage
-                .context()
-                .evidence
-                .end(Verdict::Broken, Violation::new("harness", "the files are kept", why));
+            return stage.context().evidence.end_broken("the files are kept", why);
         }
         let stall = world.longest_stall(node);
         stage.context().evidence.record(|facts| {

@@ -218,7 +218,7 @@ fn workload(
     let at_level = |level| {
         let mut rules = CheckRules::new(Producer::Maelstrom, Some(BuiltIn::Workload(workload)), level);
         rules.forbid.extend(forbidden.clone());
-        stage.context().evidence.record(|facts| facts.request_check(&rules.title()));
+        stage.context().evidence.request_check(&rules.title());
         let assessment = check(&history, &rules, &completeness.into(), &mut |operations| {
             let mut decision = decide(&rules, operations, &history.clients);
             if settings.workload == Workload::TxnRwRegister

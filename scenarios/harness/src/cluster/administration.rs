@@ -128,10 +128,7 @@ impl Cluster {
             return Err("`max_actions` must be at least 1".into());
         }
         limit.inspect(|limit| self.stage.context().faults.set_max_actions(*limit));
-        self.stage
-            .context()
-            .faults
-            .actions(|actions| actions.first_timeout = actions.first_timeout.max(self.pace.timeout));
+        self.stage.context().faults.raise_action_timeout(self.pace.timeout);
         for (index, NamedAction { name, function }) in actions.iter().enumerate() {
             if actions[..index].iter().any(|it| it.name == *name)
                 || members.is_some() && MemberChange::named(name).is_some()

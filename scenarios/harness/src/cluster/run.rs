@@ -22,7 +22,6 @@ use super::member::members;
 use super::workload::{CheckMethod, SharedTally, Workload};
 use super::{Cluster, ConnectionMode};
 use crate::history::Level;
-use crate::outcome::{Verdict, Violation};
 use crate::recovery::{OperationKind, Participant, ProbeScope};
 use crate::support::terminal::printable;
 use crate::weather::Kind;
@@ -138,7 +137,7 @@ async fn or_end<T>(stage: &Stage, result: Result<T, String>) -> T {
     match result {
         Ok(value) => value,
         Err(mistake) => {
-            stage.context().evidence.end(Verdict::Broken, Violation::new("harness", super::VALID, mistake));
+            stage.context().evidence.end_broken(super::VALID, mistake);
             pending().await
         }
     }

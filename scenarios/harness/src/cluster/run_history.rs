@@ -64,7 +64,7 @@ impl RunHistory {
         answers: Rc<RefCell<ReplyTally>>,
     ) -> Rc<RunHistory> {
         if checker.is_some() {
-            stage.context().evidence.record(|facts| facts.request_check(&rules.title()));
+            stage.context().evidence.request_check(&rules.title());
         }
         let history = Rc::new(RunHistory {
             stage: stage.clone(),

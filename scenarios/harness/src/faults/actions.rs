@@ -113,7 +113,7 @@ impl MemberChange {
         }
     }
 
-    /// Returns the move with this name.
+    /// Returns the change with this name.
     pub fn named(name: &str) -> Option<Self> {
         [Self::Leave, Self::Join].into_iter().find(|it| it.name() == name)
     }
@@ -122,7 +122,7 @@ impl MemberChange {
 /// How a front end changes the members.
 #[derive(Clone)]
 pub struct MembershipHooks {
-    /// Returns what asks a member to remove or add this server.
+    /// Returns the action that asks a member to remove or add this server.
     pub request: Rc<dyn Fn(MemberChange, NodeId) -> PerformAction>,
     /// Prepares a server that is down for its start as a new member.
     pub prepare: Rc<dyn Fn(NodeId)>,
@@ -148,10 +148,10 @@ struct ActionFailure {
 pub(crate) struct Actions {
     pub(crate) all: BTreeMap<String, Action>,
     pub(super) changes: Option<MembershipHooks>,
-    /// The most that run at once.
+    /// The maximum number of actions that run at once.
     pub(crate) limit: usize,
     pub(crate) first_timeout: Duration,
-    /// The number of those that have begun, which is also the key of the latest.
+    /// The number of actions that have begun, which is also the key of the latest.
     pub(super) begun: u64,
     pub(crate) running: BTreeMap<u64, RunningAction>,
     /// How long each took when it last ended.
@@ -162,14 +162,14 @@ pub(crate) struct Actions {
     pub(crate) errors: ErrorCounts,
     /// What the latest attempt has printed last.
     pub(crate) output: String,
-    /// Those that have succeeded since the latest fault began.
+    /// The actions that have succeeded since the latest fault began.
     confirmed: BTreeSet<String>,
     /// The latest attempt of each on each server, if it has not succeeded.
     failures: Vec<ActionFailure>,
     /// For each server, the latest of its starts after which it was seen to be ready.
     pub(super) ready_starts: BTreeMap<NodeId, u64>,
     pub(crate) has_had_fault: bool,
-    /// Whether one has begun that may remove a member.
+    /// Whether an action has begun that may remove a member.
     pub(crate) may_have_removed_member: bool,
 }
 
@@ -237,6 +237,12 @@ impl Actions {
                 count: 1,
             });
         }
+    }
+
+    /// Returns whether an action could hang in a correct system: it may be endless, or a fault may have removed its peer.
+    pub(crate) fn may_hang(&self, name: &str) -> bool {
+        self.all.get(name).is_some_and(|action| action.ignores_timeout)
+            && (self.has_had_fault || !self.durations.contains_key(name))
     }
 
     /// Stops waiting for an action, whose outcome stays unknown.

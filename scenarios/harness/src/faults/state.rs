@@ -17,7 +17,8 @@ use super::losses::DataLosses;
 use super::plan::ending::FinalRestart;
 use super::topology::Topology;
 
-type Hook<T = ()> = Rc<dyn Fn(NodeId) -> T>;
+pub(crate) type FindLeader = Rc<dyn Fn() -> LocalBoxFuture<'static, Option<NodeId>>>;
+pub(crate) type Hook<T = ()> = Rc<dyn Fn(NodeId) -> T>;
 
 #[derive(Default)]
 pub(crate) struct StormState {
@@ -51,7 +52,7 @@ impl StormState {
 /// The parts of faults that only the story knows.
 #[derive(Clone, Default)]
 pub(crate) struct FaultHooks {
-    pub(crate) find_leader: Option<Rc<dyn Fn() -> LocalBoxFuture<'static, Option<NodeId>>>>,
+    pub(crate) find_leader: Option<FindLeader>,
     /// Waits until a server is ready.
     pub(crate) ready: Option<Hook<LocalBoxFuture<'static, ()>>>,
     pub(crate) on_upgrade: Option<Hook>,

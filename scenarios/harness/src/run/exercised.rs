@@ -20,11 +20,10 @@ pub(super) fn of(context: &RunContext, evidence: &Evidence, activity: &Activity)
     for &kind in &context.faults.log().enabled {
         run.faults.insert(name_of(kind), has_struck(kind, &context.faults.log().struck, activity).into());
     }
-    context.faults.actions(|actions| {
-        for name in actions.all.keys().chain(actions.counts.keys()) {
-            run.actions.insert(name.clone(), actions.counts.get(name).is_some_and(|it| it.ok > 0).into());
-        }
-    });
+    let actions = context.faults.actions();
+    for name in actions.all.keys().chain(actions.counts.keys()) {
+        run.actions.insert(name.clone(), actions.counts.get(name).is_some_and(|it| it.ok > 0).into());
+    }
     run.operations.extend(evidence.operations.iter().map(|(name, ok)| (name.clone(), u64::from(*ok))));
     run
 }

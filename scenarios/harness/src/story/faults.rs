@@ -28,17 +28,17 @@ impl Stage {
         &self,
         find: impl Fn() -> F + 'static,
     ) {
-        self.context.faults.hooks(|hooks| hooks.find_leader = Some(Rc::new(move || find().boxed_local())));
+        self.context.faults.find_leader_by(Rc::new(move || find().boxed_local()));
     }
 
     /// Sets what [`Kind::Upgrades`](crate::weather::Kind::Upgrades) does to a server while it is down.
     pub fn on_upgrade(&self, upgrade: impl Fn(NodeId) + 'static) {
-        self.context.faults.hooks(|hooks| hooks.on_upgrade = Some(Rc::new(upgrade)));
+        self.context.faults.on_upgrade(Rc::new(upgrade));
     }
 
     /// Sets what prepares a server for its restart after [`Kind::Wipes`](crate::weather::Kind::Wipes) has emptied its disk.
     pub fn on_wipe(&self, prepare: impl Fn(NodeId) + 'static) {
-        self.context.faults.hooks(|hooks| hooks.on_wipe = Some(Rc::new(prepare)));
+        self.context.faults.on_wipe(Rc::new(prepare));
     }
 
     /// Adds a command for [`Kind::Commands`](crate::weather::Kind::Commands). It gets a server that is up, and starts its

@@ -78,11 +78,11 @@ impl Lies {
             nodes.iter().filter(|node| !liars.contains(node)).map(policy).collect_by_insert();
         let others = draw(stream("lies"));
         if !liars.is_empty() {
-            stage.context().evidence.add_weather(format!("Byzantine nodes: {}", liars.join(", ")));
+            stage.context.evidence.add_weather(format!("Byzantine nodes: {}", liars.join(", ")));
             let towards = policies.iter().map(|(receiver, policy)| (receiver.as_str(), policy));
             for (receiver, policy) in towards.chain([("others", &others)]) {
                 if policy.rate != Ratio::ZERO {
-                    stage.context().evidence.add_weather(format!("lies to {receiver}: {policy}"));
+                    stage.context.evidence.add_weather(format!("lies to {receiver}: {policy}"));
                 }
             }
         }
@@ -160,7 +160,7 @@ impl<M: Clone + fmt::Display> Liar<M> {
         if let Some(node) = stage.world().id(&self.node) {
             stage.world().note_on(node, &text);
         }
-        stage.context().evidence.add_lie(format!("{} {text}", self.node));
+        stage.context.evidence.add_lie(format!("{} {text}", self.node));
         messages
     }
 

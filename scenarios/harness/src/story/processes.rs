@@ -17,7 +17,7 @@ pub struct ProcessLog {
 impl ProcessLog {
     /// Adds a process to the evidence.
     pub fn new(stage: &Stage, process: Process) -> ProcessLog {
-        let index = stage.context().evidence.record(|facts| {
+        let index = stage.context.evidence.record(|facts| {
             facts.processes.push(process);
             facts.processes.len() - 1
         });
@@ -68,16 +68,10 @@ impl ProcessLog {
             start.had_listening_peers = had_listening_peers;
             start.ignored_stop = ignored_stop;
         });
-        match self
-            .stage
-            .context()
-            .evidence
-            .record(|evidence| verdict::failures_of_last_exit(evidence, &evidence.processes[self.index]))
-        {
-            Some(failures) if self.change(|process| verdict::survives_last_exit(process)) => {
-                self.stage.context().evidence.report(failures)
-            }
-            Some(failures) => self.stage.context().evidence.end_with(failures),
+        let evidence = &self.stage.context.evidence;
+        match evidence.record(|facts| verdict::failures_of_last_exit(facts, &facts.processes[self.index])) {
+            Some(found) if self.change(|own| verdict::survives_last_exit(own)) => evidence.report(found),
+            Some(found) => evidence.end_with(found),
             None => {}
         }
     }
@@ -111,12 +105,12 @@ impl ProcessLog {
     /// Ends the run because the process should have exited and did not.
     pub fn hangs(&self, hang: Hang) {
         self.observe();
-        self.stage.context().evidence.end_with(vec![hang.failure()]);
+        self.stage.context.evidence.end_with(vec![hang.failure()]);
     }
 
     fn are_peers_listening(&self) -> bool {
         let world = self.stage.world();
-        self.stage.context().evidence.record(|facts| {
+        self.stage.context.evidence.record(|facts| {
             let own = &facts.processes[self.index];
             let mut peers = facts.processes.iter().filter(|process| {
                 process.role == own.role && process.name != own.name && !process.is_unused()
@@ -130,13 +124,8 @@ impl ProcessLog {
         match self.change(|process| process.node) {
             Some(node) if self.stage.is_damaged(node) => Some(PriorFault::Damage),
             Some(node) if self.stage.world().had_disk_fault(node) => Some(PriorFault::DiskError),
-            Some(node) if self.stage.context().faults.is_leaving(node) => Some(PriorFault::Removal),
-            _ => self
-                .stage
-                .context()
-                .faults
-                .actions(|actions| actions.may_have_removed_member)
-                .then_some(PriorFault::Command),
+            Some(node) if self.stage.context.faults.is_leaving(node) => Some(PriorFault::Removal),
+            _ => self.stage.context.faults.actions().may_have_removed_member.then_some(PriorFault::Command),
         }
     }
 
@@ -155,6 +144,6 @@ impl ProcessLog {
     }
 
     fn change<R>(&self, change: impl FnOnce(&mut Process) -> R) -> R {
-        self.stage.context().evidence.record(|facts| change(&mut facts.processes[self.index]))
+        self.stage.context.evidence.record(|facts| change(&mut facts.processes[self.index]))
     }
 }

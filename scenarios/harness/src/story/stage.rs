@@ -106,7 +106,7 @@ impl Stage {
     /// Creates a history, which is checked against `model` when the run is over, however it ended.
     pub fn history<M: Model + 'static>(&self, model: M) -> History<M> {
         let stage = self.clone();
-        self.history_with_final_reads(model, move || stage.context().faults.storm_ended_at())
+        self.history_with_final_reads(model, move || stage.context.faults.storm_ended_at())
     }
 
     /// Like [`history`](Stage::history). `final_from` returns the time from which reads show the final state.
@@ -119,12 +119,12 @@ impl Stage {
         let (checked, waited) = (history.clone(), history.clone());
         let stage = self.clone();
         self.context.evidence.add_final_check(move || {
-            stage.context().record_history(&checked);
+            stage.context.record_history(&checked);
             let failures =
-                checked.check(final_from(), |dispute| stage.context().evidence.keep_dispute(dispute));
+                checked.check(final_from(), |dispute| stage.context.evidence.keep_dispute(dispute));
             if checked.answered() > 0 && failures.iter().all(|failure| failure.verdict != Verdict::Undecided)
             {
-                stage.context().evidence.record(|facts| facts.check_ran("the history (linearizable)"));
+                stage.context.evidence.check_ran("the history (linearizable)");
             }
             failures
         });
@@ -135,11 +135,9 @@ impl Stage {
     /// Runs `check` when the run is over, however it ended. It returns a violation, if there is one: see
     /// [`linearizable`](crate::linearizable).
     pub fn check_at_end(&self, check: impl FnOnce() -> Option<(Verdict, Violation)> + 'static) {
-        self.context.evidence.add_final_check(|| {
-            check()
-                .map(|(verdict, violation)| Failure::new(verdict, violation))
-                .into_iter()
-                .collect::<Vec<_>>()
+        self.context.evidence.add_final_check(|| match check() {
+            Some((verdict, violation)) => vec![Failure::new(verdict, violation)],
+            None => Vec::new(),
         });
     }
 

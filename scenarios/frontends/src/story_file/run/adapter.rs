@@ -205,9 +205,10 @@ impl Adapter {
                 } else if stream == Stream::Stdout && line.trim_ascii().first().is_some_and(|it| *it != b'{')
                 {
                     let line = text_of(line);
-                    stage.context().evidence.record(|facts| {
-                        facts.quote_error("adapters", &format!("ignored, no JSON object: {line}"))
-                    });
+                    stage
+                        .context()
+                        .evidence
+                        .quote_error("adapters", &format!("ignored, no JSON object: {line}"));
                     ignored.replace(Some(format!("the adapter printed no JSON object, only: {line}")));
                 }
             });

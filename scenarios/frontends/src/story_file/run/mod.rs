@@ -154,10 +154,9 @@ impl Run {
         self.world.shorten_delays();
         self.world.set_timing(self.setup.timing);
         if self.setup.progress.is_some() {
-            self.stage
-                .context()
-                .evidence
-                .record(|facts| self.setup.replicas.guesses.iter().for_each(|it| facts.note(it)));
+            for guess in &self.setup.replicas.guesses {
+                self.stage.context().evidence.note(guess);
+            }
         }
         other_builds::warn_at_end(&self.stage, self.setup);
         let nodes = Node::start_all(&self);

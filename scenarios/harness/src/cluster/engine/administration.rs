@@ -23,8 +23,7 @@ const LATE_REQUESTS: Duration = Duration::from_secs(10);
 impl Phases {
     /// Returns when no action runs, and each server that has ever been a member is one.
     pub(super) async fn finish_actions(&self, participants: &Participants) {
-        let (administrator, member_list) =
-            (self.stage.context().faults.administrator(), self.stage.context().faults.member_list());
+        let (administrator, member_list) = (self.faults.administrator(), self.faults.member_list());
         self.await_actions(participants).await;
         for server in member_list.all(MemberStatus::Removed) {
             if member_list.is_doubtful(server) {
@@ -34,7 +33,7 @@ impl Phases {
             administrator.add(server, None);
             self.await_actions(participants).await;
         }
-        let timed_out = self.stage.context().faults.actions(|actions| std::mem::take(&mut actions.timed_out));
+        let timed_out = self.faults.take_timed_out_actions();
         // A late request of a cancelled action would undo its repetition. A test with `progress` has no late messages.
         if !timed_out.is_empty()
             && self.plan.progress.is_none()
@@ -55,51 +54,39 @@ impl Phases {
     }
 
     pub(super) async fn await_actions(&self, participants: &Participants) {
+        let is_idle = || self.faults.actions().running.is_empty();
         let end = async || {
-            while self.stage.context().faults.actions(|actions| !actions.running.is_empty()) {
+            while !is_idle() {
                 sleep(POLL).await;
             }
         };
-        if self.stage.context().faults.actions(|actions| actions.running.is_empty())
-            || timeout(self.plan.deadline, end()).await.is_ok()
-        {
+        if is_idle() || timeout(self.plan.deadline, end()).await.is_ok() {
             return;
         }
         self.abandon_commands();
-        let Some(running) =
-            self.stage.context().faults.actions(|actions| actions.running.values().next().cloned())
-        else {
+        let Some(running) = self.faults.actions().running.values().next().cloned() else {
             return;
         };
         let claim = format!("the action `{}` finishes", printable(&running.name));
         let witness = self.describe_action(participants, &running);
         if self.may_refuse_writes(participants) {
             let witness = format!("{witness}\na failed disk may explain that");
-            self.stage
-                .context()
-                .evidence
-                .end(Verdict::Undecided, Violation::new("unfinished action", claim, witness));
+            self.evidence.end(Verdict::Undecided, Violation::new("unfinished action", claim, witness));
             return pending().await;
         }
-        self.stage.context().evidence.stall(&claim, witness, &[self.world.name(running.target)]).await;
+        self.evidence.stall(&claim, witness, &[self.world.name(running.target)]).await;
     }
 
-    /// Stops waiting for the commands that could hang in a correct system: those that may be endless, and those whose
-    /// peer a fault may have removed.
+    /// Stops waiting for the commands that could hang in a correct system.
     fn abandon_commands(&self) {
-        for (key, RunningAction { name, .. }) in
-            self.stage.context().faults.actions(|actions| actions.running.clone())
-        {
-            let may_be_correct = self.stage.context().faults.actions(|actions| {
-                actions.all.get(&name).is_some_and(|it| it.ignores_timeout)
-                    && (actions.has_had_fault || !actions.durations.contains_key(&name))
-            });
-            if may_be_correct && !self.plan.strictness.is_strict {
-                self.stage.context().faults.actions(|actions| actions.abandon(key));
+        let running = self.faults.actions().running.clone();
+        for (key, RunningAction { name, .. }) in running {
+            if self.faults.actions().may_hang(&name) && !self.plan.strictness.is_strict {
+                self.faults.abandon_action(key);
                 let what = format!("the action `{name}` has not finished");
                 let declaration =
                     format!("give its [[node]] `endless = [{name:?}]`, or its requests a timeout");
-                self.stage.context().evidence.note(self.plan.strictness.advise(&what, &declaration));
+                self.evidence.note(self.plan.strictness.advise(&what, &declaration));
             }
         }
     }
@@ -127,18 +114,14 @@ impl Phases {
 
     /// A fault may make all attempts of one run fail, but some run of a campaign must succeed.
     pub(super) fn record_actions(&self) {
-        for (name, counts) in self.stage.context().faults.actions(|actions| actions.counts.clone()) {
+        let actions = self.faults.actions();
+        for (name, counts) in &actions.counts {
             if counts.ok + counts.failed > 0 {
                 let note = (counts.ok == 0).then(|| format!("the action `{name}` never succeeded"));
                 self.require_once(format!("the action `{name}` succeeds"), note);
-            } else if !self
-                .stage
-                .context()
-                .faults
-                .actions(|actions| actions.all.get(&name).is_some_and(|it| it.is_endless))
-            {
+            } else if !actions.all.get(name).is_some_and(|action| action.is_endless) {
                 // It may stop its own node on purpose.
-                self.stage.context().evidence.note(format!("the action `{name}` was never seen to end"));
+                self.evidence.note(format!("the action `{name}` was never seen to end"));
             }
         }
     }

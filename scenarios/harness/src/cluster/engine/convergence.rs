@@ -35,13 +35,13 @@ impl Phases {
         }
         let agree = failures.is_empty();
         // The run continues, so that the history is checked with its final reads.
-        self.stage.context().evidence.add_final_check(|| failures);
+        self.evidence.add_final_check(|| failures);
         agree
     }
 
     /// Returns whether a server must have the state of its group.
     pub(super) fn must_agree(&self, server: &dyn Server) -> bool {
-        let (member_list, id) = (self.stage.context().faults.member_list(), server.id());
+        let (member_list, id) = (self.faults.member_list(), server.id());
         // Without a list of members, an action may have removed the server.
         let has_left = !member_list.is_member(id) || server.has_finished() && !member_list.has(id);
         !(has_left || server.is_spare() || self.stage.is_damaged(id))
@@ -57,7 +57,7 @@ impl Phases {
             };
             let all = join_all(group.iter().filter(|it| self.must_agree(it.as_ref())).map(describe)).await;
             for error in all.iter().filter_map(|it| it.state.as_ref().err()) {
-                self.stage.context().evidence.record(|facts| facts.quote_error("state", error));
+                self.evidence.quote_error("state", error);
             }
             let states = Vec::from_iter(all.iter().filter_map(|it| it.state.as_deref().ok()));
             let differ = states.iter().any(|state| *state != states[0]);
@@ -101,13 +101,10 @@ impl Phases {
                     "the replicas of `{group}` agree on what looks like an error: {:?}",
                     excerpt(states[0])
                 );
-                self.stage.context().evidence.note(note);
+                self.evidence.note(note);
             }
             self.require_once(event, None);
-            self.stage
-                .context()
-                .evidence
-                .record(|facts| facts.check_ran(&format!("the convergence of `{group}`")));
+            self.evidence.check_ran(&format!("the convergence of `{group}`"));
         } else {
             let note =
                 format!("the convergence of `{group}` was not checked: no two replicas described a state");

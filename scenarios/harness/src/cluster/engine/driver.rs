@@ -184,7 +184,7 @@ impl Driver {
                 }
             }
             let writes = self.answers.as_ref().map_or(0, |answers| answers.borrow().writes);
-            self.stage.context().faults.progress(|progress| progress.update(writes));
+            self.stage.context().faults.set_write_count(writes);
         }
         self.busy.update(|busy| busy - 1);
         // An operation in flight could be acknowledged after the last read.

@@ -20,7 +20,7 @@ impl Phases {
             Phase::Storm => Some(MissingEvidence::ClientsEndedBeforeFault),
             Phase::Calm => None,
         });
-        self.stage.context().evidence.record(|facts| {
+        self.evidence.record(|facts| {
             facts.clients_finished_at = Some(self.world.now());
             gap.into_iter().for_each(|gap| facts.add_gap(gap));
         });
@@ -29,19 +29,16 @@ impl Phases {
     /// Requires a rare operation to succeed once per campaign rather than once per run, because all of its few attempts in
     /// one run may time out.
     pub fn record_rare_operation(&self, name: &str, is_answered: bool) {
-        self.stage
-            .context()
-            .evidence
-            .record(|it| *it.operations.entry(name.to_owned()).or_default() |= is_answered);
+        self.evidence.record(|it| *it.operations.entry(name.to_owned()).or_default() |= is_answered);
         let event = format!("the operation `{name}` is answered");
         self.require_once(event, (!is_answered).then(|| format!("no `{name}` of the workload was answered")));
     }
 
     /// Records an event that some run of a campaign must have. If this run lacks it, `note` says so.
     pub(super) fn require_once(&self, event: String, note: Option<String>) {
-        self.stage.context().evidence.count_event(&event, 0);
+        self.evidence.count_event(&event, 0);
         let Some(note) = note else { return self.stage.sometimes(&event) };
-        self.stage.context().evidence.record(|facts| {
+        self.evidence.record(|facts| {
             facts.missed.insert(event);
             facts.note(note);
         });
@@ -72,7 +69,7 @@ impl Phases {
                 answers.borrow().unanswered_operation().map(|name| MissingEvidence::OperationFailed { name }),
             );
         }
-        self.stage.context().evidence.record(|facts| {
+        self.evidence.record(|facts| {
             gaps.into_iter().for_each(|gap| facts.add_gap(gap));
             facts.expects_faults = self.plan.expects_faults;
         });

@@ -14,8 +14,8 @@ impl Phases {
             let node = server.id();
             let is_expected = server.may_be_idle() || server.has_finished() || self.stage.is_damaged(node);
             if is_expected
-                || self.stage.context().faults.is_kept_down(node)
-                || has_guest(participants, node)
+                || self.faults.is_kept_down(node)
+                || hosts_client(participants, node)
                 || self.has_talked(node)
             {
                 continue;
@@ -23,20 +23,18 @@ impl Phases {
             let gap = MissingEvidence::IdleServer { name: self.world.name(node) };
             let was_sought =
                 self.world.all_nodes().any(|it| it != node && self.world.sent(it, node).messages > 0);
-            let has_peer = participants
-                .servers
-                .iter()
-                .any(|it| it.group() == server.group() && self.has_talked(it.id()));
+            let mut peers = participants.servers.iter().filter(|other| other.group() == server.group());
+            let has_peer = peers.any(|peer| self.has_talked(peer.id()));
             let is_relevant = has_peer || self.has_port(node) && self.answers.is_some();
             // A spare or a standby either has no open port, or gets what is sent to it.
             if is_relevant && was_sought && self.has_port(node) {
-                self.stage.context().evidence.add_gap(gap);
+                self.evidence.add_gap(gap);
             } else if is_relevant {
                 self.record(vec![
                     self.meter.with(|availability| availability.partial_outage(gap, false, None)),
                 ]);
             } else if self.has_port(node) {
-                self.stage.context().evidence.note(gap.warning());
+                self.evidence.note(gap.warning());
             }
         }
     }
@@ -52,6 +50,6 @@ impl Phases {
 }
 
 /// Returns whether a client runs on this server's node, where it needs no network.
-fn has_guest(participants: &Participants, node: NodeId) -> bool {
+fn hosts_client(participants: &Participants, node: NodeId) -> bool {
     participants.clients.iter().any(|client| client.host == node)
 }

@@ -51,16 +51,13 @@ impl OpMeter {
         self.with(|availability| availability.add_operation(client, operation));
         self.quote_error(operation);
         if operation.access != DataAccess::Read && operation.ending == OpEnding::Answered {
-            self.stage
-                .context()
-                .faults
-                .progress(|progress| progress.written_at.update(|at| at.max(operation.during.start)));
+            self.stage.context().faults.note_acknowledged_write(operation.during.start);
         }
     }
 
     fn quote_error(&self, operation: &Attempt) {
         if let Some(error) = operation.error.as_ref().filter(|_| !operation.ending.is_answer()) {
-            self.stage.context().evidence.record(|facts| facts.quote_error(&operation.name, error));
+            self.stage.context().evidence.quote_error(&operation.name, error);
         }
     }
 
@@ -133,11 +130,10 @@ impl OpMeter {
 
     /// Adds the outcomes of the actions to the evidence.
     pub(super) fn record_outcomes(&self) {
-        let actions = self.stage.context().faults.actions(|actions| actions.counts.clone());
-        let errors = self.stage.context().faults.actions(|actions| actions.errors.clone());
+        let actions = self.stage.context().faults.actions();
         self.stage.context().evidence.record(|facts| {
-            facts.actions = actions;
-            errors.all().for_each(|quote| facts.errors.add(quote));
+            facts.actions = actions.counts.clone();
+            actions.errors.all().for_each(|quote| facts.errors.add(quote));
         });
     }
 }

@@ -54,6 +54,7 @@ pub use crate::faults::actions::{Action, ActionEnd, MemberChange, MembershipHook
 use crate::outcome::RunPass;
 pub use crate::outcome::{ErrorCounts, Operations, QuotedError, RehearsalStep};
 pub use crate::recovery::OpEnding;
+use crate::story::context::{FaultControl, RunEvidence};
 use crate::support::units::span;
 
 /// The default for [`PhasePlan::deadline`].
@@ -89,6 +90,9 @@ pub type LastLines = Box<dyn Fn(&[String]) -> String>;
 pub struct Phases {
     stage: Stage,
     world: World,
+    faults: Rc<FaultControl>,
+    evidence: Rc<RunEvidence>,
+    pass: RunPass,
     plan: PhasePlan,
     /// The summary of the history, or `None` if the test records none.
     answers: Option<Rc<RefCell<ReplyTally>>>,
@@ -124,10 +128,12 @@ impl Phases {
             of_any_end.record_outcomes();
             Vec::new()
         });
-        let (stage, world) = (stage.clone(), stage.world());
         Rc::new(Phases {
-            stage,
-            world,
+            stage: stage.clone(),
+            world: stage.world(),
+            faults: stage.context().faults.clone(),
+            evidence: stage.context().evidence.clone(),
+            pass: stage.context().setup.pass.clone(),
             plan,
             answers,
             meter,
@@ -139,21 +145,15 @@ impl Phases {
 
     /// Runs all phases from the storm on. The servers are ready, and the clients have started.
     pub async fn run(self: &Rc<Self>, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
-        let faults = &self.stage.context().faults;
         let nodes = |group: Vec<Rc<dyn Server>>| group.iter().map(|server| server.id()).collect();
-        faults.set_cluster(
-            Participants::groups(&participants.servers).map(nodes).collect(),
-            participants.driver.is_some(),
-        );
-        faults.progress(|progress| progress.is_checked = self.plan.progress.is_some());
+        let groups = Participants::groups(&participants.servers).map(nodes).collect();
+        self.faults.set_cluster(groups, participants.driver.is_some(), self.plan.progress.is_some());
         let servers = participants.servers.clone();
-        faults.hooks(|hooks| {
-            hooks.ready = Some(Rc::new(move |node| {
-                let server = servers.iter().find(|server| server.id() == node).cloned();
-                Box::pin(async move { _ = join_all(server.iter().map(|server| server.ready())).await })
-            }));
-        });
-        self.meter.servers.replace(participants.servers.iter().map(|server| server.id()).collect());
+        self.faults.await_ready_by(Rc::new(move |node| {
+            let server = servers.iter().find(|server| server.id() == node).cloned();
+            Box::pin(async move { _ = join_all(server.iter().map(|server| server.ready())).await })
+        }));
+        self.meter.servers.replace(participants.server_nodes().collect());
         self.prepare_baseline(participants, front_end);
         if front_end.has_final_phase() {
             self.storm(participants, front_end).await;
@@ -172,7 +172,7 @@ impl Phases {
             let Some(has_read) = self.read_back(participants, front_end).await else {
                 return self.record_end(participants, front_end);
             };
-            self.stage.context().evidence.record(|facts| facts.clients_finished_at = Some(self.world.now()));
+            self.evidence.record(|facts| facts.clients_finished_at = Some(self.world.now()));
             // The history has its final reads, even if a final check ends the run.
             self.set_complete(has_read && participants.driver.is_some());
             front_end.final_checks().await;
@@ -191,7 +191,7 @@ impl Phases {
             self.converge(participants).await;
         }
         self.settle(participants).await;
-        if self.stage.context().faults.actions(|actions| !actions.durations.is_empty()) {
+        if !self.faults.actions().durations.is_empty() {
             self.repeat_actions(participants, front_end).await;
             self.settle(participants).await;
         }
@@ -215,7 +215,7 @@ impl Phases {
     ) {
         let awaited = participants.clients.clone();
         let finished = async move { participants::all_end(&awaited).await }.boxed_local().shared();
-        self.stage.context().faults.end_storm_at(finished.clone().boxed_local());
+        self.faults.end_storm_at(finished.clone().boxed_local());
         let storm = pin!(self.storm(participants, front_end));
         let Either::Left((_, rest)) = select(finished, storm).await else {
             self.clients_finish(&participants.clients).await;
@@ -226,11 +226,9 @@ impl Phases {
             || self.stage.context().is_rehearsal()
         {
             // Keep finished servers down permanently, or the end of the storm would restart them.
-            participants
-                .servers
-                .iter()
-                .filter(|it| it.has_finished())
-                .for_each(|it| self.world.retire(it.id()));
+            for server in participants.servers.iter().filter(|server| server.has_finished()) {
+                self.world.retire(server.id());
+            }
             rest.await;
         }
     }
@@ -241,31 +239,24 @@ impl Phases {
             self.stage.use_fair_schedule();
             drop(task::spawn(progress::watch(self.clone(), participants.clone(), limit)));
         }
-        match self.stage.context().setup.pass {
+        match self.pass {
             RunPass::Rehearsal { repeats, .. } => self.rehearse(participants, front_end, repeats).await,
             _ => front_end.inject_faults().await,
         }
-        if self.stage.context().faults.member_list().initial_size() > 0 {
+        if self.faults.member_list().initial_size() > 0 {
             // The recovery begins when the members are back.
             self.finish_actions(participants).await;
         }
         self.storm_ended_at.set(Some(self.world.now()));
-        self.received_in_storm
-            .replace(participants.servers.iter().map(|it| self.received(it.id())).collect());
+        self.received_in_storm.replace(participants.server_nodes().map(|node| self.received(node)).collect());
         self.meter.with(|availability| availability.begin_recovered(self.world.now() + self.plan.recovery));
     }
 
     /// Waits for all members but those whose data the storm has destroyed.
     pub async fn wait_until_ready(&self, servers: &[Rc<dyn Server>], claim: &str) {
-        let servers = Vec::from_iter(
-            servers
-                .iter()
-                .filter(|it| {
-                    !self.stage.is_damaged(it.id())
-                        && self.stage.context().faults.member_list().is_member(it.id())
-                })
-                .cloned(),
-        );
+        let members = self.faults.member_list();
+        let mut servers = servers.to_vec();
+        servers.retain(|server| !self.stage.is_damaged(server.id()) && members.is_member(server.id()));
         let describe = || {
             let obstacles = participants::describe_obstacles(self.world, &servers);
             format!("{obstacles} (`deadline` gives more time){}", (self.last_lines)(&[]))
@@ -286,7 +277,7 @@ impl Phases {
         while timeout(self.plan.deadline, &mut work).await.is_err() {
             if !self.stage.use_fair_schedule() {
                 let witness = format!("after {}: {}", span(self.plan.deadline), describe());
-                self.stage.context().evidence.stall(claim, witness, &stuck()).await;
+                self.evidence.stall(claim, witness, &stuck()).await;
             }
         }
     }
@@ -308,11 +299,8 @@ impl Phases {
     async fn wait_for_clients(&self, clients: &dyn Fn() -> Vec<StartedClient>, condition: &dyn Fn() -> bool) {
         let describe = || self.describe_unfinished(&clients());
         let stuck = || participants::unfinished(&clients());
-        self.stage
-            .context()
-            .clients
-            .wait_until(self.plan.deadline, "every client finishes", condition, &describe, &stuck)
-            .await;
+        let tracker = &self.stage.context().clients;
+        tracker.wait_until(self.plan.deadline, "every client finishes", condition, &describe, &stuck).await;
     }
 
     fn describe_unfinished(&self, clients: &[StartedClient]) -> String {

@@ -75,7 +75,7 @@ impl Pacer {
         let peaks = self.peaks().filter(|_| !load.is_silent && !needs_restart);
         // A spike must not flood a server that refuses, nor leave a backlog that `progress` would take for an outage.
         let spikes = peaks.filter(|_| was_answered && !pace.is_binding && self.plan.progress.is_none());
-        if spikes.is_some_and(|it| it.take_spike(client, now, self.wants_writes())) {
+        if spikes.is_some_and(|it| it.take_spike(client, now, self.stage.context().faults.wants_writes())) {
             sleep(pause / SPIKE).await;
             return Some(Bias { keeps_server: true, ..load.bias });
         }
@@ -118,25 +118,19 @@ impl Pacer {
         self.variation().peaks.as_ref().filter(|_| !is_over)
     }
 
-    /// Returns whether the next fault waits for many writes.
-    fn wants_writes(&self) -> bool {
-        self.stage.context().faults.progress(|progress| progress.wants_writes)
-    }
-
     fn load(&self) -> LoadPattern {
         let (PhasePlan { weights, progress, .. }, schedule) = (self.plan, &self.variation().schedule);
-        let load =
-            if self.stage.context().faults.progress(|progress| progress.wants_reads) && !weights.is_steady {
-                LoadPattern::for_stale_reads(weights)
-            } else {
-                schedule.as_ref().map(|schedule| schedule.at(self.stage.world().now())).unwrap_or_default()
-            };
+        let load = if self.stage.context().faults.wants_reads() && !weights.is_steady {
+            LoadPattern::for_stale_reads(weights)
+        } else {
+            schedule.as_ref().map(|schedule| schedule.at(self.stage.world().now())).unwrap_or_default()
+        };
         // The `progress` check needs clients that keep writing, so if it is enabled, replace a load
         // that has few writes with the default load.
         let lacks_writes = load.is_silent || load.bias.read_percent.is_some_and(|percent| percent > 50);
         let mut load = if lacks_writes && progress.is_some() { LoadPattern::default() } else { load };
         load.bias.read_percent = load.bias.read_percent.or(weights.read_percent);
-        if self.wants_writes() && !weights.is_steady {
+        if self.stage.context().faults.wants_writes() && !weights.is_steady {
             let bias = Bias { read_percent: weights.read_percent.or(Some(0)), ..load.bias };
             return LoadPattern { is_burst: true, is_silent: false, bias, ..load };
         }

@@ -24,6 +24,10 @@ pub struct Participants {
 }
 
 impl Participants {
+    pub(super) fn server_nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.servers.iter().map(|server| server.id())
+    }
+
     /// Splits the servers into their groups.
     pub(super) fn groups(servers: &[Rc<dyn Server>]) -> impl Iterator<Item = Vec<Rc<dyn Server>>> {
         servers.iter().filter_map(|first| {

@@ -21,11 +21,11 @@ impl Phases {
         self.meter.with(|availability| availability.begin_recovered(self.world.now()));
     }
 
-    /// Decides what the run itself tells about the system without faults. The rehearsal tells the rest.
+    /// Starts the baseline from what this run shows before its first fault. The rehearsal supplies the rest.
     pub(super) fn prepare_baseline(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         let mut availability = self.meter.availability.borrow_mut();
         // Only a first pass is compared with the rehearsal afterwards.
-        if self.stage.context().setup.pass == RunPass::First {
+        if self.pass == RunPass::First {
             availability.role_counts = self.stage.context().setup.role_counts.clone();
         }
         availability.scope = match participants.driver {
@@ -41,21 +41,16 @@ impl Phases {
             found.retain(|it| matches!(it.share, WorkingShare::All | WorkingShare::Only(1)));
             availability.baseline.extend(&found);
         } else {
-            self.meter
-                .awaits_first_fault
-                .set(participants.driver.is_none() || self.stage.context().setup.pass == RunPass::Only);
+            self.meter.awaits_first_fault.set(participants.driver.is_none() || self.pass == RunPass::Only);
         }
     }
 
-    /// Returns what can be asked now.
+    /// Returns the servers, clients and kinds of operations that can be probed now.
     pub(super) fn scope(&self, front_end: &dyn ClusterFrontEnd, keep: ProbeLog) -> ProbeScope {
-        let (mut scope, member_list) = (front_end.scope(keep), self.stage.context().faults.member_list());
+        let (mut scope, member_list) = (front_end.scope(keep), self.faults.member_list());
         scope.servers.retain(|it| self.world.id(&it.name).is_some_and(|node| member_list.is_member(node)));
         // Only a rehearsal shows that the servers tolerate requests that were meant for others.
-        if matches!(
-            self.stage.context().setup.pass.clone(),
-            RunPass::Only | RunPass::Second(Baseline { has_failed: true, .. })
-        ) {
+        if matches!(&self.pass, RunPass::Only | RunPass::Second(Baseline { has_failed: true, .. })) {
             scope.servers.retain(|server| !server.is_redirected());
         }
         let may_fail = |name: &String| {
@@ -90,20 +85,16 @@ impl Phases {
         front_end: &dyn ClusterFrontEnd,
         keep: ProbeLog,
     ) -> bool {
-        let are_actions_harmless =
-            matches!(self.stage.context().setup.pass.clone(), RunPass::Second(it) if it.survives_actions);
+        let are_actions_harmless = matches!(&self.pass, RunPass::Second(it) if it.survives_actions);
         let may_have_shrunk = front_end.may_change_members()
-            || !are_actions_harmless
-                && self.stage.context().faults.actions(|actions| actions.may_have_removed_member);
+            || !are_actions_harmless && self.faults.actions().may_have_removed_member;
         self.meter.with(|availability| {
             availability.may_have_shrunk = may_have_shrunk;
             availability.may_refuse = self.may_refuse_writes(participants);
         });
         let scope = self.scope(front_end, keep);
-        if self.stage.context().setup.pass == RunPass::First
-            && scope.servers.iter().any(Participant::is_redirected)
-        {
-            self.stage.context().evidence.examination(|examination| examination.has_redirected = true);
+        if self.pass == RunPass::First && scope.servers.iter().any(Participant::is_redirected) {
+            self.evidence.examination(|examination| examination.has_redirected = true);
         }
         let examiner = self.examiner(driver, scope, keep);
         if !examiner.check_recovery(self.plan.strictness, PROBE_TIMEOUT + self.plan.recovery).await {
@@ -128,7 +119,7 @@ impl Phases {
     /// Returns whether each client must complete its final reads, because each can read without faults.
     pub(super) fn must_all_read(&self) -> bool {
         let reads = Capability::Clients(RequestKind::Read);
-        match self.stage.context().setup.pass.clone() {
+        match &self.pass {
             _ if self.plan.strictness.policy() == PartialOutages::Warn => false,
             RunPass::Only => true,
             RunPass::Second(baseline) => baseline.share_of(&reads) == Some(WorkingShare::All),
@@ -163,7 +154,7 @@ impl Phases {
             let call = front_end.pending_call()?;
             let gap = MissingEvidence::CallNeverReturns { name: self.world.name(call.node) };
             if call.may_wait {
-                self.stage.context().evidence.note(gap.warning());
+                self.evidence.note(gap.warning());
                 return None;
             } else if self.world.now() >= give_up_at {
                 return Some(self.meter.with(|availability| availability.partial_outage(gap, true, None)));

@@ -14,11 +14,11 @@ const INTERVAL: Duration = Duration::from_millis(20);
 
 /// Watches the run indefinitely.
 pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit: Duration) {
-    let Phases { stage, world, answers: Some(answers), .. } = &*phases else { return };
+    let Phases { stage, world, faults, answers: Some(answers), .. } = &*phases else { return };
     let reaches = |from, to| !world.is_cut(from, to) && !world.is_held(from, to);
     let are_connected = |one, other| reaches(one, other) && reaches(other, one);
     let (mut since, mut known) = (world.now(), Vec::new());
-    let member_list = stage.context().faults.member_list();
+    let member_list = faults.member_list();
     loop {
         sleep(INTERVAL).await;
         let running = Vec::from_iter(participants.clients.iter().filter(|client| !client.has_ended()));
@@ -36,7 +36,7 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
             is_reachable(node.id())
                 && member_list.is_member(node.id())
                 && world.is_up(node.id())
-                && stage.context().faults.fault_of(node.id()).is_none()
+                && faults.fault_of(node.id()).is_none()
                 && !stage.is_damaged(node.id())
         };
         let working = Vec::from_iter(nodes.iter().filter(works));
@@ -63,8 +63,8 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
         let is_suspicious = tried.first().is_some_and(|first| {
             suspicious.contains(&(world.now() - *first))
                 && !stage.context().clients.waits_for_removed_steps(*first)
-        }) && !stage.context().faults.has_wrong_clock();
-        stage.context().faults.progress(|progress| progress.is_stalled = false);
+        }) && !faults.has_wrong_clock();
+        faults.unfreeze();
         if waited < limit && !is_suspicious || running.is_empty() {
             continue;
         }
@@ -75,11 +75,10 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
             since = world.now();
         } else if waited < limit {
             // Few systems replace a leader that is only slow, so such a fault ends as planned.
-            if awake.any(|it| stage.context().faults.fault_of(it).is_some()) {
+            if awake.any(|it| faults.fault_of(it).is_some()) {
                 continue;
             }
-            stage.context().faults.progress(|progress| progress.is_stalled = true);
-            stage.context().faults.progress(|progress| progress.stalled_for += INTERVAL);
+            faults.freeze(INTERVAL);
         } else if warns_of_guess(&phases, &nodes, &group) {
             since = world.now();
         } else {
@@ -96,7 +95,7 @@ fn warns_of_guess(phases: &Phases, nodes: &[Rc<dyn Server>], majority: &[NodeId]
     let Some(absent) = absent.filter(|_| !strictness.is_strict) else { return false };
     let what =
         format!("writes stop while one of {} has a fault, and these look like replicas", absent.group());
-    phases.stage.context().evidence.note(strictness.advise(&what, "set `replicas = []`"));
+    phases.evidence.note(strictness.advise(&what, "set `replicas = []`"));
     true
 }
 
@@ -108,7 +107,7 @@ fn report(phases: &Phases, majority: &[NodeId], waiting: &[String], limit: Durat
         span(since),
         (phases.last_lines)(waiting)
     );
-    phases.stage.context().evidence.stall_now("a connected majority acknowledges a write", witness, waiting);
+    phases.evidence.stall_now("a connected majority acknowledges a write", witness, waiting);
 }
 
 /// Returns working servers that all reach each other, and are a majority of each group of replicas.

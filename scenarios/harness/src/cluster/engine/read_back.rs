@@ -46,12 +46,8 @@ impl Phases {
                 break;
             }
             // A restart could repair what the reads have just shown, and the checks look at each client's last reads.
-            let restart = self
-                .stage
-                .context()
-                .faults
-                .take_final_restart()
-                .filter(|_| !front_end.is_quiet() && front_end.is_history_valid());
+            let restart = self.faults.take_final_restart();
+            let restart = restart.filter(|_| !front_end.is_quiet() && front_end.is_history_valid());
             // The history has its final reads, even if a probe ends the run.
             self.set_complete(restart.is_none());
             if restart.is_some() {
@@ -82,10 +78,10 @@ impl Phases {
         self.wait_until_ready(&participants.servers, READY_AGAIN).await;
         sleep(self.plan.recovery).await;
         self.settle(participants).await;
-        (!self.stage.context().evidence.has_failed_node()).then_some(())
+        (!self.evidence.has_failed_node()).then_some(())
     }
 
-    /// Returns `None` if a node has failed.
+    /// Restarts the servers batch by batch. Returns `None` if a node has failed.
     async fn restart(
         &self,
         participants: &Participants,
@@ -102,7 +98,7 @@ impl Phases {
             if front_end.is_quiet() {
                 break;
             }
-            self.stage.context().faults.restart_finally(restart, batch).await;
+            self.faults.restart_finally(restart, batch).await;
         }
         Some(())
     }
@@ -111,13 +107,8 @@ impl Phases {
     async fn read(&self, participants: &Participants, driver: &Driver) -> bool {
         let damaged =
             |servers: &[Rc<dyn Server>]| servers.iter().filter(|it| self.stage.is_damaged(it.id())).count();
-        let members = Vec::from_iter(
-            participants
-                .servers
-                .iter()
-                .filter(|it| !self.stage.context().faults.is_kept_down(it.id()))
-                .cloned(),
-        );
+        let mut members = participants.servers.clone();
+        members.retain(|server| !self.faults.is_kept_down(server.id()));
         let lost = Participants::groups(&members).find(|it| !is_majority(it.len() - damaged(it), it.len()));
         driver.must_all_read.set(self.must_all_read());
         driver.begin_reads(match lost {
@@ -136,11 +127,11 @@ impl Phases {
         if driver.has_skipped_reads.take() && self.plan.strictness.policy() != PartialOutages::Warn {
             let share = WorkingShare::Only(participants.clients.len());
             let found = Measurement { capability: Capability::Clients(RequestKind::Read), share };
-            self.stage.context().evidence.examination(|examination| examination.shortfalls.push(found));
+            self.evidence.examination(|examination| examination.shortfalls.push(found));
         }
         if let Some(group) = lost.filter(|_| !driver.has_any_read()) {
             let role = group[0].group().to_owned();
-            self.stage.context().evidence.add_gap(MissingEvidence::LostToDamage { role });
+            self.evidence.add_gap(MissingEvidence::LostToDamage { role });
         }
         driver.has_any_read()
     }

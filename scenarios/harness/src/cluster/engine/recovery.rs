@@ -47,7 +47,7 @@ impl Phases {
         let deadline = self.world.now() + self.plan.deadline.max(MIN_SETTLE_TIMEOUT);
         loop {
             participants.servers.iter().for_each(|node| node.observe());
-            if !self.stage.context().evidence.is_recovering() || self.world.now() >= deadline {
+            if !self.evidence.is_recovering() || self.world.now() >= deadline {
                 return;
             }
             self.stage.use_fair_schedule();
@@ -57,10 +57,7 @@ impl Phases {
 
     /// Returns whether a disk has failed. Many databases then refuse writes on purpose.
     pub(super) fn may_refuse_writes(&self, participants: &Participants) -> bool {
-        participants
-            .servers
-            .iter()
-            .any(|node| self.stage.is_damaged(node.id()) || self.world.had_disk_fault(node.id()))
+        participants.server_nodes().any(|node| self.faults.has_fault_that_explains_crash(node))
     }
 
     /// Returns whether the clients' last writes have all failed, although they came after the recovery.

@@ -18,10 +18,10 @@ use super::convergence::reads_like_error;
 use super::{ClusterFrontEnd, Driver, Participants, Phases, ProbeLog, RETRY, Server};
 use crate::outcome::verdict::failure_of_gap;
 use crate::outcome::{
-    Baseline, Capability, MissingEvidence, RehearsalStep, RequestKind, RunPass, Verdict, WorkingShare,
-    excerpt,
+    Baseline, Capability, MissingEvidence, RequestKind, RunPass, Verdict, WorkingShare, excerpt,
 };
 use crate::recovery::{PROBE_TIMEOUT, Probe, ProbeOp};
+use crate::support::units::span;
 use crate::weather::{Kind, Strike, Target};
 
 /// The time for which the ordinary workload runs first.
@@ -42,15 +42,15 @@ impl Phases {
         front_end: &dyn ClusterFrontEnd,
         repeats: u64,
     ) {
-        self.show(
+        self.evidence.transcribe(
             "the servers start",
-            &format!("ready after {}", crate::support::units::span(self.world.now())),
+            &format!("ready after {}", span(self.world.now())),
             true,
         );
         sleep(WORKLOAD).await;
         match &participants.driver {
             Some(driver) => self.rehearse_operations(driver, front_end).await,
-            None => self.stage.context().evidence.examination(|it| it.baseline = Some(Baseline::default())),
+            None => self.evidence.examination(|it| it.baseline = Some(Baseline::default())),
         }
         let described =
             Vec::from_iter(participants.servers.iter().filter(|it| it.describes_state()).cloned());
@@ -60,7 +60,7 @@ impl Phases {
         if !front_end.targets_of(Kind::Commands).is_empty() {
             self.rehearse_actions(participants, front_end, repeats).await;
         }
-        let member_list = self.stage.context().faults.member_list();
+        let member_list = self.faults.member_list();
         let mut members = front_end.targets_of(Kind::Membership);
         members.retain(|it| member_list.has(*it) && member_list.is_member(*it));
         if let [_, .., last] = members[..] {
@@ -76,24 +76,10 @@ impl Phases {
         }
     }
 
-    /// Adds a step to the transcript.
-    pub(super) fn show(&self, request: &str, answer: &str, ok: bool) {
-        let exchange = RehearsalStep { request: request.into(), answer: excerpt(answer), ok };
-        self.stage.context().evidence.examination(|it| it.transcript.push(exchange));
-    }
-
-    /// Shows a step that may end the run. It returns its output.
-    async fn show_step(&self, request: &str, step: impl Future<Output = String>) {
-        self.show(request, "the run ended here", false);
-        let output = step.await;
-        self.stage.context().evidence.examination(|it| it.transcript.pop());
-        self.show(request, &output, true);
-    }
-
     /// Ends the rehearsal, because the test cannot work.
     async fn give_up(&self, gap: MissingEvidence) {
-        let failure = self.stage.context().evidence.record(|facts| failure_of_gap(&gap, facts));
-        self.stage.context().evidence.end(Verdict::Undecided, failure.violation);
+        let failure = self.evidence.record(|facts| failure_of_gap(&gap, facts));
+        self.evidence.end(Verdict::Undecided, failure.violation);
         pending().await
     }
 
@@ -106,16 +92,12 @@ impl Phases {
             sleep(RETRY).await;
         }
         driver.pause();
-        if let RunPass::Rehearsal { operations, .. } = self.stage.context().setup.pass.clone() {
+        if let RunPass::Rehearsal { operations, .. } = self.pass.clone() {
             for (name, successes) in operations {
                 // Attempts with unknown outcomes may have taken effect too.
                 for client in driver.names().into_iter().cycle().take(2 * successes as usize) {
-                    driver
-                        .probe(
-                            Probe { client, server: None, task: ProbeOp::Operation(name.clone()) },
-                            ProbeLog::InHistory,
-                        )
-                        .await;
+                    let probe = Probe { client, server: None, task: ProbeOp::Operation(name.clone()) };
+                    driver.probe(probe, ProbeLog::InHistory).await;
                 }
             }
         }
@@ -128,18 +110,11 @@ impl Phases {
                 Capability::Clients(RequestKind::Read) => self.give_up(MissingEvidence::NoRead).await,
                 Capability::Clients(RequestKind::Write) => self.give_up(MissingEvidence::NoWrite).await,
                 Capability::Clients(RequestKind::Operation(name)) => {
-                    self.warn(format!("no `{name}` succeeded without faults"));
+                    self.evidence.warn(format!("no `{name}` succeeded without faults"));
                 }
                 _ => {}
             }
         }
-    }
-
-    pub(super) fn warn(&self, text: String) {
-        self.stage
-            .context()
-            .evidence
-            .examination(|it| it.warnings.extend((!it.warnings.contains(&text)).then_some(text)));
     }
 
     /// Checks that the state of some replica depends on the data. Otherwise equal states would show nothing.
@@ -149,7 +124,11 @@ impl Phases {
         let show = |states: &[Result<String, String>], when: &str| {
             for (server, state) in group.iter().zip(states) {
                 let (Ok(text) | Err(text)) = state;
-                self.show(&format!("state of {}{when}", self.world.name(server.id())), text, state.is_ok());
+                self.evidence.transcribe(
+                    &format!("state of {}{when}", self.world.name(server.id())),
+                    text,
+                    state.is_ok(),
+                );
             }
         };
         let before = read().await;
@@ -165,9 +144,8 @@ impl Phases {
             }
             for task in tasks {
                 for client in driver.names() {
-                    driver
-                        .probe(Probe { client, server: None, task: task.clone() }, ProbeLog::InHistory)
-                        .await;
+                    let probe = Probe { client, server: None, task: task.clone() };
+                    driver.probe(probe, ProbeLog::InHistory).await;
                 }
             }
             sleep(RETRY).await;
@@ -191,34 +169,34 @@ impl Phases {
         let gap =
             MissingEvidence::StateNeverChanges { group: group[0].group().into(), state: excerpt(state) };
         match must_change {
-            true => {
-                self.stage.context().evidence.examination(|it| {
-                    it.obstacle = Some(format!("{}; {}", gap.text().what, gap.text().advice))
-                })
-            }
-            false => self.warn(self.plan.strictness.warning(&gap)),
+            true => self
+                .evidence
+                .examination(|it| it.obstacle = Some(format!("{}; {}", gap.text().what, gap.text().advice))),
+            false => self.evidence.warn(self.plan.strictness.warning(&gap)),
         }
     }
 
     async fn rehearse_membership(&self, participants: &Participants, member: NodeId) {
-        let (administrator, name) = (self.stage.context().faults.administrator(), self.world.name(member));
+        let (administrator, name) = (self.faults.administrator(), self.world.name(member));
         let end = async || {
             self.await_actions(participants).await;
-            self.stage.context().faults.actions(|actions| std::mem::take(&mut actions.output))
+            self.faults.take_action_output()
         };
         administrator.remove(member, DOWNTIME, None);
-        self.show_step(&format!("{name} leaves"), end()).await;
+        self.evidence.transcribe_step(&format!("{name} leaves"), end()).await;
         administrator.add(member, None);
-        self.show_step(&format!("{name} joins"), end()).await;
+        self.evidence.transcribe_step(&format!("{name} joins"), end()).await;
     }
 
     async fn rehearse_restart(&self, participants: &Participants, server: NodeId) {
         let restart = async {
             let strike = Strike::new(Kind::Restarts, Duration::ZERO, DOWNTIME, [Target::Node(server)]);
-            self.stage.context().faults.strike_now(vec![strike], &[server]).await;
+            self.faults.strike_now(vec![strike], &[server]).await;
             self.wait_until_ready(&participants.servers, "the nodes are ready again after a restart").await;
             "ready".to_owned()
         };
-        self.show_step(&format!("{} restarts gracefully", self.world.name(server)), restart).await;
+        self.evidence
+            .transcribe_step(&format!("{} restarts gracefully", self.world.name(server)), restart)
+            .await;
     }
 }

@@ -42,9 +42,9 @@ impl ActionTrial {
 }
 
 impl Phases {
-    /// Returns the actions whose end can be seen.
+    /// Returns a trial for each action that names its servers and is meant to finish.
     fn trials(&self) -> Vec<ActionTrial> {
-        let all = self.stage.context().faults.actions(|actions| actions.all.clone()).into_iter();
+        let all = self.faults.actions().all.clone().into_iter();
         all.filter(|(_, action)| !action.servers.is_empty() && !action.is_endless)
             .map(|(name, action)| ActionTrial {
                 name,
@@ -59,7 +59,7 @@ impl Phases {
     fn servers_of(&self, trial: &ActionTrial) -> Vec<NodeId> {
         let works = |node| {
             self.world.is_up(node)
-                && self.stage.context().faults.member_list().is_member(node)
+                && self.faults.member_list().is_member(node)
                 && !self.stage.is_damaged(node)
         };
         trial.action.servers.iter().copied().filter(|node| works(*node)).collect()
@@ -90,10 +90,7 @@ impl Phases {
         let (all, mut repeatable) = (self.trials(), Vec::new());
         let count = all.len();
         for mut trial in all {
-            self.stage
-                .context()
-                .faults
-                .actions(|actions| actions.may_have_removed_member |= trial.action.may_remove_members);
+            self.faults.note_rehearsed(&trial.action);
             let mut sweeps = 0;
             while self.sweep(participants, &mut trial, sweeps).await {
                 sweeps += 1;
@@ -115,11 +112,11 @@ impl Phases {
                 self.examiner(driver, self.scope(front_end, ProbeLog::InHistory), ProbeLog::InHistory);
             let after = examiner.measure(&mut Vec::new()).await;
             if self.meter.with(|it| it.baseline.exceeds(&after)) {
-                self.show("the operations after the actions", "fewer of them succeed", false);
+                self.evidence.transcribe("the operations after the actions", "fewer of them succeed", false);
                 survives = false;
             }
         }
-        self.stage.context().evidence.examination(|examination| {
+        self.evidence.examination(|examination| {
             let baseline = examination.baseline.get_or_insert_default();
             baseline.survives_actions = survives;
             baseline.extend(&found);
@@ -128,14 +125,8 @@ impl Phases {
 
     /// Tries an action on each server. Returns whether it has succeeded on one, and has left all running.
     async fn sweep(&self, participants: &Participants, trial: &mut ActionTrial, nth: u64) -> bool {
-        let starts = || {
-            Vec::from_iter(
-                participants
-                    .servers
-                    .iter()
-                    .map(|it| self.world.is_up(it.id()).then(|| self.world.starts(it.id()))),
-            )
-        };
+        let start_of = |node| self.world.is_up(node).then(|| self.world.starts(node));
+        let starts = || -> Vec<_> { participants.server_nodes().map(start_of).collect() };
         let (before, earlier, mut servers) = (starts(), trial.successes, self.servers_of(trial));
         // An action that passes a role to the next server would otherwise seem to work on all.
         if nth % 2 == 1 {
@@ -144,26 +135,19 @@ impl Phases {
         for round in 0..BRIEF_ROUNDS {
             for &server in &servers {
                 let outcome = self.attempt(trial, server).await;
-                let output =
-                    self.stage.context().faults.actions(|actions| std::mem::take(&mut actions.output));
+                let output = self.faults.take_action_output();
                 let (name, is_done) = (&trial.name, outcome == ActionEnd::Done);
                 if nth < 2 && (round == 0 || is_done) {
-                    let request = format!(
-                        "action {name} on {}{}",
-                        self.world.name(server),
-                        [" ", ", again"][nth as usize]
-                    );
-                    self.show(
-                        request.trim_end(),
-                        if is_done { &output } else { outcome.describe() },
-                        is_done,
-                    );
+                    let again = if nth == 0 { "" } else { ", again" };
+                    let request = format!("action {name} on {}{again}", self.world.name(server));
+                    let answer = if is_done { &output } else { outcome.describe() };
+                    self.evidence.transcribe(request.trim_end(), answer, is_done);
                 }
                 if is_done
                     && trial.successes == 1
                     && let Some(error) = output.lines().find(|line| reads_like_error(line))
                 {
-                    self.warn(format!("the action `{name}` exits with 0, but prints: {error:.200}"));
+                    self.evidence.warn(format!("the action `{name}` exits with 0, but prints: {error:.200}"));
                 }
                 trial.failing.extend((!is_done).then_some(server));
                 sleep(RESTART).await;
@@ -185,15 +169,10 @@ impl Phases {
 
     /// Repeats the actions that have not succeeded since the last fault, and records those that no longer work.
     pub(super) async fn repeat_actions(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
-        let baseline = match self.stage.context().setup.pass.clone() {
+        let mut finished = participants.servers.iter().filter(|server| server.has_finished());
+        let baseline = match self.pass.clone() {
             // The test has shut a server down.
-            _ if participants
-                .servers
-                .iter()
-                .any(|it| it.has_finished() && self.world.has_ever_listened(it.id())) =>
-            {
-                return;
-            }
+            _ if finished.any(|server| self.world.has_ever_listened(server.id())) => return,
             RunPass::First => None,
             RunPass::Second(baseline) => Some(baseline),
             RunPass::Only | RunPass::Rehearsal { .. } => return,
@@ -201,7 +180,7 @@ impl Phases {
         let (mut due, mut others) = (Vec::new(), Vec::new());
         for trial in self.trials() {
             let servers = self.servers_of(&trial);
-            match self.stage.context().faults.actions(|actions| actions.in_doubt(&trial.name)) {
+            match self.faults.actions().in_doubt(&trial.name) {
                 _ if servers.is_empty()
                     || baseline.as_ref().is_some_and(|it| !it.is_repeatable(&trial.name)) => {}
                 Some(mut failing) => {
@@ -212,10 +191,7 @@ impl Phases {
             }
         }
         let Some(baseline) = baseline else {
-            self.stage
-                .context()
-                .evidence
-                .examination(|it| it.repeated.extend(due.iter().map(|trial| trial.name.clone())));
+            self.evidence.examination(|it| it.repeated.extend(due.iter().map(|trial| trial.name.clone())));
             for round in 0..BRIEF_ROUNDS {
                 for trial in due.iter_mut().filter(|trial| trial.successes == 0) {
                     sleep(RETRY * round).await;
@@ -223,7 +199,7 @@ impl Phases {
                 }
             }
             let found = due.iter().map(ActionTrial::measurement).filter(|it| it.share != WorkingShare::All);
-            return self.stage.context().evidence.examination(|it| it.shortfalls.extend(found));
+            return self.evidence.examination(|it| it.shortfalls.extend(found));
         };
         let (give_up_at, mut pause) = (self.world.now() + PROBE_TIMEOUT + self.plan.recovery, RETRY);
         let works = |trial: &ActionTrial| !baseline.exceeds(&[trial.measurement()]);

@@ -210,7 +210,7 @@ impl InvariantMonitor {
         if !self.needs_match() && !self.has_read.get() && !self.invariant.is_rare {
             self.stage.context().evidence.add_gap(MissingEvidence::NoOutput { name });
         } else if !self.needs_match() || !self.lines.borrow().is_empty() {
-            self.stage.context().evidence.record(|facts| facts.check_ran(&name));
+            self.stage.context().evidence.check_ran(&name);
         } else if self.invariant.is_rare || self.stage.context().is_rehearsal() {
             self.stage.context().evidence.note(format!("no line matched the invariant {name:?}"));
         } else {

@@ -10,7 +10,6 @@ use super::{Classify, OpHistory, OperationClass};
 use crate::cluster::VALID;
 use crate::cluster::engine::{OpEnding, ProbeLog, Purpose};
 use crate::cluster::run_history::{OpenCall, RunHistory, attempt_of};
-use crate::outcome::{Verdict, Violation};
 use crate::recovery::{Attempt, DataAccess};
 use crate::workloads::codec::Codec;
 use crate::{Call, Stage};
@@ -79,7 +78,7 @@ impl<Op, Reply> OpHistory<Op, Reply> for UntypedHistory<Op, Reply> {
             }
             Err(expected) => {
                 let witness = format!("the reply to `{}` must be {expected}", self.codec.describe(op, None));
-                self.stage.context().evidence.end(Verdict::Broken, Violation::new("harness", VALID, witness));
+                self.stage.context().evidence.end_broken(VALID, witness);
                 OpEnding::Unknown
             }
         })

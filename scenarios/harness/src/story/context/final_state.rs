@@ -64,7 +64,7 @@ impl RunContext {
             }
         };
         let outage = self.clients.calm_since().and_then(|calm| history.outage_since(calm));
-        // A cluster test asks its system, also with operations that the history lacks.
+        // A cluster test finds outages with its own probes, which the history may lack.
         let outage = if self.faults.has_workload() { None } else { outage };
         self.evidence.record(|evidence| {
             evidence.rust.histories.push(answers);

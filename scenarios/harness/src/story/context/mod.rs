@@ -21,8 +21,8 @@ use stormglass_sim::World;
 use stormglass_sim::process::Usage;
 
 use self::clients::ClientTracker;
-use self::evidence::RunEvidence;
-use self::faults::FaultControl;
+pub(crate) use self::evidence::RunEvidence;
+pub(crate) use self::faults::FaultControl;
 pub(crate) use self::setup::{RunSetup, SeedAndSchedule};
 use crate::outcome::RunPass;
 use crate::support::versions::FormatSwitches;
@@ -32,7 +32,7 @@ pub struct RunContext {
     world: World,
     pub(crate) setup: Rc<RunSetup>,
     settings: RefCell<BTreeMap<String, settings::DrawnSetting>>,
-    pub faults: FaultControl,
+    pub faults: Rc<FaultControl>,
     pub clients: Rc<ClientTracker>,
     pub evidence: Rc<RunEvidence>,
 }
@@ -43,7 +43,7 @@ impl RunContext {
         let setup = Rc::new(setup);
         let evidence = Rc::new(RunEvidence::new(world, setup.clone()));
         let clients = Rc::new(ClientTracker::new(world, setup.clone(), evidence.clone()));
-        let faults = FaultControl::new(world, setup.clone(), evidence.clone(), clients.clone());
+        let faults = Rc::new(FaultControl::new(world, setup.clone(), evidence.clone(), clients.clone()));
         Rc::new(Self { world, setup, settings: RefCell::default(), faults, clients, evidence })
     }
 

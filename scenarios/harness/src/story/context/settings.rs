@@ -5,7 +5,6 @@ use std::cell::Ref;
 use std::collections::BTreeMap;
 
 use super::RunContext;
-use crate::outcome::{Verdict, Violation};
 use crate::story::starts::SharedStarts;
 use crate::support::streams::RandomStream;
 
@@ -73,10 +72,7 @@ impl RunContext {
         if let Some(index) = earlier {
             return index.unwrap_or_else(|| {
                 let witness = format!("the setting `{name}` is drawn from two different lists");
-                self.evidence.end(
-                    Verdict::Broken,
-                    Violation::new("harness", "each setting has a name of its own", witness),
-                );
+                self.evidence.end_broken("each setting has a name of its own", witness);
                 0
             });
         }
@@ -128,10 +124,7 @@ impl RunContext {
         if index.is_none() {
             let witness =
                 format!("--setting: `{name}` has no value `{wanted}`, but only {}", values.join(", "));
-            self.evidence.end(
-                Verdict::Broken,
-                Violation::new("harness", "a pinned value is one of the story's", witness),
-            );
+            self.evidence.end_broken("a pinned value is one of the story's", witness);
         }
         index
     }

@@ -9,7 +9,7 @@ use stormglass_sim::Schedule;
 use crate::outcome::{RoleCounts, RunOptions, RunPass};
 use crate::story::starts::SharedStarts;
 
-/// What decides a run, or its start, besides overrides.
+/// The inputs that determine a run or its boot snapshot, apart from overridden decisions.
 #[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SeedAndSchedule {
     pub(crate) seed: u64,
@@ -20,7 +20,7 @@ pub(crate) struct SeedAndSchedule {
 #[derive(Default)]
 pub(crate) struct RunSetup {
     pub(crate) random: Cell<SeedAndSchedule>,
-    /// Whether other seeds have had the same run so far.
+    /// Whether the run is still in the boot phase that it shares with other seeds.
     pub(crate) shares_start: Cell<bool>,
     pub(crate) starts: Option<SharedStarts>,
     pub(crate) options: RunOptions,

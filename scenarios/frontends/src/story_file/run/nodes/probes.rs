@@ -134,7 +134,7 @@ impl Node {
             return Err(format!("has ended `state` with {exit}: {last_line}"));
         }
         if output.trim_ascii().is_empty() && !last_line.is_empty() {
-            self.run.stage.context().evidence.record(|facts| facts.quote_error("state", &last_line));
+            self.run.stage.context().evidence.quote_error("state", &last_line);
         }
         let output = output.strip_suffix(b"\n").unwrap_or(&output);
         Ok(str::from_utf8(output).map_or_else(|_| output.escape_ascii().to_string(), str::to_owned))

@@ -22,7 +22,7 @@ use crate::support::streams::RandomStream;
 /// Describes what a client is waiting for, if it knows the client.
 type DescribeWait = Box<dyn Fn(&str) -> Option<String>>;
 
-/// The time for which a run waits for a further step, while `shrink` has removed every one that was due.
+/// How long a run waits for a further step after `shrink` has removed all that were due.
 const MAX_IDLE: Duration = Duration::from_secs(1);
 
 /// The owner of a run's clients, and of the story's waits.
@@ -51,7 +51,7 @@ struct TrackerState {
     answers_at_calm: Option<u64>,
     /// The time at which the latest storm ended. It is only recorded in edition 2.
     calm_since: Option<Duration>,
-    /// The time since which every optional step was a removed one.
+    /// When the current sequence of steps that `shrink` has removed began.
     steps_removed_since: Option<Duration>,
     /// When a schedule that was not fair was replaced by the default; zero if none was.
     fair_from: Duration,
@@ -65,7 +65,7 @@ struct ClientTask {
 }
 
 impl TrackerState {
-    /// Has the end of an unfinished client wake the caller. Is ready if there is none.
+    /// Polls the first unfinished client, so that its end wakes the caller. Is ready if all have finished.
     fn poll_clients(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let node = self.unfinished_clients().next().map(|client| client.node);
         let client = self.tasks.iter_mut().find(|client| Some(client.node) == node);

@@ -100,7 +100,7 @@ impl ClientTracker {
         }
     }
 
-    /// Sleeps until the next poll that can find a goal reached, or the time `left` used up.
+    /// Sleeps for whole poll intervals: one, or as many as pass until a client ends or `left` has elapsed.
     async fn next_poll(&self, goal: WaitGoal<'_>, left: Duration) {
         let began = self.world.now();
         if matches!(goal, WaitGoal::Clients) && self.skips_polls() {

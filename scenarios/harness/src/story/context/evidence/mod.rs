@@ -16,9 +16,11 @@ use stormglass_sim::{NodeId, World};
 use super::RunSetup;
 use crate::history::dispute::Dispute;
 use crate::outcome::verdict::{self, Evidence};
-use crate::outcome::{Clue, EventCounts, Examination, Failure, MissingEvidence, Verdict, Violation};
+use crate::outcome::{
+    Clue, EventCounts, Examination, Failure, MissingEvidence, RehearsalStep, Verdict, Violation, excerpt,
+};
 
-/// The maximum number of failures to which the step that ends a run may add more.
+/// The number of failures beyond which the last step of a run adds no further ones.
 const MAX_FAILURES: usize = 20;
 
 type Diagnose = Box<dyn FnOnce(&Failure) -> Vec<Clue>>;
@@ -43,7 +45,7 @@ struct EvidenceState {
     ended_by: Option<Verdict>,
     diagnose: Option<Diagnose>,
     stall_diagnostics: Vec<LocalBoxFuture<'static, String>>,
-    /// For each process of the evidence, what returns the last error of its current execution.
+    /// For each process of the evidence, a callback that returns the last error of its current execution.
     last_errors: BTreeMap<usize, Box<dyn Fn() -> Option<String>>>,
     /// Whether stuck programs are being asked for diagnostics. That may kill one, which must not change the verdict.
     is_diagnosing: bool,
@@ -113,11 +115,48 @@ impl RunEvidence {
         self.record(|facts| facts.add_gap(gap));
     }
 
+    /// Records that the run cannot pass unless this check runs.
+    pub fn request_check(&self, check: &str) {
+        self.record(|facts| facts.request_check(check));
+    }
+
+    pub(crate) fn check_ran(&self, check: &str) {
+        self.record(|facts| facts.check_ran(check));
+    }
+
+    /// Counts an error of an operation, an action or another `subject`.
+    pub fn quote_error(&self, subject: &str, text: &str) {
+        self.record(|facts| facts.quote_error(subject, text));
+    }
+
     /// Counts an event that some run of a campaign must reach. A `count` of 0 only declares it.
     pub fn count_event(&self, event: &str, count: u64) {
         *self.state.borrow_mut().collected.seen.entry(event.into()).or_default() += count;
     }
 
+    /// Adds a warning to the result of a rehearsal, unless it is already there.
+    pub(crate) fn warn(&self, text: String) {
+        let warnings = &mut self.state.borrow_mut().collected.examination.warnings;
+        if !warnings.contains(&text) {
+            warnings.push(text);
+        }
+    }
+
+    /// Adds a request and its answer to the transcript of a rehearsal.
+    pub(crate) fn transcribe(&self, request: &str, answer: &str, ok: bool) {
+        let step = RehearsalStep { request: request.into(), answer: excerpt(answer), ok };
+        self.examination(|found| found.transcript.push(step));
+    }
+
+    /// Runs `step` and transcribes its output. If the run ends first, the transcript says so.
+    pub(crate) async fn transcribe_step(&self, request: &str, step: impl Future<Output = String>) {
+        self.transcribe(request, "the run ended here", false);
+        let output = step.await;
+        self.examination(|found| found.transcript.pop());
+        self.transcribe(request, &output, true);
+    }
+
+    /// Calls `act` with the measurements by which a run is compared with its rehearsal.
     pub(crate) fn examination<R>(&self, act: impl FnOnce(&mut Examination) -> R) -> R {
         act(&mut self.state.borrow_mut().collected.examination)
     }
@@ -125,6 +164,11 @@ impl RunEvidence {
     /// Ends the run with a violation.
     pub fn end(&self, verdict: Verdict, violation: Violation) {
         self.end_with(vec![Failure::new(verdict, violation)]);
+    }
+
+    /// Ends the run because the test itself is wrong.
+    pub fn end_broken(&self, claim: &str, witness: impl Into<String>) {
+        self.end(Verdict::Broken, Violation::new("harness", claim, witness));
     }
 
     /// Ends the run with the failures of one violation.
@@ -151,7 +195,7 @@ impl RunEvidence {
         }
     }
 
-    /// Sets what examines the programs when a failure ends the run.
+    /// Sets the callback that examines the programs when a failure ends the run.
     pub fn diagnose_with(&self, diagnose: impl FnOnce(&Failure) -> Vec<Clue> + 'static) {
         self.state.borrow_mut().diagnose = Some(Box::new(diagnose));
     }

@@ -5,10 +5,13 @@
 mod storm;
 
 use std::cell::{Cell, Ref, RefCell};
+use std::collections::BTreeMap;
+use std::mem::take;
 use std::rc::Rc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use futures::future::LocalBoxFuture;
 use stormglass_sim::{NodeId, World};
 
 use super::{ClientTracker, RunEvidence, RunSetup};
@@ -16,7 +19,7 @@ use crate::faults::actions::{Action, Actions, MembershipHooks};
 use crate::faults::administrator::Administrator;
 use crate::faults::log::FaultLog;
 use crate::faults::membership::{MemberList, Membership};
-use crate::faults::state::{Failover, FaultHooks, StormState, WorkloadProgress};
+use crate::faults::state::{Failover, FindLeader, Hook, StormState};
 use crate::weather::Kind;
 
 /// The owner of a run's faults. It shares their state only with the injectors and administrators that it creates.
@@ -45,22 +48,58 @@ impl FaultControl {
         act(&mut self.storm.borrow_mut())
     }
 
-    pub(crate) fn hooks(&self, set: impl FnOnce(&mut FaultHooks)) {
-        self.with(|storm| set(&mut storm.hooks));
+    pub(crate) fn find_leader_by(&self, find: FindLeader) {
+        self.with(|storm| storm.hooks.find_leader = Some(find));
     }
 
-    pub(crate) fn actions<R>(&self, act: impl FnOnce(&mut Actions) -> R) -> R {
-        self.with(|storm| act(&mut storm.actions))
+    pub(crate) fn await_ready_by(&self, ready: Hook<LocalBoxFuture<'static, ()>>) {
+        self.with(|storm| storm.hooks.ready = Some(ready));
     }
 
-    pub(crate) fn progress<R>(&self, act: impl FnOnce(&mut WorkloadProgress) -> R) -> R {
-        self.with(|storm| act(&mut storm.progress))
+    pub(crate) fn on_upgrade(&self, upgrade: Hook) {
+        self.with(|storm| storm.hooks.on_upgrade = Some(upgrade));
     }
 
-    /// Declares the groups of replicas of a cluster test, and whether its clients perform generated operations.
-    pub(crate) fn set_cluster(&self, groups: Vec<Vec<NodeId>>, has_workload: bool) {
-        self.with(|storm| storm.topology.groups = groups);
-        self.with(|storm| storm.has_workload = has_workload);
+    pub(crate) fn on_wipe(&self, prepare: Hook) {
+        self.with(|storm| storm.hooks.on_wipe = Some(prepare));
+    }
+
+    /// Declares a cluster test's groups of replicas. `has_workload` says that its clients perform generated operations.
+    pub(crate) fn set_cluster(&self, groups: Vec<Vec<NodeId>>, has_workload: bool, checks_progress: bool) {
+        let mut storm = self.storm.borrow_mut();
+        storm.topology.groups = groups;
+        storm.has_workload = has_workload;
+        storm.progress.is_checked = checks_progress;
+    }
+
+    /// Sets the number of acknowledged writes, for which a fault may be waiting.
+    pub(crate) fn set_write_count(&self, writes: u64) {
+        self.with(|storm| storm.progress.update(writes));
+    }
+
+    pub(crate) fn note_acknowledged_write(&self, called_at: Duration) {
+        self.storm.borrow().progress.written_at.update(|at| at.max(called_at));
+    }
+
+    /// Returns whether the next fault waits for many writes.
+    pub(crate) fn wants_writes(&self) -> bool {
+        self.storm.borrow().progress.wants_writes
+    }
+
+    /// Returns whether generated workloads should mostly read during this storm.
+    pub(crate) fn wants_reads(&self) -> bool {
+        self.storm.borrow().progress.wants_reads
+    }
+
+    /// Keeps the faults as they are until `unfreeze`, and adds `interval` to the time that this storm has stalled.
+    pub(crate) fn freeze(&self, interval: Duration) {
+        let progress = &mut self.storm.borrow_mut().progress;
+        progress.is_stalled = true;
+        progress.stalled_for += interval;
+    }
+
+    pub(crate) fn unfreeze(&self) {
+        self.with(|storm| storm.progress.is_stalled = false);
     }
 
     pub(crate) fn has_workload(&self) -> bool {
@@ -128,6 +167,34 @@ impl FaultControl {
     /// Returns whether a fault has destroyed data of a node, or has made one of its disk operations fail.
     pub fn has_fault_that_explains_crash(&self, node: NodeId) -> bool {
         self.is_damaged(node) || self.world.had_disk_fault(node)
+    }
+
+    /// Returns the actions and their results so far. Release the borrow before a wait or a change of the faults.
+    pub(crate) fn actions(&self) -> Ref<'_, Actions> {
+        Ref::map(self.storm.borrow(), |storm| &storm.actions)
+    }
+
+    /// Gives the first attempt of each action at least this much time.
+    pub(crate) fn raise_action_timeout(&self, timeout: Duration) {
+        self.with(|storm| storm.actions.first_timeout = storm.actions.first_timeout.max(timeout));
+    }
+
+    /// Notes that a rehearsal runs this action, which it does without the injector.
+    pub(crate) fn note_rehearsed(&self, action: &Action) {
+        self.with(|storm| storm.actions.may_have_removed_member |= action.may_remove_members);
+    }
+
+    pub(crate) fn abandon_action(&self, key: u64) {
+        self.with(|storm| storm.actions.abandon(key));
+    }
+
+    /// Takes the actions that have timed out, each with the server of its latest timeout.
+    pub(crate) fn take_timed_out_actions(&self) -> BTreeMap<String, NodeId> {
+        self.with(|storm| take(&mut storm.actions.timed_out))
+    }
+
+    pub(crate) fn take_action_output(&self) -> String {
+        self.with(|storm| take(&mut storm.actions.output))
     }
 
     /// Adds an action of a front end.

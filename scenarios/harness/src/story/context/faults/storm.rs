@@ -69,7 +69,7 @@ impl FaultControl {
             plan.script.final_restart = final_restart;
             return plan;
         }
-        // A finding makes these draws too, because some of its tries copy them.
+        // A replay makes these draws too, because the runs that verify a fix may copy them.
         let mut plan = StormPlan::for_dependencies(context, rules.strategy, dependencies)
             .unwrap_or_else(|| StormPlan::with_strategy(context, rules.strategy));
         plan.script.final_restart = if plan.script.has_own_length { None } else { final_restart };
