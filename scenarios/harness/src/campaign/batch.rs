@@ -6,8 +6,7 @@ use stormglass_sim::chance::Decision;
 
 use super::{Limits, Pool, RunRequest};
 use crate::outcome::RunResult;
-use crate::support::error::CommandError;
-use crate::support::json::from_bytes;
+use crate::support::{CommandError, from_bytes};
 
 impl Pool {
     /// Runs all requests. Returns the outcomes in the same order.

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use super::Pool;
-use crate::support::wall::Stopwatch;
+use crate::support::Stopwatch;
 
 /// An amount of time, and the clock that measures it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

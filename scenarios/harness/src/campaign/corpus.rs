@@ -7,12 +7,10 @@ use std::time::Duration;
 use super::tally::known::is_same_story;
 use super::{Attachments, Campaign, FixStatus, KnownFailures, Pool, SavedRun, Shard, TimeBudget, verify};
 use crate::outcome::{Failure, names_story_file};
-use crate::run::catalog::Catalog;
+use crate::run::Catalog;
 use crate::story::Story;
 use crate::support::claims::resolve;
-use crate::support::error::CommandError;
-use crate::support::terminal::print_wrapped_note;
-use crate::support::units::counted;
+use crate::support::{CommandError, counted, print_wrapped_note};
 
 /// The time for checking that one saved finding is fixed, by making runs similar to it.
 pub(crate) const SEARCH_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(60));

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_checker::CollectByInsert;
 
 use crate::support::inputs::hash_text;
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// The number of hexadecimal digits that are kept of a value's hash. Findings are committed and shared, so they must be too
 /// few to reveal a secret.

@@ -11,12 +11,11 @@ use stormglass_sim::chance::Overrides;
 use super::environment::EnvironmentHashes;
 use super::{Reproduction, RunRequest, build};
 use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Tolerance, is_default};
-use crate::run::catalog::Catalog;
+use crate::run::Catalog;
 use crate::run::inputs::{self, InputStore};
 use crate::support::inputs::Hashes;
-use crate::support::terminal::print_note;
-use crate::support::unguarded::LIKELY_CAUSE;
 use crate::support::versions::{self, FINDING_FORMAT, FormatSwitches};
+use crate::support::{LIKELY_CAUSE, print_note};
 
 /// A run that can be repeated: story, seed, bug and overrides, with its outcome.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -215,7 +214,7 @@ impl SavedRun {
             (attachments.is_some() && self.is_of_this_program()).then(EnvironmentHashes::current);
         let attachments = Attachments { environment, ..attachments.unwrap_or_default() };
         let stored = FindingFile { finding: self, attachments };
-        Ok(crate::support::json::pretty(&stored)?.into_bytes())
+        Ok(crate::support::pretty(&stored)?.into_bytes())
     }
 
     /// Returns the content of the file at `path`, and stores the inputs of a story file next to it. A stream gets none.

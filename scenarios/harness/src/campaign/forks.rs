@@ -12,13 +12,11 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::guard::{ForkError, ForkServer};
 
 use crate::outcome::{RunResult, Verdict, Violation};
-use crate::run::catalog::Catalog;
 use crate::run::fork::{ForkedRuns, STEP};
 use crate::run::held_output::HeldOutput;
-use crate::run::mode::{self, ExecutionMode, RunAttempt};
-use crate::run::{ForkMode, RunRequest, STACK};
+use crate::run::{Catalog, ExecutionMode, ForkMode, RunAttempt, RunRequest, STACK, mode};
 use crate::story::{Story, ThreadPolicy};
-use crate::support::json::from_bytes;
+use crate::support::from_bytes;
 
 /// The number of consecutive trials that must pass before a fork is reused. Reuse does not pay where many fail, since
 /// those run twice.

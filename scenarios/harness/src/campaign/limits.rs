@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::builder::RangedU64ValueParser;
 
-use crate::support::units::{bytes, duration};
+use crate::support::{bytes, duration};
 
 /// The heading of these options in the help.
 const HEADING: &str = "Resources";

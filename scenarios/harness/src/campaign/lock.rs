@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::support::claims::refuse_link;
-use crate::support::os;
-use crate::support::wall::Stopwatch;
+use crate::support::{Stopwatch, os};
 
 /// How long to wait for the lock. A worker that is being spawned shares the locked file until `exec`, so a
 /// killed campaign can hold the lock a moment longer.

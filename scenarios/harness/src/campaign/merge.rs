@@ -10,8 +10,7 @@ use super::program::both_builds;
 use super::state::CampaignState;
 use super::{CampaignPlan, CampaignResult, Shard};
 use crate::run::source_coverage::SourceCoverage;
-use crate::support::error::CommandError;
-use crate::support::json::from_bytes;
+use crate::support::{CommandError, from_bytes};
 
 /// The result of one shard, loaded from its result file or, if it is unfinished, its state file.
 pub(crate) struct ShardResult {

@@ -16,9 +16,7 @@ use super::program;
 use crate::outcome::{RunResult, Verdict};
 use crate::run::RunRequest;
 use crate::run::costs::CpuCosts;
-use crate::support::interrupt;
-use crate::support::terminal::print_wrapped_note;
-use crate::support::wall::Stopwatch;
+use crate::support::{Stopwatch, interrupt, print_wrapped_note};
 
 /// The number of requests that a worker holds: one in progress, and the next one, so that it never waits for the
 /// parent.

@@ -14,9 +14,7 @@ use stormglass_sim::inputs::hash;
 use super::format::{FORMAT, ensure_known, first_format};
 use super::{CampaignPlan, CampaignResult, StoryCost, StoryTally, TimeSpent, Timer, write_atomically};
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::json::from_bytes;
-use crate::support::wall::Stopwatch;
+use crate::support::{CommandError, Stopwatch, from_bytes};
 
 /// Real time between two writes of the state.
 const SAVE_INTERVAL: Duration = Duration::from_millis(250);

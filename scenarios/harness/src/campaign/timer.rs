@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use stormglass_sim::guard::processor_time_of_children;
 
+use crate::support::Stopwatch;
 use crate::support::os::cpu_time;
-use crate::support::wall::Stopwatch;
 
 /// The CPU time of the completed runs of all pools, in microseconds.
 static RUN_MICROS: AtomicU64 = AtomicU64::new(0);

@@ -18,13 +18,11 @@ use super::limits::Limits;
 use super::protocol::{COSTS, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
 use crate::outcome::{RunResult, Verdict, Violation};
 use crate::run::branch::BootSnapshots;
-use crate::run::catalog::Catalog;
 use crate::run::fork::{self, ForkedRuns};
-use crate::run::mode::{self, ExecutionMode, RunAttempt};
 use crate::run::passes::RehearsalCache;
-use crate::run::{ForkMode, RunRequest};
+use crate::run::{Catalog, ExecutionMode, ForkMode, RunAttempt, RunRequest, mode};
 use crate::story::{Story, ThreadPolicy};
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 use crate::support::os::{self, cpu_time};
 
 /// The interval at which the CPU time of the run in progress is checked.

@@ -5,8 +5,7 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use crate::support::claims::refuse_link;
-use crate::support::file_kind::FileKind;
-use crate::support::os;
+use crate::support::{FileKind, os};
 
 /// Writes a file atomically, creating its folder if necessary. If `bytes` is a recognised kind of
 /// output (a finding, trace or report), refuses to overwrite a file of a different kind.

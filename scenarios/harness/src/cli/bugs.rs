@@ -11,10 +11,9 @@ use super::progress::Progress;
 use super::{CommandResult, args, select};
 use crate::campaign::{Pool, RunRequest, Schedules, Workers};
 use crate::outcome::RunResult;
-use crate::run::catalog::Catalog;
+use crate::run::Catalog;
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::terminal::{print_json, print_line};
+use crate::support::{CommandError, print_json, print_line};
 
 #[derive(Args)]
 pub(crate) struct BugsCommand {
@@ -30,7 +29,7 @@ pub(crate) struct BugsCommand {
     #[arg(long, value_name = "BUG")]
     bug: Option<String>,
     /// CPU time after which a bug counts as missed, even if seeds are left
-    #[arg(long, value_name = "TIME", value_parser = crate::support::units::duration, hide_short_help = true)]
+    #[arg(long, value_name = "TIME", value_parser = crate::support::duration, hide_short_help = true)]
     cpu: Option<Duration>,
     /// First seed
     #[arg(long, value_name = "N", default_value = "0", value_parser = args::seed)]

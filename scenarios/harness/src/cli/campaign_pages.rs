@@ -12,9 +12,7 @@ use crate::outcome::{Tolerance, ViolationKind};
 use crate::report::Overview;
 use crate::report::html::{CampaignPage, HtmlReport};
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::interrupt;
-use crate::support::terminal::print_wrapped_note;
+use crate::support::{CommandError, interrupt, print_wrapped_note};
 
 /// The maximum number of failures that get an HTML report.
 const MAX_PAGES: usize = 20;

@@ -13,12 +13,8 @@ use super::subject::replayable_manifest;
 use crate::Story;
 use crate::campaign::{Limits, RunRequest, SavedRun};
 use crate::outcome::{RunResult, Tolerance};
-use crate::run::mode::ExecutionMode;
-use crate::run::{self, inputs};
-use crate::support::error::CommandError;
-use crate::support::fault_table::{FaultName, Kind};
-use crate::support::streams::{RandomStream, of_steps};
-use crate::support::{prefix, test_program};
+use crate::run::{self, ExecutionMode, inputs};
+use crate::support::{CommandError, FaultName, Kind, RandomStream, of_steps, prefix, test_program};
 
 /// How completely a fault can be injected on the real kernel.
 #[derive(PartialEq)]

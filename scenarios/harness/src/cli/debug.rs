@@ -16,17 +16,12 @@ use super::subject::{RunArgs, SelectedRun};
 use super::{CommandResult, select};
 use crate::campaign::{Limits, RunRequest};
 use crate::outcome::{RunResult, StoryKind, Verdict, ViolationKind};
-use crate::run::catalog::Catalog;
 use crate::run::visit::{DebugRequest, ObservedRun};
-use crate::run::{self, mode};
+use crate::run::{self, Catalog, mode};
 use crate::story::{Story, ThreadPolicy};
-use crate::support::error::CommandError;
-use crate::support::os;
 use crate::support::prefix::prefix;
-use crate::support::shell::shell_word;
-use crate::support::terminal::{print_line, printable};
 use crate::support::test_program::pass_arguments;
-use crate::support::units::{duration, span};
+use crate::support::{CommandError, duration, os, print_line, printable, shell_word, span};
 
 /// What gdb does before the run. It passes on the signals with which the simulator traps system calls and `rdtsc`.
 const SETUP: [&str; 10] = [

@@ -15,13 +15,9 @@ use super::{CommandResult, args, select};
 use crate::campaign::{RunRequest, Schedules, Workers};
 use crate::faults::StrategyMix;
 use crate::outcome::{RunResult, Verdict};
-use crate::run::catalog::Catalog;
-use crate::run::mode;
+use crate::run::{Catalog, mode};
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::terminal::{print_json, print_line};
-use crate::support::unguarded::LIKELY_CAUSE;
-use crate::support::units::counted;
+use crate::support::{CommandError, LIKELY_CAUSE, counted, print_json, print_line};
 
 #[derive(Args)]
 pub(crate) struct DeterminismCommand {

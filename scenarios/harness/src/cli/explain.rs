@@ -16,12 +16,8 @@ use crate::campaign::{RunRequest, Workers};
 use crate::diagnosis::explain::{DecisiveStep, ExplainBudget, Explanation, FailureEstimate, explain, plot};
 use crate::report;
 use crate::report::html::HtmlReport;
-use crate::run::catalog::Catalog;
-use crate::support::error::CommandError;
-use crate::support::file_kind::FileKind;
-use crate::support::terminal::{print_json, print_line, printable};
-use crate::support::units::span;
-use crate::support::wrap::wrapped;
+use crate::run::Catalog;
+use crate::support::{CommandError, FileKind, print_json, print_line, printable, span, wrapped};
 
 #[derive(Args)]
 pub(crate) struct ExplainCommand {
@@ -86,7 +82,7 @@ impl ExplainCommand {
             explanation: &found,
         };
         if let Some(path) = &self.output {
-            let text = crate::support::json::pretty(&report)?.into_bytes();
+            let text = crate::support::pretty(&report)?.into_bytes();
             write_output(path, &text)
                 .map_err(|error| CommandError::Internal(format!("{}: {error}", path.display())))?;
         }

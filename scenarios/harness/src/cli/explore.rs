@@ -15,13 +15,9 @@ use super::subject::RunArgs;
 use super::{CommandResult, select};
 use crate::campaign::{RunRequest, SavedRun, write_atomically};
 use crate::outcome::{RunOrigin, RunResult, Verdict};
-use crate::run::catalog::Catalog;
+use crate::run::Catalog;
 use crate::story::ThreadPolicy;
-use crate::support::error::CommandError;
-use crate::support::shell::shell_word;
-use crate::support::terminal::{print_json, print_line};
-use crate::support::units::span;
-use crate::support::wall::Stopwatch;
+use crate::support::{CommandError, Stopwatch, print_json, print_line, shell_word, span};
 use crate::{report, run};
 
 #[derive(Args)]

@@ -14,12 +14,8 @@ use crate::campaign::{
 };
 use crate::outcome::{RunResult, Verdict};
 use crate::report;
-use crate::run::catalog::Catalog;
-use crate::run::inputs;
-use crate::support::error::CommandError;
-use crate::support::shell::shell_word;
-use crate::support::terminal::print_note;
-use crate::support::units::duration;
+use crate::run::{Catalog, inputs};
+use crate::support::{CommandError, duration, print_note, shell_word};
 
 /// A stored reproduction rate based on fewer failures than this is measured again, if possible.
 const FEW_FAILURES: u64 = 3;

@@ -18,14 +18,11 @@ use crate::campaign::{
 use crate::faults::StrategyMix;
 use crate::outcome::{PinnedSettings, RunResult, names_story_file};
 use crate::report::{self, Overview, VerdictCounts};
-use crate::run::catalog::Catalog;
+use crate::run::Catalog;
 use crate::run::inputs::changes::hash_of_variables;
-use crate::support::error::CommandError;
-use crate::support::interrupt;
-use crate::support::shell::shell_word;
-use crate::support::terminal::{print_line, print_note};
-use crate::support::units::{counted, duration, real_time};
-use crate::support::wrap::{WIDTH, wrapped};
+use crate::support::{
+    CommandError, WIDTH, counted, duration, interrupt, print_line, print_note, real_time, shell_word, wrapped,
+};
 
 /// The number of seeds per story without `--seeds` and `--time`.
 const SEEDS: u64 = 1000;

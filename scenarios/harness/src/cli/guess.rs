@@ -7,7 +7,7 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 
 use crate::report;
-use crate::support::shell::shell_word;
+use crate::support::shell_word;
 
 /// The commands whose options people confuse.
 const RELATED: [&str; 3] = ["run", "replay", "fuzz"];

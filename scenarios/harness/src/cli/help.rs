@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use clap::Command;
 
-use crate::support::wrap::WIDTH;
+use crate::support::WIDTH;
 
 /// The groups with their commands. Any other command is one of the built-in systems.
 const GROUPS: [(&str, &[&str]); 5] = [

@@ -8,8 +8,7 @@ use serde_json::Value;
 use super::html::repeat_with_trace;
 use super::output::{output_file, write_output};
 use crate::campaign::{Limits, RunRequest};
-use crate::support::error::CommandError;
-use crate::support::file_kind::{FileKind, HISTORY_HEADER};
+use crate::support::{CommandError, FileKind, HISTORY_HEADER};
 
 #[derive(Args)]
 pub(super) struct HistoryExport {

@@ -14,10 +14,7 @@ use crate::outcome::{FailureSignature, RunResult, StoryKind, Verdict};
 use crate::report;
 use crate::report::html::{HtmlReport, TraceExcerpt};
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::link::link;
-use crate::support::terminal::{print_line, printable};
-use crate::support::wrap::wrapped;
+use crate::support::{CommandError, link, print_line, printable, wrapped};
 
 /// Runs a request, and returns its trace with the outcome; `None` if the process of the run died. The trace is also
 /// written to `path`, if there is one.

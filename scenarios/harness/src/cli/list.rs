@@ -5,10 +5,9 @@ use owo_colors::OwoColorize;
 use serde::Serialize;
 
 use super::{CommandResult, select};
-use crate::run::catalog::Catalog;
+use crate::run::Catalog;
 use crate::story::Story;
-use crate::support::terminal::{print_json, print_line};
-use crate::support::wrap::wrapped;
+use crate::support::{print_json, print_line, wrapped};
 
 #[derive(Args)]
 pub(crate) struct ListCommand {

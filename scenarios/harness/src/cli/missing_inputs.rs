@@ -3,8 +3,7 @@
 
 use std::path::Path;
 
-use crate::support::error::CommandError;
-use crate::support::terminal::printable;
+use crate::support::{CommandError, printable};
 
 /// The usual names of a corpus, which may be missing because git stores no empty folder.
 const CORPUS_NAMES: [&str; 2] = ["stormglass-corpus", "corpus"];

@@ -42,11 +42,10 @@ use std::ffi::OsString;
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::campaign::{Limits, serve};
-use crate::run::catalog::Catalog;
+use crate::run::Catalog;
 use crate::story::Story;
-use crate::support::error::{CommandError, CommandResult};
 use crate::support::exit::USAGE;
-use crate::support::terminal::print_note;
+use crate::support::{CommandError, CommandResult, print_note};
 
 const EXIT_CODES: &str = "Exit codes: 0 passed, 1 safety violated, 2 liveness violated, 3 undecided, 64 invalid input,\n\
                           70 internal error. `COMMAND -h` shows the common options, and `COMMAND --help` all of them.";

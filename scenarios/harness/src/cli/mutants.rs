@@ -16,14 +16,11 @@ use crate::campaign::mutants::{
     CATALOGUE, Mutant, MutantList, MutantReport, SavedResults, SurveyRun, markdown, survey, text, trials,
 };
 use crate::campaign::{RunRequest, Schedules, Shard, Workers, build};
-use crate::run::catalog::Catalog;
+use crate::run::Catalog;
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::file_kind::FileKind;
-use crate::support::json::from_bytes;
 use crate::support::os::{self, FileId};
-use crate::support::terminal::{print_line, print_note};
 use crate::support::test_program::TestProgram;
+use crate::support::{CommandError, FileKind, from_bytes, print_line, print_note};
 
 /// The program that builds mutants.
 const BUILDER: &str = "stormglass-mutants";
@@ -148,7 +145,7 @@ impl MutantsCommand {
             mutants,
         };
         if let Some(path) = &self.json {
-            write_output(path, crate::support::json::pretty(&report)?.as_bytes())?;
+            write_output(path, crate::support::pretty(&report)?.as_bytes())?;
         }
         if let Some(path) = &self.markdown {
             write_output(path, markdown(&report).as_bytes())?;

@@ -11,9 +11,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 
 use crate::campaign::write_atomically;
 use crate::support::claims::{FileRole, claim, is_claimed_output, refuse_link, resolve};
-use crate::support::error::CommandError;
-use crate::support::file_kind::FileKind;
-use crate::support::terminal::{printable, reserve_stdout};
+use crate::support::{CommandError, FileKind, printable, reserve_stdout};
 
 /// Returns the parser of an argument that names an output file. After `-`, whatever else the
 /// command prints goes to stderr.

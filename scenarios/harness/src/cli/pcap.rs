@@ -5,9 +5,7 @@ use std::path::Path;
 use serde::Deserialize;
 
 use super::output::write_output;
-use crate::support::error::CommandError;
-use crate::support::file_kind::PCAP_HEADER;
-use crate::support::terminal::print_note;
+use crate::support::{CommandError, PCAP_HEADER, print_note};
 
 const SECOND: u64 = 1_000_000_000;
 

@@ -15,9 +15,7 @@ use crate::campaign::{
 use crate::outcome::{EXEC, Failure, MissingEvidence, RunResult, Verdict};
 use crate::report::{self, Overview, VerdictCounts};
 use crate::story::Story;
-use crate::support::error::{CommandError, CommandResult};
-use crate::support::interrupt;
-use crate::support::shell::shell_word;
+use crate::support::{CommandError, CommandResult, interrupt, shell_word};
 
 /// The runs of some programs, which are identified by their indices.
 pub struct ExecCampaign {

@@ -6,9 +6,7 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use crate::support::terminal::print_note;
-use crate::support::units::{pace, real_time};
-use crate::support::wall::Stopwatch;
+use crate::support::{Stopwatch, pace, print_note, real_time};
 
 /// The default interval between two lines.
 const LINE_INTERVAL: Duration = Duration::from_secs(30);
@@ -155,7 +153,7 @@ impl Progress {
 
 fn line_interval() -> Duration {
     let Ok(text) = std::env::var(VARIABLE) else { return LINE_INTERVAL };
-    crate::support::units::duration(&text).unwrap_or_else(|error| {
+    crate::support::duration(&text).unwrap_or_else(|error| {
         print_note(format!("{VARIABLE}: {error}; using the default of {} s", LINE_INTERVAL.as_secs()));
         LINE_INTERVAL
     })

@@ -14,10 +14,7 @@ use crate::report::{self, Overview, SummaryDetail};
 use crate::run::source_coverage::LCOV_HEADER;
 use crate::story::Story;
 use crate::support::claims::resolve;
-use crate::support::error::CommandError;
-use crate::support::file_kind::FileKind;
-use crate::support::shell::shell_word;
-use crate::support::terminal::print_line;
+use crate::support::{CommandError, FileKind, print_line, shell_word};
 
 /// The size that GitHub accepts for the summary of one step, in bytes. It shows nothing of a larger one.
 const GITHUB_SUMMARY: u64 = 1 << 20;

@@ -10,13 +10,9 @@ use crate::campaign::batch::run_one;
 use crate::campaign::{Limits, RunRequest};
 use crate::outcome::{PinnedSettings, RunPass, RunResult, Verdict};
 use crate::report;
-use crate::run::catalog::Catalog;
+use crate::run::Catalog;
 use crate::run::passes::REHEARSAL_SEED;
-use crate::support::error::CommandError;
-use crate::support::shell::shell_word;
-use crate::support::terminal::{print_line, printable};
-use crate::support::units::real_time;
-use crate::support::wrap::wrapped;
+use crate::support::{CommandError, print_line, printable, real_time, shell_word, wrapped};
 
 #[derive(Args)]
 #[command(mut_arg("seed", |it| it.help("Seed of the rehearsal, which also chooses the settings [default: 1]")))]

@@ -17,15 +17,12 @@ use crate::campaign::{Limits, RunRequest, SavedRun, Workers, build, unused_strea
 use crate::outcome::{RunResult, StoryKind, Verdict};
 use crate::report::html::HtmlReport;
 use crate::report::titles;
-use crate::run::catalog::Catalog;
+use crate::run::Catalog;
 use crate::run::inputs::changes::read_here;
-use crate::support::error::CommandError;
 use crate::support::exit::INTERNAL;
-use crate::support::file_kind::FileKind;
-use crate::support::json::from_bytes;
-use crate::support::terminal::{print_json, print_line, print_note, printable};
-use crate::support::unguarded::LIKELY_CAUSE;
-use crate::support::wrap::WIDTH;
+use crate::support::{
+    CommandError, FileKind, LIKELY_CAUSE, WIDTH, from_bytes, print_json, print_line, print_note, printable,
+};
 
 #[derive(Args)]
 pub(crate) struct ReplayCommand {

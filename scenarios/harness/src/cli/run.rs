@@ -17,10 +17,8 @@ use crate::campaign::{Limits, RunRequest};
 use crate::outcome::RunResult;
 use crate::report;
 use crate::report::html::HtmlReport;
-use crate::run::catalog::Catalog;
-use crate::support::error::CommandError;
-use crate::support::file_kind::FileKind;
-use crate::support::terminal::{print_json, print_line, print_note};
+use crate::run::Catalog;
+use crate::support::{CommandError, FileKind, print_json, print_line, print_note};
 
 #[derive(Args)]
 #[command(mut_arg("seed", |it| it.help("Seed of the run [default: a random one, which is printed]")))]

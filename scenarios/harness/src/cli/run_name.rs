@@ -8,9 +8,7 @@ use clap::Args;
 use super::{args, guess};
 use crate::outcome::names_story_file;
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::shell::shell_word;
-use crate::support::terminal::printable;
+use crate::support::{CommandError, printable, shell_word};
 
 #[derive(Args, Default)]
 pub struct RunName {

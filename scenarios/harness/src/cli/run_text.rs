@@ -5,9 +5,7 @@ use clap::Args;
 use crate::outcome::{RunResult, StoryKind, Verdict};
 use crate::report;
 use crate::story::Story;
-use crate::support::terminal::printable;
-use crate::support::units::counted;
-use crate::support::wrap::wrapped;
+use crate::support::{counted, printable, wrapped};
 
 #[derive(Args, Clone, Copy, Default)]
 pub(super) struct Verbosity {

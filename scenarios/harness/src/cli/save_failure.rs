@@ -11,12 +11,8 @@ use crate::campaign::{Reproduction, RunRequest, SavedRun, TimeBudget, Workers, w
 use crate::diagnosis::shrink::{Minimality, ShrinkBudget, shrink};
 use crate::outcome::RunResult;
 use crate::report::html::HtmlReport;
-use crate::run::catalog::Catalog;
-use crate::support::error::CommandError;
-use crate::support::link::link;
-use crate::support::shell::shell_word;
-use crate::support::terminal::print_note;
-use crate::support::wrap::wrapped;
+use crate::run::Catalog;
+use crate::support::{CommandError, link, print_note, shell_word, wrapped};
 
 #[doc(hidden)]
 pub struct SavedFailure {

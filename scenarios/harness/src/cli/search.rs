@@ -6,7 +6,7 @@ use super::progress::Progress;
 use crate::campaign::{Limits, RunRequest, Schedules, cores, shard_of_environment};
 use crate::outcome::{RunResult, Verdict};
 use crate::story::Story;
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 
 /// Returns whether `fuzz` would take a shard from the environment, as in a CI job.
 pub fn has_shard_variable() -> bool {

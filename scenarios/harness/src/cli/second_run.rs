@@ -3,11 +3,9 @@
 use super::trace_diff::{TraceDiff, TracedRun, trace_diff};
 use crate::campaign::{Campaign, FirstRun, RunRequest, Workers};
 use crate::outcome::RunResult;
-use crate::run::catalog::Catalog;
-use crate::run::inputs;
 use crate::run::inputs::changes::read_here;
-use crate::support::error::CommandError;
-use crate::support::terminal::print_note;
+use crate::run::{Catalog, inputs};
+use crate::support::{CommandError, print_note};
 
 /// Runs a seed again, in another process. If it differs, prints the first event that does.
 pub fn repeats(workers: Workers, request: &RunRequest, first: &RunResult) -> Result<bool, CommandError> {

@@ -4,11 +4,9 @@ use std::collections::BTreeSet;
 
 use super::{guess, run_name};
 use crate::outcome::names_story_file;
-use crate::run::catalog::Catalog;
+use crate::run::Catalog;
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::shell::shell_word;
-use crate::support::terminal::{print_note, printable};
+use crate::support::{CommandError, print_note, printable, shell_word};
 
 /// Returns the stories that any of the patterns names, or all of them without a pattern.
 ///

@@ -19,14 +19,11 @@ use crate::diagnosis::shrink::{
 use crate::outcome::{Failure, RunResult, StoryKind, Tolerance};
 use crate::report;
 use crate::report::html::HtmlReport;
-use crate::run::catalog::Catalog;
-use crate::support::error::CommandError;
-use crate::support::file_kind::FileKind;
-use crate::support::interrupt;
-use crate::support::shell::shell_word;
-use crate::support::terminal::{print_json, print_line, print_note, printable};
-use crate::support::units::{counted, duration};
-use crate::support::wrap::wrapped;
+use crate::run::Catalog;
+use crate::support::{
+    CommandError, FileKind, counted, duration, interrupt, print_json, print_line, print_note, printable,
+    shell_word, wrapped,
+};
 
 #[derive(Args)]
 pub(crate) struct ShrinkCommand {

@@ -14,15 +14,13 @@ use super::{args, guess, select};
 use crate::campaign::{Attachments, Limits, RunRequest, SavedRun, Schedules, story_near};
 use crate::faults::StrategyMix;
 use crate::outcome::{RunResult, StoryKind, ViolationKind};
-use crate::run::catalog::Catalog;
+use crate::run::Catalog;
 use crate::run::inputs::changes::{InputChanges, listed};
 use crate::run::inputs::{self, FOLDER, InputStore, Manifest, TrustedStories};
 use crate::run::visit::visit;
 use crate::story::ThreadPolicy;
-use crate::support::error::CommandError;
 use crate::support::inputs::changes;
-use crate::support::shell::shell_word;
-use crate::support::terminal::{print_note, printable};
+use crate::support::{CommandError, print_note, printable, shell_word};
 
 /// The arguments that name a run.
 #[derive(Args, Default)]

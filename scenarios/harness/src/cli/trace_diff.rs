@@ -8,7 +8,7 @@ use serde_json::Value;
 use stormglass_sim::chance::Decision;
 
 use crate::report;
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// Number of decisions of a step that the text shows.
 const SHOWN: usize = 3;

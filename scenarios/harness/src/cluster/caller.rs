@@ -14,7 +14,7 @@ use stormglass_sim::task;
 use stormglass_sim::time::timeout;
 
 use super::engine::OpEnding;
-use crate::support::units::span;
+use crate::support::span;
 
 /// The time that a task has after the timeout to show that it is not blocked.
 const GRACE: Duration = Duration::from_millis(1);

@@ -13,7 +13,7 @@ use super::workload::ActiveWorkload;
 use crate::Stage;
 use crate::faults::membership::MemberStatus;
 use crate::recovery::{Attempt, Probe, ProbeOp};
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 use crate::workloads::generator::Bias;
 
 /// The pause between a client's attempts to get its first answer.

@@ -23,7 +23,7 @@ use super::workload::{CheckMethod, SharedTally, Workload};
 use super::{Cluster, ConnectionMode};
 use crate::history::Level;
 use crate::recovery::{OperationKind, Participant, ProbeScope};
-use crate::support::terminal::printable;
+use crate::support::printable;
 use crate::weather::Kind;
 use crate::{Stage, Weather};
 

@@ -19,7 +19,7 @@ use crate::history::access::{Verb, accesses, canonical, is_refusal};
 use crate::history::{CheckRules, Decision, DueWrites, Level, ReadCoverage, Recorder, changes, observes};
 use crate::outcome::{Failure, MissingEvidence, verdict};
 use crate::recovery::{self, Attempt, OpEnding};
-use crate::support::units::span;
+use crate::support::span;
 use crate::workloads::checking::{CheckContext, CheckResult, Completeness, check, export};
 
 pub type Checker = Box<dyn Fn(&CheckRules, &[Operation], &ClientNames) -> Decision>;

@@ -14,8 +14,7 @@ use super::actions::{ActionEnd, Actions, MemberChange, MembershipHooks, PerformA
 use super::active;
 use super::membership::{MemberList, MemberStatus, Membership};
 use super::state::StormState;
-use crate::support::terminal::printable;
-use crate::support::units::span;
+use crate::support::{printable, span};
 
 /// The pause between two rounds of attempts doubles from the first value to the second.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);

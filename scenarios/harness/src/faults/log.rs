@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::step::{EventPattern, Script};
-use crate::support::json::{is_default, nanos};
-use crate::support::units::span;
+use crate::support::json::nanos;
+use crate::support::{is_default, span};
 use crate::weather::{Kind, PartitionShape};
 
 /// How much earlier or later than in the recorded run an event may come.

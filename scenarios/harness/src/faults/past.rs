@@ -6,7 +6,7 @@ use stormglass_sim::NodeId;
 use stormglass_sim::activity::{Action, Event};
 
 use super::step::{EventOdds, EventSource};
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 
 /// A message counts as large if it is at least this many times the mean message size.
 const LARGE: usize = 4;

@@ -9,8 +9,7 @@ use stormglass_sim::{Schedule, fs};
 use crate::campaign::{RunRequest, SavedRun};
 use crate::cluster::{KvOp, Workload};
 use crate::outcome::RunResult;
-use crate::run::mode::ExecutionMode;
-use crate::run::on_fresh_thread;
+use crate::run::{ExecutionMode, on_fresh_thread};
 use crate::weather::Kind;
 use crate::{Stage, Story, Weather};
 

@@ -6,7 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::{NodeId, World};
 
-use crate::support::json::{bits, is_default, nanos};
+use crate::support::is_default;
+use crate::support::json::{bits, nanos};
 use crate::weather::{FaultRates, Kind, PartitionShape, Setting};
 
 /// All that the planners of one storm have decided.

@@ -19,7 +19,6 @@ pub(crate) mod read_back;
 mod recorder;
 mod rules;
 mod symptoms;
-
 mod wording;
 
 pub use self::access::{ReadCoverage, changes, observes};

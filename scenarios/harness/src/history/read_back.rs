@@ -15,7 +15,7 @@ use super::access::{KeyAccess, Verb, accesses, canonical, changes};
 use super::entry::{IndexedOp, OpSpan, ReadValue, text_of};
 use super::index::{HistoryIndex, IndexedWrite, KeyHistory, NEVER};
 use super::{CheckRules, Level, ModelName, balances};
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// The maximum number of missing writes that a message lists.
 const MAX_LISTED: usize = 8;

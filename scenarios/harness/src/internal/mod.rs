@@ -21,35 +21,29 @@ pub use crate::cli::subject::{InputArgs, RunArgs, describe_finding, is_bundle, m
 pub use crate::cli::{Harness, parse, parse_words, test_command};
 pub use crate::faults::state::Failover;
 pub use crate::history::dispute::{Contradiction, Dispute};
-pub use crate::outcome::{COMMAND_SUFFIX, EXEC, StoryKind, Tested, UNTESTED, names_story_file};
-pub use crate::outcome::{Clue, Failure, RunResult, without_values};
-pub use crate::outcome::{ErrorOrigin, FailedTest, FailureSignature, SignaturePair, Symptoms, TestReport};
-pub use crate::report::html::{HistoryPage, HtmlReport, Operation, circle};
-pub use crate::report::{command as command_line, failure as failure_text, headline as failure_headline};
-pub use crate::report::{
-    details as failure_details, remark_lines, title as failure_title, titles as failure_titles,
+pub use crate::outcome::{
+    COMMAND_SUFFIX, Clue, EXEC, ErrorOrigin, FailedTest, Failure, FailureSignature, RunResult, SignaturePair,
+    StoryKind, Symptoms, TestReport, Tested, UNTESTED, names_story_file, without_values,
 };
-pub use crate::run::RunRequest;
-pub use crate::run::catalog::{Catalog, StoryLoader};
+pub use crate::report::html::{HistoryPage, HtmlReport, Operation, circle};
+pub use crate::report::{
+    command as command_line, details as failure_details, failure as failure_text,
+    headline as failure_headline, remark_lines, title as failure_title, titles as failure_titles,
+};
 pub use crate::run::visit::{DebugRequest, ObservedRun};
+pub use crate::run::{Catalog, RunRequest, StoryLoader};
 pub use crate::story::context::evidence::for_reports::show_stack;
 pub use crate::story::history::violation;
 pub use crate::story::servers::Servers;
 pub use crate::story::starts::SharedStarts;
-pub use crate::support::error::{CommandError, CommandResult};
 pub use crate::support::exit::{USAGE, exit_code};
-pub use crate::support::file_kind::{FileKind, HISTORY_HEADER};
-
 pub use crate::support::inputs::{Hashes, UNREADABLE, hash_text};
-pub use crate::support::log_line::{LogLevel, LogLine};
-pub use crate::support::os;
 pub use crate::support::prefix::set_prefix;
-pub use crate::support::shell::shell_word;
-pub use crate::support::terminal::{print_json, print_line, print_note, printable};
 pub use crate::support::test_program::TestProgram;
-pub use crate::support::units::{bytes, date, duration, span};
-pub use crate::support::wall::Stopwatch;
-pub use crate::support::wrap::wrapped;
+pub use crate::support::{
+    CommandError, CommandResult, FileKind, HISTORY_HEADER, LogLevel, LogLine, Stopwatch, bytes, date,
+    duration, os, print_json, print_line, print_note, printable, shell_word, span, wrapped,
+};
 pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest};
 
 /// The evidence that front ends record about a run, and the rule for judging a whole campaign.

@@ -131,8 +131,7 @@ fn on_real_kernel(mut identity: FailureSignature) -> Option<FailureSignature> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::outcome::ErrorOrigin;
-    use crate::outcome::HistorySymptom;
+    use crate::outcome::{ErrorOrigin, HistorySymptom};
 
     #[test]
     fn a_finer_symptom_keeps_the_ids_of_all_versions() {

@@ -11,8 +11,7 @@ use super::{
     Tolerance, Verdict, Violation, ViolationKind, is_default,
 };
 use crate::faults::{AppliedFault, InjectedFault, Script};
-use crate::support::shell::shell_word;
-use crate::support::terminal::printable;
+use crate::support::{printable, shell_word};
 
 /// Everything that one run has shown. Workers send it, findings store it, and reports are rendered
 /// from it. The module `compat` defines its JSON.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::is_default;
-use crate::support::shell::shell_word;
+use crate::support::shell_word;
 
 /// The values that a run's settings get in place of those of its seed, by name.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

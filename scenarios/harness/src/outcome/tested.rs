@@ -10,7 +10,7 @@ use stormglass_sim::fs::FileSystem;
 
 use super::{ErrorCounts, QuotedError};
 use crate::faults::actions::ActionCounts;
-use crate::support::json::is_default;
+use crate::support::is_default;
 
 /// What a run or a campaign has tested: the key `tested` of its JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

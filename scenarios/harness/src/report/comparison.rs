@@ -4,7 +4,7 @@ use super::overview::{FailureChange, rate};
 use super::{FailureOverview, Overview, StoryOverview, title};
 use crate::campaign::{CampaignResult, FailureReport, StoryTally, is_same_story};
 use crate::outcome::Tolerance;
-use crate::support::units::counted;
+use crate::support::counted;
 
 impl<'a> Overview<'a> {
     pub(crate) fn compare(&mut self, earlier: &'a CampaignResult) {

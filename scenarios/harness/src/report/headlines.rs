@@ -5,7 +5,7 @@ use stormglass_sim::process::Exit;
 use crate::outcome::{
     ErrorOrigin, Failure, FailureSignature, RunResult, StoryKind, Verdict, Violation, ViolationKind,
 };
-use crate::support::terminal::printable;
+use crate::support::printable;
 use crate::support::value_text::{cut, without_runs};
 
 /// The maximum number of characters of a headline.

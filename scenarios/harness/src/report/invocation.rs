@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::support::prefix::prefix;
-use crate::support::shell::shell_word;
+use crate::support::shell_word;
 use crate::support::test_program::{CARGO, KEYWORD, TestProgram};
 
 /// Returns a command line of this program with these arguments: through `cargo run` if cargo started it,

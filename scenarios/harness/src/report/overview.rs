@@ -14,8 +14,7 @@ use crate::campaign::{
 };
 use crate::outcome::{PinnedSettings, Verdict};
 use crate::story::Story;
-use crate::support::shell::shell_word;
-use crate::support::units::counted;
+use crate::support::{counted, shell_word};
 
 /// The number of characters after which a list of seeds ends.
 const SEEDS_WIDTH: usize = 36;

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use super::summary::{ScheduleShare, shares};
 use super::{FailureOverview, Overview, StoryOverview, headline};
 use crate::campaign::{CampaignResult, FailureReport, StoryTally};
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// Returns one run with a failure, what is known about the failure, and the commands that replay it.
 pub(super) fn plain_failure(overview: &FailureOverview<'_>) -> String {

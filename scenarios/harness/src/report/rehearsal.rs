@@ -3,8 +3,7 @@
 use owo_colors::OwoColorize;
 
 use crate::outcome::{RehearsalStep, RunResult, excerpt};
-use crate::support::terminal::printable;
-use crate::support::wrap::WIDTH;
+use crate::support::{WIDTH, printable};
 
 /// The column at which the request of a step begins.
 const MARGIN: usize = 9;

@@ -11,9 +11,7 @@ use super::tested::brief_error_lines;
 use super::{FailureOverview, Overview, StoryOverview};
 use crate::campaign::{CampaignPlan, FailureRate, StoryTally};
 use crate::outcome::{Verdict, is_default};
-use crate::support::terminal::printable;
-use crate::support::units::{counted, real_time};
-use crate::support::wrap::{WIDTH, first_that_fit, wrapped};
+use crate::support::{WIDTH, counted, first_that_fit, printable, real_time, wrapped};
 
 /// The most stories of which each says by default what it has checked.
 const MAX_DETAILED: usize = 5;

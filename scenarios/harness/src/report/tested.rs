@@ -9,9 +9,7 @@ use stormglass_sim::activity::Cost;
 
 use crate::campaign::StoryTally;
 use crate::outcome::{ActionCounts, Operations, PhaseCosts, QuotedError, Tested};
-use crate::support::terminal::printable;
-use crate::support::units::{counted, span};
-use crate::support::wrap::wrapped;
+use crate::support::{counted, printable, span, wrapped};
 
 /// The maximum number of checks, of exits and of notes that are printed.
 const MAX_LINES: usize = 30;

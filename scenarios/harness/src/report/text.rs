@@ -6,10 +6,8 @@ use super::headlines::event;
 use super::{command, title, witness};
 use crate::outcome::result::run_name;
 use crate::outcome::{Failure, FailureSignature, RunResult, StoryKind, Verdict, ViolationKind as Kind};
-use crate::support::terminal::printable;
-use crate::support::units::span;
 use crate::support::value_text::{cut, without_runs};
-use crate::support::wrap::{WIDTH, wrapped};
+use crate::support::{WIDTH, printable, span, wrapped};
 
 /// The maximum number of failed tests that are listed before the witness.
 const MAX_TESTS: usize = 5;

@@ -9,7 +9,7 @@ use super::visit::DebugRequest;
 use super::{RunRequest, inputs};
 use crate::outcome::{RunResult, StoryKind, names_story_file};
 use crate::story::Story;
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 use crate::support::inputs::{Hashes, hash_text};
 
 /// Makes stories that are not compiled in.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use stormglass_sim::process::Usage;
 
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// The most programs that are named.
 const MAX_NAMED: usize = 5;

@@ -5,7 +5,7 @@ use stormglass_sim::activity::Activity;
 use crate::outcome::UsageCounts;
 use crate::outcome::verdict::Evidence;
 use crate::story::context::RunContext;
-use crate::support::fault_table::{Kind, Occurs};
+use crate::support::{Kind, Occurs};
 use crate::weather::disk_fault;
 
 /// Returns the counts of one run, as if it had passed.

@@ -7,8 +7,7 @@ use stormglass_sim::guard::{self, ForkError};
 
 use super::mode::{self, ExecutionMode, ForkMode, RunAttempt};
 use crate::outcome::{RunResult, Verdict, Violation, ViolationKind};
-use crate::support::json::from_bytes;
-use crate::support::os;
+use crate::support::{from_bytes, os};
 
 /// How long code may run without blocking or yielding.
 pub(crate) const STEP: Duration = Duration::from_secs(20);

@@ -2,19 +2,18 @@
 
 mod backtrace;
 pub(crate) mod branch;
-pub(crate) mod inputs;
-pub(crate) mod source_coverage;
-
-pub(crate) mod catalog;
+mod catalog;
 pub(crate) mod costs;
 mod exercised;
 pub(crate) mod fork;
 pub(crate) mod held_output;
+pub(crate) mod inputs;
 mod limits;
 pub(crate) mod mode;
 pub(crate) mod passes;
 mod portfolio;
 mod request;
+pub(crate) mod source_coverage;
 pub(crate) mod start;
 mod trace_end;
 pub(crate) mod unsupported;
@@ -33,8 +32,8 @@ use stormglass_sim::schedule::search::Run;
 use stormglass_sim::trace::Output;
 use stormglass_sim::{Config, Finding, FindingKind, Schedule, Seed, Sim, guard, process};
 
-pub(crate) use self::mode::ForkMode;
-use self::mode::{ExecutionMode, RunAttempt};
+pub use self::catalog::{Catalog, StoryLoader};
+pub(crate) use self::mode::{ExecutionMode, ForkMode, RunAttempt};
 pub use self::request::RunRequest;
 use crate::faults::log::LoggedFault;
 use crate::outcome::verdict::{self, Conclusion, RunExtent, RunRecord};
@@ -43,8 +42,8 @@ use crate::story::Story;
 use crate::story::context::evidence::{CollectedEvidence, FinalCheck, RunEvidence};
 use crate::story::context::{RunContext, RunSetup, SeedAndSchedule};
 use crate::story::stage::Stage;
-use crate::support::units::{counted, nanos};
 use crate::support::versions::simulator_rules;
+use crate::support::{counted, nanos};
 
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
 pub(crate) const MAX_EVENTS: u64 = 50_000_000;

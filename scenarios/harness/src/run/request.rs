@@ -13,9 +13,8 @@ use crate::faults::{AppliedFault, Script};
 use crate::outcome::{
     PinnedSettings, RoleCounts, RunOptions, RunOrigin, RunPass, RunResult, Verdict, Violation, is_default,
 };
-use crate::support::fault_table::FaultName;
 use crate::support::inputs::hash_text;
-use crate::support::streams::{RandomStream, of_steps};
+use crate::support::{FaultName, RandomStream, of_steps};
 
 /// One run that a worker is to do.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

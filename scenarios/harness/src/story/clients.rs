@@ -7,7 +7,7 @@ use std::time::Duration;
 use stormglass_sim::{NodeId, time};
 
 use super::stage::Stage;
-use crate::support::streams::RandomStream;
+use crate::support::RandomStream;
 
 /// The bounds of a client's longest pause, in milliseconds. Hasty clients overlap, and slow ones outlast a storm.
 const LONGEST_PAUSE: std::ops::Range<f64> = 10.0..2000.0;

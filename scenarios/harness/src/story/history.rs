@@ -21,8 +21,7 @@ use crate::history::dispute::Dispute;
 use crate::history::{CheckRules, CheckVerdict, Level, Producer, Recorder};
 use crate::outcome::verdict::AnswerSummary;
 use crate::outcome::{Failure, Verdict, Violation};
-use crate::support::units::nanos;
-use crate::support::units::span;
+use crate::support::{nanos, span};
 
 /// The time of a call that is left out of the check.
 const WITHDRAWN: u64 = u64::MAX;

@@ -17,7 +17,7 @@ use stormglass_checker::CollectByInsert;
 use stormglass_sim::chance::{Ratio, Stream};
 
 use crate::Stage;
-use crate::support::streams::RandomStream;
+use crate::support::RandomStream;
 
 /// The number of earlier messages that a Byzantine node can replay.
 const KEPT: usize = 50;

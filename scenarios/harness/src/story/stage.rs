@@ -11,7 +11,7 @@ use stormglass_sim::{Seed, World};
 use super::context::RunContext;
 use super::history::History;
 use crate::outcome::{Failure, Verdict, Violation};
-use crate::support::streams::RandomStream;
+use crate::support::RandomStream;
 
 /// The handle that a story gets: the world of this run, the planted bug, and the steps, faults and checks of
 /// the story.

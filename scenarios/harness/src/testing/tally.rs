@@ -12,7 +12,7 @@ use crate::campaign::{CampaignPlan, CampaignResult, KnownFailures, StoryTally, T
 use crate::outcome::{RunResult, Verdict};
 use crate::report::{Overview, SummaryDetail, notes};
 use crate::story::Story;
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// The prefix of each warning.
 pub(super) const PREFIX: &str = "stormglass: warning: ";

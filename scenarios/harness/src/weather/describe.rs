@@ -8,7 +8,7 @@ use stormglass_sim::chance::Ratio;
 use stormglass_sim::net::{Latency, LinkConfig};
 
 use super::{ClockFaults, FaultPlan, Kind, PartitionShape, PeriodicFault, PointCrashes, disk_fault};
-use crate::support::units::{plural, span};
+use crate::support::{plural, span};
 
 impl FaultPlan {
     /// Describes the plan, with one line per kind of fault.

@@ -8,7 +8,7 @@ use stormglass_sim::{CrashPoint, World};
 
 use super::rates::{DiskRate, FaultRates, PointCrashes};
 use super::{Kind, PartitionShape, Weather};
-use crate::support::streams::RandomStream;
+use crate::support::RandomStream;
 
 /// The mean interval between two faults of one kind, and their mean duration.
 #[derive(Clone, Copy, Debug, PartialEq)]

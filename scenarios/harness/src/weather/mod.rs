@@ -14,8 +14,8 @@ mod strike;
 
 use std::time::Duration;
 
-pub use crate::support::fault_table::Kind;
-use crate::support::fault_table::Occurs;
+pub use crate::support::Kind;
+use crate::support::Occurs;
 pub use fault_plan::FaultPlan;
 pub(crate) use fault_plan::{ClockFaults, PeriodicFault, about, draw_duration};
 pub(crate) use partition::{NetworkCut, PartitionShape};
@@ -24,7 +24,7 @@ pub(crate) use rates::{FaultRates, PointCrashes, disk_fault};
 pub use strike::{Setting, Strike, Target};
 
 #[doc(hidden)]
-pub use crate::support::rng::SmallRng;
+pub use crate::support::SmallRng;
 
 /// See [`FaultPlan`].
 #[deprecated(since = "0.2.0", note = "renamed to `FaultPlan`")]

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 pub use super::shape::{Bias, GeneratorConfig, KeySpread, Op, OpMix};
 use super::values::{Values, distinctive};
 use crate::recovery::{OpCategory, OperationKind, ProbeOp};
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 
 /// The exclusive upper bound on register values in `lin-kv`.
 const VALUES: u64 = 5;

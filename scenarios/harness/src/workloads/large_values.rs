@@ -3,7 +3,7 @@
 //! A large value is `NUMBER.LENGTH.` and that many letters, which follow from the number. Its short form has `…` for
 //! the letters. Appended text follows either form.
 
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 
 /// The letters of a value number from `MIN_LENGTH` to below `MIN_LENGTH << OCTAVES`.
 const MIN_LENGTH: u64 = 256;

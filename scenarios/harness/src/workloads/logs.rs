@@ -15,7 +15,7 @@ use super::values::Values;
 use super::{Generate, number};
 use crate::history::line::has_output;
 use crate::recovery::ProbeOp;
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 
 /// An operation of [`Workload::logs`](crate::cluster::Workload::logs).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

@@ -16,7 +16,7 @@ use super::kv::{for_model, request};
 use super::large_values::{self, abbreviate};
 use super::values::Values;
 use crate::recovery::{OpCategory, OperationKind, ProbeOp};
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 
 /// The most keys that a scan covers on each side of a key in use.
 const SCAN_RADIUS: u64 = 6;

@@ -76,7 +76,7 @@ impl Finding {
     /// Writes the finding into `folder`, which is created if it does not exist.
     pub fn save(&self, folder: &Path) -> io::Result<PathBuf> {
         let path = folder.join(self.file_name());
-        write_atomically(&path, crate::support::json::pretty(self)?.as_bytes())?;
+        write_atomically(&path, crate::support::pretty(self)?.as_bytes())?;
         Ok(path)
     }
 

@@ -5,8 +5,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::support::error::CommandError;
-use crate::support::json::from_bytes;
+use crate::support::{CommandError, from_bytes};
 
 /// The environment variable that gives a program built with mutants the path of their catalogue.
 pub(crate) const CATALOGUE: &str = "STORMGLASS_MUTANTS";

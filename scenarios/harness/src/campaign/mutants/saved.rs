@@ -10,8 +10,8 @@ use stormglass_checker::CollectByInsert;
 use stormglass_sim::Schedule;
 
 use crate::campaign::{build, seed_of};
+use crate::support::CommandError;
 use crate::support::claims::refuse_link;
-use crate::support::error::CommandError;
 
 /// A file with one line per result.
 pub(crate) struct SavedResults {

@@ -6,8 +6,7 @@ use std::path::Path;
 use stormglass_sim::Schedule;
 
 use crate::campaign::{Pool, RunRequest};
-use crate::support::error::CommandError;
-use crate::support::json::from_bytes;
+use crate::support::{CommandError, from_bytes};
 
 /// A run without a mutant.
 #[derive(Clone, Debug)]

@@ -10,7 +10,7 @@ use super::saved::MutantResult;
 use super::{Mutant, SavedResults, SurveyRun};
 use crate::campaign::{Pool, RunRequest};
 use crate::outcome::{RunResult, Verdict};
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 
 /// A mutant with its result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -17,7 +17,7 @@ use super::protocol::{self, COSTS, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
 use crate::outcome::{RunResult, Verdict};
 use crate::run::RunRequest;
 use crate::run::costs::CpuCosts;
-use crate::support::wall::Stopwatch;
+use crate::support::Stopwatch;
 
 /// The number of lines of a worker's stderr that are kept for the witness of a run that ends its process.
 const OUTPUT_LINES: usize = 12;

@@ -13,9 +13,7 @@ use super::{CampaignPlan, KnownFailures, Shard, StoryTally, build};
 use crate::outcome::{Verdict, is_default};
 use crate::run::source_coverage::{self, SourceCoverage};
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::json::from_bytes;
-use crate::support::terminal::print_note;
+use crate::support::{CommandError, from_bytes, print_note};
 
 /// The result of a campaign, or of one shard of it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -197,7 +195,7 @@ impl CampaignResult {
             never_tested: Vec<never_tested::UntestedItem>,
         }
         let stored = ResultFile { result: self, never_tested: self.never_tested() };
-        Ok(crate::support::json::pretty(&stored)?.into_bytes())
+        Ok(crate::support::pretty(&stored)?.into_bytes())
     }
 
     /// Reads a result from the content of its file.

@@ -8,7 +8,7 @@ use stormglass_checker::Sort;
 
 use crate::campaign::{CampaignResult, StoryTally};
 use crate::run::source_coverage::SourceCoverage;
-use crate::support::units::counted;
+use crate::support::counted;
 
 /// The number of functions in the list, and the most characters of each name.
 const MAX_FUNCTIONS: usize = 30;

@@ -7,8 +7,7 @@ use std::path::Path;
 use crate::campaign::{FailureRate, StoryTally};
 use crate::outcome::{Failure, ID_LENGTH, RunOptions, names_story_file};
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::terminal::printable;
+use crate::support::{CommandError, printable};
 
 /// The entries in a file of known failures.
 #[derive(Default)]

@@ -21,7 +21,7 @@ use crate::outcome::{
     is_default,
 };
 use crate::story::Story;
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// The percentage of inconclusive runs above which a story gets a warning.
 const MAX_INCONCLUSIVE_PERCENT: u64 = 2;

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::campaign::SavedRun;
 use crate::outcome::RunResult;
-use crate::support::units::span;
+use crate::support::span;
 
 /// The probability with which a failure at the excluded rate would have been seen.
 const CONFIDENCE: f64 = 0.95;

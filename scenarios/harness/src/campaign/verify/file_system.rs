@@ -10,7 +10,7 @@ use stormglass_sim::fs::FileSystem;
 use super::{Reproduction, SimilarRuns, search};
 use crate::campaign::{SavedRun, TimeBudget, Workers};
 use crate::outcome::{Tolerance, Verdict};
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 
 /// The timeout for the ext4 check. Runs that have already started still finish.
 const MAX_TIME: Duration = Duration::from_secs(30);

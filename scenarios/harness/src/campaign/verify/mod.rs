@@ -22,7 +22,7 @@ pub(crate) use self::similar_runs::SimilarRuns;
 use super::reproduction::Reproduction;
 use super::{BudgetClock, Pool, RunRequest, SavedRun, TimeBudget};
 use crate::outcome::{Failure, RunResult, Tolerance, Verdict};
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 pub(crate) use file_system::OnExt4;
 
 /// Measuring a reproduction rate stops after this many reproductions or [`MAX_MEASURED`] runs.

@@ -6,8 +6,7 @@ use stormglass_checker::Sort;
 
 use super::{MAX_MEASURED, measure};
 use crate::campaign::{Attachments, Campaign, Pool, SavedRun, TimeBudget, build, write_atomically};
-use crate::support::error::CommandError;
-use crate::support::wall::Stopwatch;
+use crate::support::{CommandError, Stopwatch};
 
 /// Measuring all findings may take a tenth of the campaign's real time, or this long if that is
 /// more.

@@ -7,8 +7,7 @@ use crate::campaign::{RunRequest, seed_of};
 use crate::faults::AppliedFault;
 use crate::faults::plan::repeat::TimeStretch;
 use crate::outcome::RunOptions;
-use crate::support::streams::{RandomStream, WORKLOAD_PHASES};
-use crate::support::versions;
+use crate::support::{RandomStream, WORKLOAD_PHASES, versions};
 
 /// The factors by which the faults of a finding are stretched. A longer timeout would otherwise pass as a fix.
 const STRETCHES: [u32; 3] = [2, 4, 16];

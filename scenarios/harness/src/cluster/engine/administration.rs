@@ -12,8 +12,7 @@ use crate::faults::actions::{ActionEnd, RunningAction};
 use crate::faults::membership::MemberStatus;
 use crate::faults::plan::LATE;
 use crate::outcome::{Verdict, Violation};
-use crate::support::terminal::printable;
-use crate::support::units::span;
+use crate::support::{printable, span};
 
 const POLL: Duration = Duration::from_millis(50);
 

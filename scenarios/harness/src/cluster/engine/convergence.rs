@@ -8,8 +8,7 @@ use stormglass_sim::time::sleep;
 
 use super::{Participants, Phases, RETRY, Server};
 use crate::outcome::{Failure, Verdict, Violation, ViolationKind, excerpt};
-use crate::support::terminal::printable;
-use crate::support::units::span;
+use crate::support::{printable, span};
 
 /// The longest pause between two comparisons.
 const MAX_PAUSE: Duration = Duration::from_secs(5);

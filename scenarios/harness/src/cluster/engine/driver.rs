@@ -15,7 +15,7 @@ use super::{OpEnding, OpMeter, PhasePlan, Phases, ReplyTally};
 use crate::Stage;
 use crate::outcome::{Capability, RehearsalStep, RequestKind};
 use crate::recovery::Probe;
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 use crate::workloads::generator::Bias;
 
 /// The least time for a final read, which may return much.

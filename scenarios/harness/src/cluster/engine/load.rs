@@ -9,8 +9,7 @@ use std::time::Duration;
 use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
-use crate::support::rng::SmallRng;
-use crate::support::streams::WORKLOAD_PHASES;
+use crate::support::{SmallRng, WORKLOAD_PHASES};
 use crate::workloads::generator::{Bias, KeySpread};
 
 /// The factor by which a burst raises the rate of operations.

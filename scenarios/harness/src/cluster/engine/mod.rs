@@ -55,7 +55,7 @@ use crate::outcome::RunPass;
 pub use crate::outcome::{ErrorCounts, Operations, QuotedError, RehearsalStep};
 pub use crate::recovery::OpEnding;
 use crate::story::context::{FaultControl, RunEvidence};
-use crate::support::units::span;
+use crate::support::span;
 
 /// The default for [`PhasePlan::deadline`].
 pub const DEADLINE: Duration = Duration::from_secs(120);

@@ -10,8 +10,7 @@ use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
 use crate::Stage;
-use crate::support::rng::SmallRng;
-use crate::support::streams::WORKLOAD_PHASES;
+use crate::support::{SmallRng, WORKLOAD_PHASES};
 
 /// A storm is divided into this many periods, unless they would be shorter than `MIN_PERIOD`.
 const PERIODS: u32 = 16;

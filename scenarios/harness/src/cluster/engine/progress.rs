@@ -8,7 +8,7 @@ use stormglass_sim::time::sleep;
 
 use super::{Participants, Phases, Server};
 use crate::faults::topology::is_majority;
-use crate::support::units::span;
+use crate::support::span;
 
 const INTERVAL: Duration = Duration::from_millis(20);
 

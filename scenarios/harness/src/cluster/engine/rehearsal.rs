@@ -21,7 +21,7 @@ use crate::outcome::{
     Baseline, Capability, MissingEvidence, RequestKind, RunPass, Verdict, WorkingShare, excerpt,
 };
 use crate::recovery::{PROBE_TIMEOUT, Probe, ProbeOp};
-use crate::support::units::span;
+use crate::support::span;
 use crate::weather::{Kind, Strike, Target};
 
 /// The time for which the ordinary workload runs first.

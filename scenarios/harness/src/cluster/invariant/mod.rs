@@ -7,7 +7,7 @@ use std::time::Duration;
 use regex_lite::Regex;
 
 pub use self::monitor::InvariantMonitor;
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// A name that rules can use like a capture group. Its value is the node that printed the line.
 const NODE: &str = "node";

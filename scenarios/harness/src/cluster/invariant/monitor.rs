@@ -11,8 +11,7 @@ use stormglass_sim::NodeId;
 use super::{CompiledInvariant, Invariant, InvariantRule, NODE, START};
 use crate::Stage;
 use crate::outcome::{Failure, FailureSignature, MissingEvidence, Verdict, Violation};
-use crate::support::terminal::printable;
-use crate::support::units::span;
+use crate::support::{printable, span};
 
 /// A log line that has matched the invariant's pattern.
 #[derive(Clone)]

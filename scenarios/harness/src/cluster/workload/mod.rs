@@ -18,7 +18,7 @@ use super::run_history::{Checker, RunHistory};
 use crate::history::{BuiltIn, CheckRules, Level, Producer};
 use crate::recovery::{DataAccess, OpCategory, OperationKind, ProbeOp};
 use crate::story::history::is_blind_write;
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 use crate::workloads::Generate;
 use crate::workloads::checking::decide;
 use crate::workloads::codec::Codec;

@@ -19,7 +19,7 @@ use stormglass_sim::chance::{Decision, Overrides, Redraw};
 use super::shrink::{ShrinkGoal, event_limit};
 use crate::campaign::{Pool, RunRequest, Workers};
 use crate::outcome::{RunResult, Verdict};
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 pub(crate) use plot::plot;
 use sentence::NumberedEvents;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::FailureEstimate;
-use crate::support::units::span;
+use crate::support::span;
 
 /// The height of the plot in lines.
 const HEIGHT: usize = 8;

@@ -8,10 +8,7 @@ use stormglass_sim::CrashPoint;
 use stormglass_sim::chance::{Decision, DecisionKind, StreamName};
 
 use crate::support::event_text::event;
-use crate::support::fault_table::{FaultName, Kind};
-use crate::support::streams::RandomStream;
-use crate::support::units::span;
-use crate::support::value_text;
+use crate::support::{FaultName, Kind, RandomStream, span, value_text};
 
 /// The events of a run, by their numbers.
 pub(super) struct NumberedEvents {

@@ -8,8 +8,7 @@ use crate::campaign::batch::read_decisions;
 use crate::campaign::{BudgetClock, Pool, Reproduction, RunRequest, SavedRun, TimeBudget, measure};
 use crate::outcome::{Failure, RunOrigin, RunResult, StoryKind, Tolerance, Verdict, Violation};
 use crate::run::MAX_EVENTS;
-use crate::support::error::CommandError;
-use crate::support::unguarded::LIKELY_CAUSE;
+use crate::support::{CommandError, LIKELY_CAUSE};
 
 /// The maximum number of events of a candidate, as a multiple of the failing run's. A longer one does not
 /// count.

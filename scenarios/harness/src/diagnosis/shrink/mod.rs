@@ -18,7 +18,7 @@ mod storm;
 mod tests;
 
 use crate::campaign::{Reproduction, RunRequest, SavedRun, TimeBudget, Workers};
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 use candidates::WorkerCandidates;
 pub(crate) use candidates::{ShrinkGoal, event_limit};
 pub(crate) use part::{RunSize, without_faults};

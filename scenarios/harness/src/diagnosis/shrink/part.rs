@@ -6,8 +6,7 @@ use std::fmt;
 
 use stormglass_sim::chance::{Decision, DecisionKind, Overrides, StreamName};
 
-use crate::support::streams::RandomStream;
-use crate::support::units::plural;
+use crate::support::{RandomStream, plural};
 
 /// The part of a run that a stream controls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -7,7 +7,7 @@ use super::part::{RunPart, RunSize, is_fault, is_operation};
 use super::search::{PassResult, SHARE, Shrinker};
 use super::shorter_run::MAX_SINGLE_DECISIONS;
 use super::{Minimality, ShrinkResult};
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 
 /// The number of attempts at each removal of faults from a costly run, the first without other changes.
 const CONTINUATIONS: usize = 3;

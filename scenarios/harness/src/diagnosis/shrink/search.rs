@@ -11,9 +11,7 @@ use super::part::{RunPart, RunSize, is_delay, is_independent, is_operation};
 use super::{Minimality, OtherFailure, ShrinkResult, ddmin};
 use crate::campaign::{Reproduction, SavedRun};
 use crate::outcome::{RunResult, Violation};
-use crate::support::error::CommandError;
-use crate::support::fault_table::FaultName;
-use crate::support::streams::{EPISODES, RandomStream, STYLE};
+use crate::support::{CommandError, EPISODES, FaultName, RandomStream, STYLE};
 
 pub(super) type PassResult = Result<(), CommandError>;
 

@@ -10,7 +10,7 @@ use stormglass_sim::chance::{Decision, Overrides, Redraw};
 use super::part::{RunPart, RunSize, is_independent, is_switch};
 use super::search::{PassResult, SHARE, Shrinker, keep_only};
 use crate::outcome::Verdict;
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 
 /// Up to this number of decisions, they are calmed one by one.
 pub(super) const MAX_SINGLE_DECISIONS: usize = 200;

@@ -9,7 +9,7 @@ use stormglass_sim::chance::{Decision, Overrides};
 use super::part::{RunPart, is_switch};
 use super::search::keep_only;
 use super::{Shrinker, ddmin};
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 
 impl Shrinker<'_> {
     pub(super) fn remove_stalls(&mut self) -> Result<(), CommandError> {

@@ -14,7 +14,7 @@ use super::{Injector, PlannerState};
 use crate::faults::active::{self, AppliedEffects, Effect};
 use crate::faults::rare_syncs::SyncCounts;
 use crate::faults::step::{Fault, FaultOrigin, FaultTargets, Script};
-use crate::support::streams::{RandomStream, happens};
+use crate::support::{RandomStream, happens};
 use crate::weather::{Kind, PointCrashes, about};
 
 /// A server that has just crashed.

@@ -14,7 +14,7 @@ use crate::faults::active::{self, Effect};
 use crate::faults::log::FaultScope;
 use crate::faults::state::Failover;
 use crate::faults::step::{Fault, FaultOrigin, NodeSelector};
-use crate::support::units::span;
+use crate::support::span;
 use crate::weather::{Kind, NetworkCut, PartitionShape, Setting};
 
 /// The time that a server has between SIGTERM and SIGKILL. That of executables is Docker's.

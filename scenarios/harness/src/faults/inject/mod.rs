@@ -33,7 +33,7 @@ use super::state::StormState;
 use super::step::{Fault, FaultOrigin, PlanStep, Script};
 use super::topology::Topology;
 use super::traffic::PeerTraffic;
-use crate::support::streams::{happens, of_steps};
+use crate::support::{happens, of_steps};
 use crate::weather::{Kind, Weather};
 
 /// The interval at which a fault tests a condition that it waits for.

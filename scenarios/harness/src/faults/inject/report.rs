@@ -12,8 +12,7 @@ use super::wait::FaultTrigger;
 use super::{DueFault, Injector};
 use crate::faults::log::{AppliedFault, FaultScope, InjectedFault, LoggedFault};
 use crate::faults::step::{Fault, FaultOrigin};
-use crate::support::terminal::printable;
-use crate::support::units::span;
+use crate::support::{printable, span};
 use crate::weather::Kind;
 
 impl Injector {

@@ -11,7 +11,7 @@ use crate::faults::planner::{Planner, StormView};
 use crate::faults::step::{
     EventOdds, EventPattern, EventSource, Fault, FaultTargets, PlanStep, ServerOrder, Wait,
 };
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 use crate::weather::{Kind, Weather};
 
 /// The percentage of seeds that leave out an action. One action may repair what another has broken.

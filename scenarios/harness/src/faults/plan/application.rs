@@ -12,8 +12,7 @@ use super::mix::StrategyMix;
 use super::timeline::TimedFault;
 use super::{PlanInputs, StormPlan};
 use crate::faults::step::{EventPattern, Fault, FaultTargets, ServerOrder};
-use crate::support::rng::SmallRng;
-use crate::support::streams::RandomStream;
+use crate::support::{RandomStream, SmallRng};
 use crate::weather::{Kind, Weather};
 
 /// A long outage lasts from an eighth of this to all of it. Common clients give up, or change their

@@ -11,8 +11,7 @@ use super::mix::StrategyMix;
 use crate::faults::planner::Planner;
 use crate::faults::step::{Fault, FaultTargets, PlanStep, ServerOrder};
 use crate::faults::topology::minority;
-use crate::support::fault_table::FaultName;
-use crate::support::streams::{RandomStream, happens};
+use crate::support::{FaultName, RandomStream, happens};
 use crate::weather::Kind;
 
 /// A restart of all servers after the final reads. What is wrong only on their disks shows in the next reads.

@@ -10,7 +10,7 @@ use stormglass_sim::chance::{Ratio, Stream};
 use super::timeline::TimedFault;
 use super::{DIVIDES_CLIENTS, PlanInputs};
 use crate::faults::step::{EventPattern, Fault, FaultTargets, ServerOrder};
-use crate::support::streams::{EPISODES, RandomStream};
+use crate::support::{EPISODES, RandomStream};
 use crate::weather::{Kind, PartitionShape, draw_duration};
 
 const BLINK: Duration = Duration::from_millis(2);

@@ -10,7 +10,7 @@ use crate::faults::planner::{Planner, StormView};
 use crate::faults::step::{
     EventOdds, EventPattern, EventSource, Fault, FaultTargets, PlanStep, ServerOrder, Wait,
 };
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 use crate::weather::{Kind, Weather};
 
 const MAX_DELAY: Duration = Duration::from_millis(64);

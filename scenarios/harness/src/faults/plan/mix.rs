@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 
 /// The method by which a run's faults are planned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -22,9 +22,7 @@ use self::timeline::Timeline;
 use super::planner::Planner;
 use super::step::{Fault, PlanStep, Script};
 use super::topology::Topology;
-use crate::support::fault_table::Occurs;
-use crate::support::rng::SmallRng;
-use crate::support::streams::STYLE;
+use crate::support::{Occurs, STYLE, SmallRng};
 use crate::weather::{FaultPlan, Kind, PartitionShape, Weather};
 
 /// The longest delay of a late message.

@@ -7,7 +7,7 @@ use stormglass_sim::time::ClockFault;
 
 use crate::faults::planner::{Planner, StormView};
 use crate::faults::step::{Fault, FaultOrigin, FaultTargets, PlanStep};
-use crate::support::streams::RandomStream;
+use crate::support::RandomStream;
 use crate::weather::{ClockFaults, FaultPlan, Kind, PartitionShape, PeriodicFault, Setting, about};
 
 struct PeriodicPlanner {

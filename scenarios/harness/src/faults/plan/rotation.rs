@@ -11,7 +11,7 @@ use super::timeline::TimedFault;
 use super::{PlanInputs, StormTimes};
 use crate::faults::step::{EventPattern, Fault, FaultTargets, ServerOrder};
 use crate::faults::topology::minority;
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 use crate::weather::{Kind, Weather};
 
 /// The ranks of the leader and the common server.

@@ -11,8 +11,7 @@ use super::timeline::{TimedFault, Timeline};
 use super::walk::WalkPlanner;
 use super::{LATE, PlanInputs, StormPlan, StormTimes, administration, episodes, events, rotation};
 use crate::faults::planner::Planner;
-use crate::support::rng::SmallRng;
-use crate::support::streams::RandomStream;
+use crate::support::{RandomStream, SmallRng};
 use crate::weather::{FaultPlan, Kind, PointCrashes, Weather, draw_duration};
 
 /// Up to this length of a storm, its faults grow with it. A longer one mostly has more faults instead.

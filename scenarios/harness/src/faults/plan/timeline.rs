@@ -10,7 +10,7 @@ use crate::faults::planner::{Planner, StormView};
 use crate::faults::step::{
     EventPattern, Fault, FaultOrigin, FaultTargets, NodeSelector, PlanStep, ServerOrder, Wait,
 };
-use crate::support::streams::RandomStream;
+use crate::support::RandomStream;
 use crate::weather::{Kind, Strike, Target};
 
 /// The longest time that a fault waits for its target to sync or to send a message.

@@ -18,7 +18,7 @@ use super::{PlanInputs, StormTimes, pick_kind};
 use crate::faults::planner::{Planner, StormView};
 use crate::faults::step::{EventOdds, EventPattern, EventSource, Fault, FaultTargets, PlanStep, Wait};
 use crate::faults::topology::minority;
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 use crate::weather::{Kind, Weather};
 
 /// The probability, in percent, of each choice that a round can make.

@@ -8,7 +8,7 @@ use super::Contradiction;
 use super::patterns::is_recognisable;
 use crate::history::entry::{IndexedOp, ReadValue};
 use crate::history::index::{HistoryIndex, IndexedRead, IndexedWrite, KeyHistory};
-use crate::support::terminal::cut;
+use crate::support::cut;
 
 /// The maximum number of a contradiction's operations that are examined.
 const MAX_EXAMINED: usize = 12;

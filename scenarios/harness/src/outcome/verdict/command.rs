@@ -6,7 +6,7 @@ use stormglass_sim::process::Exit;
 
 use super::ProcessEnd;
 use crate::outcome::{Failure, Verdict, Violation, ViolationKind};
-use crate::support::units::span;
+use crate::support::span;
 
 /// The claim that `stormglass exec` checks, as shown in reports.
 pub const COMMAND_CLAIM: &str = "the program exits with 0";

@@ -5,7 +5,7 @@ use stormglass_sim::process::Exit;
 use super::process::{ChildRecord, Execution};
 use super::{ChildExit, Expectation, PriorFault, Process, ProcessEnd, ProcessKind};
 use crate::outcome::{Failure, FailureSignature, Verdict, Violation, without_values};
-use crate::support::units::span;
+use crate::support::span;
 
 /// SIGILL, SIGBUS, SIGFPE and SIGSEGV. A program may exit or abort on purpose so that its
 /// supervisor restarts it, but these signals indicate a bug.

@@ -25,7 +25,7 @@ use stormglass_sim::activity::Activity;
 pub use self::answers::AnswerSummary;
 pub(crate) use self::recovery::failures_of_last_exit;
 use super::{Failure, MissingEvidence, RunOptions, Severity, Tested, UNTESTED, Verdict, Violation, excerpt};
-use crate::support::terminal::printable;
+use crate::support::printable;
 pub use command::{COMMAND_CLAIM, Hang, HangCause};
 pub use evidence::Evidence;
 pub(crate) use exits::survives_last_exit;

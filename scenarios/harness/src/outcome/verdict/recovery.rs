@@ -9,7 +9,7 @@ use super::exits::{self, failures, is_failure, violation};
 use super::process::Execution;
 use super::{Evidence, Expectation, MissingEvidence, PriorFault, Process, ProcessKind};
 use crate::outcome::{Failure, Verdict, Violation};
-use crate::support::units::span;
+use crate::support::span;
 
 /// The uptime after which a process counts as having started successfully, even if it fails later.
 const STAYED_UP: Duration = Duration::from_secs(5);

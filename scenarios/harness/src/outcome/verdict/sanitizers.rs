@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::outcome::{ErrorOrigin, Failure, FailureSignature, Verdict, Violation, without_values};
-use crate::support::units::span;
+use crate::support::span;
 
 /// A report that a sanitizer or a race detector has printed.
 #[derive(Debug)]

@@ -1,11 +1,9 @@
 //! Chooses the server and the time at which to debug a failure.
 
-use super::steps::ParsedRun;
-use super::trace::EventKind;
 use super::trail::answering_server;
+use super::{EventKind, ParsedRun};
 use crate::outcome::{RunResult, Verdict};
-use crate::support::shell::shell_word;
-use crate::support::terminal::printable;
+use crate::support::{printable, shell_word};
 
 /// How long before a failure the debugger stops, in nanoseconds. A server has then not yet taken its last input.
 const LEAD: u64 = 1_000_000;

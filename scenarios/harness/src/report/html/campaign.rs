@@ -12,7 +12,7 @@ use crate::campaign::result::never_tested;
 use crate::outcome::{ActionCounts, FailureSignature, Operations};
 use crate::report::{self, FailureChange, FailureOverview, Overview, StoryOverview};
 use crate::run::source_coverage::SourceCoverage;
-use crate::support::units::real_time;
+use crate::support::real_time;
 
 /// The input for a campaign's HTML overview, which links to the reports of its failures.
 pub(crate) struct CampaignPage<'a> {

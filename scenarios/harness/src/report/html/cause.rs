@@ -3,11 +3,11 @@
 use stormglass_checker::Sort;
 
 use super::cluster::ClusterView;
-use super::steps::{ParsedRun, ReportStep, StepKind};
-use super::trace::{EventKind, Trace};
+use super::steps::{ReportStep, StepKind};
 use super::trail::{Row, Trail, TrailSubject};
 use super::words::time;
-use crate::support::terminal::printable;
+use super::{EventKind, ParsedRun, Trace};
+use crate::support::printable;
 use crate::support::value_text::cut;
 
 /// The most steps that are chosen by their scores, and the least score of one.
@@ -21,7 +21,7 @@ const OUTAGES: usize = 3;
 const LONGEST: usize = 200;
 
 /// The columns of the terminal that remain after the indentation.
-const ROW: usize = crate::support::wrap::WIDTH - 4;
+const ROW: usize = crate::support::WIDTH - 4;
 
 /// The most tasks that are named for a stalled run.
 const WAITS: usize = 8;

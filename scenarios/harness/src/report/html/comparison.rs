@@ -4,12 +4,11 @@ use std::cmp::Ordering;
 
 use super::data::{MAX_COMPARED_EVENTS, is_cause, run_data};
 use super::drawn::RunData;
-use super::messages::Messages;
 use super::past::past;
 use super::spans::spans;
-use super::steps::{ParsedRun, ReportStep, StepKind, steps};
-use super::trace::Trace;
+use super::steps::{ReportStep, StepKind, steps};
 use super::words::time;
+use super::{Messages, ParsedRun, Trace};
 
 /// Returns the index of the first event in which two runs differ.
 pub(super) fn first_difference(one: &Trace<'_>, other: &Trace<'_>) -> usize {

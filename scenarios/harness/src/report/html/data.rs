@@ -6,11 +6,9 @@ use rustc_hash::FxHashMap;
 use stormglass_checker::Sort;
 
 use super::drawn::{EventColumns, MessageData, RunData, StepData};
-use super::messages::{Messages, TracedMessage};
-use super::past::CausalPast;
 use super::steps::{ReportStep, StepKind};
-use super::trace::{EventKind, Trace};
 use super::words::{cut, time};
+use super::{CausalPast, EventKind, Messages, Trace, TracedMessage};
 
 /// The maximum number of events in a report. A larger run is reduced to its most important and its latest ones.
 pub(super) const MAX_EVENTS: usize = 60_000;

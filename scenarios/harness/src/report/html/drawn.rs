@@ -1,7 +1,7 @@
 //! Defines the data that an HTML report's JavaScript draws. An event is referred to by its index in the lists of
 //! [`EventColumns`].
 
-use crate::support::json::is_default;
+use crate::support::is_default;
 use std::collections::BTreeSet;
 
 use rustc_hash::FxHashMap;

@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_checker::{CollectByInsert, Sort};
 
-use super::spans::{Span, SpanEnd, SpanKind};
-use super::trace::{EventKind, Trace};
+use super::{EventKind, Span, SpanEnd, SpanKind, Trace};
 use crate::history::dispute::{Dispute, TraceTime};
 
 /// The most nanoseconds by which a history's time exceeds that of the trace. It counts up within one instant.

@@ -1,6 +1,6 @@
 //! Collects one node's file operations from a trace, and picks those that may explain its failure.
 
-use super::trace::{EventKind, Trace};
+use super::{EventKind, Trace};
 
 /// The number of files read last that a failure is taken to be about.
 const LAST_READ: usize = 2;

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::log_entries::LogEntry;
-use crate::support::log_line::LogLevel;
+use super::LogEntry;
+use crate::support::LogLevel;
 
 const MOST: usize = 6;
 const LEAST_SCORE: f64 = 3.0;

@@ -3,11 +3,10 @@
 use stormglass_checker::Sort;
 
 use super::cause::{line, step_line};
-use super::spans::{Span, SpanEnd, SpanKind};
 use super::steps::exchanges::exchange_steps;
-use super::steps::{ParsedRun, until};
-use super::trace::EventKind;
+use super::steps::until;
 use super::words::{cut, join_lines};
+use super::{EventKind, ParsedRun, Span, SpanEnd, SpanKind};
 use crate::support::value_text::sentence;
 
 /// The most characters of an operation.

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::trace::{EventKind, Trace};
-use crate::support::log_line::{LogLevel, LogLine};
+use super::{EventKind, Trace};
 use crate::support::value_text::cut;
+use crate::support::{LogLevel, LogLine};
 
 /// The most characters of a line.
 const LONGEST: usize = 2000;

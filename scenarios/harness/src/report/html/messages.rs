@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rustc_hash::FxHashMap;
 
-use super::segments::{self, SegmentRole, TcpConnections, TcpSegment};
-use super::trace::{EventKind, Trace};
+use super::segments::{self, TcpConnections, TcpSegment};
+use super::{EventKind, SegmentRole, Trace};
 
 /// One message. Its fields refer to events by index.
 #[derive(Clone, Debug)]

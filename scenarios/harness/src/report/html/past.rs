@@ -6,8 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rustc_hash::FxHashMap;
 
 use super::explained::LocatedDispute;
-use super::spans::Span;
-use super::trace::{EventKind, Trace};
+use super::{EventKind, Span, Trace};
 use crate::outcome::Violation;
 
 /// How the violation came about. Events are given by index.

@@ -3,11 +3,8 @@
 //!
 //! A silence alone is no cause. It is shown if faults made it, and a run without them both breaks the silence and holds.
 
-use super::messages::{Messages, TracedMessage};
-use super::past::CausalPast;
-use super::spans::{Span, SpanKind};
-use super::trace::Trace;
 use super::words::{list, time};
+use super::{CausalPast, Messages, Span, SpanKind, Trace, TracedMessage};
 
 /// Keeps in `past.known` the servers whose silence the passing run `other` confirms, and describes it.
 pub(super) fn confirm(

@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap;
 use serde::Deserialize;
 
 use crate::story::context::evidence::for_reports::{ANSWERED_BY, FAILING_STACK};
-use crate::support::log_line::LogLine;
+use crate::support::LogLine;
 
 /// A kind of event: the values of `event`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]

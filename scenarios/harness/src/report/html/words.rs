@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::support::units::span;
+use crate::support::span;
 pub(super) use crate::support::value_text::cut;
 
 /// The most names in a list.

@@ -11,8 +11,7 @@ use stormglass_sim::process::EndlessLoop;
 
 use crate::run::mode::RunAttempt;
 use crate::story::context::SeedAndSchedule;
-use crate::support::json::from_bytes;
-use crate::support::os;
+use crate::support::{from_bytes, os};
 
 /// How often, in real time, a blocked receiver wakes up to run its periodic callback.
 const INTERVAL: Duration = Duration::from_millis(100);

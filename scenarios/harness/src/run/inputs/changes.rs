@@ -7,7 +7,7 @@ use stormglass_sim::inputs::{self, Answer, Kind, Noted, Query};
 
 use super::store::{Manifest, has_hash, machine};
 use crate::support::inputs::hash_text;
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// The most paths that a message names.
 const MAX_NAMED: usize = 8;

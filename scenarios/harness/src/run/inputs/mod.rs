@@ -24,8 +24,7 @@ pub(crate) use self::store::InputStore;
 pub use self::store::{FOLDER, Manifest, is_hash};
 pub(crate) use self::trust::TrustedStories;
 use crate::support::claims::{FileRole, claim};
-use crate::support::os;
-use crate::support::terminal::{print_note, printable};
+use crate::support::{os, print_note, printable};
 
 /// The environment variable that gives a worker the path of the journal, the file that lists the
 /// host inputs that runs have read.

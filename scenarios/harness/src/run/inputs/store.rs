@@ -10,8 +10,7 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::inputs::{self, Answer, Kind, Metadata, Query, Recording, hash};
 
 use crate::support::claims::refuse_link;
-use crate::support::json::from_bytes;
-use crate::support::os;
+use crate::support::{from_bytes, os};
 
 /// The name of a store, which lies next to its findings.
 pub const FOLDER: &str = "stormglass-inputs";

@@ -14,8 +14,7 @@ use stormglass_sim::process::probes::{self, ProbedCopy};
 
 use super::{LineReader, LineTable, NoCoverage, SourceCoverage};
 use crate::support::claims::refuse_link;
-use crate::support::os;
-use crate::support::terminal::{print_note, printable};
+use crate::support::{os, print_note, printable};
 
 const FORMAT: u32 = 1;
 

@@ -12,7 +12,7 @@ use std::fmt::Write;
 
 use serde::{Deserialize, Serialize};
 
-use crate::support::terminal::printable;
+use crate::support::printable;
 pub use folder::content_of;
 pub use table::{LineReader, LineTable, NoCoverage, SourceFunction, Statement};
 

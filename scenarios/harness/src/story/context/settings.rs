@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::RunContext;
 use crate::story::starts::SharedStarts;
-use crate::support::streams::RandomStream;
+use crate::support::RandomStream;
 
 /// A setting that a run has drawn.
 pub(crate) struct DrawnSetting {

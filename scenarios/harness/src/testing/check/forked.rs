@@ -7,8 +7,8 @@ use stormglass_sim::{Seed, guard};
 use super::{CheckProgress, RunSeed, failure_message};
 use crate::outcome::RunResult;
 use crate::run::fork::{self, ForkedRuns};
-use crate::run::mode::{self, ExecutionMode, RunAttempt};
-use crate::support::unguarded::LIKELY_CAUSE;
+use crate::run::{ExecutionMode, RunAttempt, mode};
+use crate::support::LIKELY_CAUSE;
 use crate::testing::tally::fails_test;
 
 /// Runs the seeds until one fails. Returns the message of the failure.

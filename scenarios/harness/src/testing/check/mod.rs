@@ -17,10 +17,9 @@ use super::tally;
 use crate::campaign::{KnownFailures, StoryTally};
 use crate::outcome::{RunResult, Verdict, Violation};
 use crate::report::{headline, witness};
-use crate::run::mode::{self, ExecutionMode, RunAttempt};
-use crate::run::{self, fork};
+use crate::run::{self, ExecutionMode, RunAttempt, fork, mode};
 use crate::story::Story;
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// Virtual time after which a test that has not ended has failed.
 const LIMIT: Duration = Duration::from_secs(3600);

@@ -20,7 +20,7 @@ use stormglass_sim::guard;
 use super::call::CheckCall;
 use super::{CALL, CheckProgress, REQUEST, RunSeed, failure_message, forked};
 use crate::outcome::RunResult;
-use crate::run::mode::{self, RunAttempt};
+use crate::run::{RunAttempt, mode};
 use crate::testing::tally;
 
 /// What the child needs to run a call of `check` for its parent.

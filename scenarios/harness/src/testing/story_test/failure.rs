@@ -10,11 +10,7 @@ use crate::outcome::{RunResult, ViolationKind};
 use crate::report::html::HtmlReport;
 use crate::report::{self, headline};
 use crate::run::mode;
-use crate::support::error::CommandError;
-use crate::support::link::link;
-use crate::support::shell::shell_word;
-use crate::support::terminal::{print_note, printable};
-use crate::support::unguarded::LIKELY_CAUSE;
+use crate::support::{CommandError, LIKELY_CAUSE, link, print_note, printable, shell_word};
 use crate::testing::seeds::VARIABLE;
 
 /// The most runs for reducing a failure, as in the command `shrink`.

@@ -17,8 +17,8 @@ use futures::future::LocalBoxFuture;
 pub use self::settings::Settings;
 use crate::story::Story;
 use crate::story::stage::Stage;
-use crate::support::error::{CommandError, CommandResult};
 use crate::support::test_program::TestProgram;
+use crate::support::{CommandError, CommandResult};
 
 /// A test.
 #[derive(Debug)]
@@ -90,7 +90,7 @@ impl StoryTest {
             seeds::TestResult::Fails(failure) => match crate::run::unsupported::reason(&failure.outcome) {
                 // A test that should panic fails by returning.
                 Some(why) if self.should_panic => {
-                    crate::support::terminal::print_note(format!("the test could not run: {why}"));
+                    crate::support::print_note(format!("the test could not run: {why}"));
                     Ok(None)
                 }
                 Some(why) => Err(CommandError::usage(why)),

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use stormglass_sim::guard;
 
-use crate::support::terminal::print_note;
+use crate::support::print_note;
 
 const PROFILE: &str = include_str!("profile.toml");
 

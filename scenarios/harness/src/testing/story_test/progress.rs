@@ -4,8 +4,7 @@ use std::cell::Cell;
 use std::fmt::Display;
 use std::time::Duration;
 
-use crate::support::terminal::print_note;
-use crate::support::wall::Stopwatch;
+use crate::support::{Stopwatch, print_note};
 
 /// The least real time between two notes.
 const INTERVAL: Duration = Duration::from_secs(30);

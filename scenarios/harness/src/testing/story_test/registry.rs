@@ -11,10 +11,9 @@ use stormglass_checker::Sort;
 
 use super::{Settings, StoryTest};
 use crate::story::Story;
-use crate::support::error::CommandError;
 use crate::support::exit::report_error;
-use crate::support::os;
 use crate::support::test_program::{self, KEYWORD};
+use crate::support::{CommandError, os};
 
 /// The last test of a list. It owns no memory, which the processes of a world would share.
 static LAST: Mutex<Option<&'static StoryTest>> = Mutex::new(None);

@@ -20,9 +20,7 @@ use crate::campaign::{
 };
 use crate::outcome::RunResult;
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::terminal::{print_note, printable};
-use crate::support::wall::Stopwatch;
+use crate::support::{CommandError, Stopwatch, print_note, printable};
 use crate::testing::seeds::{Seeds, VARIABLE};
 use crate::testing::tally::{conclude, fails_test, print_summary, why_undecided};
 

@@ -8,8 +8,8 @@ use stormglass_sim::Schedule;
 use crate::campaign::{KnownFailures, Limits, Schedules, TimeBudget};
 use crate::story::edition::StoryRules;
 use crate::story::{Story, ThreadPolicy};
-use crate::support::units::{date, duration};
 use crate::support::versions::Edition;
+use crate::support::{date, duration};
 
 /// The number of seeds of a test that sets neither that nor a time.
 const SEEDS: u64 = 100;

@@ -11,9 +11,7 @@ use super::scans::WrongScans;
 use super::{CheckContext, Completeness};
 use crate::history::line::{self, ParsedOp};
 use crate::history::{CheckRules, Recorder};
-use crate::support::file_kind::HISTORY_HEADER;
-use crate::support::shell::shell_word;
-use crate::support::terminal::printable;
+use crate::support::{HISTORY_HEADER, printable, shell_word};
 
 /// The beginning of the line of a failed operation. It is a comment to the readers that know no failures.
 const FAILED: &str = "# failed: ";

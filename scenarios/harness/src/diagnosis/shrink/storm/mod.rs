@@ -16,8 +16,7 @@ use super::{OtherFailure, RunSize};
 use crate::campaign::{RunRequest, SavedRun, seed_of};
 use crate::faults::AppliedFault;
 use crate::outcome::{Failure, FailureSignature, RunOrigin, Verdict, ViolationKind};
-use crate::support::error::CommandError;
-use crate::support::rng::SmallRng;
+use crate::support::{CommandError, SmallRng};
 
 const FAULT_FREE_SEEDS: usize = 3;
 const BISECTIONS: usize = 4;

@@ -12,8 +12,7 @@ use crate::diagnosis::shrink::part::{RunPart, RunSize, is_fault, is_operation};
 use crate::diagnosis::shrink::search::keep_only;
 use crate::faults::shorten::{MaxIntervals, bridge, close_gaps, widen};
 use crate::faults::{AppliedFault, Script};
-use crate::support::rng::SmallRng;
-use crate::support::streams::{RandomStream, WORKLOAD_PHASES};
+use crate::support::{RandomStream, SmallRng, WORKLOAD_PHASES};
 
 /// The most faults that a variation picks. The last ones usually do the damage, and a few before them prepare it.
 const WINDOW: usize = 8;

@@ -6,8 +6,7 @@ use std::rc::Rc;
 use super::{LocalCandidates, check, search};
 use crate::campaign::RunRequest;
 use crate::diagnosis::shrink::CandidateCost;
-use crate::run::mode::ExecutionMode;
-use crate::run::on_fresh_thread;
+use crate::run::{ExecutionMode, on_fresh_thread};
 use crate::story::lies::Lies;
 use crate::{Stage, Story};
 

@@ -19,9 +19,8 @@ use super::part::{RunPart, is_independent};
 use super::{CandidateCost, Minimality, RunSize, ShrinkResult, search};
 use crate::campaign::RunRequest;
 use crate::outcome::{RunResult, Verdict};
-use crate::run::mode::ExecutionMode;
-use crate::run::on_fresh_thread;
-use crate::support::error::CommandError;
+use crate::run::{ExecutionMode, on_fresh_thread};
+use crate::support::CommandError;
 use crate::{Stage, Story};
 
 /// Fails because of two of its twelve steps and a crash. With only one of the steps it has another failure,

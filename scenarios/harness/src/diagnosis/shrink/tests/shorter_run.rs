@@ -11,8 +11,7 @@ use super::super::shorter_run::MAX_SINGLE_DECISIONS;
 use super::{LocalCandidates, MAX_EVENTS, ShrinkGoal, first_task, request};
 use crate::campaign::RunRequest;
 use crate::outcome::{Verdict, Violation};
-use crate::run::mode::ExecutionMode;
-use crate::run::on_fresh_thread;
+use crate::run::{ExecutionMode, on_fresh_thread};
 use crate::{Stage, Story};
 
 /// Every choice of the schedule changes everything after it. One in thirty runs fails.

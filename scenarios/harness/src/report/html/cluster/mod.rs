@@ -8,12 +8,10 @@ use serde::Serialize;
 use stormglass_checker::Sort;
 
 use super::key_lines::TimeWindow;
-use super::log_entries::LogEntry;
-use super::spans::{OutageKind, Span, SpanEnd, SpanKind};
-use super::steps::{ParsedRun, ReportStep, StepKind};
-use super::trace::{EventKind, Trace};
+use super::steps::{ReportStep, StepKind};
 use super::trail::{Trail, TrailSubject, disputed_trail, ending_trail, is_failure_of_client, trails};
 use super::words::{cut, without_hex};
+use super::{EventKind, LogEntry, OutageKind, ParsedRun, Span, SpanEnd, SpanKind, Trace};
 use crate::outcome::{FailureSignature, RunResult};
 
 /// The maximum number of log entries in a report.

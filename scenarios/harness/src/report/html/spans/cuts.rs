@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{OutageKind, Span, SpanKind};
-use crate::report::html::trace::Trace;
+use crate::report::html::Trace;
 use crate::report::html::words::list;
 
 /// The cut links of a run.

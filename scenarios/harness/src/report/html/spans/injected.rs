@@ -7,7 +7,7 @@ use super::cuts::{losses, most_affected};
 use super::{OutageKind, Span, SpanKind};
 use crate::faults::InjectedFault;
 use crate::outcome::RunResult;
-use crate::report::html::trace::{EventKind, Trace};
+use crate::report::html::{EventKind, Trace};
 use crate::weather::Kind as FaultKind;
 
 /// The events between which one direction of a link was cut.

@@ -10,8 +10,9 @@ use stormglass_checker::Sort;
 
 use self::cuts::CutLinks;
 use self::injected::InjectedSpans;
-use super::trace::{EventDetail, EventKind, Trace};
+use super::trace::EventDetail;
 use super::words::{clock_fault, disk_fault, first_word};
+use super::{EventKind, Trace};
 use crate::outcome::RunResult;
 use crate::report::with_aliases;
 use crate::story::context::evidence::for_reports::LEADER;

@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 
 use super::{FileUse, ParsedRun, ReportStep, StepKind};
-use crate::report::html::trace::{EventDetail, EventKind};
+use crate::report::html::EventKind;
+use crate::report::html::trace::EventDetail;
 use crate::support::value_text::{cut, without_runs};
 
 /// The most operations in a step, and the longest time between two of them, in nanoseconds.

@@ -7,10 +7,9 @@ use stormglass_checker::Sort as _;
 
 use super::{ParsedRun, ReportStep, StepKind, rarity};
 use crate::outcome::ViolationKind;
-use crate::report::html::messages::{Exchange, TracedMessage};
-use crate::report::html::segments::SegmentRole;
-use crate::report::html::spans::SpanKind;
+use crate::report::html::messages::Exchange;
 use crate::report::html::words::{cut, list, time};
+use crate::report::html::{SegmentRole, SpanKind, TracedMessage};
 use crate::support::value_text::{self, without_runs};
 
 /// Returns a step for each exchange.

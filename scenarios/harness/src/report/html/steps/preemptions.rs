@@ -1,7 +1,7 @@
 //! Describes preemptions as steps of a report: where a thread was interrupted, and where another one continued.
 
 use super::{ParsedRun, ReportStep, StepKind};
-use crate::report::html::trace::EventKind;
+use crate::report::html::EventKind;
 
 /// The number of preemptions before the end that rank like faults, unless the run is reduced to a [`FEW`].
 const RECENT: usize = 3;

@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{FileUse, ParsedRun, ReportStep, StepKind, rarity, retries, values};
 use crate::report::html::files::FileActivity;
-use crate::report::html::spans::OutageKind;
-use crate::report::html::trace::EventKind;
+use crate::report::html::{EventKind, OutageKind};
 
 /// The number of faults of one kind that are shown without another reason.
 const FAULTS: usize = 3;

@@ -2,9 +2,8 @@
 //! executed one operation twice.
 
 use super::{ParsedRun, ReportStep, StepKind, values};
-use crate::report::html::messages::TracedMessage;
-use crate::report::html::spans::{Span, SpanKind};
 use crate::report::html::words::time;
+use crate::report::html::{Span, SpanKind, TracedMessage};
 
 /// The score of the steps that show a retry: above that of the operations that contradict each other.
 const SCORE: f64 = 20.0;

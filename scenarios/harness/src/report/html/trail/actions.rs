@@ -2,11 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::report::html::log_entries::LogEntry;
-use crate::report::html::segments::SegmentRole;
-use crate::report::html::steps::ParsedRun;
 use crate::report::html::trace::EventDetail;
-use crate::support::log_line::LogLevel;
+use crate::report::html::{LogEntry, ParsedRun, SegmentRole};
+use crate::support::LogLevel;
 
 /// TCP segments are joined into one message if they are at most this many nanoseconds apart.
 const SEGMENT_GAP: u64 = 1_000_000;

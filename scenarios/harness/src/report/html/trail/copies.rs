@@ -8,11 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use stormglass_checker::Sort;
 
 use super::rows::{Row, RowRank};
-use crate::report::html::messages::TracedMessage;
-use crate::report::html::segments::SegmentRole;
-use crate::report::html::steps::ParsedRun;
-use crate::report::html::trace::{EventKind, ValueMatch};
+use crate::report::html::trace::ValueMatch;
 use crate::report::html::words::list;
+use crate::report::html::{EventKind, ParsedRun, SegmentRole, TracedMessage};
 
 const NO_OTHER: &str = "it is found in no other file there";
 

@@ -16,11 +16,9 @@ use crate::history::dispute::{Dispute, DisputedValue};
 use crate::outcome::{RunResult, StoryKind};
 use crate::report::html::explained::LocatedDispute;
 use crate::report::html::key_lines::{self, TimeWindow};
-use crate::report::html::log_entries::LogEntry;
-use crate::report::html::spans::{OutageKind, Span, SpanKind};
-use crate::report::html::steps::{ParsedRun, describe_fault};
-use crate::report::html::trace::EventKind;
+use crate::report::html::steps::describe_fault;
 use crate::report::html::words::cut;
+use crate::report::html::{EventKind, LogEntry, OutageKind, ParsedRun, Span, SpanKind};
 use crate::report::with_aliases;
 
 /// The maximum number of rows that are shown at first, and of all rows.

@@ -7,9 +7,7 @@ use stormglass_checker::Sort;
 
 use super::copies::{ValueCopies, file_name};
 use super::rows::{Row, RowRank};
-use crate::report::html::segments::SegmentRole;
-use crate::report::html::steps::ParsedRun;
-use crate::report::html::trace::EventKind;
+use crate::report::html::{EventKind, ParsedRun, SegmentRole};
 
 /// Returns the steps before the event `read`, beginning with those of the server that answered it.
 pub(super) fn duplications(

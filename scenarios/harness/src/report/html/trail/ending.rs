@@ -11,10 +11,8 @@ use super::rows::{Row, RowRank};
 use super::server::ServerRows;
 use super::{Trail, TrailSubject, is_failure_of_client};
 use crate::outcome::{FailureSignature, RunResult, StoryKind};
-use crate::report::html::log_entries::LogEntry;
-use crate::report::html::spans::{Span, SpanKind};
-use crate::report::html::steps::{ParsedRun, describe_fault};
-use crate::report::html::trace::EventKind;
+use crate::report::html::steps::describe_fault;
+use crate::report::html::{EventKind, LogEntry, ParsedRun, Span, SpanKind};
 
 /// The most faults, and the most stops whose circumstances are shown.
 const FAULTS: usize = 6;

@@ -25,9 +25,7 @@ pub(super) use self::ending::ending_trail;
 pub(super) use self::operations::answering_server;
 pub(super) use self::rows::Row;
 use self::rows::rows;
-use super::log_entries::LogEntry;
-use super::segments::SegmentRole;
-use super::steps::ParsedRun;
+use super::{LogEntry, ParsedRun, SegmentRole};
 use crate::outcome::{FailureSignature, Verdict};
 
 /// The maximum number of values to search for in logs and messages.

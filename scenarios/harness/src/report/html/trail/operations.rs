@@ -6,12 +6,8 @@ use super::copies::ValueCopies;
 use super::rows::{Row, RowRank};
 use crate::history::dispute::ReadEvidence;
 use crate::report::html::explained::LocatedDispute;
-use crate::report::html::messages::TracedMessage;
-use crate::report::html::segments::SegmentRole;
-use crate::report::html::spans::{Span, SpanEnd, SpanKind};
-use crate::report::html::steps::ParsedRun;
-use crate::report::html::trace::EventKind;
 use crate::report::html::words::{cut, list, time};
+use crate::report::html::{EventKind, ParsedRun, SegmentRole, Span, SpanEnd, SpanKind, TracedMessage};
 use crate::report::with_aliases;
 
 /// The maximum number of a contradiction's operations that get a row.

@@ -9,9 +9,10 @@ use stormglass_checker::Sort;
 use super::actions::NodeOutput;
 use super::suspects::SuspectedFault;
 use super::values::find;
-use crate::report::html::steps::{ParsedRun, describe_fault};
+use crate::report::html::ParsedRun;
+use crate::report::html::steps::describe_fault;
 use crate::report::html::words::{cut, time};
-use crate::support::log_line::LogLevel;
+use crate::support::LogLevel;
 
 /// The maximum number of rows that are visible when the report opens; about one screenful.
 const SHOWN: usize = 17;

@@ -10,14 +10,12 @@ use super::operations::answering_server;
 use super::rows::{Row, RowRank};
 use crate::report::html::files::{FileActivity, FileEffect, FileOperation};
 use crate::report::html::key_lines::tells_of_loss;
-use crate::report::html::log_entries::LogEntry;
-use crate::report::html::messages::TracedMessage;
-use crate::report::html::segments::SegmentRole;
-use crate::report::html::spans::{OutageKind, Span, SpanEnd, SpanKind};
+use crate::report::html::steps::describe_fault;
 use crate::report::html::steps::disks::operation;
-use crate::report::html::steps::{ParsedRun, describe_fault};
-use crate::report::html::trace::EventKind;
 use crate::report::html::words::{cut, time, without_hex};
+use crate::report::html::{
+    EventKind, LogEntry, OutageKind, ParsedRun, SegmentRole, Span, SpanEnd, SpanKind, TracedMessage,
+};
 
 /// The most disk operations that are shown in a row.
 const OPERATIONS: usize = 7;

@@ -8,11 +8,7 @@ use stormglass_checker::Sort;
 
 use super::actions::NodeOutput;
 use super::values::has_sibling;
-use crate::report::html::messages::TracedMessage;
-use crate::report::html::segments::SegmentRole;
-use crate::report::html::spans::{OutageKind, Span, SpanKind};
-use crate::report::html::steps::ParsedRun;
-use crate::report::html::trace::EventKind;
+use crate::report::html::{EventKind, OutageKind, ParsedRun, SegmentRole, Span, SpanKind, TracedMessage};
 
 /// The maximum number of faults in a trail.
 const MAX_FAULTS: usize = 3;

@@ -17,7 +17,7 @@ use stormglass_sim::task::JoinHandle;
 use stormglass_sim::{NodeId, World};
 
 use super::{RunEvidence, RunSetup};
-use crate::support::streams::RandomStream;
+use crate::support::RandomStream;
 
 /// Describes what a client is waiting for, if it knows the client.
 type DescribeWait = Box<dyn Fn(&str) -> Option<String>>;

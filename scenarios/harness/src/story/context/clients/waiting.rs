@@ -10,7 +10,7 @@ use stormglass_sim::{NodeId, Schedule};
 use super::ClientTracker;
 use crate::outcome::verdict::{Expectation, ProgramState};
 use crate::outcome::{Failure, Verdict, Violation};
-use crate::support::units::span;
+use crate::support::span;
 
 /// Virtual time between two evaluations of a condition that a story waits for.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -5,7 +5,7 @@ use stormglass_sim::{NodeId, trace};
 
 use super::RunEvidence;
 use crate::history::dispute::{Contradiction, Dispute};
-use crate::support::units::span;
+use crate::support::span;
 
 /// The name and the value of the state that marks the latest known leader in a trace.
 pub(crate) const LEADER: &str = "leader";

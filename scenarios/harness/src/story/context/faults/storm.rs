@@ -17,8 +17,7 @@ use crate::faults::plan::timeline::{TimedFault, Timeline};
 use crate::faults::plan::{PlanInputs, StormPlan};
 use crate::faults::topology::Topology;
 use crate::outcome::MissingEvidence;
-use crate::support::fault_table::FaultName;
-use crate::support::streams::happens;
+use crate::support::{FaultName, happens};
 use crate::weather::{Kind, Strike, Target, Weather};
 
 /// How long a server is down in the restart after the final reads.
