@@ -269,13 +269,8 @@ impl Pool {
                 None => {}
                 Some((request, ExitCause::Run(outcome))) => done(&request, *outcome),
                 Some((request, ExitCause::Outside(status))) if was_retrying => {
-                    let outcome = exit_status::outcome(
-                        &request,
-                        Verdict::Safety,
-                        exit_status::killed_twice(status),
-                        "",
-                    );
-                    done(&request, outcome);
+                    let violation = exit_status::killed_twice(status);
+                    done(&request, exit_status::outcome(&request, Verdict::Safety, violation, ""));
                 }
                 Some((request, ExitCause::Outside(status))) => {
                     print_wrapped_note(format!(

@@ -83,8 +83,7 @@ fn write_failure(
         _ => CommandError::usage("the run ends its process, so it has no trace"),
     })?;
     let summary = summary.as_deref();
-    let page =
-        HtmlReport { outcome: Some(&outcome), summary, other, hides_other: true, ..HtmlReport::default() };
+    let page = HtmlReport { summary, other, hides_other: true, ..HtmlReport::of(&outcome) };
     let html = page_html(stories, replay, &trace, page)?;
     write_atomically(&folder.join(&name), html.as_bytes())?;
     Ok(name)

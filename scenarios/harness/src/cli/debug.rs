@@ -91,11 +91,8 @@ impl DebugCommand {
         if has_only_executables {
             return self.write_cores(stories, subject, Path::new("cores"));
         }
-        let first = self
-            .limits
-            .pool(1)
-            .run_all(vec![RunRequest { is_first_attempt: true, ..request.clone() }])?
-            .remove(0);
+        let attempt = RunRequest { is_first_attempt: true, ..request.clone() };
+        let first = self.limits.pool(1).run_all(vec![attempt])?.remove(0);
         if self.has_moment() && first.profile == StoryKind::Executables {
             return self.follow_executable(stories, subject);
         }

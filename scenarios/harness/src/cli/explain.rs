@@ -112,12 +112,11 @@ impl ExplainCommand {
             };
             let other = other.0.as_deref().map(|trace| (other.1, trace));
             let page = HtmlReport {
-                outcome: Some(outcome),
                 summary,
                 explanation: Some(&found),
                 other,
                 hides_other: found.holding.is_none(),
-                ..HtmlReport::default()
+                ..HtmlReport::of(outcome)
             };
             write_page(path, stories, &replay, trace.as_deref(), page)?;
         }

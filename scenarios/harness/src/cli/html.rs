@@ -55,7 +55,7 @@ pub(super) fn run_with_logs(
         // A run that ends its process leaves only what it has printed.
         return Ok((run_one(request, limits)?, None));
     };
-    let page = HtmlReport { trace: &trace, outcome: Some(&outcome), ..HtmlReport::default() };
+    let page = HtmlReport { trace: &trace, ..HtmlReport::of(&outcome) };
     for line in page.log(has_messages).map_err(CommandError::Internal)? {
         // Stderr may be closed.
         _ = writeln!(std::io::stderr(), "{line}");
@@ -72,7 +72,7 @@ pub(super) fn cause(
     let Some(trace) = trace.filter(|_| outcome.verdict.is_failure()) else {
         return Ok(TraceExcerpt::default());
     };
-    let page = HtmlReport { trace, outcome: Some(outcome), summary, ..HtmlReport::default() };
+    let page = HtmlReport { trace, summary, ..HtmlReport::of(outcome) };
     let mut excerpt = page.cause().map_err(CommandError::Internal)?;
     excerpt.text = excerpt.text.lines().map(|line| wrapped(line, 4) + "\n").collect();
     Ok(excerpt)
@@ -202,8 +202,7 @@ impl FaultFreeRun {
         outcome: &RunResult,
         trace: Option<&str>,
     ) -> Result<Option<String>, CommandError> {
-        let is_needed =
-            |trace| HtmlReport { trace, outcome: Some(outcome), ..HtmlReport::default() }.needs_comparison();
+        let is_needed = |trace| HtmlReport { trace, ..HtmlReport::of(outcome) }.needs_comparison();
         if trace.is_some_and(is_needed) { self.run(request, limits) } else { Ok(None) }
     }
 }

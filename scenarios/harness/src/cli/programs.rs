@@ -135,11 +135,8 @@ impl ExecCampaign {
     fn admission(&self, program: usize) -> BudgetGate {
         let share = self.cpu_left.map(|left| millis(left) / (self.tallies.len() - program) as u64);
         let cost = StoryCost { has_second_run: true, ..StoryCost::default() };
-        BudgetGate::new(
-            &CampaignPlan { cpu_budget_ms: share, ..CampaignPlan::default() },
-            vec![cost],
-            TimeSpent::default(),
-        )
+        let plan = CampaignPlan { cpu_budget_ms: share, ..CampaignPlan::default() };
+        BudgetGate::new(&plan, vec![cost], TimeSpent::default())
     }
 
     /// Returns whether `--known` lists a failure.

@@ -31,16 +31,9 @@ pub(crate) struct RehearseCommand {
 impl RehearseCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let seed = self.run.subject_or(stories, Some(REHEARSAL_SEED))?.request;
-        let plain = RunRequest {
-            schedule: seed.schedule,
-            ..RunRequest::new(&seed.story, seed.seed, seed.bug.as_deref())
-        };
-        let request = RunRequest {
-            pass: RunPass::REHEARSAL,
-            shows_logs: self.logs,
-            rules: seed.rules.clone(),
-            ..plain
-        };
+        let plain = RunRequest::new(&seed.story, seed.seed, seed.bug.as_deref()).under(seed.schedule);
+        let rules = seed.rules.clone();
+        let request = RunRequest { pass: RunPass::REHEARSAL, shows_logs: self.logs, rules, ..plain };
         let outcome = run_one(request, self.limits)?;
         let (examination, story) = (&outcome.examination, shell_word(&seed.story));
         if !examination.has_begun && outcome.violation().is_none() {

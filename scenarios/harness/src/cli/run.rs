@@ -83,13 +83,7 @@ impl RunCommand {
         if let Some(path) = &self.html {
             let other = comparison.run_if_needed(&request, self.limits, &outcome, trace.as_deref())?;
             let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
-            let page = HtmlReport {
-                outcome: Some(&outcome),
-                summary,
-                other,
-                hides_other: true,
-                ..HtmlReport::default()
-            };
+            let page = HtmlReport { summary, other, hides_other: true, ..HtmlReport::of(&outcome) };
             write_page(path, stories, &reference, trace.as_deref(), page)?;
         }
         if !self.json {

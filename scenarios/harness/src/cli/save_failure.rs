@@ -77,12 +77,7 @@ pub fn save_failure(
     write(&path, &finding, shrunk.baseline)?;
     let (outcome, trace) = repeat_with_trace(finding.request(), workers.limits(), None)?;
     let trace = &trace.unwrap_or_default();
-    let page = HtmlReport {
-        trace,
-        outcome: Some(&outcome),
-        summary: finding.summary.as_deref(),
-        ..HtmlReport::default()
-    };
+    let page = HtmlReport { trace, summary: finding.summary.as_deref(), ..HtmlReport::of(&outcome) };
     let rest = if is_minimal { "" } else { "; `shrink` may remove more" };
     let mut text = wrapped(&format!("shrunk to: {}{rest}", shrunk.after), 2) + "\n";
     text += &cause(&outcome, finding.summary.as_deref(), Some(trace))?.text;

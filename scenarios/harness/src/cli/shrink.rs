@@ -342,8 +342,7 @@ impl ShrinkCommand {
         let Some(html) = &self.html else { return Ok(()) };
         let other = comparison.run_if_needed(&request, limits, &traced, trace.as_deref())?;
         let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));
-        let page =
-            HtmlReport { outcome: Some(&traced), summary, other, hides_other: true, ..HtmlReport::default() };
+        let page = HtmlReport { summary, other, hides_other: true, ..HtmlReport::of(&traced) };
         write_page(html, stories, &self.reference(path), trace.as_deref(), page)
     }
 }

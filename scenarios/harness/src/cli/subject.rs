@@ -132,13 +132,10 @@ impl RunArgs {
         stories.advice(story.name()).into_iter().for_each(print_note);
         match (&subject.file, self.schedule) {
             (None, schedules) => {
-                subject.request = schedules.unwrap_or_default().request(
-                    story,
-                    subject.request.seed,
-                    subject.request.bug.as_deref(),
-                );
-                subject.request.rules.strategy = self.strategy.unwrap_or_default();
-                subject.request.rules.settings.pinned = self.pins.values();
+                let request = &mut subject.request;
+                *request = schedules.unwrap_or_default().request(story, request.seed, request.bug.as_deref());
+                request.rules.strategy = self.strategy.unwrap_or_default();
+                request.rules.settings.pinned = self.pins.values();
                 Ok(subject)
             }
             (Some(_), _) if !self.pins.values().is_empty() => {

@@ -241,7 +241,7 @@ impl RunHistory {
         };
         let history = self.checked.borrow();
         self.stage.context().evidence.keep_history(|| export::write(&history, &self.rules, &circumstances));
-        let has_answers = history.operations.iter().any(|operation| operation.answer().is_some());
+        let has_answers = history.operations.iter().any(|op| op.answer().is_some());
         if !has_answers {
             return Vec::new();
         }

@@ -231,11 +231,8 @@ impl Actions {
         self.failures.retain(|other| *other != failure);
         self.failures.extend((*outcome != ActionEnd::Done).then_some(failure));
         if let ActionEnd::Failed(_) | ActionEnd::TimedOut = outcome {
-            self.errors.add(QuotedError {
-                subject: &format!("action {name}"),
-                text: outcome.describe(),
-                count: 1,
-            });
+            let subject = &format!("action {name}");
+            self.errors.add(QuotedError { subject, text: outcome.describe(), count: 1 });
         }
     }
 

@@ -32,7 +32,6 @@ pub(crate) struct Administrator {
     pub(crate) shared: Rc<RefCell<StormState>>,
 }
 
-/// An action that has begun.
 #[derive(Clone, Copy)]
 struct StartedAction {
     key: u64,

@@ -88,7 +88,6 @@ pub struct AppliedFault {
     pub(crate) is_at_crash_point: bool,
 }
 
-/// A wait that has ended.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct FinishedWait {
     /// The position that the storm had to reach first.

@@ -108,19 +108,13 @@ impl MemberList {
     }
 
     pub(crate) fn all(&self, status: MemberStatus) -> Vec<NodeId> {
-        self.states
-            .borrow()
-            .iter()
-            .filter(|(_, member)| member.status == status)
-            .map(|(node, _)| *node)
-            .collect()
+        let states = self.states.borrow();
+        states.iter().filter(|(_, member)| member.status == status).map(|(node, _)| *node).collect()
     }
 
     pub(super) fn is_changing(&self) -> bool {
-        self.states
-            .borrow()
-            .values()
-            .any(|member| matches!(member.status, MemberStatus::Joining | MemberStatus::Leaving))
+        let states = self.states.borrow();
+        states.values().any(|member| matches!(member.status, MemberStatus::Joining | MemberStatus::Leaving))
     }
 
     pub(super) fn has_changed(&self) -> bool {
@@ -134,10 +128,8 @@ impl MemberList {
 
     /// Returns whether the cluster may just have removed a server at this time, which explains its exit.
     pub(crate) fn was_leaving(&self, server: NodeId, time: Duration) -> bool {
-        self.states
-            .borrow()
-            .get(&server)
-            .is_some_and(|member| member.leaves.iter().any(|range| range.contains(&time)))
+        let states = self.states.borrow();
+        states.get(&server).is_some_and(|member| member.leaves.iter().any(|range| range.contains(&time)))
     }
 
     pub(super) fn set_doubtful(&self, server: NodeId) {

@@ -207,20 +207,25 @@ pub(super) struct ServerOrder {
     pub(super) prefers_connected: bool,
 }
 
+impl ServerOrder {
+    pub(super) fn new(random: u64, is_targeted: bool) -> Self {
+        Self { random, is_targeted, prefers_connected: false }
+    }
+
+    pub(super) fn preferring_connected(self) -> Self {
+        Self { prefers_connected: true, ..self }
+    }
+}
+
 impl FaultTargets {
     pub(super) fn at(world: World, nodes: &[NodeId]) -> Self {
-        Self {
-            nodes: nodes.iter().map(|node| NodeSelector::Node(world.name(*node))).collect(),
-            ..Self::default()
-        }
+        let nodes = nodes.iter().map(|node| NodeSelector::Node(world.name(*node))).collect();
+        Self { nodes, ..Self::default() }
     }
 
     pub(super) fn ranks(roles: ServerOrder, ranks: impl IntoIterator<Item = usize>) -> Self {
-        Self {
-            nodes: ranks.into_iter().map(NodeSelector::Rank).collect(),
-            roles: Some(roles),
-            ..Self::default()
-        }
+        let nodes = ranks.into_iter().map(NodeSelector::Rank).collect();
+        Self { nodes, roles: Some(roles), ..Self::default() }
     }
 }
 

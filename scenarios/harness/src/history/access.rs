@@ -116,8 +116,8 @@ pub struct ReadCoverage {
 
 impl ReadCoverage {
     pub fn of(history: &[Operation]) -> Self {
-        let mut answered = Vec::from_iter(history.iter().filter(|operation| operation.answer().is_some()));
-        answered.order_by_key(|operation| operation.returned_at());
+        let mut answered = Vec::from_iter(history.iter().filter(|op| op.answer().is_some()));
+        answered.order_by_key(|op| op.returned_at());
         let mut acknowledged = 0;
         let mut unread: BTreeMap<Option<String>, u64> = BTreeMap::new();
         for operation in answered {

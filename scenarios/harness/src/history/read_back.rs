@@ -110,11 +110,9 @@ impl CheckRules {
     /// Indexes the writes of a history for the comparison with its final reads. Returns `None` if the checker itself
     /// notices every lost write, or if the data type is unknown.
     pub fn due_writes(&self, history: &[Operation]) -> Option<DueWrites> {
-        let entry = |operation: &Operation| match changes(operation) {
-            true => IndexedOp::of(operation),
-            false => {
-                IndexedOp { span: OpSpan::of(operation), effects: Vec::new(), description: String::new() }
-            }
+        let entry = |op: &Operation| match changes(op) {
+            true => IndexedOp::of(op),
+            false => IndexedOp { span: OpSpan::of(op), effects: Vec::new(), description: String::new() },
         };
         Some(DueWrites {
             data: self.data()?,
@@ -200,7 +198,7 @@ struct MissedWrites<'a> {
 pub(crate) fn find(due: &DueWrites, history: &[Operation], clients: &ClientNames) -> Option<FoundAnomaly> {
     let mut reads: BTreeMap<Option<String>, BTreeMap<u64, MissedWrites<'_>>> = BTreeMap::new();
     let mut has_finished = BTreeMap::new();
-    for (index, operation) in history.iter().enumerate().filter(|(_, operation)| operation.is_final) {
+    for (index, operation) in history.iter().enumerate().filter(|(_, op)| op.is_final) {
         let is_answered = operation.answer().is_some();
         // The sessions of a client share its name.
         let client =

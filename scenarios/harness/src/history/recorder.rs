@@ -82,7 +82,7 @@ impl Recorder {
 
     /// Turns the final reads so far into ordinary ones.
     pub fn reopen(&mut self) {
-        self.operations.iter_mut().for_each(|operation| operation.is_final = false);
+        self.operations.iter_mut().for_each(|op| op.is_final = false);
     }
 
     /// Returns the number under which the checker knows a session. It has the name of its client.

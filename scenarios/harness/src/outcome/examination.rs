@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use super::Failure;
 
-/// A kind of request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum RequestKind {
     /// A plain read.

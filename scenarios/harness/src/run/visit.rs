@@ -88,11 +88,8 @@ impl ObservedRun {
         let mut request = self.request.clone();
         let mut perform = |request: &RunRequest| {
             if let RunPass::Rehearsal { .. } = request.pass {
-                return past_loops(
-                    story_of(request).as_ref().unwrap_or(&self.story),
-                    &mut request.clone(),
-                    |_| {},
-                );
+                let rehearsed = story_of(request);
+                return past_loops(rehearsed.as_ref().unwrap_or(&self.story), &mut request.clone(), |_| {});
             }
             self.request = request.clone();
             past_loops(&self.story, &mut self.request, |_| observe_with(new_observer()))

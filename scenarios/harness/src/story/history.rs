@@ -165,9 +165,7 @@ impl<M: Model> History<M> {
 
     /// Returns the number of operations that were answered.
     pub fn answered(&self) -> usize {
-        self.with(|shared| {
-            shared.recorder.operations.iter().filter(|operation| operation.returned.is_some()).count()
-        })
+        self.with(|shared| shared.recorder.operations.iter().filter(|op| op.returned.is_some()).count())
     }
 
     /// Summarizes the answered operations as evidence, without distinguishing the phases of the run.
@@ -222,7 +220,7 @@ impl<M: Model> History<M> {
     /// the time `final_from` on show the final state.
     pub(crate) fn check(&self, final_from: Option<u64>, keep: impl FnOnce(Dispute)) -> Vec<Failure> {
         let decision = self.with(|HistoryState { model, recorder, budget: states, .. }| {
-            recorder.operations.retain(|operation| operation.call != WITHDRAWN);
+            recorder.operations.retain(|op| op.call != WITHDRAWN);
             let budget = states.map_or_else(Budget::default, |states| Budget { states, ..Budget::default() });
             let mut decision = linearizability(model, &recorder.operations, &recorder.clients, budget);
             if let (CheckVerdict::Undecided(why), Some(_)) = (&mut decision.conclusion, states) {
@@ -240,7 +238,7 @@ impl<M: Model> History<M> {
     pub(crate) fn describe_latest(&self, client: &str) -> Option<String> {
         self.with(|HistoryState { model, recorder, .. }| {
             let number = recorder.clients.find(client)?;
-            let latest = recorder.operations.iter().rfind(|operation| operation.client == number)?;
+            let latest = recorder.operations.iter().rfind(|op| op.client == number)?;
             Some(model.describe(&latest.input, latest.output()).to_string())
         })
     }
@@ -249,7 +247,7 @@ impl<M: Model> History<M> {
     pub(crate) fn describe_wait(&self, client: &str) -> Option<String> {
         self.with(|shared| {
             let number = shared.recorder.clients.find(client)?;
-            let waiting = shared.recorder.operations.iter().rfind(|operation| operation.client == number)?;
+            let waiting = shared.recorder.operations.iter().rfind(|op| op.client == number)?;
             if waiting.returned.is_some() || waiting.call == WITHDRAWN {
                 return None;
             }

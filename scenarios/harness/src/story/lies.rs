@@ -38,7 +38,6 @@ enum Lie {
 struct LiePolicy {
     /// The share of messages that are lies.
     rate: Ratio,
-    /// The kinds of lies.
     lies: Vec<Lie>,
 }
 

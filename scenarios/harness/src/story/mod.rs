@@ -25,7 +25,7 @@ use self::stage::Stage;
 use self::starts::SharedStarts;
 use crate::outcome::StoryKind;
 
-type StoryFunction = Arc<dyn Fn(Stage) -> LocalBoxFuture<'static, ()> + Send + Sync>;
+type StoryFn = Arc<dyn Fn(Stage) -> LocalBoxFuture<'static, ()> + Send + Sync>;
 
 /// A test scenario: a claim about a system, and the function that tests it.
 ///
@@ -64,7 +64,7 @@ pub struct Story {
     pub(crate) rules: StoryRules,
     /// The Rust path of the story's function.
     pub(crate) function_path: &'static str,
-    pub(crate) run: StoryFunction,
+    pub(crate) run: StoryFn,
 }
 
 /// When the tasks of a story run in a fork, on threads of their own, where they may block and call tokio.
@@ -92,12 +92,7 @@ impl Story {
     }
 
     /// The non-generic body of [`new`](Story::new), so that it is compiled once.
-    fn boxed(
-        name: &'static str,
-        claim: &'static str,
-        function_path: &'static str,
-        run: StoryFunction,
-    ) -> Story {
+    fn boxed(name: &'static str, claim: &'static str, function_path: &'static str, run: StoryFn) -> Story {
         let is_valid = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_' || c == '/';
         assert!(
             !name.is_empty() && name.chars().all(is_valid),

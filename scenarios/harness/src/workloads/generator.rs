@@ -157,11 +157,8 @@ impl Generator {
 
     /// Returns the kinds of operations besides those that `ProbeOp::Read` and `ProbeOp::Write` give.
     pub fn kinds(&self) -> Vec<OperationKind> {
-        let has_cas = self.settings.mix == OpMix::CasRegisters;
-        has_cas
-            .then(|| OperationKind { name: "cas".to_owned(), category: OpCategory::BuiltIn })
-            .into_iter()
-            .collect()
+        let cas = OperationKind { name: "cas".to_owned(), category: OpCategory::BuiltIn };
+        if self.settings.mix == OpMix::CasRegisters { vec![cas] } else { Vec::new() }
     }
 
     /// Returns a write of a new value to the key of the latest probe that could write any key.

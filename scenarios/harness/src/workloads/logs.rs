@@ -161,7 +161,7 @@ impl Codec<LogOp, Vec<Message>> for LogCodec {
             (LogOp::Poll { .. }, found) => pairs(found),
         };
         Some(self.request(op).ok(0, answer))
-            .filter(|operation| messages(operation).is_ok())
+            .filter(|op| messages(op).is_ok())
             .ok_or("messages with offsets below 2^63")
     }
 
@@ -219,7 +219,7 @@ pub fn messages(operation: &Operation) -> Result<Vec<Message>, &'static str> {
 pub(crate) fn for_checker(history: &[Operation]) -> Cow<'_, [Operation]> {
     let mut converted = Cow::Borrowed(history);
     for (index, Operation { f: name, key, value, .. }) in
-        history.iter().enumerate().filter(|(_, operation)| names_its_log(operation))
+        history.iter().enumerate().filter(|(_, op)| names_its_log(op))
     {
         let micro_operation = |arguments: &[Value]| {
             Value::List(vec![Value::List([&[Value::Text(name.clone())], arguments].concat())])

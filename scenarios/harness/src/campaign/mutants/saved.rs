@@ -63,7 +63,6 @@ impl SavedResults {
     }
 }
 
-/// The result of testing a mutant.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "result", rename_all = "snake_case")]
 pub(crate) enum MutantResult {
@@ -79,7 +78,6 @@ pub(crate) enum MutantResult {
     },
     /// No run failed.
     Unnoticed {
-        /// The stories of the runs.
         stories: Vec<String>,
         runs: usize,
         /// The number of runs that differed from the run without the mutant.

@@ -12,7 +12,6 @@ use crate::campaign::{Pool, RunRequest};
 use crate::outcome::{RunResult, Verdict};
 use crate::support::CommandError;
 
-/// A mutant with its result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct TestedMutant {
     #[serde(flatten)]
@@ -104,10 +103,7 @@ impl MutantTrial {
         self.done += 1;
         if matches!(outcome.verdict, Verdict::Safety | Verdict::Liveness) {
             return Some(MutantResult::Noticed {
-                check: outcome
-                    .violation()
-                    .map(|violation| violation.portable_signature())
-                    .unwrap_or_default(),
+                check: outcome.violation().map(crate::Violation::portable_signature).unwrap_or_default(),
                 story: outcome.story,
                 seed: outcome.seed,
                 schedule: run.schedule,
@@ -124,12 +120,8 @@ impl MutantTrial {
         let mut stories: Vec<String> = self.plan.iter().map(|run| runs[*run].story.clone()).collect();
         stories.sort();
         stories.dedup();
-        Some(MutantResult::Unnoticed {
-            stories,
-            runs: self.done,
-            changed: self.changed,
-            undecided: self.undecided,
-        })
+        let Self { done: runs, changed, undecided, .. } = *self;
+        Some(MutantResult::Unnoticed { stories, runs, changed, undecided })
     }
 }
 

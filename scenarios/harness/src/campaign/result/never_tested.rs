@@ -115,14 +115,11 @@ fn largest_functions(coverage: &SourceCoverage) -> Vec<UntestedItem> {
         .flat_map(|(path, file)| file.functions.iter().map(move |(name, coverage)| (path, name, coverage)));
     let mut missed: Vec<_> = all.filter(|(.., function)| !function.ran).collect();
     missed.order_by_key(|(.., function)| Reverse(function.lines));
-    missed
-        .into_iter()
-        .take(MAX_FUNCTIONS)
-        .map(|(path, name, function)| UntestedItem {
-            kind: UntestedKind::Function,
-            name: format!("{name:.MAX_NAME$}"),
-            story: None,
-            source: Some(SourceRange { file: path.clone(), line: function.line, lines: function.lines }),
-        })
-        .collect()
+    let items = missed.into_iter().take(MAX_FUNCTIONS).map(|(path, name, function)| UntestedItem {
+        kind: UntestedKind::Function,
+        name: format!("{name:.MAX_NAME$}"),
+        story: None,
+        source: Some(SourceRange { file: path.clone(), line: function.line, lines: function.lines }),
+    });
+    items.collect()
 }

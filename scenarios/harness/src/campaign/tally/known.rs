@@ -99,21 +99,15 @@ impl KnownFailures {
                 finer.entry([&entry.place, &entry.id]).or_default().push(id);
             }
         }
-        finer
-            .into_iter()
-            .map(|([place, id], finer)| {
-                if tally.failure_reports().any(|report| report.failure.identity.id() == *id) {
-                    return format!(
-                        "{place}: {id} also covers other failures; add their finer ids: {}",
-                        finer.join(", ")
-                    );
-                }
-                format!(
-                    "{place}: {id} may also cover other bugs; replace it by the finer ids that you mean: {}",
-                    finer.join(", ")
-                )
-            })
-            .collect()
+        let warnings = finer.into_iter().map(|([place, id], finer)| {
+            let advice = if tally.failure_reports().any(|report| report.failure.identity.id() == *id) {
+                "also covers other failures; add their finer ids"
+            } else {
+                "may also cover other bugs; replace it by the finer ids that you mean"
+            };
+            format!("{place}: {id} {advice}: {}", finer.join(", "))
+        });
+        warnings.collect()
     }
 }
 

@@ -201,7 +201,6 @@ impl StoryTally {
         self.corpus_failures.extend(other.corpus_failures.clone());
     }
 
-    /// Counts a run.
     pub(crate) fn count(&mut self, outcome: &RunResult) -> TallyUpdate {
         self.runs += 1;
         self.events += outcome.events;

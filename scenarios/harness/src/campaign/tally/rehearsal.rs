@@ -76,13 +76,8 @@ impl StoryTally {
         let RehearsalSummary { obstacle, failure, prevents_pass, .. } = &self.rehearsal;
         match obstacle.as_ref().or(failure.as_ref())? {
             why if self.cannot_work() => Some(format!("the test cannot work, even without faults: {why}")),
-            _ => {
-                if *prevents_pass {
-                    self.rehearsal_failure()
-                } else {
-                    None
-                }
-            }
+            _ if *prevents_pass => self.rehearsal_failure(),
+            _ => None,
         }
     }
 

@@ -157,20 +157,14 @@ pub(crate) fn verify(
     let needed = wanted.or(baseline.needed_tries());
     let goal = needed.unwrap_or(BLIND_TRIES);
     let mut seen = VerificationRuns::default();
-    search(
-        finding,
-        SimilarRuns::nth,
-        pool,
-        goal.saturating_mul(MAX_WASTE),
-        time,
-        &mut |request, outcome| {
-            seen.add(finding, baseline, SimilarRuns::is_plain(request.tag), request, outcome);
-            progress(format!("searching around the finding: {} of {goal} runs have passed", seen.passed));
-            let is_over =
-                seen.same.is_some() || seen.passed >= goal || seen.other.is_some() && seen.count >= goal;
-            if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        },
-    )?;
+    let max_runs = goal.saturating_mul(MAX_WASTE);
+    search(finding, SimilarRuns::nth, pool, max_runs, time, &mut |request, outcome| {
+        seen.add(finding, baseline, SimilarRuns::is_plain(request.tag), request, outcome);
+        progress(format!("searching around the finding: {} of {goal} runs have passed", seen.passed));
+        let is_over =
+            seen.same.is_some() || seen.passed >= goal || seen.other.is_some() && seen.count >= goal;
+        if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    })?;
     let passed = seen.passed;
     Ok(seen.failure_or(|coverage| match needed == Some(passed) {
         true => FixStatus::NotSeen { passed, baseline: baseline.clone(), coverage },

@@ -99,10 +99,8 @@ impl SimilarRuns {
 
     /// Returns a plain seed that differs from those of the similar runs.
     pub(crate) fn plain(&self, index: usize) -> RunRequest {
-        RunRequest {
-            seed: self.draw("plain seed", index) % (1 << 32),
-            ..self.keeping(KeptDecisions::Nothing, index)
-        }
+        let seed = self.draw("plain seed", index) % (1 << 32);
+        RunRequest { seed, ..self.keeping(KeptDecisions::Nothing, index) }
     }
 
     /// Returns a run with the finding's settings and a new seed, which is derived from `index`.
@@ -130,12 +128,8 @@ impl SimilarRuns {
         }
         let seed = self.draw("seed", index) % (1 << 32);
 
-        RunRequest {
-            overrides,
-            rules,
-            tag: index,
-            ..RunRequest::new(story, seed, bug.as_deref()).under(*schedule)
-        }
+        let plain = RunRequest::new(story, seed, bug.as_deref()).under(*schedule);
+        RunRequest { overrides, rules, tag: index, ..plain }
     }
 }
 

@@ -284,10 +284,9 @@ impl Driver {
         self.has_any_read.set(false);
         self.read_servers.take();
         self.reading.replace(self.names());
-        self.adapters
-            .borrow()
-            .values()
-            .for_each(|adapter| _ = adapter.unbounded_send(FinalTask::Read(damage)));
+        for adapter in self.adapters.borrow().values() {
+            _ = adapter.unbounded_send(FinalTask::Read(damage));
+        }
     }
 
     /// Returns when the probe has ended.

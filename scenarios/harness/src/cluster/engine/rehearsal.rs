@@ -42,11 +42,8 @@ impl Phases {
         front_end: &dyn ClusterFrontEnd,
         repeats: u64,
     ) {
-        self.evidence.transcribe(
-            "the servers start",
-            &format!("ready after {}", span(self.world.now())),
-            true,
-        );
+        let answer = format!("ready after {}", span(self.world.now()));
+        self.evidence.transcribe("the servers start", &answer, true);
         sleep(WORKLOAD).await;
         match &participants.driver {
             Some(driver) => self.rehearse_operations(driver, front_end).await,
@@ -124,11 +121,8 @@ impl Phases {
         let show = |states: &[Result<String, String>], when: &str| {
             for (server, state) in group.iter().zip(states) {
                 let (Ok(text) | Err(text)) = state;
-                self.evidence.transcribe(
-                    &format!("state of {}{when}", self.world.name(server.id())),
-                    text,
-                    state.is_ok(),
-                );
+                let request = format!("state of {}{when}", self.world.name(server.id()));
+                self.evidence.transcribe(&request, text, state.is_ok());
             }
         };
         let before = read().await;

@@ -254,7 +254,6 @@ pub(crate) struct ActiveWorkload<Op, Reply> {
     pub(crate) journal: Box<dyn OpHistory<Op, Reply>>,
 }
 
-/// The user's generator.
 struct UserGenerator<M: Model> {
     model: M,
     draw: Box<DrawOperation<M::Input>>,

@@ -265,11 +265,8 @@ impl<'a> WorkerCandidates<'a> {
 
     /// Returns the limit that has been reached, if any.
     pub(super) fn reached_limit(&self) -> Option<ExhaustedBudget> {
-        self.is_exhausted().then_some(if self.left == 0 {
-            ExhaustedBudget::Runs
-        } else {
-            ExhaustedBudget::Time
-        })
+        let budget = if self.left == 0 { ExhaustedBudget::Runs } else { ExhaustedBudget::Time };
+        self.is_exhausted().then_some(budget)
     }
 
     fn request(&self, overrides: &Overrides) -> RunRequest {

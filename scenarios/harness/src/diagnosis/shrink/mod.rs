@@ -55,7 +55,6 @@ pub(crate) enum Minimality {
     Everything,
 }
 
-/// The result of a search.
 pub(crate) struct ShrinkResult {
     /// The smallest run that was found.
     pub(crate) finding: SavedRun,

@@ -205,7 +205,6 @@ impl RunSize {
         self.delayed + self.choices > MANY_DELAYS
     }
 
-    /// Returns the number of faults.
     pub(crate) fn faults(&self) -> usize {
         self.faults.values().sum()
     }

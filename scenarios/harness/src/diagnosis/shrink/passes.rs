@@ -12,7 +12,6 @@ use crate::support::CommandError;
 /// The number of attempts at each removal of faults from a costly run, the first without other changes.
 const CONTINUATIONS: usize = 3;
 
-/// What a candidate costs.
 #[derive(Clone, Copy)]
 pub(super) enum CandidateCost {
     /// Real servers take seconds, so there is time for some dozens of candidates.

@@ -84,11 +84,9 @@ impl<'a> Shrinker<'a> {
         let is_acceptable = last.minimal >= Minimality::Operations
             && last.after.faults() <= self.max_faults
             && last.after.operations <= self.max_operations;
-        let best = ShrinkResult {
-            before,
-            runs: last.runs,
-            ..if is_acceptable { last } else { self.mildest.unwrap_or(last) }
-        };
+        let runs = last.runs;
+        let chosen = if is_acceptable { last } else { self.mildest.unwrap_or(last) };
+        let best = ShrinkResult { before, runs, ..chosen };
         let other = self.other.filter(|other| other.size.is_much_smaller_than(&best.after));
         Ok(ShrinkResult { other, ..best })
     }
@@ -135,11 +133,8 @@ impl<'a> Shrinker<'a> {
 
     /// Returns the decisions of the current run that are wanted and not calm.
     pub(super) fn select(&self, is_wanted: impl Fn(&Decision) -> bool) -> Vec<Decision> {
-        self.decisions
-            .iter()
-            .filter(|decision| decision.value != decision.calm && is_wanted(decision))
-            .cloned()
-            .collect()
+        let taken = self.decisions.iter().filter(|decision| decision.value != decision.calm);
+        taken.filter(|decision| is_wanted(decision)).cloned().collect()
     }
 
     /// Replaces the redraws of a run by an override for every decision. A

@@ -23,11 +23,8 @@ impl Shrinker<'_> {
         base.points.retain(|stream, _| !stream.starts_with("switches/"));
         base.calm(Overrides::SWITCHES);
         // A calm schedule does not change with each stall that is removed.
-        let steady = keep_only(
-            &base,
-            &self.select(|decision| RunPart::of(&decision.stream) == RunPart::Schedule),
-            &[],
-        );
+        let of_schedule = self.select(|decision| RunPart::of(&decision.stream) == RunPart::Schedule);
+        let steady = keep_only(&base, &of_schedule, &[]);
         let bases = [steady, base];
         let Some(found) = self.candidates.first(2, &|nth| keep_only(&bases[nth], &[], &stalls))? else {
             return Ok(());

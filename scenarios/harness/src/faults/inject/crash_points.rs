@@ -62,16 +62,10 @@ impl Injector {
                 // The crash at the point and this power loss are one fault.
                 world.activity(|activity| activity.remove_fault(Kind::Crashes.name().noun));
             }
-            let fault = Fault::new(
-                kind,
-                FaultTargets::at(world, &[server]),
-                about(timing(&crashes), crashes.lasts),
-                0,
-            );
-            let track = &mut PlannerState {
-                cause: Some(FaultTrigger::Point(crashes.point)),
-                ..PlannerState::default()
-            };
+            let targets = FaultTargets::at(world, &[server]);
+            let fault = Fault::new(kind, targets, about(timing(&crashes), crashes.lasts), 0);
+            let cause = Some(FaultTrigger::Point(crashes.point));
+            let track = &mut PlannerState { cause, ..PlannerState::default() };
             drop(reservation);
             if let Some(due) = self.due(Fault { origin: FaultOrigin::Fixed, ..fault }, track).await {
                 self.strike(due).await;

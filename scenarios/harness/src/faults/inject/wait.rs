@@ -90,11 +90,9 @@ impl Injector {
         match wait.event? {
             EventPattern::Text(text) if self.end.is_none() => {
                 track.printer = event.map(|it| it.node);
-                self.shared
-                    .borrow_mut()
-                    .record
-                    .missed
-                    .extend(event.is_none().then_some(SkipReason::Line(text)));
+                if event.is_none() {
+                    self.shared.borrow_mut().record.missed.extend([SkipReason::Line(text)]);
+                }
                 None
             }
             EventPattern::Any(_) => {
@@ -171,11 +169,8 @@ impl Injector {
         let shape = *past.last_changes.get(&server)?;
         let to = StormPosition { at: self.now().saturating_sub(USUAL_SYNC), writes: None };
         let event = Some(AwaitedEvent { server: self.index_of(server)?, like: EventPattern::Shape(shape) });
-        Some(FinishedWait {
-            from: if past.counts[&shape] <= COMMON { StormPosition::default() } else { to },
-            event,
-            to,
-        })
+        let from = if past.counts[&shape] <= COMMON { StormPosition::default() } else { to };
+        Some(FinishedWait { from, event, to })
     }
 
     /// Returns what recognises a cause in another run.

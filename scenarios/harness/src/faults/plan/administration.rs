@@ -136,11 +136,7 @@ impl ActionPlanner {
     }
 
     fn roles(&mut self, targeted: u64) -> ServerOrder {
-        ServerOrder {
-            random: self.rng.below(u64::MAX),
-            is_targeted: self.rng.percent(targeted),
-            prefers_connected: false,
-        }
+        ServerOrder::new(self.rng.below(u64::MAX), self.rng.percent(targeted))
     }
 
     /// Plans a fault of the action's target or of another server. The action probably takes as long as it did last time.

@@ -45,7 +45,7 @@ fn interruptions(weather: &Weather, rng: &mut SmallRng, targets: FaultTargets) -
     while at < storm && strikes.len() < MAX_INTERRUPTIONS {
         // A pause has an effect only if it outlasts a timeout.
         let lasts = rng.duration(if kind == Pauses { storm / 3 } else { storm / 12 }, 2).min(storm - at);
-        let roles = ServerOrder { random: rng.below(u64::MAX), is_targeted: false, prefers_connected: false };
+        let roles = ServerOrder::new(rng.below(u64::MAX), false);
         let fault =
             Fault::new(kind, FaultTargets { roles: Some(roles), ..targets.clone() }, lasts, roles.random);
         let moment = if rng.percent(50) { EventPattern::Send } else { EventPattern::Sync };

@@ -51,11 +51,7 @@ pub(crate) fn final_outage(
 ) -> Option<Box<dyn Planner>> {
     let lasts = weather.final_outage?;
     let stream = RandomStream::Weather("final outage").open(world);
-    let roles = ServerOrder {
-        random: stream.next_u64(),
-        is_targeted: stream.below(2) == 0,
-        prefers_connected: false,
-    };
+    let roles = ServerOrder::new(stream.next_u64(), stream.below(2) == 0);
     let among = Vec::from_iter(topology.pick_group(stream.next_u64()).into_iter().map(|it| world.name(it)));
     let targets = FaultTargets::ranks(roles, 0..minority(among.len()));
     let crash = Fault::new(Kind::Crashes, FaultTargets { among, ..targets }, lasts, 0);

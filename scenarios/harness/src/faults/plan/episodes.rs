@@ -113,11 +113,7 @@ impl EpisodePlanner {
     }
 
     fn roles(&self) -> ServerOrder {
-        ServerOrder {
-            random: self.stream.next_u64(),
-            is_targeted: self.percent(60),
-            prefers_connected: false,
-        }
+        ServerOrder::new(self.stream.next_u64(), self.percent(60))
     }
 
     fn episode(&mut self, at: Duration) {

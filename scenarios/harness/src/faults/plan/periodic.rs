@@ -21,12 +21,8 @@ pub(super) fn of(plan: &FaultPlan) -> impl Iterator<Item = Box<dyn Planner>> {
     let periodic_faults =
         plan.periodic_faults.iter().copied().chain(plan.clocks.map(|clocks| clocks.periodic));
     periodic_faults.map(|periodic| {
-        Box::new(PeriodicPlanner {
-            periodic,
-            shapes: plan.shapes.clone(),
-            clocks: plan.clocks,
-            is_due: false,
-        }) as _
+        let shapes = plan.shapes.clone();
+        Box::new(PeriodicPlanner { periodic, shapes, clocks: plan.clocks, is_due: false }) as _
     })
 }
 
@@ -49,11 +45,8 @@ impl Planner for PeriodicPlanner {
             }
             Some(fault) => {
                 let lasts = about(stream, self.periodic.lasts);
-                vec![
-                    PlanStep::Begin(Fault { lasts, label: Some(0), ..fault }),
-                    PlanStep::Sleep(lasts),
-                    PlanStep::End(0),
-                ]
+                let fault = Fault { lasts, label: Some(0), ..fault };
+                vec![PlanStep::Begin(fault), PlanStep::Sleep(lasts), PlanStep::End(0)]
             }
         })
     }

@@ -100,11 +100,8 @@ impl StormPlan {
                 ];
                 waits.extend(parts.map(|part| TimedPart { at: wait.to.at, fault, part }));
             }
-            let parts = [
-                FaultPart::Approach(StormPosition { at: *at, writes: None }),
-                FaultPart::Align,
-                FaultPart::Begin,
-            ];
+            let position = StormPosition { at: *at, writes: None };
+            let parts = [FaultPart::Approach(position), FaultPart::Align, FaultPart::Begin];
             others.extend(parts.map(|part| TimedPart { at: *at, fault, part }));
             others.push(TimedPart { at: *end.max(at), fault, part: FaultPart::End });
         }

@@ -94,19 +94,13 @@ pub(super) fn draw(
 
 impl Rotation {
     fn turn(&self, rng: &mut SmallRng, at: Duration, lasts: Duration) -> Vec<TimedFault> {
-        let roles = ServerOrder {
-            random: rng.below(u64::MAX),
-            is_targeted: rng.percent(85),
-            prefers_connected: true,
-        };
+        let roles = ServerOrder::new(rng.below(u64::MAX), rng.percent(85)).preferring_connected();
         let details = SmallRng(rng.below(u64::MAX));
         let timed = |kind, at, lasts, ranks: &[usize]| {
             let targets =
                 FaultTargets { among: self.servers.clone(), ..FaultTargets::ranks(roles, ranks.to_vec()) };
-            TimedFault::new(
-                at,
-                Fault::new(kind, targets, lasts, details.0).with_drawn_cut(&mut { details }, 5),
-            )
+            let fault = Fault::new(kind, targets, lasts, details.0).with_drawn_cut(&mut { details }, 5);
+            TimedFault::new(at, fault)
         };
         let mut strikes = Vec::new();
         if let Some(restart) = self.restart.filter(|_| rng.percent(75)) {

@@ -59,12 +59,8 @@ impl TimedFault {
             Kind::Partitions | Kind::Holds | Kind::SyncErrors | Kind::ReadErrors | Kind::WriteErrors
         );
         let random = variant.unwrap_or(if is_plain { Fault::PLAIN } else { drawn });
-        let fault = Fault::new(
-            kind,
-            FaultTargets { nodes: targets, others, ..FaultTargets::default() },
-            lasts,
-            random,
-        );
+        let targets = FaultTargets { nodes: targets, others, ..FaultTargets::default() };
+        let fault = Fault::new(kind, targets, lasts, random);
         Self {
             at,
             fault: Fault { origin: FaultOrigin::Fixed, command, shape, setting, ..fault },
@@ -122,19 +118,12 @@ impl Timeline {
         }
         if due.names(|selector| matches!(selector, NodeSelector::Rank(_) | NodeSelector::FormerLeader)) {
             let random = (due.at + self.postponed).as_nanos() as u64;
-            due.fault.targets.roles.get_or_insert(ServerOrder {
-                random,
-                is_targeted: true,
-                prefers_connected: false,
-            });
+            due.fault.targets.roles.get_or_insert(ServerOrder::new(random, true));
         }
         let delay = if view.event.is_some() { due.delay } else { Duration::ZERO };
         due.fault.lasts = (due.end() + self.postponed).saturating_sub(view.now + delay);
-        (!delay.is_zero())
-            .then_some(PlanStep::Sleep(delay))
-            .into_iter()
-            .chain([PlanStep::Begin(due.fault)])
-            .collect()
+        let begin = PlanStep::Begin(due.fault);
+        if delay.is_zero() { vec![begin] } else { vec![PlanStep::Sleep(delay), begin] }
     }
 }
 

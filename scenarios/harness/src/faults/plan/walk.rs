@@ -155,7 +155,7 @@ pub(super) struct WalkPlanner {
 /// Which servers are away after a round.
 #[derive(Clone, Copy, PartialEq)]
 enum NextMinority {
-    None,
+    Nobody,
     Same,
     Victim,
     /// The leader, and the others that could repair the victim.
@@ -286,6 +286,7 @@ impl WalkPlanner {
     }
 
     fn strike(&mut self, view: &StormView<'_>) -> Vec<PlanStep> {
+        use NextMinority::{Nobody, Others, Same, Victim};
         let mut present = self.present();
         let (rng, odds) = (&mut self.rng, &self.odds);
         let turn = rng.below(present.len() as u64);
@@ -300,28 +301,16 @@ impl WalkPlanner {
         let brief = rng.pick(&self.brief_faults).filter(|_| strikes);
         let choices: &[NextMinority] = match brief {
             // One of two servers may not be able to work alone.
-            _ if self.servers.len() < 3 && !self.away.is_empty() => &[NextMinority::None],
-            Some(_) if rng.percent(odds.exchange) => &[NextMinority::Others],
-            Some(_) => &[NextMinority::Same, NextMinority::Same, NextMinority::None],
-            None if self.line.is_some() => &[NextMinority::Victim],
-            None if self.away.is_empty() => &[
-                NextMinority::Victim,
-                NextMinority::Victim,
-                NextMinority::Victim,
-                NextMinority::Others,
-                NextMinority::Others,
-            ],
-            None => &[
-                NextMinority::Victim,
-                NextMinority::Victim,
-                NextMinority::Others,
-                NextMinority::Others,
-                NextMinority::None,
-            ],
+            _ if self.servers.len() < 3 && !self.away.is_empty() => &[Nobody],
+            Some(_) if rng.percent(odds.exchange) => &[Others],
+            Some(_) => &[Same, Same, Nobody],
+            None if self.line.is_some() => &[Victim],
+            None if self.away.is_empty() => &[Victim, Victim, Victim, Others, Others],
+            None => &[Victim, Victim, Others, Others, Nobody],
         };
-        let next = rng.pick(choices).unwrap_or(NextMinority::Same);
+        let next = rng.pick(choices).unwrap_or(Same);
         // Servers return before others leave, to stay within `max_down`.
-        if next != NextMinority::Same {
+        if next != Same {
             self.returned = std::mem::take(&mut self.away);
             steps.push(PlanStep::End(ABSENCE));
         }
@@ -335,10 +324,10 @@ impl WalkPlanner {
                 rng.below(u64::MAX),
             )));
         }
-        if let NextMinority::Victim | NextMinority::Others = next
+        if let Victim | Others = next
             && let Some(kind) = rng.pick(&self.absences)
         {
-            present.order_by_key(|server| (Some(*server) == victim) != (next == NextMinority::Victim));
+            present.order_by_key(|server| (Some(*server) == victim) != (next == Victim));
             self.away = present.into_iter().take(self.minority).collect();
             // The servers of a minority are cut off together, or each alone.
             for servers in self.away.chunks(if rng.percent(50) { self.minority } else { 1 }) {

@@ -54,10 +54,8 @@ impl Dispute {
     /// Examines a history of untyped operations.
     pub(crate) fn of_workload(history: &[Operation], named: Contradiction) -> Dispute {
         let entries: Vec<_> = history.iter().map(IndexedOp::of).collect();
-        Dispute {
-            has_transactions: history.iter().all(|operation| operation.f == "txn"),
-            ..Dispute::new(&entries, named)
-        }
+        let has_transactions = history.iter().all(|op| op.f == "txn");
+        Dispute { has_transactions, ..Dispute::new(&entries, named) }
     }
 
     /// Names transactions of which only the times of the calls are known.
@@ -89,12 +87,8 @@ impl Dispute {
             else {
                 continue;
             };
-            let stamp = TraceTime {
-                operation,
-                client: Some(*client),
-                at: end.unwrap_or(*call),
-                is_end: end.is_some(),
-            };
+            let at = end.unwrap_or(*call);
+            let stamp = TraceTime { operation, client: Some(*client), at, is_end: end.is_some() };
             stamps.insert(operation, stamp);
         }
         Dispute { named, stamps: stamps.into_values().collect(), disputed, missing, ..Dispute::default() }

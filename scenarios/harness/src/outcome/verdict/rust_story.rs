@@ -134,12 +134,8 @@ impl NodeRecord {
 
     /// Returns whether the program exited with 0 without being asked to stop.
     fn has_quit(&self) -> bool {
-        let mut ends = self
-            .process
-            .starts
-            .iter()
-            .filter(|start| start.prior_fault.is_none())
-            .filter_map(|start| start.own_end());
+        let undisturbed = self.process.starts.iter().filter(|start| start.prior_fault.is_none());
+        let mut ends = undisturbed.filter_map(|start| start.own_end());
         ends.any(|end| end.exit.is_success() && !end.is_supervised)
     }
 }
@@ -254,10 +250,7 @@ impl RustStory {
         let failed_clients = || {
             let have_failed =
                 self.clients().all(|node| node.is_in_storm && node.failure_to_start().is_some());
-            if !have_failed {
-                return None;
-            }
-            self.clients().next()?.failure_to_start()
+            if have_failed { self.clients().next()?.failure_to_start() } else { None }
         };
         self.servers()
             .find_map(NodeRecord::failure_to_start)

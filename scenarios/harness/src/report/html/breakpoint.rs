@@ -9,7 +9,7 @@ use crate::support::{printable, shell_word};
 const LEAD: u64 = 1_000_000;
 
 /// Returns the options of `debug` that stop the server before its wrong answer, its assertion or its crash.
-pub(super) fn debug_options(run: &ParsedRun<'_, '_>, outcome: Option<&RunResult>) -> Option<String> {
+pub(super) fn debug_options(run: &ParsedRun<'_>, outcome: Option<&RunResult>) -> Option<String> {
     outcome.filter(|run| cfg!(target_os = "linux") && run.verdict == Verdict::Safety)?;
     let ParsedRun { trace, past, .. } = run;
     let (node, at) = match &past.explained {

@@ -27,7 +27,7 @@ const ROW: usize = crate::support::WIDTH - 4;
 const WAITS: usize = 8;
 
 /// Returns the most important steps before the failure in the order of time, and then `waits`.
-fn cause(run: &ParsedRun<'_, '_>, steps: &[ReportStep], waits: &[String]) -> String {
+fn cause(run: &ParsedRun<'_>, steps: &[ReportStep], waits: &[String]) -> String {
     let mut chosen: Vec<&ReportStep> =
         steps.iter().filter(|step| step.look != StepKind::Violation && step.score >= LEAST_SCORE).collect();
     chosen.dedup_by(|a, b| (a.first, &a.text) == (b.first, &b.text));
@@ -42,7 +42,7 @@ fn cause(run: &ParsedRun<'_, '_>, steps: &[ReportStep], waits: &[String]) -> Str
 
 /// Returns the text for a run whose messages are readable. Once it is shrunk, they tell more than a trail without copies.
 pub(super) fn of_linked_run(
-    run: &ParsedRun<'_, '_>,
+    run: &ParsedRun<'_>,
     steps: &[ReportStep],
     waits: &[String],
     trail: Option<&Trail>,
@@ -57,7 +57,7 @@ pub(super) fn of_linked_run(
 }
 
 /// Returns the text for a run of executables.
-pub(super) fn of_cluster(run: &ParsedRun<'_, '_>, steps: &[ReportStep], cluster: &ClusterView) -> String {
+pub(super) fn of_cluster(run: &ParsedRun<'_>, steps: &[ReportStep], cluster: &ClusterView) -> String {
     let titled = |subject| cluster.trail(subject).map(|trail| titled_trail(run.trace, trail));
     let first = match titled(TrailSubject::Ending) {
         _ if cluster.is_explained_by_trail => Some(trail(run, steps, &cluster.trails[0])),
@@ -92,7 +92,7 @@ fn titled_trail(trace: &Trace<'_>, trail: &Trail) -> String {
 /// Returns the outages that are not shown yet: crashes, pauses, partitions and the like. Those that shrinking has kept
 /// matter whatever their scores are. Of another run, only the last few are returned.
 fn omitted_outages<'a>(
-    run: &ParsedRun<'_, '_>,
+    run: &ParsedRun<'_>,
     steps: &'a [ReportStep],
     is_shown: impl Fn(&ReportStep) -> bool,
 ) -> Vec<&'a ReportStep> {
@@ -125,7 +125,7 @@ pub(super) fn step_line(trace: &Trace<'_>, step: &ReportStep) -> String {
 
 /// Formats a trail (the events that involve a value from the failure) for the terminal. Includes
 /// only the rows that are initially visible in the HTML report, and the outages.
-fn trail(run: &ParsedRun<'_, '_>, steps: &[ReportStep], trail: &Trail) -> String {
+fn trail(run: &ParsedRun<'_>, steps: &[ReportStep], trail: &Trail) -> String {
     struct CauseLine {
         event: usize,
         text: String,

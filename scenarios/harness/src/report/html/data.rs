@@ -38,7 +38,7 @@ pub(super) fn run_data(
     for step in chosen.iter().map(|index| &steps[*index]) {
         kept.extend([step.first, step.last]);
         kept.extend(step.place.map(|(_, event)| event));
-        for message in step.messages.iter().map(|message| &messages.all[*message]) {
+        for message in step.messages.iter().map(|msg| &messages.all[*msg]) {
             kept.extend(
                 [Some(message.sent), message.arrived, message.lost.as_ref().map(|loss| loss.at)]
                     .into_iter()
@@ -99,15 +99,8 @@ fn choose(steps: &[ReportStep], past: &CausalPast, most: usize) -> BTreeSet<usiz
 
 /// Returns whether an event is shown in a chain of causes. Task steps and short timers only connect others.
 pub(super) fn is_cause(kind: EventKind) -> bool {
-    !matches!(
-        kind,
-        EventKind::Run
-            | EventKind::Spawn
-            | EventKind::Exit
-            | EventKind::Timer
-            | EventKind::Disk
-            | EventKind::Other
-    )
+    use EventKind::{Disk, Exit, Other, Run, Spawn, Timer};
+    !matches!(kind, Run | Spawn | Exit | Timer | Disk | Other)
 }
 
 /// Adds and returns the long waits and calls of the test that led to the events, which chains of causes also

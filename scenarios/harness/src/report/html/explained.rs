@@ -50,14 +50,10 @@ impl LocatedDispute {
 
     /// Returns the name by which the witness calls a transaction, with a space after it; nothing for other operations.
     pub(super) fn label(&self, span: usize) -> String {
-        if !self.dispute.has_transactions {
-            return String::new();
+        match self.dispute.named.operations.iter().find(|number| self.spans.get(number) == Some(&span)) {
+            Some(number) if self.dispute.has_transactions => format!("T{number} "),
+            _ => String::new(),
         }
-        let mut named = self.dispute.named.operations.iter();
-        named
-            .find(|number| self.spans.get(number) == Some(&span))
-            .map(|number| format!("T{number} "))
-            .unwrap_or_default()
     }
 }
 

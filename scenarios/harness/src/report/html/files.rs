@@ -60,24 +60,20 @@ impl FileActivity {
         // A program that finds no file may create a new one.
         let looks =
             |operation: &FileOperation| matches!(operation.effect, FileEffect::Reads | FileEffect::Creates);
-        self.0
-            .iter()
-            .any(|operation| operation.event > event && looks(operation) && is_below(&operation.path))
+        self.0.iter().any(|op| op.event > event && looks(op) && is_below(&op.path))
     }
 
     /// Returns the last read of each file that `witness` names. If it names none, returns the reads that are the node's
     /// last operations.
     pub(super) fn suspect_reads(&self, witness: &str) -> Vec<&FileOperation> {
         let words: Vec<_> = witness.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c)).collect();
-        let is_named = |operation: &&FileOperation| {
-            name(&operation.path).contains('.') && words.contains(&name(&operation.path))
-        };
-        let is_read = |operation: &&FileOperation| operation.effect == FileEffect::Reads;
+        let is_named = |op: &&FileOperation| name(&op.path).contains('.') && words.contains(&name(&op.path));
+        let is_read = |op: &&FileOperation| op.effect == FileEffect::Reads;
         let mut reads: Vec<_> = self.0.iter().rev().filter(is_read).filter(is_named).collect();
         if reads.is_empty() {
             reads.extend(self.0.iter().rev().take_while(is_read));
         }
-        reads.dedup_by_key(|operation| &operation.path);
+        reads.dedup_by_key(|op| &op.path);
         reads.truncate(LAST_READ);
         reads
     }
@@ -85,12 +81,7 @@ impl FileActivity {
     /// Returns the last changes of a file before an event, the latest first. It follows the file through renames.
     pub(super) fn history<'a>(&'a self, mut path: &'a str, before: usize) -> Vec<&'a FileOperation> {
         let mut changes = Vec::new();
-        for change in self
-            .0
-            .iter()
-            .rev()
-            .filter(|operation| operation.event < before && operation.effect != FileEffect::Reads)
-        {
+        for change in self.0.iter().rev().filter(|op| op.event < before && op.effect != FileEffect::Reads) {
             if change.path == path {
                 changes.push(change);
                 path = change.from.as_deref().unwrap_or(path);
@@ -105,10 +96,8 @@ impl FileActivity {
     /// Returns what has last discarded the content of a file before a read. A file of the same name in another folder
     /// counts too, since backups and checkpoints are often hard links.
     pub(super) fn last_discard(&self, read: &FileOperation) -> Option<&FileOperation> {
-        self.0.iter().rfind(|operation| {
-            operation.event < read.event
-                && operation.effect == FileEffect::Discards
-                && name(&operation.path) == name(&read.path)
+        self.0.iter().rfind(|op| {
+            op.event < read.event && op.effect == FileEffect::Discards && name(&op.path) == name(&read.path)
         })
     }
 }

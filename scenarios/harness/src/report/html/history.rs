@@ -130,7 +130,7 @@ impl HistoryPage<'_> {
     }
 
     fn timeline(&self, ranks: &BTreeMap<usize, usize>) -> HistoryEvents {
-        let start = self.operations.iter().map(|operation| operation.call).min().unwrap_or(0);
+        let start = self.operations.iter().map(|op| op.call).min().unwrap_or(0);
         let mut moments = Vec::new();
         for &index in ranks.keys() {
             let Operation { call, returned, .. } = self.operations[index];

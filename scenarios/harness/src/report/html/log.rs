@@ -18,7 +18,7 @@ struct TimedLine {
 }
 
 /// Returns the lines in the order of time.
-pub(super) fn log(run: &ParsedRun<'_, '_>, has_messages: bool) -> Vec<String> {
+pub(super) fn log(run: &ParsedRun<'_>, has_messages: bool) -> Vec<String> {
     let mut lines: Vec<_> = (0..run.trace.events.len()).filter_map(|event| of_event(run, event)).collect();
     lines.extend(run.spans.iter().filter_map(|span| of_span(run, span)));
     if has_messages {
@@ -31,7 +31,7 @@ pub(super) fn log(run: &ParsedRun<'_, '_>, has_messages: bool) -> Vec<String> {
     lines.into_iter().map(|line| line.text).collect()
 }
 
-fn of_event(ParsedRun { trace, .. }: &ParsedRun<'_, '_>, event: usize) -> Option<TimedLine> {
+fn of_event(ParsedRun { trace, .. }: &ParsedRun<'_>, event: usize) -> Option<TimedLine> {
     let text = match trace.events[event].kind {
         EventKind::Log | EventKind::SdkMessage => trace.detail(event).logged(),
         EventKind::Progress => trace.detail(event).value.into_owned(),
@@ -43,7 +43,7 @@ fn of_event(ParsedRun { trace, .. }: &ParsedRun<'_, '_>, event: usize) -> Option
 }
 
 /// Describes a fault or a state at its beginning, and an operation at its end.
-fn of_span(ParsedRun { trace, .. }: &ParsedRun<'_, '_>, span: &Span) -> Option<TimedLine> {
+fn of_span(ParsedRun { trace, .. }: &ParsedRun<'_>, span: &Span) -> Option<TimedLine> {
     let operation = || cut(&sentence(&span.text), LONGEST);
     let text = match (span.what, span.answer) {
         (SpanKind::Exit, _) => return None,

@@ -46,7 +46,6 @@ impl TracedMessage {
     }
 }
 
-/// The loss of a message.
 #[derive(Clone, Debug)]
 pub(super) struct MessageLoss {
     pub(super) at: usize,
@@ -174,11 +173,8 @@ impl MessageReader<'_, '_> {
 
     /// Divides each kind of request that is an envelope for several variants: `Packet Vote`, `Packet Ping`.
     fn name_variants(&mut self) {
-        let requests = self
-            .all
-            .iter()
-            .enumerate()
-            .filter(|(_, message)| message.role == SegmentRole::Call && !message.is_answer);
+        let requests =
+            self.all.iter().enumerate().filter(|(_, msg)| msg.role == SegmentRole::Call && !msg.is_answer);
         let mut variants: BTreeMap<usize, BTreeMap<String, Vec<usize>>> = BTreeMap::new();
         for (index, request) in requests {
             let detail = self.trace.detail(request.sent);
@@ -271,7 +267,7 @@ impl ReplyMatcher {
 
 fn usual_delay(trace: &Trace<'_>, all: &[TracedMessage]) -> u64 {
     let at = |index: usize| trace.events[index].at;
-    let delays = all.iter().filter_map(|message| Some(at(message.arrived?).saturating_sub(at(message.sent))));
+    let delays = all.iter().filter_map(|msg| Some(at(msg.arrived?).saturating_sub(at(msg.sent))));
     let mut delays: Vec<u64> = delays.collect();
     let middle = delays.len() / 2;
     if delays.is_empty() { MIN_DELAY } else { (*delays.select_nth_unstable(middle).1).max(MIN_DELAY) }
@@ -280,11 +276,11 @@ fn usual_delay(trace: &Trace<'_>, all: &[TracedMessage]) -> u64 {
 /// Joins the requests of one kind that a node sends to several others at about the same time.
 fn exchanges(trace: &Trace<'_>, all: &[TracedMessage], usual_delay: u64) -> Vec<Exchange> {
     let mut answered = std::collections::BTreeSet::new();
-    answered.extend(all.iter().filter(|message| message.is_answer).map(|message| message.kind));
+    answered.extend(all.iter().filter(|msg| msg.is_answer).map(|msg| msg.kind));
     let mut exchanges: Vec<Exchange> = Vec::new();
     let mut latest: FxHashMap<(usize, usize), usize> = FxHashMap::default();
     let mut of_sending: FxHashMap<usize, usize> = FxHashMap::default();
-    for (index, message) in all.iter().enumerate().filter(|(_, message)| message.begins_step()) {
+    for (index, message) in all.iter().enumerate().filter(|(_, msg)| msg.begins_step()) {
         if message.is_copy {
             // It belongs to the exchange of its original.
             if let Some(exchange) = of_sending.get(&message.sent) {

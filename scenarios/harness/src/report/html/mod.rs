@@ -83,6 +83,12 @@ pub struct HtmlReport<'a> {
     pub hides_other: bool,
 }
 
+impl<'a> HtmlReport<'a> {
+    pub(crate) fn of(outcome: &'a RunResult) -> Self {
+        Self { outcome: Some(outcome), ..Self::default() }
+    }
+}
+
 /// What the terminal shows of a run's trace.
 #[derive(Default)]
 pub(crate) struct TraceExcerpt {
@@ -106,7 +112,6 @@ impl TraceExcerpt {
 struct EmbeddedJson<'a> {
     title: String,
     verdict: String,
-    /// Whether the run failed.
     failed: bool,
     /// The failed tests or program exits. If there are any, they form the headline in place of the
     /// first line of `witness`.
@@ -242,7 +247,7 @@ impl HtmlReport<'_> {
     }
 
     /// Parses and analyses the trace, then calls `look` with the resulting `ParsedRun`.
-    fn with_run<T>(&self, look: impl FnOnce(&ParsedRun<'_, '_>) -> T) -> Result<T, String> {
+    fn with_run<T>(&self, look: impl FnOnce(&ParsedRun<'_>) -> T) -> Result<T, String> {
         let trace = Trace::read(self.trace)?;
         let found = finding(&trace);
         let violation = self.outcome.and_then(|outcome| outcome.violation()).or(found.as_ref());
@@ -266,7 +271,7 @@ impl HtmlReport<'_> {
     pub(crate) fn needs_comparison(&self) -> bool {
         let Some(outcome) = self.outcome.filter(|outcome| outcome.verdict.is_failure()) else { return false };
         let is_explained =
-            |run: &ParsedRun<'_, '_>| ClusterView::of(run, None, self.outcome).is_explained_by_trail;
+            |run: &ParsedRun<'_>| ClusterView::of(run, None, self.outcome).is_explained_by_trail;
         !outcome.profile.is_explained_by_logs()
             || outcome.violation().is_some_and(Violation::is_of_history)
             || self.with_run(is_explained) != Ok(true)
@@ -275,7 +280,7 @@ impl HtmlReport<'_> {
     /// Returns the overview of a run of real servers, and weighs its steps accordingly.
     fn cluster(
         &self,
-        run: &ParsedRun<'_, '_>,
+        run: &ParsedRun<'_>,
         passing: Option<&Trace<'_>>,
         steps: &mut Vec<ReportStep>,
     ) -> Option<ClusterView> {

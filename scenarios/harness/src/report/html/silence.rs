@@ -21,19 +21,16 @@ pub(super) fn confirm(
     past.known.retain(|node, last| {
         let since = trace.events[*last].at;
         // A node that was down missed messages for another reason.
-        let is_missed = |message: &TracedMessage| {
+        let is_missed = |msg: &TracedMessage| {
             let is_lost =
-                message.lost.as_ref().is_some_and(|loss| !matches!(&*loss.why, "NodeDown" | "NoListener"));
-            is_lost
-                && (message.from, message.to) == (*node, decided_by)
-                && (*last..end).contains(&message.sent)
+                msg.lost.as_ref().is_some_and(|loss| !matches!(&*loss.why, "NodeDown" | "NoListener"));
+            is_lost && (msg.from, msg.to) == (*node, decided_by) && (*last..end).contains(&msg.sent)
         };
         let is_heard = |(other, messages): &(&Trace<'_>, Messages)| {
             let ends = [*node, decided_by].map(|node| other.node(&trace.nodes[node]));
-            let between =
-                messages.all.iter().filter(|message| [Some(message.from), Some(message.to)] == ends);
+            let between = messages.all.iter().filter(|msg| [Some(msg.from), Some(msg.to)] == ends);
             between
-                .filter_map(|message| message.arrived)
+                .filter_map(|msg| msg.arrived)
                 .any(|arrival| (since + 1..now).contains(&other.events[arrival].at))
         };
         let is_long = now.saturating_sub(since) > 20 * messages.usual_delay;
@@ -44,11 +41,8 @@ pub(super) fn confirm(
             && other.as_ref().is_some_and(is_heard)
     });
     // News can also travel through other nodes, so the link has usually been silent for longer than `known` says.
-    let direct = messages
-        .all
-        .iter()
-        .filter(|message| message.to == decided_by && past.known.contains_key(&message.from));
-    let last = direct.filter_map(|message| message.arrived).filter(|arrival| *arrival <= end).max();
+    let direct = messages.all.iter().filter(|msg| msg.to == decided_by && past.known.contains_key(&msg.from));
+    let last = direct.filter_map(|msg| msg.arrived).filter(|arrival| *arrival <= end).max();
     let duration = last.map(|last| format!(" for {}", time(now.saturating_sub(trace.events[last].at))));
     let names: Vec<&str> = past.known.keys().map(|node| trace.called(*node)).collect();
     (!names.is_empty()).then(|| {

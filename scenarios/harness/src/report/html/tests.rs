@@ -84,7 +84,7 @@ fn cluster(later: &[&str]) -> String {
     let mut lines = vec![log(0, "WARN starting without a config"); 30];
     lines.extend([["c", "a"], ["a", "c"], ["a", "b"], ["b", "a"]].map(cut));
     lines.push(json!({"id": 1, "at": 6, "node": "b", "event": "send", "to": "a", "kind": "udp", "payload": "0a ff 00"}));
-    lines.extend(later.iter().map(|message| log(6, message)));
+    lines.extend(later.iter().map(|msg| log(6, msg)));
     lines.extend(
         [("call", "put"), ("fail", "put"), ("call", "get"), ("return", "get = 1")]
             .map(|(what, text)| client(what, text)),
@@ -107,12 +107,7 @@ fn a_cluster_is_told_by_its_faults_results_and_unusual_lines() {
     let outcome =
         RunResult::lost("s.toml", 1, None, Verdict::Safety, Violation::new("linearizable", "c", "w"));
     let passing = cluster(&[usual]);
-    let page = HtmlReport {
-        trace: &trace,
-        outcome: Some(&outcome),
-        other: Some(("", &passing)),
-        ..HtmlReport::default()
-    };
+    let page = HtmlReport { trace: &trace, other: Some(("", &passing)), ..HtmlReport::of(&outcome) };
     let cluster = &data(&page)["cluster"];
     let lines = |index: &Value| cluster["logs"][index.as_u64().unwrap() as usize]["lines"].clone();
     let chosen: Value = cluster["key_lines"].as_array().unwrap().iter().map(lines).collect();

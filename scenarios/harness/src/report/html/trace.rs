@@ -141,7 +141,6 @@ impl EventDetail<'_> {
     }
 }
 
-/// One event.
 pub(super) struct TraceEvent {
     /// Its number in the trace; 0 for lines that are not events.
     pub(super) id: u64,

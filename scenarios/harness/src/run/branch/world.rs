@@ -44,7 +44,6 @@ struct BranchState {
     memory: u64,
 }
 
-/// A fork of this world.
 struct ForkedWorld {
     pid: i32,
     channel: BranchChannel,

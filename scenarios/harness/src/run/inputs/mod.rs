@@ -198,11 +198,9 @@ pub(crate) fn pass_to(worker: &mut Command) {
 /// Takes over what the command has passed to this worker.
 pub(crate) fn join() -> io::Result<()> {
     if let Some(story) = std::env::var_os(TRUSTED) {
-        set_trust(if story.is_empty() {
-            TrustedStories::Nothing
-        } else {
-            TrustedStories::Local(story.into())
-        });
+        let trust =
+            if story.is_empty() { TrustedStories::Nothing } else { TrustedStories::Local(story.into()) };
+        set_trust(trust);
     }
     let Some(journal) = std::env::var_os(JOURNAL) else { return Ok(()) };
     let manifest = std::env::var_os(MANIFEST).map(|path| Manifest::read(Path::new(&path))).transpose()?;

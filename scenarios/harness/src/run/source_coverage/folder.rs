@@ -112,11 +112,8 @@ fn create_copy(path: &Path, file: &File, table: &LineTable) -> io::Result<()> {
     let mut content = Vec::new();
     reopen(file)?.take(table.loaded_length).read_to_end(&mut content)?;
     let entries = table.functions.iter().flat_map(|function| function.entries.iter().copied());
-    ProbedCopy::create(
-        path,
-        content,
-        table.statements.iter().map(|statement| statement.offset).chain(entries).collect(),
-    )?;
+    let statements = table.statements.iter().map(|statement| statement.offset);
+    ProbedCopy::create(path, content, statements.chain(entries).collect())?;
     open_once(path.to_owned()).map(drop)
 }
 

@@ -56,13 +56,8 @@ struct LineLists {
 impl From<LineHits> for LineLists {
     fn from(lines: LineHits) -> LineLists {
         let list = |wanted| {
-            lines
-                .0
-                .iter()
-                .filter(|(_, ran)| **ran == wanted)
-                .map(|(line, _)| line.to_string())
-                .collect::<Vec<_>>()
-                .join(" ")
+            let chosen = lines.0.iter().filter(|(_, ran)| **ran == wanted);
+            chosen.map(|(line, _)| line.to_string()).collect::<Vec<_>>().join(" ")
         };
         LineLists { ran: list(true), missed: list(false) }
     }

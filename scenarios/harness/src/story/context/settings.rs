@@ -8,7 +8,6 @@ use super::RunContext;
 use crate::story::starts::SharedStarts;
 use crate::support::RandomStream;
 
-/// A setting that a run has drawn.
 pub(crate) struct DrawnSetting {
     pub(crate) values: Vec<String>,
     index: usize,

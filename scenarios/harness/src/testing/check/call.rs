@@ -20,7 +20,6 @@ thread_local! {
     static RESULTS: RefCell<Vec<Option<String>>> = const { RefCell::new(Vec::new()) };
 }
 
-/// A call of `check`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct CheckCall {
     /// The name of its thread. A test harness names the thread after the test.

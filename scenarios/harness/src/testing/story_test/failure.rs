@@ -16,7 +16,6 @@ use crate::testing::seeds::VARIABLE;
 /// The most runs for reducing a failure, as in the command `shrink`.
 const BUDGET: u64 = 5000;
 
-/// A run that has failed.
 pub(super) struct FailedRun {
     pub(super) request: RunRequest,
     pub(super) outcome: RunResult,
@@ -187,7 +186,6 @@ fn pages() -> PathBuf {
     target.map_or_else(std::env::temp_dir, Path::to_owned).join("stormglass")
 }
 
-/// A finding of the corpus.
 pub(super) struct CorpusFinding {
     pub(super) path: PathBuf,
     pub(super) finding: SavedRun,

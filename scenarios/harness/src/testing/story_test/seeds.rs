@@ -166,10 +166,8 @@ fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<CorpusFinding>, Comma
             }
             // The test was renamed, and its files with it.
             Some(Ok(finding)) if is_own => {
-                corpus.push(CorpusFinding {
-                    path,
-                    finding: SavedRun { story: story.name().into(), ..finding },
-                });
+                let finding = SavedRun { story: story.name().into(), ..finding };
+                corpus.push(CorpusFinding { path, finding });
             }
             Some(Err(why)) if is_own => return Err(CommandError::Usage(why)),
             Some(Ok(finding)) if is_orphan(&name, &finding, story) => notes.push(format!(

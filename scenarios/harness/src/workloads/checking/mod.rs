@@ -84,8 +84,8 @@ pub fn check(
     }
     let converted = rules.convert(&history.operations);
     let mut checked = Cow::Borrowed(&*converted);
-    if !checked.iter().all(|operation| rules.checks(operation)) {
-        checked.to_mut().retain(|operation| rules.checks(operation));
+    if !checked.iter().all(|op| rules.checks(op)) {
+        checked.to_mut().retain(|op| rules.checks(op));
     }
     let mut decision = checker(&checked);
     let has_scans = rules.model() == Some(ModelName::Kv) && rules.claims_linearizability();
@@ -232,7 +232,7 @@ fn identity_of(kind: Kind) -> FailureSignature {
 /// for a final read, since its replica may have what the others lack.
 fn final_reads_from(history: &[Operation], circumstances: &CheckContext) -> Option<u64> {
     let is_complete = circumstances.completeness != Completeness::Unfinished;
-    let mut reads = history.iter().filter(|operation| operation.is_final);
+    let mut reads = history.iter().filter(|op| op.is_final);
     let is_answered: BTreeMap<u64, bool> =
         reads.clone().map(|read| (read.client, read.answer().is_some())).collect_by_insert();
     match reads.next() {
@@ -240,12 +240,8 @@ fn final_reads_from(history: &[Operation], circumstances: &CheckContext) -> Opti
             (is_complete || is_answered.into_values().all(|answered| answered)).then_some(first.call)
         }
         None if is_complete => {
-            let is_followed = |end: &u64| history.iter().any(|operation| operation.call >= *end);
-            let last_write = history
-                .iter()
-                .filter(|operation| changes(operation))
-                .filter_map(|operation| operation.returned_at())
-                .max();
+            let is_followed = |end: &u64| history.iter().any(|op| op.call >= *end);
+            let last_write = history.iter().filter(|op| changes(op)).filter_map(|op| op.returned_at()).max();
             circumstances.storm_ended_at.filter(is_followed).or(last_write.map(|end| end.saturating_add(1)))
         }
         None => None,

@@ -59,9 +59,7 @@ pub(crate) fn split_by_key(history: &[Operation]) -> Cow<'_, [Operation]> {
         return history.into();
     }
     let mut all_keys = BTreeMap::new();
-    all_keys.extend(
-        history.iter().filter_map(|operation| operation.key.as_ref()).map(|key| (canonical(key), key)),
-    );
+    all_keys.extend(history.iter().filter_map(|op| op.key.as_ref()).map(|key| (canonical(key), key)));
     let mut parts = Vec::new();
     for whole in history {
         let part = |name: &str, key: &Value| {
@@ -106,7 +104,7 @@ pub(crate) struct WrongScans {
 impl WrongScans {
     pub(crate) fn of(history: &Recorder) -> WrongScans {
         let mut wrong = WrongScans::default();
-        for scan in history.operations.iter().filter(|operation| operation.f == "scan") {
+        for scan in history.operations.iter().filter(|op| op.f == "scan") {
             let (Some(keys), Some([from, to])) = (keys_of(scan), scan.value.items()) else { continue };
             let name = || {
                 format!(
@@ -230,13 +228,13 @@ pub(crate) fn check_atomicity(
 /// seen are left out, together with the refusals of compare-and-set that they could explain.
 fn relevant_operations(history: &[KvOperation]) -> Vec<bool> {
     let mut is_kept = vec![true; history.len()];
-    for (at, unknown) in history.iter().enumerate().filter(|(_, operation)| operation.returned.is_none()) {
+    for (at, unknown) in history.iter().enumerate().filter(|(_, op)| op.returned.is_none()) {
         let (Input::Put { key, value } | Input::Append { key, value } | Input::Cas { key, value, .. }) =
             &unknown.input
         else {
             continue;
         };
-        let of_key = || history.iter().enumerate().filter(|(_, operation)| operation.input.key() == key);
+        let of_key = || history.iter().enumerate().filter(|(_, op)| op.input.key() == key);
         is_kept[at] = of_key().any(|(_, other)| match (&other.input, other.output()) {
             (_, Some(Output::Swapped(false))) => false,
             (Input::Cas { from: Some(seen), .. }, _) | (_, Some(Output::Value(Some(seen)))) => {
@@ -244,9 +242,7 @@ fn relevant_operations(history: &[KvOperation]) -> Vec<bool> {
             }
             _ => false,
         });
-        for (refusal, _) in
-            of_key().filter(|(_, operation)| operation.output() == Some(&Output::Swapped(false)))
-        {
+        for (refusal, _) in of_key().filter(|(_, op)| op.output() == Some(&Output::Swapped(false))) {
             is_kept[refusal] &= is_kept[at];
         }
     }

@@ -65,12 +65,8 @@ impl Shrinker<'_> {
     pub(super) fn shrink_storm(&mut self, share: f64) -> PassResult {
         self.pin_scripts()?;
         let Some(own) = self.sample() else { return Ok(()) };
-        let smallest = SmallestRuns {
-            goal: self.candidates.goal(),
-            max_operations: self.max_operations,
-            own,
-            other: None,
-        };
+        let goal = self.candidates.goal();
+        let smallest = SmallestRuns { goal, max_operations: self.max_operations, own, other: None };
         let rng = SmallRng(self.outcome.digest.unwrap_or_default());
         let tried = BTreeSet::from([hash(&smallest.own.record.request)]);
         let mut storm = StormSearch { search: self, smallest, tried, rng, share };

@@ -43,18 +43,16 @@ async fn answers(stage: Stage) {
     }
 }
 
+fn is_failing(story: &Story, request: &RunRequest) -> bool {
+    on_fresh_thread(story, request, ExecutionMode::Tasks, None).attempt.outcome.verdict.is_failure()
+}
+
 /// A persistent lie counts once, however often the server repeats it in the first run.
 #[test]
 fn a_lasting_lie_is_one() {
     let story = Story::new("test/answers", "c", answers);
     let request = |seed| RunRequest::new(story.name(), seed, None);
-    let fails = |seed: &u64| {
-        on_fresh_thread(&story, &request(*seed), ExecutionMode::Tasks, None)
-            .attempt
-            .outcome
-            .verdict
-            .is_failure()
-    };
+    let fails = |seed: &u64| is_failing(&story, &request(*seed));
     let mut lies = Vec::new();
     for seed in (0..30).filter(fails).take(5) {
         let mut here = LocalCandidates::new(story.clone(), request(seed));
@@ -71,13 +69,7 @@ fn a_lasting_lie_is_one() {
 fn a_failure_is_reduced_to_the_fewest_lies() {
     let story = Story::new("test/numbers", "c", numbers);
     let request = |seed| RunRequest::new(story.name(), seed, None);
-    let fails = |seed: &u64| {
-        on_fresh_thread(&story, &request(*seed), ExecutionMode::Tasks, None)
-            .attempt
-            .outcome
-            .verdict
-            .is_failure()
-    };
+    let fails = |seed: &u64| is_failing(&story, &request(*seed));
     let failing: Vec<u64> = (0..30).filter(fails).collect();
     assert!((5..25).contains(&failing.len()), "{failing:?}");
     for seed in failing.into_iter().take(3) {

@@ -50,11 +50,7 @@ struct LaneBar {
 
 impl ClusterView {
     /// `passing` is a run of the same story that holds.
-    pub(super) fn of(
-        run: &ParsedRun<'_, '_>,
-        passing: Option<&Trace<'_>>,
-        outcome: Option<&RunResult>,
-    ) -> Self {
+    pub(super) fn of(run: &ParsedRun<'_>, passing: Option<&Trace<'_>>, outcome: Option<&RunResult>) -> Self {
         let identities = &outcome.map(RunResult::identities).unwrap_or_default();
         let mut logs = super::log_entries::entries(run.trace);
         let at = |event: usize| run.trace.events[event].at;
@@ -67,14 +63,11 @@ impl ClusterView {
         let mut trails = trails(run, &logs, identities);
         let is_explained_by_trail =
             trails.iter().any(|trail| trail.value.is_some()) && is_failure_of_client(run, identities);
+        let mut ending = None;
         if !is_explained_by_trail {
             trails.splice(..0, disputed_trail(run, &logs, outcome));
+            ending = outcome.and_then(|result| ending_trail(run, &logs, result));
         }
-        let ending = if is_explained_by_trail {
-            None
-        } else {
-            outcome.and_then(|result| ending_trail(run, &logs, result))
-        };
         let has_own_lines = is_explained_by_trail || ending.is_some();
         if let Some(ending) = ending {
             trails.retain(|trail| trail.value.is_some() || trail.title.is_some());
@@ -107,7 +100,7 @@ impl ClusterView {
     }
 
     /// Returns only the lanes and the trail of a violated history, for a run that is explained by its messages.
-    pub(super) fn without_logs(run: &ParsedRun<'_, '_>, outcome: Option<&RunResult>) -> Self {
+    pub(super) fn without_logs(run: &ParsedRun<'_>, outcome: Option<&RunResult>) -> Self {
         let trail = disputed_trail(run, &super::log_entries::entries(run.trace), outcome);
         Self { bars: bars(run), trails: trail.into_iter().collect(), ..Self::default() }
     }
@@ -178,7 +171,7 @@ impl ClusterView {
     }
 }
 
-fn bars(run: &ParsedRun<'_, '_>) -> Vec<LaneBar> {
+fn bars(run: &ParsedRun<'_>) -> Vec<LaneBar> {
     let ParsedRun { trace, spans, past, .. } = run;
     let end = trace.events.len() - 1;
     let bar = |span: &Span, look, last: usize| LaneBar {

@@ -7,7 +7,6 @@ use super::{OutageKind, Span, SpanKind};
 use crate::report::html::Trace;
 use crate::report::html::words::list;
 
-/// The cut links of a run.
 #[derive(Default)]
 pub(super) struct CutLinks {
     /// The event that cut each link, by its ends.

@@ -42,7 +42,7 @@ impl InjectedSpans {
             let own = self.faults.iter().filter(|fault| {
                 fault.storm_began_ns + fault.at_ns == at && fault.struck.nodes.iter().any(may_name)
             });
-            if let [fault] = own.into_iter().collect::<Vec<_>>()[..]
+            if let [fault] = own.collect::<Vec<_>>()[..]
                 && fault.lasts_ns > 0
                 && !fault.kind.is_instant()
             {
@@ -66,10 +66,7 @@ impl InjectedSpans {
             if fault.struck.from.is_empty() {
                 let new: Vec<_> =
                     lasting.clone().filter(|link| at(link.first) == from).map(|link| link.ends).collect();
-                sides = [
-                    most_affected(&new).into_iter().collect::<Vec<_>>(),
-                    (0..trace.nodes.len()).collect::<Vec<_>>(),
-                ];
+                sides = [most_affected(&new).into_iter().collect(), (0..trace.nodes.len()).collect()];
             }
             let crosses = |one, other| sides[0].contains(&one) && sides[1].contains(&other);
             let own: Vec<_> = lasting

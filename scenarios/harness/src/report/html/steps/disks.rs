@@ -17,7 +17,7 @@ const LOSSES: usize = 4;
 
 /// Returns the report's rows about disks: one for each piece of data lost in a power loss, and one
 /// for each uninterrupted series of a node's disk operations.
-pub(super) fn disk_steps(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
+pub(super) fn disk_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let trace = run.trace;
     let mut steps: Vec<ReportStep> = Vec::new();
     // The step that each node may continue, with the number of its operations.

@@ -13,15 +13,15 @@ use crate::report::html::{SegmentRole, SpanKind, TracedMessage};
 use crate::support::value_text::{self, without_runs};
 
 /// Returns a step for each exchange.
-pub(in crate::report) fn exchange_steps(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
+pub(in crate::report) fn exchange_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let traffic = TrafficStats::of(run);
     let exchanges = run.messages.exchanges.iter().enumerate();
     exchanges.map(|(index, exchange)| traffic.step(index, exchange)).collect()
 }
 
 /// What makes one exchange more important than others.
-struct TrafficStats<'a, 'b, 'c> {
-    run: &'c ParsedRun<'a, 'b>,
+struct TrafficStats<'a> {
+    run: &'a ParsedRun<'a>,
     /// The exchanges on the chain of causes, numbered from the violation back.
     on_chain: BTreeMap<usize, usize>,
     /// The nodes that call operations.
@@ -36,8 +36,8 @@ struct TrafficStats<'a, 'b, 'c> {
     stalls: bool,
 }
 
-impl<'a, 'b, 'c> TrafficStats<'a, 'b, 'c> {
-    fn of(run: &'c ParsedRun<'a, 'b>) -> Self {
+impl<'a> TrafficStats<'a> {
+    fn of(run: &'a ParsedRun<'a>) -> Self {
         let of_sort = |what| run.spans.iter().filter(move |span| span.what == what);
         let faults: Vec<usize> = of_sort(SpanKind::Fault).map(|span| span.first).collect();
         let mut known = BTreeSet::new();
@@ -57,7 +57,7 @@ impl<'a, 'b, 'c> TrafficStats<'a, 'b, 'c> {
             callers: of_sort(SpanKind::Operation).map(|span| span.node).collect(),
             sorts,
             often,
-            accidents: run.messages.all.iter().filter(|message| message.is_accident()).count(),
+            accidents: run.messages.all.iter().filter(|msg| msg.is_accident()).count(),
             stalls: run.violation.is_some_and(|violation| {
                 matches!(
                     violation.kind(),
@@ -70,16 +70,14 @@ impl<'a, 'b, 'c> TrafficStats<'a, 'b, 'c> {
     fn step(&self, index: usize, exchange: &Exchange) -> ReportStep {
         let run = self.run;
         let messages = run.messages.of_exchange(exchange);
-        let all: Vec<&TracedMessage> = messages.iter().map(|message| &run.messages.all[*message]).collect();
-        let is_odd = |message: &&TracedMessage| {
-            message.is_accident() || message.is_copy || run.messages.is_late(run.trace, message)
-        };
+        let all: Vec<&TracedMessage> = messages.iter().map(|msg| &run.messages.all[*msg]).collect();
+        let is_odd =
+            |msg: &&TracedMessage| msg.is_accident() || msg.is_copy || run.messages.is_late(run.trace, msg);
         let is_remarkable = all.iter().any(is_odd);
         let (first, from) = (all[0].sent, all[0].from);
         let score = if first > run.past.end { 0.0 } else { self.score(index, exchange, &all, is_remarkable) };
         let mut step = ReportStep::new(StepKind::Message, first, from, sentence(run, exchange), score);
-        let ends =
-            all.iter().flat_map(|message| [message.arrived, message.lost.as_ref().map(|loss| loss.at)]);
+        let ends = all.iter().flat_map(|msg| [msg.arrived, msg.lost.as_ref().map(|loss| loss.at)]);
         step.last = ends.flatten().max().unwrap_or(first);
         let (sort, novelty) = self.sorts[index];
         let alike = self.often[&sort] - 1;
@@ -97,12 +95,12 @@ impl<'a, 'b, 'c> TrafficStats<'a, 'b, 'c> {
         let rank = self.on_chain.get(&index);
         score += rank.map_or(0.0, |rank| 8.0 / (1.0 + *rank as f64 / 8.0));
         // In a shrunk run every fault matters, unless the story drops all messages of a kind.
-        let is_needed = is_reduced && self.accidents < 6 && all.iter().any(|message| message.is_accident());
+        let is_needed = is_reduced && self.accidents < 6 && all.iter().any(|msg| msg.is_accident());
         if is_remarkable && (novelty > 0.0 || alike < 3 || is_needed) {
             score += if is_reduced { 5.0 } else { 1.0 };
         }
         // In a stalled run, an unanswered request may be the cause.
-        if exchange.wants_answer && novelty > 0.0 && all.iter().all(|message| message.answer.is_none()) {
+        if exchange.wants_answer && novelty > 0.0 && all.iter().all(|msg| msg.answer.is_none()) {
             score += if self.stalls { 5.0 } else { 0.5 };
         }
         // The operation is more informative than its ordinary request.
@@ -122,7 +120,7 @@ struct ExchangeClass {
 }
 
 impl ExchangeClass {
-    fn of(run: &ParsedRun<'_, '_>, exchange: &Exchange) -> Self {
+    fn of(run: &ParsedRun<'_>, exchange: &Exchange) -> Self {
         let first = &run.messages.all[exchange.requests[0]];
         let bytes = exchange.requests.iter().map(|request| run.messages.all[*request].bytes).max();
         Self {
@@ -135,7 +133,7 @@ impl ExchangeClass {
 }
 
 /// Returns the exchanges on the chain of causes, numbered from the violation back.
-fn ranks(run: &ParsedRun<'_, '_>) -> BTreeMap<usize, usize> {
+fn ranks(run: &ParsedRun<'_>) -> BTreeMap<usize, usize> {
     let mut of_sending = BTreeMap::new();
     for (index, exchange) in run.messages.exchanges.iter().enumerate() {
         for message in run.messages.of_exchange(exchange) {
@@ -155,7 +153,7 @@ const REQUEST: usize = 150;
 const ANSWER: usize = 100;
 
 /// Returns the beginning of what a message says.
-fn payload(run: &ParsedRun<'_, '_>, message: &TracedMessage, most: usize) -> String {
+fn payload(run: &ParsedRun<'_>, message: &TracedMessage, most: usize) -> String {
     match run.trace.detail(message.sent).payload {
         text if message.role != SegmentRole::Call => cut(&without_runs(&text), most),
         text if text == "null" => String::new(),
@@ -186,7 +184,7 @@ fn only_name(payload: &str) -> Option<&str> {
 }
 
 /// Returns what the calls of an exchange said: a request, and the different answers.
-fn said(run: &ParsedRun<'_, '_>, exchange: &Exchange) -> String {
+fn said(run: &ParsedRun<'_>, exchange: &Exchange) -> String {
     let mut requests: Vec<&TracedMessage> =
         exchange.requests.iter().map(|request| &run.messages.all[*request]).collect();
     // The one that led to the failure comes first.
@@ -213,7 +211,7 @@ fn said(run: &ParsedRun<'_, '_>, exchange: &Exchange) -> String {
 }
 
 /// Says what a node did by sending a message to some others.
-fn action(run: &ParsedRun<'_, '_>, message: &TracedMessage, to: &str) -> String {
+fn action(run: &ParsedRun<'_>, message: &TracedMessage, to: &str) -> String {
     let (kind, data) = (&run.messages.kinds[message.kind], || payload(run, message, REQUEST));
     match message.role {
         SegmentRole::Data if !data().is_empty() => {
@@ -237,13 +235,13 @@ fn action(run: &ParsedRun<'_, '_>, message: &TracedMessage, to: &str) -> String 
 }
 
 /// Says what was sent to whom, and what became of it.
-fn sentence(run: &ParsedRun<'_, '_>, exchange: &Exchange) -> String {
+fn sentence(run: &ParsedRun<'_>, exchange: &Exchange) -> String {
     let (trace, messages) = (run.trace, run.messages);
     let requests: Vec<&TracedMessage> =
         exchange.requests.iter().map(|request| &messages.all[*request]).collect();
     let answer = |request: &TracedMessage| request.answer.map(|answer| &messages.all[answer]);
     let names = |some: &[&TracedMessage]| {
-        let mut names: Vec<&str> = some.iter().map(|message| trace.called(message.to)).collect();
+        let mut names: Vec<&str> = some.iter().map(|msg| trace.called(msg.to)).collect();
         names.order();
         list(&names)
     };

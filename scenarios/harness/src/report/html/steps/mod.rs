@@ -100,20 +100,20 @@ impl ReportStep {
 }
 
 /// What the steps of a run are made from.
-pub(super) struct ParsedRun<'a, 'b> {
-    pub(super) trace: &'b Trace<'a>,
-    pub(super) messages: &'b Messages,
-    pub(super) spans: &'b [Span],
-    pub(super) past: &'b CausalPast,
-    pub(super) violation: Option<&'b Violation>,
+pub(super) struct ParsedRun<'a> {
+    pub(super) trace: &'a Trace<'a>,
+    pub(super) messages: &'a Messages,
+    pub(super) spans: &'a [Span],
+    pub(super) past: &'a CausalPast,
+    pub(super) violation: Option<&'a Violation>,
     /// The lines of its witness, as readers get them.
-    pub(super) witness: &'b [String],
+    pub(super) witness: &'a [String],
     /// Whether `shrink` has removed all faults that the failure does not need.
     pub(super) is_reduced: bool,
 }
 
 /// Returns the steps in the order of their first events.
-pub(super) fn steps(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
+pub(super) fn steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let mut steps = exchange_steps(run);
     steps.extend(span_steps(run));
     steps.extend(notes(run));
@@ -144,7 +144,7 @@ fn recency(index: usize, all: usize, scale: f64) -> f64 {
     1.0 / (1.0 + (all - index) as f64 / scale)
 }
 
-fn span_steps(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
+fn span_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let ParsedRun { trace, spans, past, .. } = run;
     let places = places(run);
     let mut often: BTreeMap<(SpanKind, &str), usize> = BTreeMap::new();
@@ -210,12 +210,12 @@ fn span_steps(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
 }
 
 /// Describes a fault with its duration.
-pub(super) fn describe_fault(run: &ParsedRun<'_, '_>, span: &Span) -> String {
+pub(super) fn describe_fault(run: &ParsedRun<'_>, span: &Span) -> String {
     fault(run, span) + &until(run.trace, span)
 }
 
 /// Describes a fault. The nodes on one side of a partition share a sentence.
-fn fault(run: &ParsedRun<'_, '_>, span: &Span) -> String {
+fn fault(run: &ParsedRun<'_>, span: &Span) -> String {
     let from = run.spans.partition_point(|other| other.first < span.first);
     let together = run.spans[from..].iter().take_while(|other| other.first == span.first);
     let names: Vec<&str> =
@@ -231,7 +231,7 @@ fn fault(run: &ParsedRun<'_, '_>, span: &Span) -> String {
 }
 
 /// Returns the position of each operation in the linearization. Each takes effect as early as it can.
-fn places(run: &ParsedRun<'_, '_>) -> BTreeMap<usize, (usize, usize)> {
+fn places(run: &ParsedRun<'_>) -> BTreeMap<usize, (usize, usize)> {
     let Some(explained) = &run.past.explained else { return BTreeMap::new() };
     let mut latest = 0;
     let place = |(number, span): (usize, &usize)| {
@@ -268,7 +268,7 @@ fn clues(text: &str) -> BTreeSet<&str> {
 
 /// Returns the steps for logs, notes and errors: first those that are rare or share a number with the
 /// witness.
-fn notes(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
+fn notes(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let wanted = clues(run.violation.map_or("", |violation| &violation.witness));
     let is_note =
         |kind| matches!(kind, EventKind::Log | EventKind::Note | EventKind::Error | EventKind::Property);
@@ -330,7 +330,7 @@ fn without_date(line: &str) -> &str {
 }
 
 /// Returns the test's direct calls into a node that led to the violation. They are not messages.
-fn calls_of_the_test(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
+fn calls_of_the_test(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let ParsedRun { trace, past, messages, .. } = run;
     let pairs = past.chain.windows(2).filter_map(|pair| {
         let [index, cause] = [pair[0], pair[1]].map(|index| &trace.events[index]);

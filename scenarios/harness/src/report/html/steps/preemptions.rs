@@ -7,7 +7,7 @@ use crate::report::html::EventKind;
 const RECENT: usize = 3;
 const FEW: usize = 6;
 
-pub(super) fn switch_steps(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
+pub(super) fn switch_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let mut steps: Vec<ReportStep> = Vec::new();
     for (index, event) in
         run.trace.events.iter().enumerate().filter(|(_, event)| event.kind == EventKind::Thread)

@@ -10,7 +10,7 @@ use crate::report::html::{EventKind, OutageKind};
 const FAULTS: usize = 3;
 
 /// Changes the scores of steps, which are in the order of their first events.
-pub(super) fn weigh(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
+pub(super) fn weigh(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     let end = steps.partition_point(|step| step.first <= run.past.end);
     let (steps, later) = steps.split_at_mut(end);
     for step in later.iter_mut() {
@@ -55,7 +55,7 @@ fn by_values(steps: &mut [ReportStep], wanted: &[&str]) {
 }
 
 /// Raises what the operations that contradict each other caused, above all shortly before their answers.
-fn by_operations(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
+fn by_operations(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     let Some(explained) = &run.past.explained else { return };
     let events = &run.trace.events;
     for span in explained.contradiction.iter().take(6).map(|span| &run.spans[*span]) {
@@ -80,14 +80,13 @@ fn by_operations(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
 }
 
 /// Raises the last things that the deciding node logged, wrote and exchanged.
-fn by_node(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
+fn by_node(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     let node = run.past.decided_by;
     if run.violation.is_none() || node == 0 {
         return;
     }
     for look in [StepKind::Note, StepKind::Disk, StepKind::Message] {
-        let receives =
-            |step: &ReportStep| step.messages.iter().any(|message| run.messages.all[*message].to == node);
+        let receives = |step: &ReportStep| step.messages.iter().any(|msg| run.messages.all[*msg].to == node);
         let is_its = |step: &&mut ReportStep| {
             step.look == look && step.score > 0.3 && (step.node == node || receives(step))
         };
@@ -103,17 +102,14 @@ fn by_node(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
 }
 
 /// Raises what has truncated, replaced or deleted a file that the failing node then reads.
-fn by_files(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
+fn by_files(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     if run.past.explained.is_some() {
         return;
     }
     let Some(violation) = run.violation else { return };
     let files = FileActivity::of(run.trace, run.past.node, run.past.end);
-    for discard in files
-        .suspect_reads(&violation.witness)
-        .into_iter()
-        .filter_map(|operation| files.last_discard(operation))
-    {
+    let reads = files.suspect_reads(&violation.witness);
+    for discard in reads.into_iter().filter_map(|op| files.last_discard(op)) {
         let has_it = |step: &&mut ReportStep| {
             step.look == StepKind::Disk
                 && step.node == run.past.node
@@ -172,7 +168,7 @@ fn by_restarts(steps: &mut [ReportStep]) {
 }
 
 /// Lowers what a later step repeats, and faults of which there are many.
-fn by_repetition(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep]) {
+fn by_repetition(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     let mut texts: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     let mut faults: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     let is_involved = |node: usize| run.past.chain.iter().any(|event| run.trace.events[*event].node == node);

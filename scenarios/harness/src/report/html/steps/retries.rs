@@ -9,7 +9,7 @@ use crate::report::html::{Span, SpanKind, TracedMessage};
 const SCORE: f64 = 20.0;
 
 /// Marks and raises the latest retry of a request with a value that the witness names, its first attempt, and what both wrote.
-pub(super) fn raise(run: &ParsedRun<'_, '_>, steps: &mut [ReportStep], wanted: &[&str]) {
+pub(super) fn raise(run: &ParsedRun<'_>, steps: &mut [ReportStep], wanted: &[&str]) {
     let is_about_value = |span: &&Span| {
         span.what == SpanKind::Operation && values(&span.text).iter().any(|value| wanted.contains(value))
     };
@@ -48,7 +48,7 @@ struct Retry<'a> {
 
 /// Finds in an operation a request that has arrived twice, unless the server had turned it down the first time.
 fn retry<'a>(
-    run: &ParsedRun<'_, '_>,
+    run: &ParsedRun<'_>,
     steps: &[ReportStep],
     span: &Span,
     wanted: &[&'a str],

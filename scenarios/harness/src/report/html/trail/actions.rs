@@ -53,7 +53,7 @@ struct NodePort {
 }
 
 /// Returns all actions up to the failure: first the network messages, then the log entries.
-pub(super) fn actions(run: &ParsedRun<'_, '_>, logs: &[LogEntry]) -> Vec<NodeOutput> {
+pub(super) fn actions(run: &ParsedRun<'_>, logs: &[LogEntry]) -> Vec<NodeOutput> {
     let mut actions = messages(run);
     actions.extend(logs.iter().filter(|entry| entry.event <= run.past.end).map(|entry| NodeOutput {
         event: entry.event,
@@ -70,7 +70,7 @@ pub(super) fn actions(run: &ParsedRun<'_, '_>, logs: &[LogEntry]) -> Vec<NodeOut
     actions
 }
 
-fn messages(run: &ParsedRun<'_, '_>) -> Vec<NodeOutput> {
+fn messages(run: &ParsedRun<'_>) -> Vec<NodeOutput> {
     let at = |event: usize| run.trace.events[event].at;
     let mut actions: Vec<NodeOutput> = Vec::new();
     // `latest` maps each direction of a connection to its most recent action. `lost` maps each lost
@@ -80,10 +80,10 @@ fn messages(run: &ParsedRun<'_, '_>) -> Vec<NodeOutput> {
     // The `[client, server]` sockets of each connection. The side that sends data first is assumed
     // to be the client.
     let mut clients = BTreeSet::new();
-    let all = run.messages.all.iter().filter(|message| message.sent <= run.past.end && !message.is_copy);
-    for message in all.filter(|message| {
-        matches!(message.role, SegmentRole::Data | SegmentRole::Resent | SegmentRole::Reset)
-    }) {
+    let all = run.messages.all.iter().filter(|msg| msg.sent <= run.past.end && !msg.is_copy);
+    for message in
+        all.filter(|msg| matches!(msg.role, SegmentRole::Data | SegmentRole::Resent | SegmentRole::Reset))
+    {
         let detail = run.trace.detail(message.sent);
         let from = NodePort { node: message.from, port: detail.from_port };
         let to = NodePort { node: message.to, port: detail.to_port };

@@ -18,10 +18,10 @@ const NO_OTHER: &str = "it is found in no other file there";
 pub(super) const LOST_WITH_UNLINKED: &str = "is lost with the unlinked";
 
 /// The files of one server that have the value, by inode.
-type FilesWithValue<'a> = BTreeMap<u64, &'a ValueMatch>;
+type ValueFiles<'a> = BTreeMap<u64, &'a ValueMatch>;
 
 pub(super) struct ValueCopies<'a> {
-    run: &'a ParsedRun<'a, 'a>,
+    run: &'a ParsedRun<'a>,
     /// The value as the report calls it.
     pub(super) name: &'a str,
     pub(super) messages: Vec<&'a TracedMessage>,
@@ -43,26 +43,21 @@ enum DiskChange {
 
 impl<'a> ValueCopies<'a> {
     /// `since` is the time of the value's write. An earlier match is a coincidence.
-    pub(super) fn of(run: &'a ParsedRun<'a, 'a>, name: &'a str, since: u64) -> ValueCopies<'a> {
+    pub(super) fn of(run: &'a ParsedRun<'a>, name: &'a str, since: u64) -> ValueCopies<'a> {
         // The times of a history are slightly ahead of those of the trace.
         let is_early = |found: &&ValueMatch| run.trace.events[found.event].at < since.saturating_sub(1000);
         let all = &run.trace.value_matches;
         let early: BTreeSet<_> = all.iter().filter(is_early).map(|found| (found.node, found.inode)).collect();
-        let files = all
-            .iter()
-            .filter(|found| found.inode.is_some() && !early.contains(&(found.node, found.inode)))
-            .collect();
-        let sends: BTreeSet<_> = all
-            .iter()
-            .filter(|found| found.inode.is_none() && !is_early(found))
-            .map(|found| found.event)
-            .collect();
-        let messages = run.messages.all.iter().filter(|message| sends.contains(&message.sent)).collect();
+        let in_files = all.iter().filter(|found| found.inode.is_some());
+        let files = in_files.filter(|found| !early.contains(&(found.node, found.inode))).collect();
+        let in_messages = all.iter().filter(|found| found.inode.is_none() && !is_early(found));
+        let sends: BTreeSet<_> = in_messages.map(|found| found.event).collect();
+        let messages = run.messages.all.iter().filter(|msg| sends.contains(&msg.sent)).collect();
         ValueCopies { run, name, messages, files }
     }
 
-    pub(super) fn files_at(&self, node: usize, event: usize) -> FilesWithValue<'a> {
-        let mut files = FilesWithValue::new();
+    pub(super) fn files_at(&self, node: usize, event: usize) -> ValueFiles<'a> {
+        let mut files = ValueFiles::new();
         for found in self.files.iter().filter(|found| found.node == node && found.event < event) {
             apply(&mut files, found);
         }
@@ -77,11 +72,11 @@ impl<'a> ValueCopies<'a> {
             match self.files_at(node, event) {
                 files if is_durable(&files) => durable.push(name.as_str()),
                 files if !files.is_empty() => volatile.push(name.as_str()),
-                _ if self.messages.iter().any(|message| {
-                    message.to == node
-                        && servers.contains(&message.from)
+                _ if self.messages.iter().any(|msg| {
+                    msg.to == node
+                        && servers.contains(&msg.from)
                         && servers.contains(&node)
-                        && message.arrived.is_some_and(|at| at < event)
+                        && msg.arrived.is_some_and(|at| at < event)
                 }) =>
                 {
                     received.push(name.as_str())
@@ -108,11 +103,7 @@ impl<'a> ValueCopies<'a> {
             Some(format!("{name} is in {server}'s {}", file_name(file)))
         } else if self.files.iter().any(|found| found.node == node && found.event < event) {
             Some(format!("{name} is no longer found in {server}'s files"))
-        } else if self
-            .messages
-            .iter()
-            .any(|message| message.to == node && message.arrived.is_some_and(|at| at < event))
-        {
+        } else if self.messages.iter().any(|msg| msg.to == node && msg.arrived.is_some_and(|at| at < event)) {
             Some(format!("{name} had reached {server}"))
         } else if !self.files.is_empty() {
             Some(format!("{name} was not found on {server} until then"))
@@ -124,9 +115,8 @@ impl<'a> ValueCopies<'a> {
     /// Returns a row for the first arrival and the first loss on each link to one of `servers`.
     pub(super) fn transfers(&self, servers: &BTreeSet<usize>) -> Vec<Row> {
         let ValueCopies { run, name, .. } = self;
-        let mut messages: Vec<_> =
-            self.messages.iter().filter(|message| servers.contains(&message.to)).collect();
-        messages.order_by_key(|message| message.arrived.unwrap_or(message.sent));
+        let mut messages: Vec<_> = self.messages.iter().filter(|msg| servers.contains(&msg.to)).collect();
+        messages.order_by_key(|msg| msg.arrived.unwrap_or(msg.sent));
         let (mut links, mut reached, mut rows) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
         for message in messages {
             let [from, to] = [message.from, message.to].map(|node| run.trace.called(node));
@@ -188,7 +178,7 @@ impl<'a> ValueCopies<'a> {
 
     /// Returns a row for each change of a file that has the value.
     pub(super) fn changes(&self) -> Vec<Row> {
-        let (mut disks, mut rows) = (BTreeMap::<usize, FilesWithValue<'_>>::new(), Vec::new());
+        let (mut disks, mut rows) = (BTreeMap::<usize, ValueFiles<'_>>::new(), Vec::new());
         let mut unlinked = BTreeSet::new();
         for together in self.files.chunk_by(|one, next| (one.event, one.node) == (next.event, next.node)) {
             let files = disks.entry(together[0].node).or_default();
@@ -208,7 +198,7 @@ impl<'a> ValueCopies<'a> {
     }
 
     /// Returns the rename or deletion that took the name of a file which is still open, unless the value is in another.
-    fn unlinking(&self, file: &ValueMatch, files: &FilesWithValue<'_>) -> Option<Row> {
+    fn unlinking(&self, file: &ValueMatch, files: &ValueFiles<'_>) -> Option<Row> {
         let trace = self.run.trace;
         let is_own = |event: &usize| {
             trace.events[*event].kind == EventKind::Disk && trace.events[*event].node == file.node
@@ -229,12 +219,7 @@ impl<'a> ValueCopies<'a> {
     }
 
     /// Tells in one row what a power loss has done to all copies on a server.
-    fn power_loss(
-        &self,
-        first: &ValueMatch,
-        before: &FilesWithValue<'_>,
-        after: &FilesWithValue<'_>,
-    ) -> Option<Row> {
+    fn power_loss(&self, first: &ValueMatch, before: &ValueFiles<'_>, after: &ValueFiles<'_>) -> Option<Row> {
         let names = |files: &[&ValueMatch]| {
             files.iter().take(3).map(|found| file_name(found)).collect::<Vec<_>>().join(" and ")
         };
@@ -263,12 +248,7 @@ impl<'a> ValueCopies<'a> {
         Some(Row { remarks: vec![rest], ..row(rank, text) })
     }
 
-    fn change(
-        &self,
-        file: &ValueMatch,
-        before: &FilesWithValue<'_>,
-        after: &FilesWithValue<'_>,
-    ) -> Option<Row> {
+    fn change(&self, file: &ValueMatch, before: &ValueFiles<'_>, after: &ValueFiles<'_>) -> Option<Row> {
         let (name, path, cause) = (self.name, file_name(file), self.cause(file));
         let path = if file.unlinked == 0 { path } else { format!("the unlinked {path}") };
         let row = |is_news, text| {
@@ -367,7 +347,7 @@ fn removal(cause: DiskChange, name: &str, file: &ValueMatch) -> String {
     }
 }
 
-fn apply<'a>(files: &mut FilesWithValue<'a>, file: &'a ValueMatch) {
+fn apply<'a>(files: &mut ValueFiles<'a>, file: &'a ValueMatch) {
     let inode = file.inode.unwrap_or_default();
     if file.readable == 0 {
         files.remove(&inode);
@@ -376,7 +356,7 @@ fn apply<'a>(files: &mut FilesWithValue<'a>, file: &'a ValueMatch) {
     }
 }
 
-fn is_durable(files: &FilesWithValue<'_>) -> bool {
+fn is_durable(files: &ValueFiles<'_>) -> bool {
     files.values().any(|file| file.durable != 0)
 }
 

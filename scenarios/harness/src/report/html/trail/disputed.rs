@@ -34,7 +34,7 @@ const NEAR: u64 = 200_000_000;
 
 /// The part of a run in which the anomaly arose.
 struct AnomalyPeriod<'a> {
-    run: &'a ParsedRun<'a, 'a>,
+    run: &'a ParsedRun<'a>,
     /// The events from the write to the first wrong read.
     events: RangeInclusive<usize>,
     /// The servers that answered these two operations, or that lost a copy.
@@ -50,7 +50,7 @@ struct RowGroup {
 }
 
 pub(in crate::report) fn disputed_trail(
-    run: &ParsedRun<'_, '_>,
+    run: &ParsedRun<'_>,
     logs: &[LogEntry],
     outcome: Option<&RunResult>,
 ) -> Option<Trail> {
@@ -65,9 +65,9 @@ pub(in crate::report) fn disputed_trail(
     steps.extend(copies.changes());
     let period = AnomalyPeriod::of(run, &operations, &steps)?;
     let is_duplicated = disputed.is_some_and(|value| value.reads.iter().any(|read| read.occurrences > 1));
-    let wrong_read = operations.iter().find(|operation| operation.is_first_wrong && is_duplicated);
+    let wrong_read = operations.iter().find(|op| op.is_first_wrong && is_duplicated);
     let duplications = wrong_read
-        .map(|operation| duplications(run, &copies, &servers, operation.row.event, operation.server))
+        .map(|op| duplications(run, &copies, &servers, op.row.event, op.server))
         .unwrap_or_default();
     steps.retain(|step| duplications.iter().all(|row| row.event != step.event));
     let mut repeats: Vec<_> = steps.extract_if(.., |row| row.rank == RowRank::Repetition).collect();
@@ -85,13 +85,12 @@ pub(in crate::report) fn disputed_trail(
         row.remarks.extend(period.last_sender(row, &servers));
     }
     let subject = subject(run, disputed, &removals);
-    let is_central = |operation: &DisputedOp<'_>| {
-        operation.is_write
-            || operation.row.rank == RowRank::Contradiction && (operation.is_reading || disputed.is_none())
+    let is_central = |op: &DisputedOp<'_>| {
+        op.is_write || op.row.rank == RowRank::Contradiction && (op.is_reading || disputed.is_none())
     };
     let (central, others): (Vec<_>, Vec<_>) = operations.into_iter().partition(is_central);
     let [central, others] =
-        [central, others].map(|rows| rows.into_iter().map(|operation| operation.row).collect::<Vec<_>>());
+        [central, others].map(|rows| rows.into_iter().map(|op| op.row).collect::<Vec<_>>());
     let mut rows = choose([
         RowGroup { rows: central, reserved: SHOWN },
         RowGroup { rows: duplications, reserved: 3 },
@@ -124,7 +123,7 @@ fn names_fault(removal: &Row, fault: &Row) -> bool {
 }
 
 /// Decides whether a violated history has to do with the failure, if that is another one.
-fn subject(run: &ParsedRun<'_, '_>, disputed: Option<&DisputedValue>, removals: &[Row]) -> TrailSubject {
+fn subject(run: &ParsedRun<'_>, disputed: Option<&DisputedValue>, removals: &[Row]) -> TrailSubject {
     let is_named = |value: &DisputedValue| {
         value.is_distinctive
             && run.violation.is_some_and(|why| values::find(&why.witness, &value.value).is_some())
@@ -135,7 +134,7 @@ fn subject(run: &ParsedRun<'_, '_>, disputed: Option<&DisputedValue>, removals: 
     if is_related { TrailSubject::Dispute } else { TrailSubject::UnrelatedDispute }
 }
 
-fn title(run: &ParsedRun<'_, '_>, disputed: Option<&DisputedValue>, name: &str) -> String {
+fn title(run: &ParsedRun<'_>, disputed: Option<&DisputedValue>, name: &str) -> String {
     let title = match disputed {
         Some(it) if it.value != name && it.is_distinctive => {
             format!("What happened to {name}, short for {}", it.value)
@@ -160,21 +159,15 @@ fn choose<const N: usize>(groups: [RowGroup; N]) -> Vec<Row> {
 }
 
 /// Returns the events of the rows that a later step may be an effect of.
-fn barriers(run: &ParsedRun<'_, '_>, operations: &[DisputedOp<'_>], duplications: &[Row]) -> BTreeSet<usize> {
+fn barriers(run: &ParsedRun<'_>, operations: &[DisputedOp<'_>], duplications: &[Row]) -> BTreeSet<usize> {
     let changes =
         run.spans.iter().filter(|span| span.what == SpanKind::Fault || span.is_leader).map(|span| span.first);
-    operations
-        .iter()
-        .map(|operation| &operation.row)
-        .chain(duplications)
-        .map(|row| row.event)
-        .chain(changes)
-        .collect()
+    operations.iter().map(|op| &op.row).chain(duplications).map(|row| row.event).chain(changes).collect()
 }
 
 /// Joins the consecutive steps of each server. A joined step appears earlier than it happened, so it must not pass
 /// its cause: one of the `barriers`, or for a message any step of another server.
-fn joined(run: &ParsedRun<'_, '_>, mut steps: Vec<Row>, barriers: &BTreeSet<usize>) -> Vec<Row> {
+fn joined(run: &ParsedRun<'_>, mut steps: Vec<Row>, barriers: &BTreeSet<usize>) -> Vec<Row> {
     steps.order_by_key(|row| row.event);
     let mut rows: Vec<Row> = Vec::new();
     for step in steps {
@@ -210,30 +203,23 @@ fn quoted(entry: &LogEntry) -> String {
 }
 
 impl<'a> AnomalyPeriod<'a> {
-    fn of(
-        run: &'a ParsedRun<'a, 'a>,
-        operations: &[DisputedOp<'_>],
-        steps: &[Row],
-    ) -> Option<AnomalyPeriod<'a>> {
-        let has_wrong_read = operations.iter().any(|operation| operation.is_first_wrong);
-        let central = operations
-            .iter()
-            .filter(|operation| operation.is_write || operation.is_first_wrong || !has_wrong_read);
+    fn of(run: &'a ParsedRun<'a>, operations: &[DisputedOp<'_>], steps: &[Row]) -> Option<Self> {
+        let has_wrong_read = operations.iter().any(|op| op.is_first_wrong);
+        let central = operations.iter().filter(|op| op.is_write || op.is_first_wrong || !has_wrong_read);
         let removals = steps.iter().filter(|row| row.rank == RowRank::Removal);
         // What makes a single operation wrong may go back to the first fault.
-        let start = central.clone().map(|operation| operation.span.first).min();
+        let start = central.clone().map(|op| op.span.first).min();
         let start = if central.clone().count() > 1 { start } else { None };
         let first_fault = run.spans.iter().find(|span| span.what == SpanKind::Fault).map(|span| span.first);
         Some(AnomalyPeriod {
             run,
-            events: start.or(first_fault).unwrap_or(0)
-                ..=central.clone().map(|operation| operation.row.event).max()?,
+            events: start.or(first_fault).unwrap_or(0)..=central.clone().map(|op| op.row.event).max()?,
             suspects: central
                 .clone()
-                .filter_map(|operation| operation.server)
+                .filter_map(|op| op.server)
                 .chain(removals.clone().map(|row| row.node))
                 .collect(),
-            moments: central.map(|operation| operation.row.at).chain(removals.map(|row| row.at)).collect(),
+            moments: central.map(|op| op.row.at).chain(removals.map(|row| row.at)).collect(),
         })
     }
 
@@ -258,16 +244,9 @@ impl<'a> AnomalyPeriod<'a> {
             _ => span.outage.is_some(),
         };
         // The state of a server at the write may stem from its last outage before it.
-        let last_outages: Vec<_> = self
-            .suspects
-            .iter()
-            .filter_map(|node| {
-                earlier
-                    .clone()
-                    .rfind(|span| span.node == *node && is_over(span) && is_outage(span))
-                    .map(|span| span.first)
-            })
-            .collect();
+        let ended = earlier.clone().filter(|span| is_over(span) && is_outage(span));
+        let last_outage = |node: &usize| Some(ended.clone().rfind(|span| span.node == *node)?.first);
+        let last_outages: Vec<_> = self.suspects.iter().filter_map(last_outage).collect();
         let mut faults: Vec<_> = earlier
             .filter(|span| run.is_reduced || !is_over(span) || last_outages.contains(&span.first))
             .collect();
@@ -285,15 +264,10 @@ impl<'a> AnomalyPeriod<'a> {
     /// Names the server whose message came right before a row, since it may have given the order.
     fn last_sender(&self, row: &Row, servers: &BTreeSet<usize>) -> Option<String> {
         let ParsedRun { trace, messages, .. } = self.run;
-        let of_peers = messages.all.iter().filter(|message| {
-            message.to == row.node
-                && message.from != message.to
-                && servers.contains(&message.from)
-                && has_content(message)
+        let of_peers = messages.all.iter().filter(|msg| {
+            msg.to == row.node && msg.from != msg.to && servers.contains(&msg.from) && has_content(msg)
         });
-        let last = of_peers
-            .filter(|message| message.arrived < Some(row.event))
-            .max_by_key(|message| message.arrived)?;
+        let last = of_peers.filter(|msg| msg.arrived < Some(row.event)).max_by_key(|msg| msg.arrived)?;
         let arrived = last.arrived.filter(|event| self.at(*event).abs_diff(row.at) <= TOGETHER)?;
         let mut since = trace.events[arrived..].iter().take_while(|event| event.at <= row.at);
         let was_stopped = since.any(|event| event.kind == EventKind::Node && event.node == row.node);

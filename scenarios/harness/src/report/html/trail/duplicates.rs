@@ -11,7 +11,7 @@ use crate::report::html::{EventKind, ParsedRun, SegmentRole};
 
 /// Returns the steps before the event `read`, beginning with those of the server that answered it.
 pub(super) fn duplications(
-    run: &ParsedRun<'_, '_>,
+    run: &ParsedRun<'_>,
     copies: &ValueCopies<'_>,
     servers: &BTreeSet<usize>,
     read: usize,
@@ -35,16 +35,13 @@ struct SecondArrivals {
 }
 
 fn second_arrivals(
-    run: &ParsedRun<'_, '_>,
+    run: &ParsedRun<'_>,
     copies: &ValueCopies<'_>,
     servers: &BTreeSet<usize>,
 ) -> SecondArrivals {
-    let mut arrivals: Vec<_> = copies
-        .messages
-        .iter()
-        .filter(|message| servers.contains(&message.to) && message.from != message.to)
-        .collect();
-    arrivals.order_by_key(|message| message.arrived);
+    let mut arrivals: Vec<_> =
+        copies.messages.iter().filter(|msg| servers.contains(&msg.to) && msg.from != msg.to).collect();
+    arrivals.order_by_key(|msg| msg.arrived);
     let (mut requests, mut transfers) = (Vec::new(), Vec::new());
     let mut segments = BTreeSet::new();
     let mut counts = BTreeMap::<Option<usize>, usize>::new();
@@ -75,7 +72,7 @@ fn second_arrivals(
     SecondArrivals { requests, transfers }
 }
 
-fn second_writes(run: &ParsedRun<'_, '_>, copies: &ValueCopies<'_>) -> Vec<Row> {
+fn second_writes(run: &ParsedRun<'_>, copies: &ValueCopies<'_>) -> Vec<Row> {
     let mut nodes = BTreeSet::new();
     let usual = copies.files.first().map_or(1, |first| first.copies);
     let files = copies.files.iter().filter(|found| found.copies > usual && nodes.insert(found.node));
@@ -84,7 +81,7 @@ fn second_writes(run: &ParsedRun<'_, '_>, copies: &ValueCopies<'_>) -> Vec<Row> 
 }
 
 /// Returns the last restart of each server that may have loaded the value twice, as from a snapshot and a log.
-fn restarts_with_two_files(run: &ParsedRun<'_, '_>, copies: &ValueCopies<'_>) -> impl Iterator<Item = Row> {
+fn restarts_with_two_files(run: &ParsedRun<'_>, copies: &ValueCopies<'_>) -> impl Iterator<Item = Row> {
     let mut rows = BTreeMap::new();
     for (event, it) in run.trace.of_kind(EventKind::Node).filter(|(event, _)| *event < run.past.end) {
         if run.trace.detail(event).what == "restart"

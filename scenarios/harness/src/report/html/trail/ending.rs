@@ -30,7 +30,7 @@ const TOGETHER: u64 = 50_000_000;
 const MAX_JOINED: usize = 240;
 
 pub(in crate::report) fn ending_trail(
-    run: &ParsedRun<'_, '_>,
+    run: &ParsedRun<'_>,
     logs: &[LogEntry],
     outcome: &RunResult,
 ) -> Option<Trail> {
@@ -76,14 +76,10 @@ pub(in crate::report) fn ending_trail(
 }
 
 /// Returns the latest faults. Those of clients and of clocks come only if there is room.
-fn faults(run: &ParsedRun<'_, '_>, servers: &BTreeSet<usize>) -> Vec<Row> {
+fn faults(run: &ParsedRun<'_>, servers: &BTreeSet<usize>) -> Vec<Row> {
     let kind = |span: &Span| run.trace.events[span.first].kind;
-    let mut faults: Vec<_> = run
-        .spans
-        .iter()
-        .rev()
-        .filter(|span| span.what == SpanKind::Fault && span.first <= run.past.end)
-        .collect();
+    let earlier = run.spans.iter().rev().filter(|span| span.first <= run.past.end);
+    let mut faults: Vec<_> = earlier.filter(|span| span.what == SpanKind::Fault).collect();
     faults.order_by_key(|span| {
         (!servers.contains(&span.node), kind(span) == EventKind::Clock, kind(span) == EventKind::Disk)
     });
@@ -94,9 +90,9 @@ fn faults(run: &ParsedRun<'_, '_>, servers: &BTreeSet<usize>) -> Vec<Row> {
     rows.filter(|row| seen.insert(row.text.clone())).take(FAULTS).collect()
 }
 
-fn small_faults(run: &ParsedRun<'_, '_>) -> impl Iterator<Item = Row> {
+fn small_faults(run: &ParsedRun<'_>) -> impl Iterator<Item = Row> {
     let trace = run.trace;
-    let losses = run.messages.all.iter().filter(|message| message.is_accident()).map(|lost| {
+    let losses = run.messages.all.iter().filter(|msg| msg.is_accident()).map(|lost| {
         Row::new(
             run,
             lost.sent,
@@ -115,7 +111,7 @@ fn small_faults(run: &ParsedRun<'_, '_>) -> impl Iterator<Item = Row> {
 }
 
 /// Describes the stack of the failing thread, the innermost function first.
-fn stack(run: &ParsedRun<'_, '_>) -> Option<String> {
+fn stack(run: &ParsedRun<'_>) -> Option<String> {
     let ParsedRun { trace, past, .. } = run;
     let is_recent = |event: &usize| trace.events[*event].at + TOGETHER >= trace.events[past.end].at;
     let own = |kind| {

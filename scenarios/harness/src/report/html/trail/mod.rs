@@ -72,11 +72,7 @@ pub(super) struct Trail {
 
 /// Returns a trail for each value in the failure messages that can be traced through the run, the
 /// most promising one first.
-pub(super) fn trails(
-    run: &ParsedRun<'_, '_>,
-    logs: &[LogEntry],
-    identities: &[FailureSignature],
-) -> Vec<Trail> {
+pub(super) fn trails(run: &ParsedRun<'_>, logs: &[LogEntry], identities: &[FailureSignature]) -> Vec<Trail> {
     let candidates = candidates(run, logs, identities);
     let is_of_client = is_failure_of_client(run, identities);
     if candidates.is_empty() && !is_of_client {
@@ -94,11 +90,12 @@ pub(super) fn trails(
 
 /// Returns whether the failure was reported by a client: a test runner, or a program that has not
 /// answered any request from another node.
-pub(super) fn is_failure_of_client(run: &ParsedRun<'_, '_>, identities: &[FailureSignature]) -> bool {
+pub(super) fn is_failure_of_client(run: &ParsedRun<'_>, identities: &[FailureSignature]) -> bool {
     let serves = || {
-        run.messages.all.iter().any(|message| {
-            message.from == run.past.node && message.is_answer && message.role == SegmentRole::Data
-        })
+        run.messages
+            .all
+            .iter()
+            .any(|msg| msg.from == run.past.node && msg.is_answer && msg.role == SegmentRole::Data)
     };
     match identities.first() {
         Some(FailureSignature::Test { .. }) => true,
@@ -110,7 +107,7 @@ pub(super) fn is_failure_of_client(run: &ParsedRun<'_, '_>, identities: &[Failur
 /// Returns the values named in the run's failure messages. Takes one from each failure in turn, so
 /// that a single failure cannot use up the limit.
 fn candidates<'a>(
-    run: &ParsedRun<'_, 'a>,
+    run: &ParsedRun<'a>,
     logs: &'a [LogEntry],
     identities: &'a [FailureSignature],
 ) -> Vec<&'a str> {
@@ -155,7 +152,7 @@ fn candidates<'a>(
 
 /// Builds the trail of `value`. Returns `None` if it is mentioned too often, or nowhere except in
 /// the failing program's own log.
-fn follow(run: &ParsedRun<'_, '_>, actions: &[NodeOutput], value: &str) -> Option<Trail> {
+fn follow(run: &ParsedRun<'_>, actions: &[NodeOutput], value: &str) -> Option<Trail> {
     let failed = run.past.node;
     let mut mentions: Vec<_> =
         actions.iter().filter(|action| values::find(&action.text, value).is_some()).collect();

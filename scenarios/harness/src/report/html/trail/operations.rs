@@ -27,30 +27,25 @@ pub(super) struct DisputedOp<'a> {
 }
 
 /// Returns the nodes that are not only clients.
-pub(super) fn servers(run: &ParsedRun<'_, '_>) -> BTreeSet<usize> {
+pub(super) fn servers(run: &ParsedRun<'_>) -> BTreeSet<usize> {
     let mut servers: BTreeSet<_> = (1..run.trace.nodes.len()).collect();
     for (_, event) in run.trace.of_kind(EventKind::Client) {
         _ = servers.remove(&event.node);
     }
-    servers.extend(
-        run.messages
-            .all
-            .iter()
-            .filter(|message| message.is_answer && message.role == SegmentRole::Data)
-            .map(|message| message.from),
-    );
+    let answers = run.messages.all.iter().filter(|msg| msg.is_answer && msg.role == SegmentRole::Data);
+    servers.extend(answers.map(|msg| msg.from));
     servers
 }
 
 /// Returns the write and the reads of the disputed value, which is called `name`, and the operations that the check names.
 pub(super) fn operations<'a>(
-    run: &'a ParsedRun<'_, '_>,
+    run: &'a ParsedRun<'_>,
     explained: &LocatedDispute,
     copies: &ValueCopies<'_>,
     name: &str,
 ) -> Vec<DisputedOp<'a>> {
     let disputed = explained.dispute.disputed.as_ref();
-    let span_of = |operation: usize| explained.spans.get(&operation).copied();
+    let span_of = |op: usize| explained.spans.get(&op).copied();
     let write = disputed.and_then(|value| span_of(value.write?));
     let readings = disputed.map_or(&[][..], |value| &value.reads);
     let mut chosen: BTreeSet<_> = explained.contradiction.iter().rev().take(MAX_NAMED).copied().collect();
@@ -70,7 +65,7 @@ pub(super) fn operations<'a>(
             None => cut(&span.text, 110),
         };
         let reply = reply(run, span, servers.contains(&span.node));
-        let server = reply.map(|message| message.from).or_else(|| noted_server(run, span));
+        let server = reply.map(|msg| msg.from).or_else(|| noted_server(run, span));
         let end = span.known_end().unwrap_or(span.first);
         let rank = if is_first_wrong || explained.contradiction.contains(&index) {
             RowRank::Contradiction
@@ -110,14 +105,14 @@ fn describe(reading: &ReadEvidence, key: Option<&str>, name: &str) -> String {
 }
 
 /// Returns the server that has answered an operation, if that is certain.
-pub(in crate::report) fn answering_server(run: &ParsedRun<'_, '_>, span: &Span) -> Option<usize> {
+pub(in crate::report) fn answering_server(run: &ParsedRun<'_>, span: &Span) -> Option<usize> {
     reply(run, span, servers(run).contains(&span.node))
-        .map(|message| message.from)
+        .map(|msg| msg.from)
         .or_else(|| noted_server(run, span))
 }
 
 /// Returns the server that the client itself has noted. An embedded library answers without a message.
-fn noted_server(ParsedRun { trace, .. }: &ParsedRun<'_, '_>, span: &Span) -> Option<usize> {
+fn noted_server(ParsedRun { trace, .. }: &ParsedRun<'_>, span: &Span) -> Option<usize> {
     if span.answer != SpanEnd::Returned {
         return None;
     }
@@ -129,14 +124,12 @@ fn noted_server(ParsedRun { trace, .. }: &ParsedRun<'_, '_>, span: &Span) -> Opt
 }
 
 /// Returns the message that completed an operation, unless other traffic of the client's node makes that uncertain.
-fn reply<'a>(run: &'a ParsedRun<'_, '_>, span: &Span, is_on_server: bool) -> Option<&'a TracedMessage> {
+fn reply<'a>(run: &'a ParsedRun<'_>, span: &Span, is_on_server: bool) -> Option<&'a TracedMessage> {
     let during = span.first..span.known_end()?;
-    let arrivals = run.messages.all.iter().filter(|message| {
-        message.to == span.node
-            && has_content(message)
-            && message.arrived.is_some_and(|at| during.contains(&at))
+    let arrivals = run.messages.all.iter().filter(|msg| {
+        msg.to == span.node && has_content(msg) && msg.arrived.is_some_and(|at| during.contains(&at))
     });
-    let last = arrivals.clone().max_by_key(|message| message.arrived)?;
+    let last = arrivals.clone().max_by_key(|msg| msg.arrived)?;
     let overlaps = |other: &&Span| {
         other.what == SpanKind::Operation
             && other.node == span.node
@@ -147,15 +140,15 @@ fn reply<'a>(run: &'a ParsedRun<'_, '_>, span: &Span, is_on_server: bool) -> Opt
     let is_certain = if is_on_server {
         last.from == span.node
     } else {
-        is_alone || arrivals.clone().all(|message| message.from == last.from)
+        is_alone || arrivals.clone().all(|msg| msg.from == last.from)
     };
     is_certain.then(|| original(run, last))
 }
 
 /// Returns the first transmission of a segment, at which the server had already decided.
-fn original<'a>(run: &'a ParsedRun<'_, '_>, message: &'a TracedMessage) -> &'a TracedMessage {
-    let segment = |message: &TracedMessage| {
-        let detail = run.trace.detail(message.sent);
+fn original<'a>(run: &'a ParsedRun<'_>, message: &'a TracedMessage) -> &'a TracedMessage {
+    let segment = |msg: &TracedMessage| {
+        let detail = run.trace.detail(msg.sent);
         (detail.to_port, detail.seq)
     };
     let is_same = |other: &&TracedMessage| {
@@ -173,25 +166,20 @@ fn original<'a>(run: &'a ParsedRun<'_, '_>, message: &'a TracedMessage) -> &'a T
 
 /// Says which servers the sender of a reply heard from after the request had arrived.
 fn consulted(
-    run: &ParsedRun<'_, '_>,
+    run: &ParsedRun<'_>,
     span: &Span,
     reply: &TracedMessage,
     servers: &BTreeSet<usize>,
 ) -> Option<String> {
-    let arrivals = run.messages.all.iter().filter(|message| {
-        message.to == reply.from
-            && has_content(message)
-            && message.arrived.is_some_and(|at| (span.first..reply.sent).contains(&at))
+    let arrivals = run.messages.all.iter().filter(|msg| {
+        msg.to == reply.from
+            && has_content(msg)
+            && msg.arrived.is_some_and(|at| (span.first..reply.sent).contains(&at))
     });
-    let request = arrivals
-        .clone()
-        .filter(|message| message.from == span.node)
-        .filter_map(|message| message.arrived)
-        .min()?;
-    let peers = arrivals.filter(|message| {
-        message.from != message.to && servers.contains(&message.from) && message.arrived > Some(request)
-    });
-    let peers: Vec<_> = peers.map(|message| run.trace.called(message.from)).collect();
+    let request = arrivals.clone().filter(|msg| msg.from == span.node).filter_map(|msg| msg.arrived).min()?;
+    let peers = arrivals
+        .filter(|msg| msg.from != msg.to && servers.contains(&msg.from) && msg.arrived > Some(request));
+    let peers: Vec<_> = peers.map(|msg| run.trace.called(msg.from)).collect();
     let peers = if peers.is_empty() { "no other server".to_owned() } else { list(&peers) };
     (servers.len() > 1).then(|| format!("since the request it had heard from {peers}"))
 }
@@ -200,7 +188,7 @@ pub(super) fn has_content(message: &TracedMessage) -> bool {
     matches!(message.role, SegmentRole::Call | SegmentRole::Data | SegmentRole::Resent)
 }
 
-fn outcome(run: &ParsedRun<'_, '_>, span: &Span, is_write: bool) -> String {
+fn outcome(run: &ParsedRun<'_>, span: &Span, is_write: bool) -> String {
     let mut text = match span.answer {
         SpanEnd::Unknown => return "called now; its outcome is unknown".to_owned(),
         SpanEnd::Failed => "reported as failed",
@@ -215,7 +203,7 @@ fn outcome(run: &ParsedRun<'_, '_>, span: &Span, is_write: bool) -> String {
 }
 
 /// Says how a server relates to the latest known leader at an event.
-fn role(run: &ParsedRun<'_, '_>, server: usize, event: usize) -> &'static str {
+fn role(run: &ParsedRun<'_>, server: usize, event: usize) -> &'static str {
     // Numbered servers whose names differ otherwise, such as `a1` and `b1`, belong to groups with their own leaders.
     let group = |node| {
         let name = run.trace.called(node).to_string();

@@ -71,7 +71,7 @@ pub(super) enum RowRank {
 
 /// Builds the rows of a trail in chronological order. `mentions` must be in that order too.
 pub(super) fn rows(
-    run: &ParsedRun<'_, '_>,
+    run: &ParsedRun<'_>,
     actions: &[NodeOutput],
     mentions: &[&NodeOutput],
     suspects: &[SuspectedFault<'_>],
@@ -147,13 +147,7 @@ pub(super) fn rows(
 }
 
 impl Row {
-    pub(super) fn new(
-        run: &ParsedRun<'_, '_>,
-        event: usize,
-        node: usize,
-        rank: RowRank,
-        text: String,
-    ) -> Row {
+    pub(super) fn new(run: &ParsedRun<'_>, event: usize, node: usize, rank: RowRank, text: String) -> Row {
         let at = run.trace.events[event].at;
         Row {
             at,
@@ -168,7 +162,7 @@ impl Row {
         }
     }
 
-    fn of(run: &ParsedRun<'_, '_>, action: &NodeOutput, value: Option<&str>) -> Row {
+    fn of(run: &ParsedRun<'_>, action: &NodeOutput, value: Option<&str>) -> Row {
         let at = run.trace.events[action.event].at;
         let fate = action.transfer.and_then(|transfer| match transfer.arrived {
             None => Some("never arrived".to_owned()),

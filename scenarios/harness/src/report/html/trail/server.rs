@@ -35,7 +35,7 @@ const WORK: u64 = 30_000_000;
 const FOLDER: &str = " /story/";
 
 pub(super) struct ServerRows<'a> {
-    run: &'a ParsedRun<'a, 'a>,
+    run: &'a ParsedRun<'a>,
     pub(super) node: usize,
     files: FileActivity,
     logs: Vec<&'a LogEntry>,
@@ -53,15 +53,15 @@ pub(super) struct ServerStop {
 
 impl<'a> ServerRows<'a> {
     pub(super) fn new(
-        run: &'a ParsedRun<'a, 'a>,
+        run: &'a ParsedRun<'a>,
         logs: &'a [LogEntry],
         node: usize,
         servers: &BTreeSet<usize>,
     ) -> ServerRows<'a> {
-        let is_with_peer = |message: &&TracedMessage| {
-            matches!(message.role, SegmentRole::Data | SegmentRole::Resent)
-                && (message.from == node) != (message.to == node)
-                && servers.is_superset(&[message.from, message.to].into())
+        let is_with_peer = |msg: &&TracedMessage| {
+            matches!(msg.role, SegmentRole::Data | SegmentRole::Resent)
+                && (msg.from == node) != (msg.to == node)
+                && servers.is_superset(&[msg.from, msg.to].into())
         };
         ServerRows {
             run,
@@ -91,7 +91,7 @@ impl<'a> ServerRows<'a> {
         for read in reads {
             let changes =
                 self.files.history(&read.path, read.event).into_iter().chain(self.files.last_discard(read));
-            rows.extend(changes.chain([read]).filter_map(|operation| self.disk_row(operation)));
+            rows.extend(changes.chain([read]).filter_map(|op| self.disk_row(op)));
         }
         rows.extend(self.last_exchange(&life));
         rows.extend(self.last_arrival(&life));
@@ -194,12 +194,7 @@ impl<'a> ServerRows<'a> {
             for (path, loss) in lines.filter(|(path, _)| self.files.is_read_after(path, event)).take(LOSSES) {
                 let text = format!("power loss: {path} {}", cut(&without_hex(loss), 160));
                 rows.push(self.row(event, RowRank::Removal, text.replace(FOLDER, " ")));
-                rows.extend(
-                    self.files
-                        .history(path, event)
-                        .into_iter()
-                        .filter_map(|operation| self.disk_row(operation)),
-                );
+                rows.extend(self.files.history(path, event).into_iter().filter_map(|op| self.disk_row(op)));
             }
         }
         rows
@@ -207,25 +202,27 @@ impl<'a> ServerRows<'a> {
 
     /// Returns the last piece of work on the disk, the latest operation first.
     fn last_changes(&self, events: &Range<usize>) -> Vec<Row> {
-        let changes =
-            self.files.0.iter().rev().filter(|operation| {
-                events.contains(&operation.event) && operation.effect != FileEffect::Reads
-            });
-        let mut rows: Vec<_> =
-            changes.filter_map(|operation| self.disk_row(operation)).take(OPERATIONS).collect();
+        let changes = self
+            .files
+            .0
+            .iter()
+            .rev()
+            .filter(|op| events.contains(&op.event) && op.effect != FileEffect::Reads);
+        let mut rows: Vec<_> = changes.filter_map(|op| self.disk_row(op)).take(OPERATIONS).collect();
         let end = rows.first().map_or(0, |last| last.at);
         // On a slow disk the work takes longer, but the server is silent meanwhile.
-        let sent = self.messages.iter().rfind(|message| {
-            message.from == self.node && message.role == SegmentRole::Data && message.sent < events.end
-        });
-        rows.retain(|row| row.at + WORK >= end || sent.is_some_and(|message| message.sent < row.event));
+        let sent = self
+            .messages
+            .iter()
+            .rfind(|msg| msg.from == self.node && msg.role == SegmentRole::Data && msg.sent < events.end);
+        rows.retain(|row| row.at + WORK >= end || sent.is_some_and(|msg| msg.sent < row.event));
         rows
     }
 
     /// Returns the last message to another server, and the one that it probably answers.
     fn last_exchange(&self, events: &Range<usize>) -> Vec<Row> {
-        let is_sent = |message: &&&TracedMessage| {
-            message.from == self.node && message.role == SegmentRole::Data && events.contains(&message.sent)
+        let is_sent = |msg: &&&TracedMessage| {
+            msg.from == self.node && msg.role == SegmentRole::Data && events.contains(&msg.sent)
         };
         let Some(last) = self.messages.iter().rfind(is_sent) else { return Vec::new() };
         let text = format!("sends {} to {}", self.content(last), self.run.trace.called(last.to));
@@ -235,10 +232,11 @@ impl<'a> ServerRows<'a> {
 
     /// Returns the message that arrived right before the end of these events.
     fn last_arrival(&self, events: &Range<usize>) -> Option<Row> {
-        let arrivals = self.messages.iter().filter(|message| {
-            message.to == self.node && message.arrived.is_some_and(|at| events.contains(&at))
-        });
-        let last = arrivals.max_by_key(|message| message.arrived)?;
+        let arrivals = self
+            .messages
+            .iter()
+            .filter(|msg| msg.to == self.node && msg.arrived.is_some_and(|at| events.contains(&at)));
+        let last = arrivals.max_by_key(|msg| msg.arrived)?;
         let text = format!("receives {} from {}", self.content(last), self.run.trace.called(last.from));
         Some(self.row(last.arrived?, RowRank::Step, text)).filter(|row| row.at + WORK >= self.at(events.end))
     }

@@ -43,7 +43,7 @@ struct BlockedMessage {
     outage: OutageKind,
 }
 
-fn blocked_messages(run: &ParsedRun<'_, '_>) -> Vec<BlockedMessage> {
+fn blocked_messages(run: &ParsedRun<'_>) -> Vec<BlockedMessage> {
     let blocked = |message: &TracedMessage| {
         let ends = [message.from, message.to];
         match &message.lost {
@@ -60,13 +60,13 @@ fn blocked_messages(run: &ParsedRun<'_, '_>) -> Vec<BlockedMessage> {
     run.messages.all.iter().filter_map(blocked).collect()
 }
 
-fn faults<'a>(run: &ParsedRun<'_, 'a>) -> impl Iterator<Item = &'a Span> {
+fn faults<'a>(run: &ParsedRun<'a>) -> impl Iterator<Item = &'a Span> {
     let end = run.past.end;
     run.spans.iter().filter(move |span| span.what == SpanKind::Fault && span.first <= end)
 }
 
 /// Returns the last faults before the failure, preferring those that took a node down.
-pub(super) fn latest<'a>(run: &ParsedRun<'_, 'a>) -> Vec<SuspectedFault<'a>> {
+pub(super) fn latest<'a>(run: &ParsedRun<'a>) -> Vec<SuspectedFault<'a>> {
     let score = |fault: &Span| if fault.outage == Some(OutageKind::Down) { ENDS_WORK } else { BLOCKS_WORK };
     best(faults(run).map(|fault| SuspectedFault { fault, node: fault.node, score: score(fault) }).collect())
 }
@@ -74,7 +74,7 @@ pub(super) fn latest<'a>(run: &ParsedRun<'_, 'a>) -> Vec<SuspectedFault<'a>> {
 /// Returns the faults that most likely disrupted the processing of `value`, judging by how soon
 /// they followed a mention of it.
 pub(super) fn of_value<'a>(
-    run: &ParsedRun<'_, 'a>,
+    run: &ParsedRun<'a>,
     actions: &[NodeOutput],
     mentions: &[&NodeOutput],
     value: &str,
@@ -97,10 +97,8 @@ pub(super) fn of_value<'a>(
         };
         let mut suspect =
             SuspectedFault { fault, node: fault.node, score: weight * closeness(fault.node, fault.first) };
-        let is_its = |message: &&BlockedMessage| {
-            fault.outage == Some(message.outage)
-                && message.ends.contains(&fault.node)
-                && during.contains(&message.event)
+        let is_its = |msg: &&BlockedMessage| {
+            fault.outage == Some(msg.outage) && msg.ends.contains(&fault.node) && during.contains(&msg.event)
         };
         for &BlockedMessage { ends, event, .. } in blocked.iter().filter(is_its) {
             for node in ends {
@@ -139,7 +137,7 @@ fn best(mut suspects: Vec<SuspectedFault<'_>>) -> Vec<SuspectedFault<'_>> {
 }
 
 fn work(
-    run: &ParsedRun<'_, '_>,
+    run: &ParsedRun<'_>,
     actions: &[NodeOutput],
     mentions: &[&NodeOutput],
     value: &str,

@@ -68,7 +68,6 @@ impl RunEvidence {
     }
 }
 
-/// A process that is stuck.
 struct StuckProcess {
     role: String,
     error: Option<String>,

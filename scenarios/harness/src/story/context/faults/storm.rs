@@ -96,11 +96,7 @@ impl FaultControl {
     }
 
     fn topology(&self, servers: &[NodeId], clients: &[NodeId]) -> Topology {
-        Topology {
-            servers: servers.into(),
-            clients: clients.into(),
-            ..self.with(|state| state.topology.clone())
-        }
+        Topology { servers: servers.into(), clients: clients.into(), ..self.storm.borrow().topology.clone() }
     }
 
     fn injector(&self, topology: Topology) -> Injector {
