@@ -75,14 +75,11 @@ impl ReplyTally {
 
     /// Adds to the evidence which kinds of operations were answered, however the run ends.
     pub(super) fn record_kinds_at_end(answers: Rc<RefCell<Self>>, stage: &crate::Stage) {
-        let ended = stage.clone();
+        let evidence = stage.context().evidence.clone();
         stage.context().evidence.add_final_check(move || {
             let answers = answers.borrow();
             let rare = answers.rare.iter().map(|name| ((*name).to_owned(), false));
-            ended
-                .context()
-                .evidence
-                .record(|facts| facts.operations.extend(rare.chain(answers.was_answered.clone())));
+            evidence.record(|facts| facts.operations.extend(rare.chain(answers.was_answered.clone())));
             Vec::new()
         });
     }

@@ -27,9 +27,7 @@ impl Phases {
     /// Waits until the replicas of each group agree. Returns whether they do.
     pub(super) async fn converge(&self, participants: &Participants) -> bool {
         let mut failures = Vec::new();
-        let described =
-            Vec::from_iter(participants.servers.iter().filter(|it| it.describes_state()).cloned());
-        for group in Participants::groups(&described) {
+        for group in participants.groups_with_state() {
             failures.extend(self.compare(&group).await);
         }
         let agree = failures.is_empty();

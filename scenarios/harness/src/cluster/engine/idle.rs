@@ -25,15 +25,16 @@ impl Phases {
                 self.world.all_nodes().any(|it| it != node && self.world.sent(it, node).messages > 0);
             let mut peers = participants.servers.iter().filter(|other| other.group() == server.group());
             let has_peer = peers.any(|peer| self.has_talked(peer.id()));
-            let is_relevant = has_peer || self.has_port(node) && self.answers.is_some();
+            let has_port = self.stage.context().clients.has_listened(node);
+            let is_relevant = has_peer || has_port && self.answers.is_some();
             // A spare or a standby either has no open port, or gets what is sent to it.
-            if is_relevant && was_sought && self.has_port(node) {
+            if is_relevant && was_sought && has_port {
                 self.evidence.add_gap(gap);
             } else if is_relevant {
                 self.record(vec![
                     self.meter.with(|availability| availability.partial_outage(gap, false, None)),
                 ]);
-            } else if self.has_port(node) {
+            } else if has_port {
                 self.evidence.note(gap.warning());
             }
         }
@@ -42,10 +43,6 @@ impl Phases {
     fn has_talked(&self, node: NodeId) -> bool {
         let world = self.world;
         self.received(node) > 0 || world.all_nodes().any(|it| it != node && world.data_messages(node, it) > 0)
-    }
-
-    fn has_port(&self, node: NodeId) -> bool {
-        self.world.has_ever_listened(node) || self.world.is_listening(node)
     }
 }
 

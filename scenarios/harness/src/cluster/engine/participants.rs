@@ -28,6 +28,13 @@ impl Participants {
         self.servers.iter().map(|server| server.id())
     }
 
+    /// Returns the groups of the servers that can describe their state.
+    pub(super) fn groups_with_state(&self) -> Vec<Vec<Rc<dyn Server>>> {
+        let mut servers = self.servers.clone();
+        servers.retain(|server| server.describes_state());
+        Self::groups(&servers).collect()
+    }
+
     /// Splits the servers into their groups.
     pub(super) fn groups(servers: &[Rc<dyn Server>]) -> impl Iterator<Item = Vec<Rc<dyn Server>>> {
         servers.iter().filter_map(|first| {

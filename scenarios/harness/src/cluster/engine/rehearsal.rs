@@ -49,9 +49,7 @@ impl Phases {
             Some(driver) => self.rehearse_operations(driver, front_end).await,
             None => self.evidence.examination(|it| it.baseline = Some(Baseline::default())),
         }
-        let described =
-            Vec::from_iter(participants.servers.iter().filter(|it| it.describes_state()).cloned());
-        for group in Participants::groups(&described) {
+        for group in participants.groups_with_state() {
             self.rehearse_state(group, participants.driver.as_deref()).await;
         }
         if !front_end.targets_of(Kind::Commands).is_empty() {

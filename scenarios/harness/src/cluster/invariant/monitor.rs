@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
 use std::time::Duration;
 
 use regex_lite::Regex;
@@ -11,6 +12,7 @@ use stormglass_sim::NodeId;
 use super::{CompiledInvariant, Invariant, InvariantRule, NODE, START};
 use crate::Stage;
 use crate::outcome::{Failure, FailureSignature, MissingEvidence, Verdict, Violation};
+use crate::story::context::RunEvidence;
 use crate::support::{printable, span};
 
 /// A log line that has matched the invariant's pattern.
@@ -35,6 +37,7 @@ struct ConflictingLines {
 /// The state of one invariant in a run.
 pub struct InvariantMonitor {
     stage: Stage,
+    evidence: Rc<RunEvidence>,
     name: String,
     pattern: Regex,
     invariant: Invariant,
@@ -50,6 +53,7 @@ impl InvariantMonitor {
     pub fn new(stage: &Stage, CompiledInvariant { name, pattern, invariant }: CompiledInvariant) -> Self {
         let monitor = Self {
             stage: stage.clone(),
+            evidence: stage.context().evidence.clone(),
             name,
             pattern,
             invariant,
@@ -58,7 +62,7 @@ impl InvariantMonitor {
             has_read: Cell::default(),
         };
         if monitor.invariant.is_rare && monitor.needs_match() {
-            stage.context().evidence.count_event(&monitor.event(), 0);
+            monitor.evidence.count_event(&monitor.event(), 0);
         }
         monitor
     }
@@ -99,11 +103,7 @@ impl InvariantMonitor {
         };
         if matches!(rule, InvariantRule::NeverDecreases(_)) && compare(&line.value, "0").is_none() {
             let witness = format!("{:?} is not a number{}", line.value, self.quote(&line));
-            return self
-                .stage
-                .context()
-                .evidence
-                .end(Verdict::Undecided, Violation::new("claim", name, witness));
+            return self.evidence.end(Verdict::Undecided, Violation::new("claim", name, witness));
         }
         let mut all = self.lines.borrow_mut();
         if all.is_empty() && self.invariant.is_rare {
@@ -120,10 +120,7 @@ impl InvariantMonitor {
         let name = &self.name;
         let violation = Violation::new("claim", name, format!("{name}: {conflict}{}", self.quote(line)));
         let identity = FailureSignature::Assertion { message: name.clone() };
-        self.stage
-            .context()
-            .evidence
-            .report(vec![Failure::new(Verdict::Safety, violation).identified_as(identity)]);
+        self.evidence.report(vec![Failure::new(Verdict::Safety, violation).identified_as(identity)]);
     }
 
     /// Returns whether a line counts for other nodes and for later starts of its own.
@@ -207,13 +204,13 @@ impl InvariantMonitor {
         self.check_unsent();
         let name = self.name.clone();
         if !self.needs_match() && !self.has_read.get() && !self.invariant.is_rare {
-            self.stage.context().evidence.add_gap(MissingEvidence::NoOutput { name });
+            self.evidence.add_gap(MissingEvidence::NoOutput { name });
         } else if !self.needs_match() || !self.lines.borrow().is_empty() {
-            self.stage.context().evidence.check_ran(&name);
+            self.evidence.check_ran(&name);
         } else if self.invariant.is_rare || self.stage.context().is_rehearsal() {
-            self.stage.context().evidence.note(format!("no line matched the invariant {name:?}"));
+            self.evidence.note(format!("no line matched the invariant {name:?}"));
         } else {
-            self.stage.context().evidence.add_gap(MissingEvidence::InvariantUnmatched { name });
+            self.evidence.add_gap(MissingEvidence::InvariantUnmatched { name });
         }
     }
 }

@@ -91,7 +91,7 @@ impl Injector {
             EventPattern::Text(text) if self.end.is_none() => {
                 track.printer = event.map(|it| it.node);
                 if event.is_none() {
-                    self.shared.borrow_mut().record.missed.extend([SkipReason::Line(text)]);
+                    self.shared.borrow_mut().record.missed.push(SkipReason::Line(text));
                 }
                 None
             }

@@ -115,8 +115,8 @@ impl EventPlanner {
         steps.push(PlanStep::Begin(fault.with_drawn_cut(rng, 40)));
         if kind.restarts() && peers.len() > 2 && self.weather.has(Kind::Partitions) && rng.percent(20) {
             // Also isolate the leader, which would otherwise resend the data that the restarted server has lost.
-            let leader =
-                FaultTargets::ranks(ServerOrder::new(rng.below(u64::MAX), true).preferring_connected(), [0]);
+            let order = ServerOrder::new(rng.below(u64::MAX), true).preferring_connected();
+            let leader = FaultTargets::ranks(order, [0]);
             steps.push(PlanStep::Begin(Fault::new(Kind::Partitions, leader, rng.duration(scale / 3, 1), 0)));
         }
         // Without a rest, the next fault may strike the recovery from this one.

@@ -118,10 +118,9 @@ impl Evidence {
     /// checks or injected faults. Causes are listed before their effects.
     pub(super) fn gaps(&self, activity: &Activity) -> Vec<MissingEvidence> {
         let has_faults = !activity.faults.is_empty();
-        let mut gaps = Vec::new();
-        gaps.extend(
-            self.answers.and_then(|summary| summary.gap(activity, self.expects_faults && has_faults)),
-        );
+        let of_answers =
+            self.answers.and_then(|summary| summary.gap(activity, self.expects_faults && has_faults));
+        let mut gaps: Vec<_> = of_answers.into_iter().collect();
         gaps.extend(self.gaps.iter().cloned());
         gaps.extend(self.skipped_checks());
         let no_fault = if activity.has_unnoticed_partition() {
