@@ -155,7 +155,7 @@ pub(super) struct WalkPlanner {
 /// Which servers are away after a round.
 #[derive(Clone, Copy, PartialEq)]
 enum NextMinority {
-    Nobody,
+    Empty,
     Same,
     Victim,
     /// The leader, and the others that could repair the victim.
@@ -286,7 +286,7 @@ impl WalkPlanner {
     }
 
     fn strike(&mut self, view: &StormView<'_>) -> Vec<PlanStep> {
-        use NextMinority::{Nobody, Others, Same, Victim};
+        use NextMinority::{Empty, Others, Same, Victim};
         let mut present = self.present();
         let (rng, odds) = (&mut self.rng, &self.odds);
         let turn = rng.below(present.len() as u64);
@@ -301,12 +301,12 @@ impl WalkPlanner {
         let brief = rng.pick(&self.brief_faults).filter(|_| strikes);
         let choices: &[NextMinority] = match brief {
             // One of two servers may not be able to work alone.
-            _ if self.servers.len() < 3 && !self.away.is_empty() => &[Nobody],
+            _ if self.servers.len() < 3 && !self.away.is_empty() => &[Empty],
             Some(_) if rng.percent(odds.exchange) => &[Others],
-            Some(_) => &[Same, Same, Nobody],
+            Some(_) => &[Same, Same, Empty],
             None if self.line.is_some() => &[Victim],
             None if self.away.is_empty() => &[Victim, Victim, Victim, Others, Others],
-            None => &[Victim, Victim, Others, Others, Nobody],
+            None => &[Victim, Victim, Others, Others, Empty],
         };
         let next = rng.pick(choices).unwrap_or(Same);
         // Servers return before others leave, to stay within `max_down`.
