@@ -1,5 +1,4 @@
-//! Runs a fixed list of requests in worker processes, or a single one, optionally with a record of its decisions. Used
-//! by `cli/`, `diagnosis/` and the front ends.
+//! Runs a fixed list of requests in worker processes, or a single one, optionally with a record of its decisions.
 
 use std::path::{Path, PathBuf};
 
@@ -7,8 +6,7 @@ use stormglass_sim::chance::Decision;
 
 use super::{Limits, Pool, RunRequest};
 use crate::outcome::RunResult;
-use crate::support::error::CommandError;
-use crate::support::json::from_bytes;
+use crate::support::{CommandError, from_bytes};
 
 impl Pool {
     /// Runs all requests. Returns the outcomes in the same order.

@@ -1,12 +1,11 @@
-//! Limits the real time and CPU time of a search, such as shrinking or the verification of a fix. Used by `campaign/`,
-//! `cli/`, `diagnosis/`, `testing/` and the front ends.
+//! Limits the real time and CPU time of a search, such as shrinking or the verification of a fix.
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
 use super::Pool;
-use crate::support::wall::Stopwatch;
+use crate::support::Stopwatch;
 
 /// An amount of time, and the clock that measures it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

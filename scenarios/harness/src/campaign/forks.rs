@@ -1,5 +1,4 @@
-//! Lets a worker make a run in a forked process, which isolates code under test that has global state. Used by
-//! `worker.rs`.
+//! Lets a worker make a run in a forked process, which isolates code under test that has global state.
 //!
 //! A fork inherits all static variables and the heap. Each earlier run would change them, if only std's counter of threads,
 //! from which `fastrand` and `tempfile` derive their numbers. So a server makes the forks, which is copied before the first run.
@@ -13,13 +12,11 @@ use serde::{Deserialize, Serialize};
 use stormglass_sim::guard::{ForkError, ForkServer};
 
 use crate::outcome::{RunResult, Verdict, Violation};
-use crate::run::catalog::Catalog;
 use crate::run::fork::{ForkedRuns, STEP};
 use crate::run::held_output::HeldOutput;
-use crate::run::mode::{self, ExecutionMode, RunAttempt};
-use crate::run::{ForkMode, RunRequest, STACK};
+use crate::run::{Catalog, ExecutionMode, ForkMode, RunAttempt, RunRequest, STACK, mode};
 use crate::story::{Story, ThreadPolicy};
-use crate::support::json::from_bytes;
+use crate::support::from_bytes;
 
 /// The number of consecutive trials that must pass before a fork is reused. Reuse does not pay where many fail, since
 /// those run twice.

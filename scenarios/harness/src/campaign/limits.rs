@@ -1,11 +1,10 @@
-//! Limits on runs, and the number of workers: arguments of every command that runs stories. Used by `campaign/`,
-//! `cli/`, `diagnosis/`, `testing/` and the front ends.
+//! Limits on runs, and the number of workers: arguments of every command that runs stories.
 
 use std::time::Duration;
 
 use clap::builder::RangedU64ValueParser;
 
-use crate::support::units::{bytes, duration};
+use crate::support::{bytes, duration};
 
 /// The heading of these options in the help.
 const HEADING: &str = "Resources";

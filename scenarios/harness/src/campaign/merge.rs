@@ -1,4 +1,4 @@
-//! Merges the results of a campaign's shards, including shards that are still running. Used by `campaign/` and `cli/`.
+//! Merges the results of a campaign's shards, including shards that are still running.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,8 +10,7 @@ use super::program::both_builds;
 use super::state::CampaignState;
 use super::{CampaignPlan, CampaignResult, Shard};
 use crate::run::source_coverage::SourceCoverage;
-use crate::support::error::CommandError;
-use crate::support::json::from_bytes;
+use crate::support::{CommandError, from_bytes};
 
 /// The result of one shard, loaded from its result file or, if it is unfinished, its state file.
 pub(crate) struct ShardResult {

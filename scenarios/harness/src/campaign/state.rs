@@ -1,5 +1,4 @@
-//! Saves a campaign's progress to disk, so that it can resume after an interruption. Used by `merge.rs` and
-//! `campaign/mod.rs`.
+//! Saves a campaign's progress to disk, so that it can resume after an interruption.
 //!
 //! Each shard of each campaign has its own file, so that any number of them can share a folder.
 
@@ -15,9 +14,7 @@ use stormglass_sim::inputs::hash;
 use super::format::{FORMAT, ensure_known, first_format};
 use super::{CampaignPlan, CampaignResult, StoryCost, StoryTally, TimeSpent, Timer, write_atomically};
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::json::from_bytes;
-use crate::support::wall::Stopwatch;
+use crate::support::{CommandError, Stopwatch, from_bytes};
 
 /// Real time between two writes of the state.
 const SAVE_INTERVAL: Duration = Duration::from_millis(250);

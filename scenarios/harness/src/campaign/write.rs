@@ -1,13 +1,11 @@
-//! Writes files whose paths Stormglass chooses, without following a symbolic link at such a path. Used by `campaign/`,
-//! `cli/`, `testing/` and the front ends.
+//! Writes files whose paths Stormglass chooses, without following a symbolic link at such a path.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
 use crate::support::claims::refuse_link;
-use crate::support::file_kind::FileKind;
-use crate::support::os;
+use crate::support::{FileKind, os};
 
 /// Writes a file atomically, creating its folder if necessary. If `bytes` is a recognised kind of
 /// output (a finding, trace or report), refuses to overwrite a file of a different kind.

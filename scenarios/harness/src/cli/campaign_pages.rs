@@ -1,4 +1,4 @@
-//! Writes a campaign's HTML reports: an overview, and one report for each distinct failure. Used by `publish.rs`.
+//! Writes a campaign's HTML reports: an overview, and one report for each distinct failure.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,9 +12,7 @@ use crate::outcome::{Tolerance, ViolationKind};
 use crate::report::Overview;
 use crate::report::html::{CampaignPage, HtmlReport};
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::interrupt;
-use crate::support::terminal::print_wrapped_note;
+use crate::support::{CommandError, interrupt, print_wrapped_note};
 
 /// The maximum number of failures that get an HTML report.
 const MAX_PAGES: usize = 20;
@@ -85,8 +83,7 @@ fn write_failure(
         _ => CommandError::usage("the run ends its process, so it has no trace"),
     })?;
     let summary = summary.as_deref();
-    let page =
-        HtmlReport { outcome: Some(&outcome), summary, other, hides_other: true, ..HtmlReport::default() };
+    let page = HtmlReport { summary, other, hides_other: true, ..HtmlReport::of(&outcome) };
     let html = page_html(stories, replay, &trace, page)?;
     write_atomically(&folder.join(&name), html.as_bytes())?;
     Ok(name)

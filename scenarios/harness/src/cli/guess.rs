@@ -1,4 +1,4 @@
-//! Suggests the command that a mistaken command line probably meant. Used by the other files of this folder.
+//! Suggests the command that a mistaken command line probably meant.
 
 use std::ffi::OsString;
 use std::sync::OnceLock;
@@ -7,7 +7,7 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command};
 
 use crate::report;
-use crate::support::shell::shell_word;
+use crate::support::shell_word;
 
 /// The commands whose options people confuse.
 const RELATED: [&str; 3] = ["run", "replay", "fuzz"];

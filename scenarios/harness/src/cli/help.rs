@@ -1,10 +1,10 @@
-//! The first page of `--help`: the commands in groups, and examples. Used by `cli/mod.rs`.
+//! The first page of `--help`: the commands in groups, and examples.
 
 use std::ffi::OsString;
 
 use clap::Command;
 
-use crate::support::wrap::WIDTH;
+use crate::support::WIDTH;
 
 /// The groups with their commands. Any other command is one of the built-in systems.
 const GROUPS: [(&str, &[&str]); 5] = [

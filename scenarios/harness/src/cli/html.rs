@@ -1,5 +1,4 @@
-//! Implements the `--html` option, which writes a report that explains a run. Used by the other files of this folder
-//! and the front ends.
+//! Implements the `--html` option, which writes a report that explains a run.
 
 use std::fs;
 use std::io::Write;
@@ -15,10 +14,7 @@ use crate::outcome::{FailureSignature, RunResult, StoryKind, Verdict};
 use crate::report;
 use crate::report::html::{HtmlReport, TraceExcerpt};
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::link::link;
-use crate::support::terminal::{print_line, printable};
-use crate::support::wrap::wrapped;
+use crate::support::{CommandError, link, print_line, printable, wrapped};
 
 /// Runs a request, and returns its trace with the outcome; `None` if the process of the run died. The trace is also
 /// written to `path`, if there is one.
@@ -59,7 +55,7 @@ pub(super) fn run_with_logs(
         // A run that ends its process leaves only what it has printed.
         return Ok((run_one(request, limits)?, None));
     };
-    let page = HtmlReport { trace: &trace, outcome: Some(&outcome), ..HtmlReport::default() };
+    let page = HtmlReport { trace: &trace, ..HtmlReport::of(&outcome) };
     for line in page.log(has_messages).map_err(CommandError::Internal)? {
         // Stderr may be closed.
         _ = writeln!(std::io::stderr(), "{line}");
@@ -76,7 +72,7 @@ pub(super) fn cause(
     let Some(trace) = trace.filter(|_| outcome.verdict.is_failure()) else {
         return Ok(TraceExcerpt::default());
     };
-    let page = HtmlReport { trace, outcome: Some(outcome), summary, ..HtmlReport::default() };
+    let page = HtmlReport { trace, summary, ..HtmlReport::of(outcome) };
     let mut excerpt = page.cause().map_err(CommandError::Internal)?;
     excerpt.text = excerpt.text.lines().map(|line| wrapped(line, 4) + "\n").collect();
     Ok(excerpt)
@@ -206,8 +202,7 @@ impl FaultFreeRun {
         outcome: &RunResult,
         trace: Option<&str>,
     ) -> Result<Option<String>, CommandError> {
-        let is_needed =
-            |trace| HtmlReport { trace, outcome: Some(outcome), ..HtmlReport::default() }.needs_comparison();
+        let is_needed = |trace| HtmlReport { trace, ..HtmlReport::of(outcome) }.needs_comparison();
         if trace.is_some_and(is_needed) { self.run(request, limits) } else { Ok(None) }
     }
 }

@@ -1,10 +1,9 @@
 //! Decides whether a missing input, such as the folder of `--corpus`, is a misspelt path, or is only missing because no
-//! earlier campaign has written it. Used by `fuzz.rs` and `publish.rs`.
+//! earlier campaign has written it.
 
 use std::path::Path;
 
-use crate::support::error::CommandError;
-use crate::support::terminal::printable;
+use crate::support::{CommandError, printable};
 
 /// The usual names of a corpus, which may be missing because git stores no empty folder.
 const CORPUS_NAMES: [&str; 2] = ["stormglass-corpus", "corpus"];

@@ -1,5 +1,4 @@
-//! Parses file arguments and writes the output files of commands. `-` stands for stdout. Used by the other files of
-//! this folder and the front ends.
+//! Parses file arguments and writes the output files of commands. `-` stands for stdout.
 //!
 //! Every argument that names an output uses [`output_file`], so a command that would replace an
 //! input or a file of another kind is refused while its arguments are parsed.
@@ -12,9 +11,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 
 use crate::campaign::write_atomically;
 use crate::support::claims::{FileRole, claim, is_claimed_output, refuse_link, resolve};
-use crate::support::error::CommandError;
-use crate::support::file_kind::FileKind;
-use crate::support::terminal::{printable, reserve_stdout};
+use crate::support::{CommandError, FileKind, printable, reserve_stdout};
 
 /// Returns the parser of an argument that names an output file. After `-`, whatever else the
 /// command prints goes to stderr.

@@ -1,13 +1,11 @@
-//! The option `--pcap`: the packets of a trace, as a file for Wireshark and tcpdump. Used by `replay.rs`.
+//! The option `--pcap`: the packets of a trace, as a file for Wireshark and tcpdump.
 
 use std::path::Path;
 
 use serde::Deserialize;
 
 use super::output::write_output;
-use crate::support::error::CommandError;
-use crate::support::file_kind::PCAP_HEADER;
-use crate::support::terminal::print_note;
+use crate::support::{CommandError, PCAP_HEADER, print_note};
 
 const SECOND: u64 = 1_000_000_000;
 

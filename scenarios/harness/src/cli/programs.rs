@@ -1,5 +1,5 @@
 //! The campaign of `stormglass exec`. Its front end runs the seeds of one program after another, and this file counts
-//! and reports them by the rules of `fuzz`. Used by the front ends.
+//! and reports them by the rules of `fuzz`.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -15,9 +15,7 @@ use crate::campaign::{
 use crate::outcome::{EXEC, Failure, MissingEvidence, RunResult, Verdict};
 use crate::report::{self, Overview, VerdictCounts};
 use crate::story::Story;
-use crate::support::error::{CommandError, CommandResult};
-use crate::support::interrupt;
-use crate::support::shell::shell_word;
+use crate::support::{CommandError, CommandResult, interrupt, shell_word};
 
 /// The runs of some programs, which are identified by their indices.
 pub struct ExecCampaign {
@@ -137,11 +135,8 @@ impl ExecCampaign {
     fn admission(&self, program: usize) -> BudgetGate {
         let share = self.cpu_left.map(|left| millis(left) / (self.tallies.len() - program) as u64);
         let cost = StoryCost { has_second_run: true, ..StoryCost::default() };
-        BudgetGate::new(
-            &CampaignPlan { cpu_budget_ms: share, ..CampaignPlan::default() },
-            vec![cost],
-            TimeSpent::default(),
-        )
+        let plan = CampaignPlan { cpu_budget_ms: share, ..CampaignPlan::default() };
+        BudgetGate::new(&plan, vec![cost], TimeSpent::default())
     }
 
     /// Returns whether `--known` lists a failure.

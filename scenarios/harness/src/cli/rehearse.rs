@@ -10,13 +10,9 @@ use crate::campaign::batch::run_one;
 use crate::campaign::{Limits, RunRequest};
 use crate::outcome::{PinnedSettings, RunPass, RunResult, Verdict};
 use crate::report;
-use crate::run::catalog::Catalog;
+use crate::run::Catalog;
 use crate::run::passes::REHEARSAL_SEED;
-use crate::support::error::CommandError;
-use crate::support::shell::shell_word;
-use crate::support::terminal::{print_line, printable};
-use crate::support::units::real_time;
-use crate::support::wrap::wrapped;
+use crate::support::{CommandError, print_line, printable, real_time, shell_word, wrapped};
 
 #[derive(Args)]
 #[command(mut_arg("seed", |it| it.help("Seed of the rehearsal, which also chooses the settings [default: 1]")))]
@@ -35,16 +31,9 @@ pub(crate) struct RehearseCommand {
 impl RehearseCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let seed = self.run.subject_or(stories, Some(REHEARSAL_SEED))?.request;
-        let plain = RunRequest {
-            schedule: seed.schedule,
-            ..RunRequest::new(&seed.story, seed.seed, seed.bug.as_deref())
-        };
-        let request = RunRequest {
-            pass: RunPass::REHEARSAL,
-            shows_logs: self.logs,
-            rules: seed.rules.clone(),
-            ..plain
-        };
+        let plain = RunRequest::new(&seed.story, seed.seed, seed.bug.as_deref()).under(seed.schedule);
+        let rules = seed.rules.clone();
+        let request = RunRequest { pass: RunPass::REHEARSAL, shows_logs: self.logs, rules, ..plain };
         let outcome = run_one(request, self.limits)?;
         let (examination, story) = (&outcome.examination, shell_word(&seed.story));
         if !examination.has_begun && outcome.violation().is_none() {

@@ -1,5 +1,4 @@
-//! Parses the ways to name a run: `STORY:SEED[:BUG]`, `STORY --seed N --bug NAME`, or a file. Used by the other files
-//! of this folder.
+//! Parses the ways to name a run: `STORY:SEED[:BUG]`, `STORY --seed N --bug NAME`, or a file.
 
 use std::fmt::Display;
 use std::path::Path;
@@ -9,9 +8,7 @@ use clap::Args;
 use super::{args, guess};
 use crate::outcome::names_story_file;
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::shell::shell_word;
-use crate::support::terminal::printable;
+use crate::support::{CommandError, printable, shell_word};
 
 #[derive(Args, Default)]
 pub struct RunName {

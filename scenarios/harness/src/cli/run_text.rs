@@ -1,14 +1,11 @@
-//! The terminal output about one run: its verdict, the evidence, what was checked, and the next command. Used by the
-//! other files of this folder and the front ends.
+//! The terminal output about one run: its verdict, the evidence, what was checked, and the next command.
 
 use clap::Args;
 
 use crate::outcome::{RunResult, StoryKind, Verdict};
 use crate::report;
 use crate::story::Story;
-use crate::support::terminal::printable;
-use crate::support::units::counted;
-use crate::support::wrap::wrapped;
+use crate::support::{counted, printable, wrapped};
 
 #[derive(Args, Clone, Copy, Default)]
 pub(super) struct Verbosity {

@@ -1,5 +1,5 @@
 //! Saves a failure that a front end found outside a campaign. Writes the original finding, the shrunk finding and an
-//! HTML report. Used by the front ends.
+//! HTML report.
 
 use std::path::{Path, PathBuf};
 
@@ -11,12 +11,8 @@ use crate::campaign::{Reproduction, RunRequest, SavedRun, TimeBudget, Workers, w
 use crate::diagnosis::shrink::{Minimality, ShrinkBudget, shrink};
 use crate::outcome::RunResult;
 use crate::report::html::HtmlReport;
-use crate::run::catalog::Catalog;
-use crate::support::error::CommandError;
-use crate::support::link::link;
-use crate::support::shell::shell_word;
-use crate::support::terminal::print_note;
-use crate::support::wrap::wrapped;
+use crate::run::Catalog;
+use crate::support::{CommandError, link, print_note, shell_word, wrapped};
 
 #[doc(hidden)]
 pub struct SavedFailure {
@@ -81,12 +77,7 @@ pub fn save_failure(
     write(&path, &finding, shrunk.baseline)?;
     let (outcome, trace) = repeat_with_trace(finding.request(), workers.limits(), None)?;
     let trace = &trace.unwrap_or_default();
-    let page = HtmlReport {
-        trace,
-        outcome: Some(&outcome),
-        summary: finding.summary.as_deref(),
-        ..HtmlReport::default()
-    };
+    let page = HtmlReport { trace, summary: finding.summary.as_deref(), ..HtmlReport::of(&outcome) };
     let rest = if is_minimal { "" } else { "; `shrink` may remove more" };
     let mut text = wrapped(&format!("shrunk to: {}{rest}", shrunk.after), 2) + "\n";
     text += &cause(&outcome, finding.summary.as_deref(), Some(trace))?.text;

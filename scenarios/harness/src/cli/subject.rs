@@ -1,5 +1,5 @@
 //! Resolves the arguments of a command to the run that they name, and loads the recorded inputs with which a finding
-//! replays. Used by the other files of this folder and the front ends.
+//! replays.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -14,15 +14,13 @@ use super::{args, guess, select};
 use crate::campaign::{Attachments, Limits, RunRequest, SavedRun, Schedules, story_near};
 use crate::faults::StrategyMix;
 use crate::outcome::{RunResult, StoryKind, ViolationKind};
-use crate::run::catalog::Catalog;
+use crate::run::Catalog;
 use crate::run::inputs::changes::{InputChanges, listed};
 use crate::run::inputs::{self, FOLDER, InputStore, Manifest, TrustedStories};
 use crate::run::visit::visit;
 use crate::story::ThreadPolicy;
-use crate::support::error::CommandError;
 use crate::support::inputs::changes;
-use crate::support::shell::shell_word;
-use crate::support::terminal::{print_note, printable};
+use crate::support::{CommandError, print_note, printable, shell_word};
 
 /// The arguments that name a run.
 #[derive(Args, Default)]
@@ -134,13 +132,10 @@ impl RunArgs {
         stories.advice(story.name()).into_iter().for_each(print_note);
         match (&subject.file, self.schedule) {
             (None, schedules) => {
-                subject.request = schedules.unwrap_or_default().request(
-                    story,
-                    subject.request.seed,
-                    subject.request.bug.as_deref(),
-                );
-                subject.request.rules.strategy = self.strategy.unwrap_or_default();
-                subject.request.rules.settings.pinned = self.pins.values();
+                let request = &mut subject.request;
+                *request = schedules.unwrap_or_default().request(story, request.seed, request.bug.as_deref());
+                request.rules.strategy = self.strategy.unwrap_or_default();
+                request.rules.settings.pinned = self.pins.values();
                 Ok(subject)
             }
             (Some(_), _) if !self.pins.values().is_empty() => {

@@ -1,5 +1,5 @@
 //! Finds and prints the first difference between two runs of one seed: the event on both sides, and the random
-//! decisions behind it. Used by `determinism.rs` and `second_run.rs`.
+//! decisions behind it.
 
 use std::path::{Path, PathBuf};
 
@@ -8,7 +8,7 @@ use serde_json::Value;
 use stormglass_sim::chance::Decision;
 
 use crate::report;
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// Number of decisions of a step that the text shows.
 const SHOWN: usize = 3;

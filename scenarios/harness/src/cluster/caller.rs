@@ -1,5 +1,5 @@
 //! Runs the user's functions for one client. They get a task of their own, because a timeout cannot interrupt a call
-//! that blocks its thread. Such a call is abandoned with its task. Used by the other files of this folder.
+//! that blocks its thread. Such a call is abandoned with its task.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use stormglass_sim::task;
 use stormglass_sim::time::timeout;
 
 use super::engine::OpEnding;
-use crate::support::units::span;
+use crate::support::span;
 
 /// The time that a task has after the timeout to show that it is not blocked.
 const GRACE: Duration = Duration::from_millis(1);

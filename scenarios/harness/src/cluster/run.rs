@@ -1,5 +1,5 @@
 //! Performs `Cluster::run`: validates a Rust cluster test, starts its clients, and hands them to the phases that it
-//! shares with story files. Used by `embedded.rs` and `cluster/mod.rs`.
+//! shares with story files.
 
 use std::cell::{Cell, RefCell};
 use std::future::pending;
@@ -22,9 +22,8 @@ use super::member::members;
 use super::workload::{CheckMethod, SharedTally, Workload};
 use super::{Cluster, ConnectionMode};
 use crate::history::Level;
-use crate::outcome::{Verdict, Violation};
 use crate::recovery::{OperationKind, Participant, ProbeScope};
-use crate::support::terminal::printable;
+use crate::support::printable;
 use crate::weather::Kind;
 use crate::{Stage, Weather};
 
@@ -138,7 +137,7 @@ async fn or_end<T>(stage: &Stage, result: Result<T, String>) -> T {
     match result {
         Ok(value) => value,
         Err(mistake) => {
-            stage.context().evidence.end(Verdict::Broken, Violation::new("harness", super::VALID, mistake));
+            stage.context().evidence.end_broken(super::VALID, mistake);
             pending().await
         }
     }

@@ -1,6 +1,5 @@
 //! Records the history of a simulated cluster test: stamps each call and reply with virtual time, shows it in the
-//! trace, and has the whole checked after the final reads. Used by `workload/custom.rs`, `workload/mod.rs` and
-//! `workload/untyped.rs` and the front ends.
+//! trace, and has the whole checked after the final reads.
 
 #![expect(missing_docs, reason = "only the front ends use it")]
 
@@ -20,7 +19,7 @@ use crate::history::access::{Verb, accesses, canonical, is_refusal};
 use crate::history::{CheckRules, Decision, DueWrites, Level, ReadCoverage, Recorder, changes, observes};
 use crate::outcome::{Failure, MissingEvidence, verdict};
 use crate::recovery::{self, Attempt, OpEnding};
-use crate::support::units::span;
+use crate::support::span;
 use crate::workloads::checking::{CheckContext, CheckResult, Completeness, check, export};
 
 pub type Checker = Box<dyn Fn(&CheckRules, &[Operation], &ClientNames) -> Decision>;
@@ -65,7 +64,7 @@ impl RunHistory {
         answers: Rc<RefCell<ReplyTally>>,
     ) -> Rc<RunHistory> {
         if checker.is_some() {
-            stage.context().evidence.record(|facts| facts.request_check(&rules.title()));
+            stage.context().evidence.request_check(&rules.title());
         }
         let history = Rc::new(RunHistory {
             stage: stage.clone(),
@@ -242,7 +241,7 @@ impl RunHistory {
         };
         let history = self.checked.borrow();
         self.stage.context().evidence.keep_history(|| export::write(&history, &self.rules, &circumstances));
-        let has_answers = history.operations.iter().any(|operation| operation.answer().is_some());
+        let has_answers = history.operations.iter().any(|op| op.answer().is_some());
         if !has_answers {
             return Vec::new();
         }

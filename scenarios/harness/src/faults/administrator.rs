@@ -1,5 +1,4 @@
-//! Performs actions and changes of members. Each has a task of its own, because it may outlast its storm. Used by
-//! `faults/inject/administration.rs` and `story/context/faults/mod.rs`.
+//! Performs actions and changes of members. Each has a task of its own, because it may outlast its storm.
 
 use std::cell::{RefCell, RefMut};
 use std::future::ready;
@@ -15,8 +14,7 @@ use super::actions::{ActionEnd, Actions, MemberChange, MembershipHooks, PerformA
 use super::active;
 use super::membership::{MemberList, MemberStatus, Membership};
 use super::state::StormState;
-use crate::support::terminal::printable;
-use crate::support::units::span;
+use crate::support::{printable, span};
 
 /// The pause between two rounds of attempts doubles from the first value to the second.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
@@ -34,7 +32,6 @@ pub(crate) struct Administrator {
     pub(crate) shared: Rc<RefCell<StormState>>,
 }
 
-/// An action that has begun.
 #[derive(Clone, Copy)]
 struct StartedAction {
     key: u64,

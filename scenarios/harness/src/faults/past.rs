@@ -1,5 +1,4 @@
-//! Summarizes the earlier events of a storm, which decide whether a new event triggers a fault. Used by
-//! `faults/inject/mod.rs`.
+//! Summarizes the earlier events of a storm, which decide whether a new event triggers a fault.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +6,7 @@ use stormglass_sim::NodeId;
 use stormglass_sim::activity::{Action, Event};
 
 use super::step::{EventOdds, EventSource};
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 
 /// A message counts as large if it is at least this many times the mean message size.
 const LARGE: usize = 4;

@@ -1,5 +1,5 @@
 //! Counts what a run has tested, such as its faults, operations and checks. A campaign adds these counts up for its
-//! reports. Used by `campaign/`, `outcome/`, `recovery/`, `report/` and the front ends.
+//! reports.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use stormglass_sim::fs::FileSystem;
 
 use super::{ErrorCounts, QuotedError};
 use crate::faults::actions::ActionCounts;
-use crate::support::json::is_default;
+use crate::support::is_default;
 
 /// What a run or a campaign has tested: the key `tested` of its JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

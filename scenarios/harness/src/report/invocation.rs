@@ -1,10 +1,9 @@
-//! How this program was invoked, so that a printed command can be copied and run. Used by `cli/`, `report/`, `testing/`
-//! and the front ends.
+//! How this program was invoked, so that a printed command can be copied and run.
 
 use std::path::Path;
 
 use crate::support::prefix::prefix;
-use crate::support::shell::shell_word;
+use crate::support::shell_word;
 use crate::support::test_program::{CARGO, KEYWORD, TestProgram};
 
 /// Returns a command line of this program with these arguments: through `cargo run` if cargo started it,

@@ -1,5 +1,5 @@
 //! The overview of a campaign. `fuzz`, `merge`, `exec`, `maelstrom` and Rust tests all build one, and the terminal,
-//! Markdown, JUnit and HTML are rendered from it. Used by `cli/`, `report/` and `testing/`.
+//! Markdown, JUnit and HTML are rendered from it.
 
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
@@ -14,8 +14,7 @@ use crate::campaign::{
 };
 use crate::outcome::{PinnedSettings, Verdict};
 use crate::story::Story;
-use crate::support::shell::shell_word;
-use crate::support::units::counted;
+use crate::support::{counted, shell_word};
 
 /// The number of characters after which a list of seeds ends.
 const SEEDS_WIDTH: usize = 36;

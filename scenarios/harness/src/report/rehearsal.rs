@@ -1,11 +1,9 @@
-//! Prints the steps of a rehearsal, the run without faults, with the system's answers. Used by `cli/rehearse.rs` and
-//! `testing/story_test/seeds.rs`.
+//! Prints the steps of a rehearsal, the run without faults, with the system's answers.
 
 use owo_colors::OwoColorize;
 
 use crate::outcome::{RehearsalStep, RunResult, excerpt};
-use crate::support::terminal::printable;
-use crate::support::wrap::WIDTH;
+use crate::support::{WIDTH, printable};
 
 /// The column at which the request of a step begins.
 const MARGIN: usize = 9;

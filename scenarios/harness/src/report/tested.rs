@@ -1,5 +1,4 @@
-//! Formats what a run or a campaign has tested, such as its faults and operations, as lines for the terminal. Used by
-//! `cli/`, `report/`, `testing/` and the front ends.
+//! Formats what a run or a campaign has tested, such as its faults and operations, as lines for the terminal.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,9 +9,7 @@ use stormglass_sim::activity::Cost;
 
 use crate::campaign::StoryTally;
 use crate::outcome::{ActionCounts, Operations, PhaseCosts, QuotedError, Tested};
-use crate::support::terminal::printable;
-use crate::support::units::{counted, span};
-use crate::support::wrap::wrapped;
+use crate::support::{counted, printable, span, wrapped};
 
 /// The maximum number of checks, of exits and of notes that are printed.
 const MAX_LINES: usize = 30;

@@ -1,5 +1,5 @@
 //! The stories of a program: those that are compiled in, and those that a front end makes from a file or a command
-//! line. Used by `campaign/`, `cli/` and the front ends.
+//! line.
 
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use super::visit::DebugRequest;
 use super::{RunRequest, inputs};
 use crate::outcome::{RunResult, StoryKind, names_story_file};
 use crate::story::Story;
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 use crate::support::inputs::{Hashes, hash_text};
 
 /// Makes stories that are not compiled in.

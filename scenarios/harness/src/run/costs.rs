@@ -1,12 +1,12 @@
 //! Tracks the CPU time that each role and program uses. The figures are not reproducible, so outcomes do not include
-//! them. Used by `campaign/` and `run/`.
+//! them.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::process::Usage;
 
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// The most programs that are named.
 const MAX_NAMED: usize = 5;

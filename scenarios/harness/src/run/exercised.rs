@@ -1,11 +1,11 @@
-//! Finds which of its settings, faults, actions and operations a run has used. Used by `run/mod.rs`.
+//! Finds which of its settings, faults, actions and operations a run has used.
 
 use stormglass_sim::activity::Activity;
 
 use crate::outcome::UsageCounts;
 use crate::outcome::verdict::Evidence;
 use crate::story::context::RunContext;
-use crate::support::fault_table::{Kind, Occurs};
+use crate::support::{Kind, Occurs};
 use crate::weather::disk_fault;
 
 /// Returns the counts of one run, as if it had passed.
@@ -20,11 +20,10 @@ pub(super) fn of(context: &RunContext, evidence: &Evidence, activity: &Activity)
     for &kind in &context.faults.log().enabled {
         run.faults.insert(name_of(kind), has_struck(kind, &context.faults.log().struck, activity).into());
     }
-    context.faults.actions(|actions| {
-        for name in actions.all.keys().chain(actions.counts.keys()) {
-            run.actions.insert(name.clone(), actions.counts.get(name).is_some_and(|it| it.ok > 0).into());
-        }
-    });
+    let actions = context.faults.actions();
+    for name in actions.all.keys().chain(actions.counts.keys()) {
+        run.actions.insert(name.clone(), actions.counts.get(name).is_some_and(|it| it.ok > 0).into());
+    }
     run.operations.extend(evidence.operations.iter().map(|(name, ok)| (name.clone(), u64::from(*ok))));
     run
 }

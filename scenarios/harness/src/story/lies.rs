@@ -17,7 +17,7 @@ use stormglass_checker::CollectByInsert;
 use stormglass_sim::chance::{Ratio, Stream};
 
 use crate::Stage;
-use crate::support::streams::RandomStream;
+use crate::support::RandomStream;
 
 /// The number of earlier messages that a Byzantine node can replay.
 const KEPT: usize = 50;
@@ -38,7 +38,6 @@ enum Lie {
 struct LiePolicy {
     /// The share of messages that are lies.
     rate: Ratio,
-    /// The kinds of lies.
     lies: Vec<Lie>,
 }
 
@@ -78,11 +77,11 @@ impl Lies {
             nodes.iter().filter(|node| !liars.contains(node)).map(policy).collect_by_insert();
         let others = draw(stream("lies"));
         if !liars.is_empty() {
-            stage.context().evidence.add_weather(format!("Byzantine nodes: {}", liars.join(", ")));
+            stage.context.evidence.add_weather(format!("Byzantine nodes: {}", liars.join(", ")));
             let towards = policies.iter().map(|(receiver, policy)| (receiver.as_str(), policy));
             for (receiver, policy) in towards.chain([("others", &others)]) {
                 if policy.rate != Ratio::ZERO {
-                    stage.context().evidence.add_weather(format!("lies to {receiver}: {policy}"));
+                    stage.context.evidence.add_weather(format!("lies to {receiver}: {policy}"));
                 }
             }
         }
@@ -160,7 +159,7 @@ impl<M: Clone + fmt::Display> Liar<M> {
         if let Some(node) = stage.world().id(&self.node) {
             stage.world().note_on(node, &text);
         }
-        stage.context().evidence.add_lie(format!("{} {text}", self.node));
+        stage.context.evidence.add_lie(format!("{} {text}", self.node));
         messages
     }
 

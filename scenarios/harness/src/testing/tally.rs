@@ -1,5 +1,5 @@
 //! Computes a test's result from its runs, using the same rules as a campaign. Also prints warnings, which `cargo test`
-//! shows even if the test passes. Used by the other files of this folder.
+//! shows even if the test passes.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -12,7 +12,7 @@ use crate::campaign::{CampaignPlan, CampaignResult, KnownFailures, StoryTally, T
 use crate::outcome::{RunResult, Verdict};
 use crate::report::{Overview, SummaryDetail, notes};
 use crate::story::Story;
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// The prefix of each warning.
 pub(super) const PREFIX: &str = "stormglass: warning: ";

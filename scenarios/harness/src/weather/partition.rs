@@ -1,12 +1,11 @@
 //! The shapes of partitions (after Jepsen's nemeses; most failures need only one isolated node, Alquraan et al.
-//! OSDI'18). Used by `faults/` and `weather/`.
+//! OSDI'18).
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::{NodeId, World};
 
-/// The shape of a partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum PartitionShape {

@@ -1,5 +1,4 @@
-//! Generates random client operations, for cluster tests and `stormglass maelstrom`. Used by `logs.rs`, `mod.rs`,
-//! `store.rs` and the front ends.
+//! Generates random client operations, for cluster tests and `stormglass maelstrom`.
 //!
 //! Most operations compete for a few keys at a time, which exposes concurrency bugs. However,
 //! overwriting a key hides the loss of its earlier value. Some writes therefore go to a fresh key
@@ -11,7 +10,7 @@ use serde_json::{Value, json};
 pub use super::shape::{Bias, GeneratorConfig, KeySpread, Op, OpMix};
 use super::values::{Values, distinctive};
 use crate::recovery::{OpCategory, OperationKind, ProbeOp};
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 
 /// The exclusive upper bound on register values in `lin-kv`.
 const VALUES: u64 = 5;
@@ -158,11 +157,8 @@ impl Generator {
 
     /// Returns the kinds of operations besides those that `ProbeOp::Read` and `ProbeOp::Write` give.
     pub fn kinds(&self) -> Vec<OperationKind> {
-        let has_cas = self.settings.mix == OpMix::CasRegisters;
-        has_cas
-            .then(|| OperationKind { name: "cas".to_owned(), category: OpCategory::BuiltIn })
-            .into_iter()
-            .collect()
+        let cas = OperationKind { name: "cas".to_owned(), category: OpCategory::BuiltIn };
+        if self.settings.mix == OpMix::CasRegisters { vec![cas] } else { Vec::new() }
     }
 
     /// Returns a write of a new value to the key of the latest probe that could write any key.

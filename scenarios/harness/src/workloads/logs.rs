@@ -1,5 +1,4 @@
-//! Sends and polls on append-only logs, with the generator and the checker of the workload `kafka`. Used by
-//! `cluster/workload/built_in.rs`, `workloads/checking/mod.rs` and the front ends.
+//! Sends and polls on append-only logs, with the generator and the checker of the workload `kafka`.
 //!
 //! A client needs no state: this module keeps its assignment and its positions, and each poll names its offset.
 
@@ -16,7 +15,7 @@ use super::values::Values;
 use super::{Generate, number};
 use crate::history::line::has_output;
 use crate::recovery::ProbeOp;
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 
 /// An operation of [`Workload::logs`](crate::cluster::Workload::logs).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -162,7 +161,7 @@ impl Codec<LogOp, Vec<Message>> for LogCodec {
             (LogOp::Poll { .. }, found) => pairs(found),
         };
         Some(self.request(op).ok(0, answer))
-            .filter(|operation| messages(operation).is_ok())
+            .filter(|op| messages(op).is_ok())
             .ok_or("messages with offsets below 2^63")
     }
 
@@ -220,7 +219,7 @@ pub fn messages(operation: &Operation) -> Result<Vec<Message>, &'static str> {
 pub(crate) fn for_checker(history: &[Operation]) -> Cow<'_, [Operation]> {
     let mut converted = Cow::Borrowed(history);
     for (index, Operation { f: name, key, value, .. }) in
-        history.iter().enumerate().filter(|(_, operation)| names_its_log(operation))
+        history.iter().enumerate().filter(|(_, op)| names_its_log(op))
     {
         let micro_operation = |arguments: &[Value]| {
             Value::List(vec![Value::List([&[Value::Text(name.clone())], arguments].concat())])

@@ -1,4 +1,4 @@
-//! The public view of a finding, and the migration of findings in earlier formats. Used by the front ends.
+//! The public view of a finding, and the migration of findings in earlier formats.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -76,7 +76,7 @@ impl Finding {
     /// Writes the finding into `folder`, which is created if it does not exist.
     pub fn save(&self, folder: &Path) -> io::Result<PathBuf> {
         let path = folder.join(self.file_name());
-        write_atomically(&path, crate::support::json::pretty(self)?.as_bytes())?;
+        write_atomically(&path, crate::support::pretty(self)?.as_bytes())?;
         Ok(path)
     }
 

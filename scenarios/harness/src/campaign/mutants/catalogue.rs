@@ -1,12 +1,11 @@
-//! Reads the list of the mutants that `stormglass-mutants` has built into this program. Used by `campaign/` and `cli/`.
+//! Reads the list of the mutants that `stormglass-mutants` has built into this program.
 
 use std::fs;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::support::error::CommandError;
-use crate::support::json::from_bytes;
+use crate::support::{CommandError, from_bytes};
 
 /// The environment variable that gives a program built with mutants the path of their catalogue.
 pub(crate) const CATALOGUE: &str = "STORMGLASS_MUTANTS";

@@ -1,5 +1,4 @@
-//! Saves the result of each mutant, so that an interrupted `stormglass mutants` resumes. Used by `campaign/` and
-//! `cli/`.
+//! Saves the result of each mutant, so that an interrupted `stormglass mutants` resumes.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -11,8 +10,8 @@ use stormglass_checker::CollectByInsert;
 use stormglass_sim::Schedule;
 
 use crate::campaign::{build, seed_of};
+use crate::support::CommandError;
 use crate::support::claims::refuse_link;
-use crate::support::error::CommandError;
 
 /// A file with one line per result.
 pub(crate) struct SavedResults {
@@ -64,7 +63,6 @@ impl SavedResults {
     }
 }
 
-/// The result of testing a mutant.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "result", rename_all = "snake_case")]
 pub(crate) enum MutantResult {
@@ -80,7 +78,6 @@ pub(crate) enum MutantResult {
     },
     /// No run failed.
     Unnoticed {
-        /// The stories of the runs.
         stories: Vec<String>,
         runs: usize,
         /// The number of runs that differed from the run without the mutant.

@@ -1,4 +1,4 @@
-//! Runs the stories without a mutant, to find out which mutants each run reaches. Used by `campaign/` and `cli/`.
+//! Runs the stories without a mutant, to find out which mutants each run reaches.
 
 use std::cell::RefCell;
 use std::path::Path;
@@ -6,8 +6,7 @@ use std::path::Path;
 use stormglass_sim::Schedule;
 
 use crate::campaign::{Pool, RunRequest};
-use crate::support::error::CommandError;
-use crate::support::json::from_bytes;
+use crate::support::{CommandError, from_bytes};
 
 /// A run without a mutant.
 #[derive(Clone, Debug)]

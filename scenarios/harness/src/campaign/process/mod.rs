@@ -1,5 +1,4 @@
-//! The parent's handle to one worker process: sends it requests, reads its results, and notices a hang or an exit. Used
-//! by `campaign/pool.rs`.
+//! The parent's handle to one worker process: sends it requests, reads its results, and notices a hang or an exit.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -18,7 +17,7 @@ use super::protocol::{self, COSTS, HUNG, MARK, READY, RUN_BEGINS, TIMEOUT};
 use crate::outcome::{RunResult, Verdict};
 use crate::run::RunRequest;
 use crate::run::costs::CpuCosts;
-use crate::support::wall::Stopwatch;
+use crate::support::Stopwatch;
 
 /// The number of lines of a worker's stderr that are kept for the witness of a run that ends its process.
 const OUTPUT_LINES: usize = 12;

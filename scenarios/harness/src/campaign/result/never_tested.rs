@@ -1,5 +1,4 @@
-//! Lists what no run of a campaign has exercised, such as a kind of fault or a function, for its reports. Used by
-//! `campaign/result/mod.rs` and `report/html/campaign.rs`.
+//! Lists what no run of a campaign has exercised, such as a kind of fault or a function, for its reports.
 
 use std::cmp::Reverse;
 use std::fmt;
@@ -9,7 +8,7 @@ use stormglass_checker::Sort;
 
 use crate::campaign::{CampaignResult, StoryTally};
 use crate::run::source_coverage::SourceCoverage;
-use crate::support::units::counted;
+use crate::support::counted;
 
 /// The number of functions in the list, and the most characters of each name.
 const MAX_FUNCTIONS: usize = 30;
@@ -116,14 +115,11 @@ fn largest_functions(coverage: &SourceCoverage) -> Vec<UntestedItem> {
         .flat_map(|(path, file)| file.functions.iter().map(move |(name, coverage)| (path, name, coverage)));
     let mut missed: Vec<_> = all.filter(|(.., function)| !function.ran).collect();
     missed.order_by_key(|(.., function)| Reverse(function.lines));
-    missed
-        .into_iter()
-        .take(MAX_FUNCTIONS)
-        .map(|(path, name, function)| UntestedItem {
-            kind: UntestedKind::Function,
-            name: format!("{name:.MAX_NAME$}"),
-            story: None,
-            source: Some(SourceRange { file: path.clone(), line: function.line, lines: function.lines }),
-        })
-        .collect()
+    let items = missed.into_iter().take(MAX_FUNCTIONS).map(|(path, name, function)| UntestedItem {
+        kind: UntestedKind::Function,
+        name: format!("{name:.MAX_NAME$}"),
+        story: None,
+        source: Some(SourceRange { file: path.clone(), line: function.line, lines: function.lines }),
+    });
+    items.collect()
 }

@@ -1,5 +1,5 @@
 //! The failures that are counted but do not fail a campaign: those of the `--known` file, and of a test's setting
-//! `known`. Used by `campaign/`, `cli/`, `report/` and `testing/`.
+//! `known`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -7,8 +7,7 @@ use std::path::Path;
 use crate::campaign::{FailureRate, StoryTally};
 use crate::outcome::{Failure, ID_LENGTH, RunOptions, names_story_file};
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::terminal::printable;
+use crate::support::{CommandError, printable};
 
 /// The entries in a file of known failures.
 #[derive(Default)]
@@ -100,21 +99,15 @@ impl KnownFailures {
                 finer.entry([&entry.place, &entry.id]).or_default().push(id);
             }
         }
-        finer
-            .into_iter()
-            .map(|([place, id], finer)| {
-                if tally.failure_reports().any(|report| report.failure.identity.id() == *id) {
-                    return format!(
-                        "{place}: {id} also covers other failures; add their finer ids: {}",
-                        finer.join(", ")
-                    );
-                }
-                format!(
-                    "{place}: {id} may also cover other bugs; replace it by the finer ids that you mean: {}",
-                    finer.join(", ")
-                )
-            })
-            .collect()
+        let warnings = finer.into_iter().map(|([place, id], finer)| {
+            let advice = if tally.failure_reports().any(|report| report.failure.identity.id() == *id) {
+                "also covers other failures; add their finer ids"
+            } else {
+                "may also cover other bugs; replace it by the finer ids that you mean"
+            };
+            format!("{place}: {id} {advice}: {}", finer.join(", "))
+        });
+        warnings.collect()
     }
 }
 

@@ -1,5 +1,4 @@
-//! The tally of a campaign, one story at a time: counts, distinct failures, and warnings. Used by `campaign/`, `cli/`,
-//! `report/` and `testing/`.
+//! The tally of a campaign, one story at a time: counts, distinct failures, and warnings.
 
 mod failures;
 pub(crate) mod known;
@@ -22,7 +21,7 @@ use crate::outcome::{
     is_default,
 };
 use crate::story::Story;
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// The percentage of inconclusive runs above which a story gets a warning.
 const MAX_INCONCLUSIVE_PERCENT: u64 = 2;
@@ -202,7 +201,6 @@ impl StoryTally {
         self.corpus_failures.extend(other.corpus_failures.clone());
     }
 
-    /// Counts a run.
     pub(crate) fn count(&mut self, outcome: &RunResult) -> TallyUpdate {
         self.runs += 1;
         self.events += outcome.events;

@@ -1,5 +1,5 @@
 //! Decides from a story's rehearsal, its run without faults, whether the campaign can test the story, and what to warn
-//! about. Used by `campaign/` and `testing/`.
+//! about.
 
 use serde::{Deserialize, Serialize};
 
@@ -76,13 +76,8 @@ impl StoryTally {
         let RehearsalSummary { obstacle, failure, prevents_pass, .. } = &self.rehearsal;
         match obstacle.as_ref().or(failure.as_ref())? {
             why if self.cannot_work() => Some(format!("the test cannot work, even without faults: {why}")),
-            _ => {
-                if *prevents_pass {
-                    self.rehearsal_failure()
-                } else {
-                    None
-                }
-            }
+            _ if *prevents_pass => self.rehearsal_failure(),
+            _ => None,
         }
     }
 

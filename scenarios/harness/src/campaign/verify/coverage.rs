@@ -1,5 +1,4 @@
 //! Describes how much the passing runs have tested when a fix is verified, so that the user knows what they rule out.
-//! Used by `campaign/verify/mod.rs`.
 
 use std::fmt;
 use std::time::Duration;
@@ -8,7 +7,7 @@ use serde::Serialize;
 
 use crate::campaign::SavedRun;
 use crate::outcome::RunResult;
-use crate::support::units::span;
+use crate::support::span;
 
 /// The probability with which a failure at the excluded rate would have been seen.
 const CONFIDENCE: f64 = 0.95;

@@ -1,4 +1,4 @@
-//! Decides whether the failure of a finding is fixed. Used by `campaign/`, `cli/`, `diagnosis/` and `testing/`.
+//! Decides whether the failure of a finding is fixed.
 //!
 //! After any edit of a program, the same seed gives a different run, so one passing replay proves nothing.
 //! [`verify`] therefore makes runs that are similar to the finding, called *tries*. [`measure`] makes such
@@ -22,7 +22,7 @@ pub(crate) use self::similar_runs::SimilarRuns;
 use super::reproduction::Reproduction;
 use super::{BudgetClock, Pool, RunRequest, SavedRun, TimeBudget};
 use crate::outcome::{Failure, RunResult, Tolerance, Verdict};
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 pub(crate) use file_system::OnExt4;
 
 /// Measuring a reproduction rate stops after this many reproductions or [`MAX_MEASURED`] runs.
@@ -157,20 +157,14 @@ pub(crate) fn verify(
     let needed = wanted.or(baseline.needed_tries());
     let goal = needed.unwrap_or(BLIND_TRIES);
     let mut seen = VerificationRuns::default();
-    search(
-        finding,
-        SimilarRuns::nth,
-        pool,
-        goal.saturating_mul(MAX_WASTE),
-        time,
-        &mut |request, outcome| {
-            seen.add(finding, baseline, SimilarRuns::is_plain(request.tag), request, outcome);
-            progress(format!("searching around the finding: {} of {goal} runs have passed", seen.passed));
-            let is_over =
-                seen.same.is_some() || seen.passed >= goal || seen.other.is_some() && seen.count >= goal;
-            if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        },
-    )?;
+    let max_runs = goal.saturating_mul(MAX_WASTE);
+    search(finding, SimilarRuns::nth, pool, max_runs, time, &mut |request, outcome| {
+        seen.add(finding, baseline, SimilarRuns::is_plain(request.tag), request, outcome);
+        progress(format!("searching around the finding: {} of {goal} runs have passed", seen.passed));
+        let is_over =
+            seen.same.is_some() || seen.passed >= goal || seen.other.is_some() && seen.count >= goal;
+        if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    })?;
     let passed = seen.passed;
     Ok(seen.failure_or(|coverage| match needed == Some(passed) {
         true => FixStatus::NotSeen { passed, baseline: baseline.clone(), coverage },

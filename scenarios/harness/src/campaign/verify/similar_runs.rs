@@ -1,5 +1,5 @@
 //! Generates runs that are similar to a finding: they have its faults at nearby times and for longer, under other seeds
-//! and schedules. Used by `campaign/` and `diagnosis/`.
+//! and schedules.
 
 use stormglass_sim::chance::{Decision, Overrides, StreamName};
 
@@ -7,8 +7,7 @@ use crate::campaign::{RunRequest, seed_of};
 use crate::faults::AppliedFault;
 use crate::faults::plan::repeat::TimeStretch;
 use crate::outcome::RunOptions;
-use crate::support::streams::{RandomStream, WORKLOAD_PHASES};
-use crate::support::versions;
+use crate::support::{RandomStream, WORKLOAD_PHASES, versions};
 
 /// The factors by which the faults of a finding are stretched. A longer timeout would otherwise pass as a fix.
 const STRETCHES: [u32; 3] = [2, 4, 16];
@@ -100,10 +99,8 @@ impl SimilarRuns {
 
     /// Returns a plain seed that differs from those of the similar runs.
     pub(crate) fn plain(&self, index: usize) -> RunRequest {
-        RunRequest {
-            seed: self.draw("plain seed", index) % (1 << 32),
-            ..self.keeping(KeptDecisions::Nothing, index)
-        }
+        let seed = self.draw("plain seed", index) % (1 << 32);
+        RunRequest { seed, ..self.keeping(KeptDecisions::Nothing, index) }
     }
 
     /// Returns a run with the finding's settings and a new seed, which is derived from `index`.
@@ -131,12 +128,8 @@ impl SimilarRuns {
         }
         let seed = self.draw("seed", index) % (1 << 32);
 
-        RunRequest {
-            overrides,
-            rules,
-            tag: index,
-            ..RunRequest::new(story, seed, bug.as_deref()).under(*schedule)
-        }
+        let plain = RunRequest::new(story, seed, bug.as_deref()).under(*schedule);
+        RunRequest { overrides, rules, tag: index, ..plain }
     }
 }
 

@@ -1,5 +1,4 @@
 //! Gives generated operations to clients: at a varying pace until the storm is over, and then final reads and probes.
-//! Used by `cluster/` and the front ends.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +15,7 @@ use super::{OpEnding, OpMeter, PhasePlan, Phases, ReplyTally};
 use crate::Stage;
 use crate::outcome::{Capability, RehearsalStep, RequestKind};
 use crate::recovery::Probe;
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 use crate::workloads::generator::Bias;
 
 /// The least time for a final read, which may return much.
@@ -188,7 +187,7 @@ impl Driver {
                 }
             }
             let writes = self.answers.as_ref().map_or(0, |answers| answers.borrow().writes);
-            self.stage.context().faults.progress(|progress| progress.update(writes));
+            self.stage.context().faults.set_write_count(writes);
         }
         self.busy.update(|busy| busy - 1);
         // An operation in flight could be acknowledged after the last read.
@@ -289,10 +288,9 @@ impl Driver {
         self.has_any_read.set(false);
         self.read_servers.take();
         self.reading.replace(self.names());
-        self.adapters
-            .borrow()
-            .values()
-            .for_each(|adapter| _ = adapter.unbounded_send(FinalTask::Read(damage)));
+        for adapter in self.adapters.borrow().values() {
+            _ = adapter.unbounded_send(FinalTask::Read(damage));
+        }
     }
 
     /// Returns when the probe has ended.

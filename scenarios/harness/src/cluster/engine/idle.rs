@@ -1,5 +1,4 @@
-//! Reports the servers that took no part in a cluster test while others did, since the run has not tested them. Used by
-//! `evidence.rs`.
+//! Reports the servers that took no part in a cluster test while others did, since the run has not tested them.
 
 use stormglass_sim::NodeId;
 
@@ -15,8 +14,8 @@ impl Phases {
             let node = server.id();
             let is_expected = server.may_be_idle() || server.has_finished() || self.stage.is_damaged(node);
             if is_expected
-                || self.stage.context().faults.is_kept_down(node)
-                || has_guest(participants, node)
+                || self.faults.is_kept_down(node)
+                || hosts_client(participants, node)
                 || self.has_talked(node)
             {
                 continue;
@@ -24,20 +23,19 @@ impl Phases {
             let gap = MissingEvidence::IdleServer { name: self.world.name(node) };
             let was_sought =
                 self.world.all_nodes().any(|it| it != node && self.world.sent(it, node).messages > 0);
-            let has_peer = participants
-                .servers
-                .iter()
-                .any(|it| it.group() == server.group() && self.has_talked(it.id()));
-            let is_relevant = has_peer || self.has_port(node) && self.answers.is_some();
+            let mut peers = participants.servers.iter().filter(|other| other.group() == server.group());
+            let has_peer = peers.any(|peer| self.has_talked(peer.id()));
+            let has_port = self.stage.context().clients.has_listened(node);
+            let is_relevant = has_peer || has_port && self.answers.is_some();
             // A spare or a standby either has no open port, or gets what is sent to it.
-            if is_relevant && was_sought && self.has_port(node) {
-                self.stage.context().evidence.add_gap(gap);
+            if is_relevant && was_sought && has_port {
+                self.evidence.add_gap(gap);
             } else if is_relevant {
                 self.record(vec![
                     self.meter.with(|availability| availability.partial_outage(gap, false, None)),
                 ]);
-            } else if self.has_port(node) {
-                self.stage.context().evidence.note(gap.warning());
+            } else if has_port {
+                self.evidence.note(gap.warning());
             }
         }
     }
@@ -46,13 +44,9 @@ impl Phases {
         let world = self.world;
         self.received(node) > 0 || world.all_nodes().any(|it| it != node && world.data_messages(node, it) > 0)
     }
-
-    fn has_port(&self, node: NodeId) -> bool {
-        self.world.has_ever_listened(node) || self.world.is_listening(node)
-    }
 }
 
 /// Returns whether a client runs on this server's node, where it needs no network.
-fn has_guest(participants: &Participants, node: NodeId) -> bool {
+fn hosts_client(participants: &Participants, node: NodeId) -> bool {
     participants.clients.iter().any(|client| client.host == node)
 }

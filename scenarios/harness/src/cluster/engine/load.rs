@@ -1,5 +1,4 @@
-//! Varies a generated workload from seed to seed, and over the course of a storm. Used by `cluster/` and the front
-//! ends.
+//! Varies a generated workload from seed to seed, and over the course of a storm.
 //!
 //! A constant mix of operations hides bugs: writes repair a stale replica before anyone reads it,
 //! and the server never runs its code for being idle or overloaded.
@@ -10,8 +9,7 @@ use std::time::Duration;
 use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
-use crate::support::rng::SmallRng;
-use crate::support::streams::WORKLOAD_PHASES;
+use crate::support::{SmallRng, WORKLOAD_PHASES};
 use crate::workloads::generator::{Bias, KeySpread};
 
 /// The factor by which a burst raises the rate of operations.

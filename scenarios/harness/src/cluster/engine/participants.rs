@@ -1,5 +1,5 @@
 //! The interface that Rust tests and story files implement for the phases of a cluster test: their servers, their
-//! clients, and their own steps between the phases. Used by `cluster/` and the front ends.
+//! clients, and their own steps between the phases.
 
 use std::future::ready;
 use std::rc::Rc;
@@ -24,6 +24,17 @@ pub struct Participants {
 }
 
 impl Participants {
+    pub(super) fn server_nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.servers.iter().map(|server| server.id())
+    }
+
+    /// Returns the groups of the servers that can describe their state.
+    pub(super) fn groups_with_state(&self) -> Vec<Vec<Rc<dyn Server>>> {
+        let mut servers = self.servers.clone();
+        servers.retain(|server| server.describes_state());
+        Self::groups(&servers).collect()
+    }
+
     /// Splits the servers into their groups.
     pub(super) fn groups(servers: &[Rc<dyn Server>]) -> impl Iterator<Item = Vec<Rc<dyn Server>>> {
         servers.iter().filter_map(|first| {

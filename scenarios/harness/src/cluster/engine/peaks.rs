@@ -1,4 +1,4 @@
-//! Adds short periods of heavy load to a storm. Used by `cluster/` and the front ends.
+//! Adds short periods of heavy load to a storm.
 //!
 //! In a *spike*, the clients of a single server work without pauses, which fills logs and memtables, and keeps operations
 //! in flight when a fault strikes. During *contention*, clients use one key at the same instant, which exposes races.
@@ -10,8 +10,7 @@ use stormglass_sim::World;
 use stormglass_sim::chance::Ratio;
 
 use crate::Stage;
-use crate::support::rng::SmallRng;
-use crate::support::streams::WORKLOAD_PHASES;
+use crate::support::{SmallRng, WORKLOAD_PHASES};
 
 /// A storm is divided into this many periods, unless they would be shorter than `MIN_PERIOD`.
 const PERIODS: u32 = 16;

@@ -1,9 +1,9 @@
-//! Plots as text how the probability of a failure rises during its run. Used by `diagnosis/explain/mod.rs`.
+//! Plots as text how the probability of a failure rises during its run.
 
 use std::time::Duration;
 
 use super::FailureEstimate;
-use crate::support::units::span;
+use crate::support::span;
 
 /// The height of the plot in lines.
 const HEIGHT: usize = 8;

@@ -1,5 +1,5 @@
 //! Describes in a sentence the random decision that made a failure likely, from the events that followed it in the
-//! trace. Used by `diagnosis/explain/mod.rs`.
+//! trace.
 
 use std::time::Duration;
 
@@ -8,10 +8,7 @@ use stormglass_sim::CrashPoint;
 use stormglass_sim::chance::{Decision, DecisionKind, StreamName};
 
 use crate::support::event_text::event;
-use crate::support::fault_table::{FaultName, Kind};
-use crate::support::streams::RandomStream;
-use crate::support::units::span;
-use crate::support::value_text;
+use crate::support::{FaultName, Kind, RandomStream, span, value_text};
 
 /// The events of a run, by their numbers.
 pub(super) struct NumberedEvents {

@@ -1,5 +1,5 @@
 //! Runs the smaller variants of a failing run that the shrinker proposes, and checks whether they have the same
-//! failure. Used by `diagnosis/`.
+//! failure.
 
 use stormglass_sim::chance::{Decision, Overrides};
 
@@ -8,8 +8,7 @@ use crate::campaign::batch::read_decisions;
 use crate::campaign::{BudgetClock, Pool, Reproduction, RunRequest, SavedRun, TimeBudget, measure};
 use crate::outcome::{Failure, RunOrigin, RunResult, StoryKind, Tolerance, Verdict, Violation};
 use crate::run::MAX_EVENTS;
-use crate::support::error::CommandError;
-use crate::support::unguarded::LIKELY_CAUSE;
+use crate::support::{CommandError, LIKELY_CAUSE};
 
 /// The maximum number of events of a candidate, as a multiple of the failing run's. A longer one does not
 /// count.
@@ -266,11 +265,8 @@ impl<'a> WorkerCandidates<'a> {
 
     /// Returns the limit that has been reached, if any.
     pub(super) fn reached_limit(&self) -> Option<ExhaustedBudget> {
-        self.is_exhausted().then_some(if self.left == 0 {
-            ExhaustedBudget::Runs
-        } else {
-            ExhaustedBudget::Time
-        })
+        let budget = if self.left == 0 { ExhaustedBudget::Runs } else { ExhaustedBudget::Time };
+        self.is_exhausted().then_some(budget)
     }
 
     fn request(&self, overrides: &Overrides) -> RunRequest {

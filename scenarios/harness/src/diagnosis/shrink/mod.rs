@@ -1,5 +1,5 @@
 //! Reduces a failing run: finds the same failure with as few faults, operations and choices of the schedule as
-//! possible. Used by `cli/` and `testing/`.
+//! possible.
 //!
 //! A run is a seed with overrides. A smaller run has more of its decisions set to their calm values. Overrides name a
 //! decision by its stream and index, so they stay valid when other streams have more or fewer decisions. A candidate
@@ -18,7 +18,7 @@ mod storm;
 mod tests;
 
 use crate::campaign::{Reproduction, RunRequest, SavedRun, TimeBudget, Workers};
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 use candidates::WorkerCandidates;
 pub(crate) use candidates::{ShrinkGoal, event_limit};
 pub(crate) use part::{RunSize, without_faults};
@@ -55,7 +55,6 @@ pub(crate) enum Minimality {
     Everything,
 }
 
-/// The result of a search.
 pub(crate) struct ShrinkResult {
     /// The smallest run that was found.
     pub(crate) finding: SavedRun,

@@ -1,13 +1,12 @@
 //! Classifies the random decisions of a run by what they control, such as faults or operations, and counts them to
-//! measure the size of the run. Used by `cli/`, `diagnosis/` and `testing/`.
+//! measure the size of the run.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use stormglass_sim::chance::{Decision, DecisionKind, Overrides, StreamName};
 
-use crate::support::streams::RandomStream;
-use crate::support::units::plural;
+use crate::support::{RandomStream, plural};
 
 /// The part of a run that a stream controls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -206,7 +205,6 @@ impl RunSize {
         self.delayed + self.choices > MANY_DELAYS
     }
 
-    /// Returns the number of faults.
     pub(crate) fn faults(&self) -> usize {
         self.faults.values().sum()
     }

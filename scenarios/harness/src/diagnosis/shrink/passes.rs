@@ -1,4 +1,4 @@
-//! The passes of the shrinker, in their order. Used by `diagnosis/shrink/mod.rs`.
+//! The passes of the shrinker, in their order.
 
 use stormglass_sim::chance::{Decision, DecisionKind};
 
@@ -7,12 +7,11 @@ use super::part::{RunPart, RunSize, is_fault, is_operation};
 use super::search::{PassResult, SHARE, Shrinker};
 use super::shorter_run::MAX_SINGLE_DECISIONS;
 use super::{Minimality, ShrinkResult};
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 
 /// The number of attempts at each removal of faults from a costly run, the first without other changes.
 const CONTINUATIONS: usize = 3;
 
-/// What a candidate costs.
 #[derive(Clone, Copy)]
 pub(super) enum CandidateCost {
     /// Real servers take seconds, so there is time for some dozens of candidates.

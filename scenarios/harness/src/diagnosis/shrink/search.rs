@@ -1,5 +1,5 @@
 //! Holds the smallest failing run so far, and shrinks it by resetting random decisions to their fault-free (calm)
-//! values. Used by the other files of this folder.
+//! values.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -11,9 +11,7 @@ use super::part::{RunPart, RunSize, is_delay, is_independent, is_operation};
 use super::{Minimality, OtherFailure, ShrinkResult, ddmin};
 use crate::campaign::{Reproduction, SavedRun};
 use crate::outcome::{RunResult, Violation};
-use crate::support::error::CommandError;
-use crate::support::fault_table::FaultName;
-use crate::support::streams::{EPISODES, RandomStream, STYLE};
+use crate::support::{CommandError, EPISODES, FaultName, RandomStream, STYLE};
 
 pub(super) type PassResult = Result<(), CommandError>;
 
@@ -86,11 +84,9 @@ impl<'a> Shrinker<'a> {
         let is_acceptable = last.minimal >= Minimality::Operations
             && last.after.faults() <= self.max_faults
             && last.after.operations <= self.max_operations;
-        let best = ShrinkResult {
-            before,
-            runs: last.runs,
-            ..if is_acceptable { last } else { self.mildest.unwrap_or(last) }
-        };
+        let runs = last.runs;
+        let chosen = if is_acceptable { last } else { self.mildest.unwrap_or(last) };
+        let best = ShrinkResult { before, runs, ..chosen };
         let other = self.other.filter(|other| other.size.is_much_smaller_than(&best.after));
         Ok(ShrinkResult { other, ..best })
     }
@@ -137,11 +133,8 @@ impl<'a> Shrinker<'a> {
 
     /// Returns the decisions of the current run that are wanted and not calm.
     pub(super) fn select(&self, is_wanted: impl Fn(&Decision) -> bool) -> Vec<Decision> {
-        self.decisions
-            .iter()
-            .filter(|decision| decision.value != decision.calm && is_wanted(decision))
-            .cloned()
-            .collect()
+        let taken = self.decisions.iter().filter(|decision| decision.value != decision.calm);
+        taken.filter(|decision| is_wanted(decision)).cloned().collect()
     }
 
     /// Replaces the redraws of a run by an override for every decision. A

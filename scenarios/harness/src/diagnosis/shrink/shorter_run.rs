@@ -1,4 +1,4 @@
-//! Finds a shorter run with the same failure. Used by `passes.rs`.
+//! Finds a shorter run with the same failure.
 //!
 //! In a run of thousands of messages, a change of one decision changes everything after it, and the new run
 //! has the same failure only by chance. So single decisions cannot be calmed one after another. Instead, all
@@ -10,7 +10,7 @@ use stormglass_sim::chance::{Decision, Overrides, Redraw};
 use super::part::{RunPart, RunSize, is_independent, is_switch};
 use super::search::{PassResult, SHARE, Shrinker, keep_only};
 use crate::outcome::Verdict;
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 
 /// Up to this number of decisions, they are calmed one by one.
 pub(super) const MAX_SINGLE_DECISIONS: usize = 200;

@@ -1,5 +1,4 @@
-//! The pass of the shrinker that removes the thread stalls of executables which a failure does not need. Used by
-//! `passes.rs` and `shorter_run.rs`.
+//! The pass of the shrinker that removes the thread stalls of executables which a failure does not need.
 //!
 //! Each place in a program has its own stream. Without one stall a run reaches other places, which would draw new ones. So
 //! all of these streams are calmed at once, and a candidate lists its stalls.
@@ -10,7 +9,7 @@ use stormglass_sim::chance::{Decision, Overrides};
 use super::part::{RunPart, is_switch};
 use super::search::keep_only;
 use super::{Shrinker, ddmin};
-use crate::support::error::CommandError;
+use crate::support::CommandError;
 
 impl Shrinker<'_> {
     pub(super) fn remove_stalls(&mut self) -> Result<(), CommandError> {
@@ -24,11 +23,8 @@ impl Shrinker<'_> {
         base.points.retain(|stream, _| !stream.starts_with("switches/"));
         base.calm(Overrides::SWITCHES);
         // A calm schedule does not change with each stall that is removed.
-        let steady = keep_only(
-            &base,
-            &self.select(|decision| RunPart::of(&decision.stream) == RunPart::Schedule),
-            &[],
-        );
+        let of_schedule = self.select(|decision| RunPart::of(&decision.stream) == RunPart::Schedule);
+        let steady = keep_only(&base, &of_schedule, &[]);
         let bases = [steady, base];
         let Some(found) = self.candidates.first(2, &|nth| keep_only(&bases[nth], &[], &stalls))? else {
             return Ok(());

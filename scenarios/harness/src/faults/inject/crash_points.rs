@@ -1,5 +1,5 @@
 //! Crashes right after an fsync or right before a reply. A crash at a random time rarely falls between two steps that
-//! follow each other at once. Used by `faults/inject/mod.rs`.
+//! follow each other at once.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -14,7 +14,7 @@ use super::{Injector, PlannerState};
 use crate::faults::active::{self, AppliedEffects, Effect};
 use crate::faults::rare_syncs::SyncCounts;
 use crate::faults::step::{Fault, FaultOrigin, FaultTargets, Script};
-use crate::support::streams::{RandomStream, happens};
+use crate::support::{RandomStream, happens};
 use crate::weather::{Kind, PointCrashes, about};
 
 /// A server that has just crashed.
@@ -62,16 +62,10 @@ impl Injector {
                 // The crash at the point and this power loss are one fault.
                 world.activity(|activity| activity.remove_fault(Kind::Crashes.name().noun));
             }
-            let fault = Fault::new(
-                kind,
-                FaultTargets::at(world, &[server]),
-                about(timing(&crashes), crashes.lasts),
-                0,
-            );
-            let track = &mut PlannerState {
-                cause: Some(FaultTrigger::Point(crashes.point)),
-                ..PlannerState::default()
-            };
+            let targets = FaultTargets::at(world, &[server]);
+            let fault = Fault::new(kind, targets, about(timing(&crashes), crashes.lasts), 0);
+            let cause = Some(FaultTrigger::Point(crashes.point));
+            let track = &mut PlannerState { cause, ..PlannerState::default() };
             drop(reservation);
             if let Some(due) = self.due(Fault { origin: FaultOrigin::Fixed, ..fault }, track).await {
                 self.strike(due).await;

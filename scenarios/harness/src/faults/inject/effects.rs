@@ -1,5 +1,4 @@
-//! Translates each kind of fault into its effects on nodes, links and disks, when the injector begins it. Used by
-//! `limits.rs` and `faults/inject/mod.rs`.
+//! Translates each kind of fault into its effects on nodes, links and disks, when the injector begins it.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -15,7 +14,7 @@ use crate::faults::active::{self, Effect};
 use crate::faults::log::FaultScope;
 use crate::faults::state::Failover;
 use crate::faults::step::{Fault, FaultOrigin, NodeSelector};
-use crate::support::units::span;
+use crate::support::span;
 use crate::weather::{Kind, NetworkCut, PartitionShape, Setting};
 
 /// The time that a server has between SIGTERM and SIGKILL. That of executables is Docker's.

@@ -1,5 +1,5 @@
 //! The injector, which runs a storm: it asks each planner for steps, waits as they say, and begins and ends their
-//! faults. Used by `story/context/faults/storm.rs`.
+//! faults.
 
 mod administration;
 mod crash_points;
@@ -33,7 +33,7 @@ use super::state::StormState;
 use super::step::{Fault, FaultOrigin, PlanStep, Script};
 use super::topology::Topology;
 use super::traffic::PeerTraffic;
-use crate::support::streams::{happens, of_steps};
+use crate::support::{happens, of_steps};
 use crate::weather::{Kind, Weather};
 
 /// The interval at which a fault tests a condition that it waits for.

@@ -1,4 +1,4 @@
-//! Adds each fault that the injector has applied to the log of faults, with its description. Used by `effects.rs`.
+//! Adds each fault that the injector has applied to the log of faults, with its description.
 
 use std::future::poll_fn;
 use std::task::Poll;
@@ -12,8 +12,7 @@ use super::wait::FaultTrigger;
 use super::{DueFault, Injector};
 use crate::faults::log::{AppliedFault, FaultScope, InjectedFault, LoggedFault};
 use crate::faults::step::{Fault, FaultOrigin};
-use crate::support::terminal::printable;
-use crate::support::units::span;
+use crate::support::{printable, span};
 use crate::weather::Kind;
 
 impl Injector {

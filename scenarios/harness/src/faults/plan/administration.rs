@@ -1,5 +1,4 @@
-//! Plans the actions and the changes of members, each at its own rate, and faults that strike during them. Used by
-//! `strategy.rs`.
+//! Plans the actions and the changes of members, each at its own rate, and faults that strike during them.
 
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ use crate::faults::planner::{Planner, StormView};
 use crate::faults::step::{
     EventOdds, EventPattern, EventSource, Fault, FaultTargets, PlanStep, ServerOrder, Wait,
 };
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 use crate::weather::{Kind, Weather};
 
 /// The percentage of seeds that leave out an action. One action may repair what another has broken.
@@ -137,11 +136,7 @@ impl ActionPlanner {
     }
 
     fn roles(&mut self, targeted: u64) -> ServerOrder {
-        ServerOrder {
-            random: self.rng.below(u64::MAX),
-            is_targeted: self.rng.percent(targeted),
-            prefers_connected: false,
-        }
+        ServerOrder::new(self.rng.below(u64::MAX), self.rng.percent(targeted))
     }
 
     /// Plans a fault of the action's target or of another server. The action probably takes as long as it did last time.

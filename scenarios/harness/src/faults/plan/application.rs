@@ -1,5 +1,4 @@
 //! Plans the storms of an application that uses dependencies, such as a database or a queue.
-//! Used by `story/context/faults/storm.rs`.
 //!
 //! Restarting an application repairs its pools, subscriptions and background threads, which are the
 //! state under test. Most seeds therefore strike only the dependencies.
@@ -13,8 +12,7 @@ use super::mix::StrategyMix;
 use super::timeline::TimedFault;
 use super::{PlanInputs, StormPlan};
 use crate::faults::step::{EventPattern, Fault, FaultTargets, ServerOrder};
-use crate::support::rng::SmallRng;
-use crate::support::streams::RandomStream;
+use crate::support::{RandomStream, SmallRng};
 use crate::weather::{Kind, Weather};
 
 /// A long outage lasts from an eighth of this to all of it. Common clients give up, or change their
@@ -47,7 +45,7 @@ fn interruptions(weather: &Weather, rng: &mut SmallRng, targets: FaultTargets) -
     while at < storm && strikes.len() < MAX_INTERRUPTIONS {
         // A pause has an effect only if it outlasts a timeout.
         let lasts = rng.duration(if kind == Pauses { storm / 3 } else { storm / 12 }, 2).min(storm - at);
-        let roles = ServerOrder { random: rng.below(u64::MAX), is_targeted: false, prefers_connected: false };
+        let roles = ServerOrder::new(rng.below(u64::MAX), false);
         let fault =
             Fault::new(kind, FaultTargets { roles: Some(roles), ..targets.clone() }, lasts, roles.random);
         let moment = if rng.percent(50) { EventPattern::Send } else { EventPattern::Sync };

@@ -1,5 +1,5 @@
 //! Plans the faults at the end of a run: an outage right after the storm, and a restart after the final reads, which
-//! expose data that was not durable. Used by `cluster/`, `faults/` and `story/`.
+//! expose data that was not durable.
 
 use std::time::Duration;
 
@@ -11,8 +11,7 @@ use super::mix::StrategyMix;
 use crate::faults::planner::Planner;
 use crate::faults::step::{Fault, FaultTargets, PlanStep, ServerOrder};
 use crate::faults::topology::minority;
-use crate::support::fault_table::FaultName;
-use crate::support::streams::{RandomStream, happens};
+use crate::support::{FaultName, RandomStream, happens};
 use crate::weather::Kind;
 
 /// A restart of all servers after the final reads. What is wrong only on their disks shows in the next reads.
@@ -52,11 +51,7 @@ pub(crate) fn final_outage(
 ) -> Option<Box<dyn Planner>> {
     let lasts = weather.final_outage?;
     let stream = RandomStream::Weather("final outage").open(world);
-    let roles = ServerOrder {
-        random: stream.next_u64(),
-        is_targeted: stream.below(2) == 0,
-        prefers_connected: false,
-    };
+    let roles = ServerOrder::new(stream.next_u64(), stream.below(2) == 0);
     let among = Vec::from_iter(topology.pick_group(stream.next_u64()).into_iter().map(|it| world.name(it)));
     let targets = FaultTargets::ranks(roles, 0..minority(among.len()));
     let crash = Fault::new(Kind::Crashes, FaultTargets { among, ..targets }, lasts, 0);

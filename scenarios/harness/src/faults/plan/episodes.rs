@@ -1,5 +1,4 @@
-//! Draws episodes: a fault, and up to three more that strike with it, during it, or right after it. Used by
-//! `faults/plan/mod.rs` and `strategy.rs`.
+//! Draws episodes: a fault, and up to three more that strike with it, during it, or right after it.
 //!
 //! The timeouts of the system are unknown, but a story makes its storm several of them long. So durations are shares of the storm.
 
@@ -11,7 +10,7 @@ use stormglass_sim::chance::{Ratio, Stream};
 use super::timeline::TimedFault;
 use super::{DIVIDES_CLIENTS, PlanInputs};
 use crate::faults::step::{EventPattern, Fault, FaultTargets, ServerOrder};
-use crate::support::streams::{EPISODES, RandomStream};
+use crate::support::{EPISODES, RandomStream};
 use crate::weather::{Kind, PartitionShape, draw_duration};
 
 const BLINK: Duration = Duration::from_millis(2);
@@ -114,11 +113,7 @@ impl EpisodePlanner {
     }
 
     fn roles(&self) -> ServerOrder {
-        ServerOrder {
-            random: self.stream.next_u64(),
-            is_targeted: self.percent(60),
-            prefers_connected: false,
-        }
+        ServerOrder::new(self.stream.next_u64(), self.percent(60))
     }
 
     fn episode(&mut self, at: Duration) {

@@ -1,5 +1,4 @@
-//! Plans faults in response to disk changes, log lines and messages, independently of the other faults. Used by
-//! `strategy.rs`.
+//! Plans faults in response to disk changes, log lines and messages, independently of the other faults.
 
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use crate::faults::planner::{Planner, StormView};
 use crate::faults::step::{
     EventOdds, EventPattern, EventSource, Fault, FaultTargets, PlanStep, ServerOrder, Wait,
 };
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 use crate::weather::{Kind, Weather};
 
 const MAX_DELAY: Duration = Duration::from_millis(64);
@@ -116,10 +115,8 @@ impl EventPlanner {
         steps.push(PlanStep::Begin(fault.with_drawn_cut(rng, 40)));
         if kind.restarts() && peers.len() > 2 && self.weather.has(Kind::Partitions) && rng.percent(20) {
             // Also isolate the leader, which would otherwise resend the data that the restarted server has lost.
-            let leader = FaultTargets::ranks(
-                ServerOrder { random: rng.below(u64::MAX), is_targeted: true, prefers_connected: true },
-                [0],
-            );
+            let order = ServerOrder::new(rng.below(u64::MAX), true).preferring_connected();
+            let leader = FaultTargets::ranks(order, [0]);
             steps.push(PlanStep::Begin(Fault::new(Kind::Partitions, leader, rng.duration(scale / 3, 1), 0)));
         }
         // Without a rest, the next fault may strike the recovery from this one.

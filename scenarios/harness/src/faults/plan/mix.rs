@@ -1,12 +1,11 @@
-//! The probabilities with which a seed gets each fault strategy and the final restart. Used by `campaign/`, `cli/`,
-//! `faults/` and `outcome/`.
+//! The probabilities with which a seed gets each fault strategy and the final restart.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 
 /// The method by which a run's faults are planned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

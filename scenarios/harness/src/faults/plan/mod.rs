@@ -1,5 +1,4 @@
-//! The planners, and the choice among them. No strategy is best for all bugs, so a campaign mixes them. Used by
-//! `cluster/engine/administration.rs` and `story/context/faults/storm.rs`.
+//! The planners, and the choice among them. No strategy is best for all bugs, so a campaign mixes them.
 
 mod administration;
 pub(crate) mod application;
@@ -23,9 +22,7 @@ use self::timeline::Timeline;
 use super::planner::Planner;
 use super::step::{Fault, PlanStep, Script};
 use super::topology::Topology;
-use crate::support::fault_table::Occurs;
-use crate::support::rng::SmallRng;
-use crate::support::streams::STYLE;
+use crate::support::{Occurs, STYLE, SmallRng};
 use crate::weather::{FaultPlan, Kind, PartitionShape, Weather};
 
 /// The longest delay of a late message.

@@ -1,5 +1,4 @@
-//! Plans faults like those that another run has recorded, which may have had another seed, program or kernel. Used by
-//! `campaign/`, `outcome/` and `story/`.
+//! Plans faults like those that another run has recorded, which may have had another seed, program or kernel.
 //!
 //! Their waits, beginnings and ends keep their order and the times between them. A wait may take more or less time
 //! than it did, which moves everything after it.
@@ -101,11 +100,8 @@ impl StormPlan {
                 ];
                 waits.extend(parts.map(|part| TimedPart { at: wait.to.at, fault, part }));
             }
-            let parts = [
-                FaultPart::Approach(StormPosition { at: *at, writes: None }),
-                FaultPart::Align,
-                FaultPart::Begin,
-            ];
+            let position = StormPosition { at: *at, writes: None };
+            let parts = [FaultPart::Approach(position), FaultPart::Align, FaultPart::Begin];
             others.extend(parts.map(|part| TimedPart { at: *at, fault, part }));
             others.push(TimedPart { at: *end.max(at), fault, part: FaultPart::End });
         }

@@ -1,4 +1,4 @@
-//! Plans a storm in which a changing minority of the servers is always unavailable. Used by `strategy.rs`.
+//! Plans a storm in which a changing minority of the servers is always unavailable.
 //!
 //! A full cluster repairs one member's mistake before a client notices it. Here every write reaches
 //! only a minimal quorum. In each round, or *turn*, the leader becomes unavailable and the servers
@@ -11,7 +11,7 @@ use super::timeline::TimedFault;
 use super::{PlanInputs, StormTimes};
 use crate::faults::step::{EventPattern, Fault, FaultTargets, ServerOrder};
 use crate::faults::topology::minority;
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 use crate::weather::{Kind, Weather};
 
 /// The ranks of the leader and the common server.
@@ -94,19 +94,13 @@ pub(super) fn draw(
 
 impl Rotation {
     fn turn(&self, rng: &mut SmallRng, at: Duration, lasts: Duration) -> Vec<TimedFault> {
-        let roles = ServerOrder {
-            random: rng.below(u64::MAX),
-            is_targeted: rng.percent(85),
-            prefers_connected: true,
-        };
+        let roles = ServerOrder::new(rng.below(u64::MAX), rng.percent(85)).preferring_connected();
         let details = SmallRng(rng.below(u64::MAX));
         let timed = |kind, at, lasts, ranks: &[usize]| {
             let targets =
                 FaultTargets { among: self.servers.clone(), ..FaultTargets::ranks(roles, ranks.to_vec()) };
-            TimedFault::new(
-                at,
-                Fault::new(kind, targets, lasts, details.0).with_drawn_cut(&mut { details }, 5),
-            )
+            let fault = Fault::new(kind, targets, lasts, details.0).with_drawn_cut(&mut { details }, 5);
+            TimedFault::new(at, fault)
         };
         let mut strikes = Vec::new();
         if let Some(restart) = self.restart.filter(|_| rng.percent(75)) {

@@ -1,5 +1,4 @@
-//! The planner for faults whose times are known in advance: it turns them into steps for the injector. Used by
-//! `faults/` and `story/`.
+//! The planner for faults whose times are known in advance: it turns them into steps for the injector.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -11,7 +10,7 @@ use crate::faults::planner::{Planner, StormView};
 use crate::faults::step::{
     EventPattern, Fault, FaultOrigin, FaultTargets, NodeSelector, PlanStep, ServerOrder, Wait,
 };
-use crate::support::streams::RandomStream;
+use crate::support::RandomStream;
 use crate::weather::{Kind, Strike, Target};
 
 /// The longest time that a fault waits for its target to sync or to send a message.
@@ -60,12 +59,8 @@ impl TimedFault {
             Kind::Partitions | Kind::Holds | Kind::SyncErrors | Kind::ReadErrors | Kind::WriteErrors
         );
         let random = variant.unwrap_or(if is_plain { Fault::PLAIN } else { drawn });
-        let fault = Fault::new(
-            kind,
-            FaultTargets { nodes: targets, others, ..FaultTargets::default() },
-            lasts,
-            random,
-        );
+        let targets = FaultTargets { nodes: targets, others, ..FaultTargets::default() };
+        let fault = Fault::new(kind, targets, lasts, random);
         Self {
             at,
             fault: Fault { origin: FaultOrigin::Fixed, command, shape, setting, ..fault },
@@ -123,19 +118,12 @@ impl Timeline {
         }
         if due.names(|selector| matches!(selector, NodeSelector::Rank(_) | NodeSelector::FormerLeader)) {
             let random = (due.at + self.postponed).as_nanos() as u64;
-            due.fault.targets.roles.get_or_insert(ServerOrder {
-                random,
-                is_targeted: true,
-                prefers_connected: false,
-            });
+            due.fault.targets.roles.get_or_insert(ServerOrder::new(random, true));
         }
         let delay = if view.event.is_some() { due.delay } else { Duration::ZERO };
         due.fault.lasts = (due.end() + self.postponed).saturating_sub(view.now + delay);
-        (!delay.is_zero())
-            .then_some(PlanStep::Sleep(delay))
-            .into_iter()
-            .chain([PlanStep::Begin(due.fault)])
-            .collect()
+        let begin = PlanStep::Begin(due.fault);
+        if delay.is_zero() { vec![begin] } else { vec![PlanStep::Sleep(delay), begin] }
     }
 }
 

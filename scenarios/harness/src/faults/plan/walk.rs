@@ -1,5 +1,4 @@
-//! The *walk*: a strategy that draws each step from the state that the earlier ones have left. Used by `events.rs` and
-//! `strategy.rs`.
+//! The *walk*: a strategy that draws each step from the state that the earlier ones have left.
 //!
 //! A deep bug needs lag, a fault at the right moment and a change of the quorum in one chain. Otherwise the leader
 //! repairs the damage before a client sees it. So a minority of the servers is *away* for most of a walk, and each round
@@ -19,7 +18,7 @@ use super::{PlanInputs, StormTimes, pick_kind};
 use crate::faults::planner::{Planner, StormView};
 use crate::faults::step::{EventOdds, EventPattern, EventSource, Fault, FaultTargets, PlanStep, Wait};
 use crate::faults::topology::minority;
-use crate::support::rng::SmallRng;
+use crate::support::SmallRng;
 use crate::weather::{Kind, Weather};
 
 /// The probability, in percent, of each choice that a round can make.
@@ -156,7 +155,7 @@ pub(super) struct WalkPlanner {
 /// Which servers are away after a round.
 #[derive(Clone, Copy, PartialEq)]
 enum NextMinority {
-    None,
+    Empty,
     Same,
     Victim,
     /// The leader, and the others that could repair the victim.
@@ -287,6 +286,7 @@ impl WalkPlanner {
     }
 
     fn strike(&mut self, view: &StormView<'_>) -> Vec<PlanStep> {
+        use NextMinority::{Empty, Others, Same, Victim};
         let mut present = self.present();
         let (rng, odds) = (&mut self.rng, &self.odds);
         let turn = rng.below(present.len() as u64);
@@ -301,28 +301,16 @@ impl WalkPlanner {
         let brief = rng.pick(&self.brief_faults).filter(|_| strikes);
         let choices: &[NextMinority] = match brief {
             // One of two servers may not be able to work alone.
-            _ if self.servers.len() < 3 && !self.away.is_empty() => &[NextMinority::None],
-            Some(_) if rng.percent(odds.exchange) => &[NextMinority::Others],
-            Some(_) => &[NextMinority::Same, NextMinority::Same, NextMinority::None],
-            None if self.line.is_some() => &[NextMinority::Victim],
-            None if self.away.is_empty() => &[
-                NextMinority::Victim,
-                NextMinority::Victim,
-                NextMinority::Victim,
-                NextMinority::Others,
-                NextMinority::Others,
-            ],
-            None => &[
-                NextMinority::Victim,
-                NextMinority::Victim,
-                NextMinority::Others,
-                NextMinority::Others,
-                NextMinority::None,
-            ],
+            _ if self.servers.len() < 3 && !self.away.is_empty() => &[Empty],
+            Some(_) if rng.percent(odds.exchange) => &[Others],
+            Some(_) => &[Same, Same, Empty],
+            None if self.line.is_some() => &[Victim],
+            None if self.away.is_empty() => &[Victim, Victim, Victim, Others, Others],
+            None => &[Victim, Victim, Others, Others, Empty],
         };
-        let next = rng.pick(choices).unwrap_or(NextMinority::Same);
+        let next = rng.pick(choices).unwrap_or(Same);
         // Servers return before others leave, to stay within `max_down`.
-        if next != NextMinority::Same {
+        if next != Same {
             self.returned = std::mem::take(&mut self.away);
             steps.push(PlanStep::End(ABSENCE));
         }
@@ -336,10 +324,10 @@ impl WalkPlanner {
                 rng.below(u64::MAX),
             )));
         }
-        if let NextMinority::Victim | NextMinority::Others = next
+        if let Victim | Others = next
             && let Some(kind) = rng.pick(&self.absences)
         {
-            present.order_by_key(|server| (Some(*server) == victim) != (next == NextMinority::Victim));
+            present.order_by_key(|server| (Some(*server) == victim) != (next == Victim));
             self.away = present.into_iter().take(self.minority).collect();
             // The servers of a minority are cut off together, or each alone.
             for servers in self.away.chunks(if rng.percent(50) { self.minority } else { 1 }) {

@@ -1,5 +1,5 @@
 //! Chooses the value that a report follows for a violated history, such as that of a lost write, and the reads that saw
-//! or missed it. Used by `history/` and `report/`.
+//! or missed it.
 
 use serde::{Deserialize, Serialize};
 use stormglass_checker::difference::{first_difference, list_around};
@@ -8,7 +8,7 @@ use super::Contradiction;
 use super::patterns::is_recognisable;
 use crate::history::entry::{IndexedOp, ReadValue};
 use crate::history::index::{HistoryIndex, IndexedRead, IndexedWrite, KeyHistory};
-use crate::support::terminal::cut;
+use crate::support::cut;
 
 /// The maximum number of a contradiction's operations that are examined.
 const MAX_EXAMINED: usize = 12;

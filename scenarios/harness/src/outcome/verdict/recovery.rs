@@ -1,5 +1,4 @@
-//! Decides whether the servers are up and the jobs have finished at the end of a run. Used by `outcome/`, `story/` and
-//! the front ends.
+//! Decides whether the servers are up and the jobs have finished at the end of a run.
 //!
 //! A process fails the run only if it violates an expectation that the story declared. If it merely
 //! looks like a server that has died, the run is undecided.
@@ -10,7 +9,7 @@ use super::exits::{self, failures, is_failure, violation};
 use super::process::Execution;
 use super::{Evidence, Expectation, MissingEvidence, PriorFault, Process, ProcessKind};
 use crate::outcome::{Failure, Verdict, Violation};
-use crate::support::units::span;
+use crate::support::span;
 
 /// The uptime after which a process counts as having started successfully, even if it fails later.
 const STAYED_UP: Duration = Duration::from_secs(5);

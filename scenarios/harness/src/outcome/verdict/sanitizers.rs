@@ -1,9 +1,9 @@
-//! Turns the reports of sanitizers into failures. Used by `evidence.rs` and the front ends.
+//! Turns the reports of sanitizers into failures.
 
 use std::time::Duration;
 
 use crate::outcome::{ErrorOrigin, Failure, FailureSignature, Verdict, Violation, without_values};
-use crate::support::units::span;
+use crate::support::span;
 
 /// A report that a sanitizer or a race detector has printed.
 #[derive(Debug)]

@@ -1,17 +1,15 @@
-//! Chooses the server and the time at which to debug a failure. Used by `report/html/mod.rs`.
+//! Chooses the server and the time at which to debug a failure.
 
-use super::steps::ParsedRun;
-use super::trace::EventKind;
 use super::trail::answering_server;
+use super::{EventKind, ParsedRun};
 use crate::outcome::{RunResult, Verdict};
-use crate::support::shell::shell_word;
-use crate::support::terminal::printable;
+use crate::support::{printable, shell_word};
 
 /// How long before a failure the debugger stops, in nanoseconds. A server has then not yet taken its last input.
 const LEAD: u64 = 1_000_000;
 
 /// Returns the options of `debug` that stop the server before its wrong answer, its assertion or its crash.
-pub(super) fn debug_options(run: &ParsedRun<'_, '_>, outcome: Option<&RunResult>) -> Option<String> {
+pub(super) fn debug_options(run: &ParsedRun<'_>, outcome: Option<&RunResult>) -> Option<String> {
     outcome.filter(|run| cfg!(target_os = "linux") && run.verdict == Verdict::Safety)?;
     let ParsedRun { trace, past, .. } = run;
     let (node, at) = match &past.explained {

@@ -1,12 +1,10 @@
-//! Locates in the trace the operations that the checker has found contradictory, so that a report can mark them. Used
-//! by `past.rs`, `trail/disputed.rs` and `trail/operations.rs`.
+//! Locates in the trace the operations that the checker has found contradictory, so that a report can mark them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use stormglass_checker::{CollectByInsert, Sort};
 
-use super::spans::{Span, SpanEnd, SpanKind};
-use super::trace::{EventKind, Trace};
+use super::{EventKind, Span, SpanEnd, SpanKind, Trace};
 use crate::history::dispute::{Dispute, TraceTime};
 
 /// The most nanoseconds by which a history's time exceeds that of the trace. It counts up within one instant.
@@ -52,14 +50,10 @@ impl LocatedDispute {
 
     /// Returns the name by which the witness calls a transaction, with a space after it; nothing for other operations.
     pub(super) fn label(&self, span: usize) -> String {
-        if !self.dispute.has_transactions {
-            return String::new();
+        match self.dispute.named.operations.iter().find(|number| self.spans.get(number) == Some(&span)) {
+            Some(number) if self.dispute.has_transactions => format!("T{number} "),
+            _ => String::new(),
         }
-        let mut named = self.dispute.named.operations.iter();
-        named
-            .find(|number| self.spans.get(number) == Some(&span))
-            .map(|number| format!("T{number} "))
-            .unwrap_or_default()
     }
 }
 

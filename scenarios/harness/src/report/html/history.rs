@@ -1,5 +1,5 @@
 //! The HTML report of a recorded history with the checker's result: each client's operations as bars, the
-//! linearization, and the operations that contradict each other. Used by the front ends.
+//! linearization, and the operations that contradict each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -130,7 +130,7 @@ impl HistoryPage<'_> {
     }
 
     fn timeline(&self, ranks: &BTreeMap<usize, usize>) -> HistoryEvents {
-        let start = self.operations.iter().map(|operation| operation.call).min().unwrap_or(0);
+        let start = self.operations.iter().map(|op| op.call).min().unwrap_or(0);
         let mut moments = Vec::new();
         for &index in ranks.keys() {
             let Operation { call, returned, .. } = self.operations[index];

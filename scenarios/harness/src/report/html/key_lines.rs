@@ -1,10 +1,10 @@
 //! Chooses the few log lines that tell the cause of a failure: by their level, by their words, and by what the story
-//! does not print when it passes. Used by `cluster/mod.rs`, `trail/disputed.rs` and `trail/server.rs`.
+//! does not print when it passes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::log_entries::LogEntry;
-use crate::support::log_line::LogLevel;
+use super::LogEntry;
+use crate::support::LogLevel;
 
 const MOST: usize = 6;
 const LEAST_SCORE: f64 = 3.0;

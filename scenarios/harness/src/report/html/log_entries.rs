@@ -1,13 +1,12 @@
-//! Collects what the nodes printed from a trace, in the order of time. A stack trace is one entry. Used by the other
-//! files of this folder.
+//! Collects what the nodes printed from a trace, in the order of time. A stack trace is one entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::trace::{EventKind, Trace};
-use crate::support::log_line::{LogLevel, LogLine};
+use super::{EventKind, Trace};
 use crate::support::value_text::cut;
+use crate::support::{LogLevel, LogLine};
 
 /// The most characters of a line.
 const LONGEST: usize = 2000;

@@ -1,5 +1,4 @@
-//! The HTML report that explains a run: a single file that loads nothing else. Used by `cli/`, `testing/` and the front
-//! ends.
+//! The HTML report that explains a run: a single file that loads nothing else.
 //!
 //! This module reads the trace and decides what matters; the scripts only draw. [`trace`] reads the events,
 //! [`messages`] and [`spans`] join them into messages and intervals, [`past`] follows the causes of the
@@ -44,11 +43,13 @@ use self::data::{MAX_EVENTS, run_data};
 use self::drawn::RunData;
 use self::failures::{PrintedFailure, failures};
 pub use self::history::{HistoryPage, Operation, circle};
-use self::messages::Messages;
-use self::past::past;
-use self::spans::spans;
+use self::log_entries::LogEntry;
+use self::messages::{Messages, TracedMessage};
+use self::past::{CausalPast, past};
+use self::segments::SegmentRole;
+use self::spans::{OutageKind, Span, SpanEnd, SpanKind, spans};
 use self::steps::{ParsedRun, ReportStep, steps};
-use self::trace::Trace;
+use self::trace::{EventKind, Trace};
 use self::trail::TrailSubject;
 use self::words::{cut, time};
 use crate::diagnosis::explain::{DecisiveStep, Explanation, FailureEstimate};
@@ -82,6 +83,12 @@ pub struct HtmlReport<'a> {
     pub hides_other: bool,
 }
 
+impl<'a> HtmlReport<'a> {
+    pub(crate) fn of(outcome: &'a RunResult) -> Self {
+        Self { outcome: Some(outcome), ..Self::default() }
+    }
+}
+
 /// What the terminal shows of a run's trace.
 #[derive(Default)]
 pub(crate) struct TraceExcerpt {
@@ -105,7 +112,6 @@ impl TraceExcerpt {
 struct EmbeddedJson<'a> {
     title: String,
     verdict: String,
-    /// Whether the run failed.
     failed: bool,
     /// The failed tests or program exits. If there are any, they form the headline in place of the
     /// first line of `witness`.
@@ -241,7 +247,7 @@ impl HtmlReport<'_> {
     }
 
     /// Parses and analyses the trace, then calls `look` with the resulting `ParsedRun`.
-    fn with_run<T>(&self, look: impl FnOnce(&ParsedRun<'_, '_>) -> T) -> Result<T, String> {
+    fn with_run<T>(&self, look: impl FnOnce(&ParsedRun<'_>) -> T) -> Result<T, String> {
         let trace = Trace::read(self.trace)?;
         let found = finding(&trace);
         let violation = self.outcome.and_then(|outcome| outcome.violation()).or(found.as_ref());
@@ -265,7 +271,7 @@ impl HtmlReport<'_> {
     pub(crate) fn needs_comparison(&self) -> bool {
         let Some(outcome) = self.outcome.filter(|outcome| outcome.verdict.is_failure()) else { return false };
         let is_explained =
-            |run: &ParsedRun<'_, '_>| ClusterView::of(run, None, self.outcome).is_explained_by_trail;
+            |run: &ParsedRun<'_>| ClusterView::of(run, None, self.outcome).is_explained_by_trail;
         !outcome.profile.is_explained_by_logs()
             || outcome.violation().is_some_and(Violation::is_of_history)
             || self.with_run(is_explained) != Ok(true)
@@ -274,7 +280,7 @@ impl HtmlReport<'_> {
     /// Returns the overview of a run of real servers, and weighs its steps accordingly.
     fn cluster(
         &self,
-        run: &ParsedRun<'_, '_>,
+        run: &ParsedRun<'_>,
         passing: Option<&Trace<'_>>,
         steps: &mut Vec<ReportStep>,
     ) -> Option<ClusterView> {

@@ -1,13 +1,12 @@
 //! Follows the causes of a violation backwards through the trace, and finds the events that the failing node could not
-//! know of. Used by the other files of this folder.
+//! know of.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 
 use super::explained::LocatedDispute;
-use super::spans::Span;
-use super::trace::{EventKind, Trace};
+use super::{EventKind, Span, Trace};
 use crate::outcome::Violation;
 
 /// How the violation came about. Events are given by index.

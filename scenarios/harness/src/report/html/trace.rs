@@ -1,5 +1,4 @@
-//! Parses a trace into events, keeping only the fields that an HTML report needs. Used by the other files of this
-//! folder.
+//! Parses a trace into events, keeping only the fields that an HTML report needs.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -8,7 +7,7 @@ use rustc_hash::FxHashMap;
 use serde::Deserialize;
 
 use crate::story::context::evidence::for_reports::{ANSWERED_BY, FAILING_STACK};
-use crate::support::log_line::LogLine;
+use crate::support::LogLine;
 
 /// A kind of event: the values of `event`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -142,7 +141,6 @@ impl EventDetail<'_> {
     }
 }
 
-/// One event.
 pub(super) struct TraceEvent {
     /// Its number in the trace; 0 for lines that are not events.
     pub(super) id: u64,

@@ -1,8 +1,8 @@
-//! Formats names, times and faults for the sentences of a report. Used by the other files of this folder.
+//! Formats names, times and faults for the sentences of a report.
 
 use std::time::Duration;
 
-use crate::support::units::span;
+use crate::support::span;
 pub(super) use crate::support::value_text::cut;
 
 /// The most names in a list.

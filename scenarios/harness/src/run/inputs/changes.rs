@@ -1,5 +1,4 @@
-//! Compares the files that a finding has recorded with those that are on the host now. Used by `campaign/`, `cli/`,
-//! `run/` and the front ends.
+//! Compares the files that a finding has recorded with those that are on the host now.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -8,7 +7,7 @@ use stormglass_sim::inputs::{self, Answer, Kind, Noted, Query};
 
 use super::store::{Manifest, has_hash, machine};
 use crate::support::inputs::hash_text;
-use crate::support::terminal::printable;
+use crate::support::printable;
 
 /// The most paths that a message names.
 const MAX_NAMED: usize = 8;

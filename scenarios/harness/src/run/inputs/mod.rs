@@ -1,5 +1,5 @@
 //! Records the files and other inputs that a story file's runs take from the host, so that its findings replay
-//! elsewhere. Used by `campaign/`, `cli/`, `run/` and the front ends.
+//! elsewhere.
 //!
 //! ```text
 //! command, workers, forks ──► journal ──► save ──► stormglass-inputs/ ──► replay_with ──► command, workers, forks
@@ -24,8 +24,7 @@ pub(crate) use self::store::InputStore;
 pub use self::store::{FOLDER, Manifest, is_hash};
 pub(crate) use self::trust::TrustedStories;
 use crate::support::claims::{FileRole, claim};
-use crate::support::os;
-use crate::support::terminal::{print_note, printable};
+use crate::support::{os, print_note, printable};
 
 /// The environment variable that gives a worker the path of the journal, the file that lists the
 /// host inputs that runs have read.
@@ -199,11 +198,9 @@ pub(crate) fn pass_to(worker: &mut Command) {
 /// Takes over what the command has passed to this worker.
 pub(crate) fn join() -> io::Result<()> {
     if let Some(story) = std::env::var_os(TRUSTED) {
-        set_trust(if story.is_empty() {
-            TrustedStories::Nothing
-        } else {
-            TrustedStories::Local(story.into())
-        });
+        let trust =
+            if story.is_empty() { TrustedStories::Nothing } else { TrustedStories::Local(story.into()) };
+        set_trust(trust);
     }
     let Some(journal) = std::env::var_os(JOURNAL) else { return Ok(()) };
     let manifest = std::env::var_os(MANIFEST).map(|path| Manifest::read(Path::new(&path))).transpose()?;

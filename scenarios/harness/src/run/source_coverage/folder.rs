@@ -1,5 +1,4 @@
-//! The folder next to a campaign's state in which its workers record coverage. Used by `campaign/`, `run/` and the
-//! front ends.
+//! The folder next to a campaign's state in which its workers record coverage.
 //!
 //! For each file of code it has `KEY.json` with an [`ProgramCoverage`], and `KEY.code`, the copy with probes. The first worker
 //! that meets the file writes both.
@@ -15,8 +14,7 @@ use stormglass_sim::process::probes::{self, ProbedCopy};
 
 use super::{LineReader, LineTable, NoCoverage, SourceCoverage};
 use crate::support::claims::refuse_link;
-use crate::support::os;
-use crate::support::terminal::{print_note, printable};
+use crate::support::{os, print_note, printable};
 
 const FORMAT: u32 = 1;
 
@@ -114,11 +112,8 @@ fn create_copy(path: &Path, file: &File, table: &LineTable) -> io::Result<()> {
     let mut content = Vec::new();
     reopen(file)?.take(table.loaded_length).read_to_end(&mut content)?;
     let entries = table.functions.iter().flat_map(|function| function.entries.iter().copied());
-    ProbedCopy::create(
-        path,
-        content,
-        table.statements.iter().map(|statement| statement.offset).chain(entries).collect(),
-    )?;
+    let statements = table.statements.iter().map(|statement| statement.offset);
+    ProbedCopy::create(path, content, statements.chain(entries).collect())?;
     open_once(path.to_owned()).map(drop)
 }
 

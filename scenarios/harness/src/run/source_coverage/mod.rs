@@ -1,5 +1,4 @@
-//! The source coverage of a campaign's executables. It is only reported, and never guides the search. Used by
-//! `campaign/`, `cli/` and `report/`.
+//! The source coverage of a campaign's executables. It is only reported, and never guides the search.
 //!
 //! ```text
 //! DWARF ──► line table ──► copy with probes, in the folder ──► runs ──► Coverage ──► JSON, LCOV
@@ -13,7 +12,7 @@ use std::fmt::Write;
 
 use serde::{Deserialize, Serialize};
 
-use crate::support::terminal::printable;
+use crate::support::printable;
 pub use folder::content_of;
 pub use table::{LineReader, LineTable, NoCoverage, SourceFunction, Statement};
 
@@ -57,13 +56,8 @@ struct LineLists {
 impl From<LineHits> for LineLists {
     fn from(lines: LineHits) -> LineLists {
         let list = |wanted| {
-            lines
-                .0
-                .iter()
-                .filter(|(_, ran)| **ran == wanted)
-                .map(|(line, _)| line.to_string())
-                .collect::<Vec<_>>()
-                .join(" ")
+            let chosen = lines.0.iter().filter(|(_, ran)| **ran == wanted);
+            chosen.map(|(line, _)| line.to_string()).collect::<Vec<_>>().join(" ")
         };
         LineLists { ran: list(true), missed: list(false) }
     }

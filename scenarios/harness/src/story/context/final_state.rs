@@ -1,5 +1,4 @@
-//! Adds the nodes and histories of a Rust story to the evidence, when its run is over. Used by `run/mod.rs` and
-//! `story/stage.rs`.
+//! Adds the nodes and histories of a Rust story to the evidence, when its run is over.
 
 use stormglass_checker::Model;
 use stormglass_sim::NodeId;
@@ -65,7 +64,7 @@ impl RunContext {
             }
         };
         let outage = self.clients.calm_since().and_then(|calm| history.outage_since(calm));
-        // A cluster test asks its system, also with operations that the history lacks.
+        // A cluster test finds outages with its own probes, which the history may lack.
         let outage = if self.faults.has_workload() { None } else { outage };
         self.evidence.record(|evidence| {
             evidence.rust.histories.push(answers);

@@ -1,16 +1,13 @@
 //! Draws the settings of the system under test, for `Stage::setting` and story files. Consecutive seeds get the values
-//! in shuffled rounds, so that a short campaign tries each. Used by `story/context/mod.rs`, `story/stage.rs` and the
-//! front ends.
+//! in shuffled rounds, so that a short campaign tries each.
 
 use std::cell::Ref;
 use std::collections::BTreeMap;
 
 use super::RunContext;
-use crate::outcome::{Verdict, Violation};
 use crate::story::starts::SharedStarts;
-use crate::support::streams::RandomStream;
+use crate::support::RandomStream;
 
-/// A setting that a run has drawn.
 pub(crate) struct DrawnSetting {
     pub(crate) values: Vec<String>,
     index: usize,
@@ -71,10 +68,7 @@ impl RunContext {
         if let Some(index) = earlier {
             return index.unwrap_or_else(|| {
                 let witness = format!("the setting `{name}` is drawn from two different lists");
-                self.evidence.end(
-                    Verdict::Broken,
-                    Violation::new("harness", "each setting has a name of its own", witness),
-                );
+                self.evidence.end_broken("each setting has a name of its own", witness);
                 0
             });
         }
@@ -126,10 +120,7 @@ impl RunContext {
         if index.is_none() {
             let witness =
                 format!("--setting: `{name}` has no value `{wanted}`, but only {}", values.join(", "));
-            self.evidence.end(
-                Verdict::Broken,
-                Violation::new("harness", "a pinned value is one of the story's", witness),
-            );
+            self.evidence.end_broken("a pinned value is one of the story's", witness);
         }
         index
     }

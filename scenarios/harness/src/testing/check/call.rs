@@ -1,5 +1,4 @@
-//! Identifies one call of `check`, so that a test program that is started again runs that call and no other. Used by
-//! `testing/check/mod.rs` and `rerun.rs`.
+//! Identifies one call of `check`, so that a test program that is started again runs that call and no other.
 #![expect(clippy::disallowed_types, reason = "locked outside of worlds")]
 
 use std::cell::RefCell;
@@ -21,7 +20,6 @@ thread_local! {
     static RESULTS: RefCell<Vec<Option<String>>> = const { RefCell::new(Vec::new()) };
 }
 
-/// A call of `check`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct CheckCall {
     /// The name of its thread. A test harness names the thread after the test.

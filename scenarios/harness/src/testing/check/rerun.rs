@@ -1,4 +1,4 @@
-//! Reruns a test in a fresh process. Used by `testing/check/mod.rs`.
+//! Reruns a test in a fresh process.
 //!
 //! A world with linked processes needs a fork for each seed. Forking the test binary directly is
 //! unreliable: its other threads may hold locks, and its addresses, from which some crates derive
@@ -20,7 +20,7 @@ use stormglass_sim::guard;
 use super::call::CheckCall;
 use super::{CALL, CheckProgress, REQUEST, RunSeed, failure_message, forked};
 use crate::outcome::RunResult;
-use crate::run::mode::{self, RunAttempt};
+use crate::run::{RunAttempt, mode};
 use crate::testing::tally;
 
 /// What the child needs to run a call of `check` for its parent.

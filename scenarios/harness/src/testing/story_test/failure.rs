@@ -1,4 +1,4 @@
-//! Handles a test's failure: shrinks it, saves it, writes an HTML report and prints a summary. Used by `seeds.rs`.
+//! Handles a test's failure: shrinks it, saves it, writes an HTML report and prints a summary.
 
 use std::path::{Path, PathBuf};
 
@@ -10,17 +10,12 @@ use crate::outcome::{RunResult, ViolationKind};
 use crate::report::html::HtmlReport;
 use crate::report::{self, headline};
 use crate::run::mode;
-use crate::support::error::CommandError;
-use crate::support::link::link;
-use crate::support::shell::shell_word;
-use crate::support::terminal::{print_note, printable};
-use crate::support::unguarded::LIKELY_CAUSE;
+use crate::support::{CommandError, LIKELY_CAUSE, link, print_note, printable, shell_word};
 use crate::testing::seeds::VARIABLE;
 
 /// The most runs for reducing a failure, as in the command `shrink`.
 const BUDGET: u64 = 5000;
 
-/// A run that has failed.
 pub(super) struct FailedRun {
     pub(super) request: RunRequest,
     pub(super) outcome: RunResult,
@@ -191,7 +186,6 @@ fn pages() -> PathBuf {
     target.map_or_else(std::env::temp_dir, Path::to_owned).join("stormglass")
 }
 
-/// A finding of the corpus.
 pub(super) struct CorpusFinding {
     pub(super) path: PathBuf,
     pub(super) finding: SavedRun,

@@ -1,11 +1,11 @@
-//! Suggests the Cargo profile of the tutorials when a test is slow without it. Used by `seeds.rs`.
+//! Suggests the Cargo profile of the tutorials when a test is slow without it.
 
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
 use stormglass_sim::guard;
 
-use crate::support::terminal::print_note;
+use crate::support::print_note;
 
 const PROFILE: &str = include_str!("profile.toml");
 

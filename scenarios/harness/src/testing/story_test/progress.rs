@@ -1,11 +1,10 @@
-//! Notes on the progress of a long test. Used by `failure.rs` and `seeds.rs`.
+//! Notes on the progress of a long test.
 
 use std::cell::Cell;
 use std::fmt::Display;
 use std::time::Duration;
 
-use crate::support::terminal::print_note;
-use crate::support::wall::Stopwatch;
+use crate::support::{Stopwatch, print_note};
 
 /// The least real time between two notes.
 const INTERVAL: Duration = Duration::from_secs(30);

@@ -1,4 +1,4 @@
-//! Runs a `#[stormglass::story]` test: first its saved failures, then its seeds. Used by `testing/story_test/mod.rs`.
+//! Runs a `#[stormglass::story]` test: first its saved failures, then its seeds.
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
@@ -20,9 +20,7 @@ use crate::campaign::{
 };
 use crate::outcome::RunResult;
 use crate::story::Story;
-use crate::support::error::CommandError;
-use crate::support::terminal::{print_note, printable};
-use crate::support::wall::Stopwatch;
+use crate::support::{CommandError, Stopwatch, print_note, printable};
 use crate::testing::seeds::{Seeds, VARIABLE};
 use crate::testing::tally::{conclude, fails_test, print_summary, why_undecided};
 
@@ -168,10 +166,8 @@ fn read_corpus(folder: &Path, story: &Story) -> Result<Vec<CorpusFinding>, Comma
             }
             // The test was renamed, and its files with it.
             Some(Ok(finding)) if is_own => {
-                corpus.push(CorpusFinding {
-                    path,
-                    finding: SavedRun { story: story.name().into(), ..finding },
-                });
+                let finding = SavedRun { story: story.name().into(), ..finding };
+                corpus.push(CorpusFinding { path, finding });
             }
             Some(Err(why)) if is_own => return Err(CommandError::Usage(why)),
             Some(Ok(finding)) if is_orphan(&name, &finding, story) => notes.push(format!(

@@ -1,5 +1,5 @@
 //! Writes and reads the file of `--history`: the operations of a run, below comments from which `stormglass check`
-//! repeats the same check. Used by `cluster/run_history.rs`, `run/trace_end.rs` and the front ends.
+//! repeats the same check.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,9 +11,7 @@ use super::scans::WrongScans;
 use super::{CheckContext, Completeness};
 use crate::history::line::{self, ParsedOp};
 use crate::history::{CheckRules, Recorder};
-use crate::support::file_kind::HISTORY_HEADER;
-use crate::support::shell::shell_word;
-use crate::support::terminal::printable;
+use crate::support::{HISTORY_HEADER, printable, shell_word};
 
 /// The beginning of the line of a failed operation. It is a comment to the readers that know no failures.
 const FAILED: &str = "# failed: ";

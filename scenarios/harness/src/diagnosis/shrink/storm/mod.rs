@@ -1,4 +1,4 @@
-//! Searches for a shorter storm with fewer faults that gives the same failure. Used by `diagnosis/shrink/passes.rs`.
+//! Searches for a shorter storm with fewer faults that gives the same failure.
 //!
 //! Without one fault, servers take another path, and the failure recurs only by chance. So this search tries many
 //! short [`variations`] of the smallest run so far, also under other seeds. A bug often has a second symptom that needs
@@ -16,8 +16,7 @@ use super::{OtherFailure, RunSize};
 use crate::campaign::{RunRequest, SavedRun, seed_of};
 use crate::faults::AppliedFault;
 use crate::outcome::{Failure, FailureSignature, RunOrigin, Verdict, ViolationKind};
-use crate::support::error::CommandError;
-use crate::support::rng::SmallRng;
+use crate::support::{CommandError, SmallRng};
 
 const FAULT_FREE_SEEDS: usize = 3;
 const BISECTIONS: usize = 4;
@@ -66,12 +65,8 @@ impl Shrinker<'_> {
     pub(super) fn shrink_storm(&mut self, share: f64) -> PassResult {
         self.pin_scripts()?;
         let Some(own) = self.sample() else { return Ok(()) };
-        let smallest = SmallestRuns {
-            goal: self.candidates.goal(),
-            max_operations: self.max_operations,
-            own,
-            other: None,
-        };
+        let goal = self.candidates.goal();
+        let smallest = SmallestRuns { goal, max_operations: self.max_operations, own, other: None };
         let rng = SmallRng(self.outcome.digest.unwrap_or_default());
         let tried = BTreeSet::from([hash(&smallest.own.record.request)]);
         let mut storm = StormSearch { search: self, smallest, tried, rng, share };

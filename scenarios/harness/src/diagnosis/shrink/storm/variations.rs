@@ -1,5 +1,4 @@
-//! Derives candidates from a failing run: a shorter storm, some of its faults at earlier times, fewer operations. Used
-//! by `diagnosis/shrink/storm/mod.rs`.
+//! Derives candidates from a failing run: a shorter storm, some of its faults at earlier times, fewer operations.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -13,8 +12,7 @@ use crate::diagnosis::shrink::part::{RunPart, RunSize, is_fault, is_operation};
 use crate::diagnosis::shrink::search::keep_only;
 use crate::faults::shorten::{MaxIntervals, bridge, close_gaps, widen};
 use crate::faults::{AppliedFault, Script};
-use crate::support::rng::SmallRng;
-use crate::support::streams::{RandomStream, WORKLOAD_PHASES};
+use crate::support::{RandomStream, SmallRng, WORKLOAD_PHASES};
 
 /// The most faults that a variation picks. The last ones usually do the damage, and a few before them prepare it.
 const WINDOW: usize = 8;

@@ -1,13 +1,12 @@
 //! Recognises in a trace the partitions that a story has made itself: links that are cut and restored at the same time
-//! are shown as one fault. Used by `injected.rs` and `report/html/spans/mod.rs`.
+//! are shown as one fault.
 
 use std::collections::BTreeMap;
 
 use super::{OutageKind, Span, SpanKind};
-use crate::report::html::trace::Trace;
+use crate::report::html::Trace;
 use crate::report::html::words::list;
 
-/// The cut links of a run.
 #[derive(Default)]
 pub(super) struct CutLinks {
     /// The event that cut each link, by its ends.

@@ -1,5 +1,5 @@
 //! Turns the injector's log into the intervals of faults in a report. The trace alone does not tell overlapping
-//! partitions apart, and has no end for faults such as a stalled disk. Used by `report/html/spans/mod.rs`.
+//! partitions apart, and has no end for faults such as a stalled disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use super::cuts::{losses, most_affected};
 use super::{OutageKind, Span, SpanKind};
 use crate::faults::InjectedFault;
 use crate::outcome::RunResult;
-use crate::report::html::trace::{EventKind, Trace};
+use crate::report::html::{EventKind, Trace};
 use crate::weather::Kind as FaultKind;
 
 /// The events between which one direction of a link was cut.
@@ -42,7 +42,7 @@ impl InjectedSpans {
             let own = self.faults.iter().filter(|fault| {
                 fault.storm_began_ns + fault.at_ns == at && fault.struck.nodes.iter().any(may_name)
             });
-            if let [fault] = own.into_iter().collect::<Vec<_>>()[..]
+            if let [fault] = own.collect::<Vec<_>>()[..]
                 && fault.lasts_ns > 0
                 && !fault.kind.is_instant()
             {
@@ -66,10 +66,7 @@ impl InjectedSpans {
             if fault.struck.from.is_empty() {
                 let new: Vec<_> =
                     lasting.clone().filter(|link| at(link.first) == from).map(|link| link.ends).collect();
-                sides = [
-                    most_affected(&new).into_iter().collect::<Vec<_>>(),
-                    (0..trace.nodes.len()).collect::<Vec<_>>(),
-                ];
+                sides = [most_affected(&new).into_iter().collect(), (0..trace.nodes.len()).collect()];
             }
             let crosses = |one, other| sides[0].contains(&one) && sides[1].contains(&other);
             let own: Vec<_> = lasting

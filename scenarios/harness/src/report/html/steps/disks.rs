@@ -1,10 +1,11 @@
 //! Describes the disk events of a trace as steps of a report: operations by path, and the data that a power loss
-//! destroyed. Used by `report/html/steps/mod.rs` and `report/html/trail/server.rs`.
+//! destroyed.
 
 use std::collections::BTreeMap;
 
 use super::{FileUse, ParsedRun, ReportStep, StepKind};
-use crate::report::html::trace::{EventDetail, EventKind};
+use crate::report::html::EventKind;
+use crate::report::html::trace::EventDetail;
 use crate::support::value_text::{cut, without_runs};
 
 /// The most operations in a step, and the longest time between two of them, in nanoseconds.
@@ -16,7 +17,7 @@ const LOSSES: usize = 4;
 
 /// Returns the report's rows about disks: one for each piece of data lost in a power loss, and one
 /// for each uninterrupted series of a node's disk operations.
-pub(super) fn disk_steps(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
+pub(super) fn disk_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let trace = run.trace;
     let mut steps: Vec<ReportStep> = Vec::new();
     // The step that each node may continue, with the number of its operations.

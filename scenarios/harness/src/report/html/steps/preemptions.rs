@@ -1,14 +1,13 @@
-//! Describes preemptions as steps of a report: where a thread was interrupted, and where another one continued. Used by
-//! `report/html/steps/mod.rs`.
+//! Describes preemptions as steps of a report: where a thread was interrupted, and where another one continued.
 
 use super::{ParsedRun, ReportStep, StepKind};
-use crate::report::html::trace::EventKind;
+use crate::report::html::EventKind;
 
 /// The number of preemptions before the end that rank like faults, unless the run is reduced to a [`FEW`].
 const RECENT: usize = 3;
 const FEW: usize = 6;
 
-pub(super) fn switch_steps(run: &ParsedRun<'_, '_>) -> Vec<ReportStep> {
+pub(super) fn switch_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let mut steps: Vec<ReportStep> = Vec::new();
     for (index, event) in
         run.trace.events.iter().enumerate().filter(|(_, event)| event.kind == EventKind::Thread)

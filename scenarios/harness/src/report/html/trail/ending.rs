@@ -1,5 +1,5 @@
 //! Builds the table that explains a failed assertion or a crash: the latest faults, what servers were doing when they
-//! were stopped, their last log lines, and the stack of the failing thread. Used by `report/html/cluster/mod.rs`.
+//! were stopped, their last log lines, and the stack of the failing thread.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -11,10 +11,8 @@ use super::rows::{Row, RowRank};
 use super::server::ServerRows;
 use super::{Trail, TrailSubject, is_failure_of_client};
 use crate::outcome::{FailureSignature, RunResult, StoryKind};
-use crate::report::html::log_entries::LogEntry;
-use crate::report::html::spans::{Span, SpanKind};
-use crate::report::html::steps::{ParsedRun, describe_fault};
-use crate::report::html::trace::EventKind;
+use crate::report::html::steps::describe_fault;
+use crate::report::html::{EventKind, LogEntry, ParsedRun, Span, SpanKind};
 
 /// The most faults, and the most stops whose circumstances are shown.
 const FAULTS: usize = 6;
@@ -32,7 +30,7 @@ const TOGETHER: u64 = 50_000_000;
 const MAX_JOINED: usize = 240;
 
 pub(in crate::report) fn ending_trail(
-    run: &ParsedRun<'_, '_>,
+    run: &ParsedRun<'_>,
     logs: &[LogEntry],
     outcome: &RunResult,
 ) -> Option<Trail> {
@@ -78,14 +76,10 @@ pub(in crate::report) fn ending_trail(
 }
 
 /// Returns the latest faults. Those of clients and of clocks come only if there is room.
-fn faults(run: &ParsedRun<'_, '_>, servers: &BTreeSet<usize>) -> Vec<Row> {
+fn faults(run: &ParsedRun<'_>, servers: &BTreeSet<usize>) -> Vec<Row> {
     let kind = |span: &Span| run.trace.events[span.first].kind;
-    let mut faults: Vec<_> = run
-        .spans
-        .iter()
-        .rev()
-        .filter(|span| span.what == SpanKind::Fault && span.first <= run.past.end)
-        .collect();
+    let earlier = run.spans.iter().rev().filter(|span| span.first <= run.past.end);
+    let mut faults: Vec<_> = earlier.filter(|span| span.what == SpanKind::Fault).collect();
     faults.order_by_key(|span| {
         (!servers.contains(&span.node), kind(span) == EventKind::Clock, kind(span) == EventKind::Disk)
     });
@@ -96,9 +90,9 @@ fn faults(run: &ParsedRun<'_, '_>, servers: &BTreeSet<usize>) -> Vec<Row> {
     rows.filter(|row| seen.insert(row.text.clone())).take(FAULTS).collect()
 }
 
-fn small_faults(run: &ParsedRun<'_, '_>) -> impl Iterator<Item = Row> {
+fn small_faults(run: &ParsedRun<'_>) -> impl Iterator<Item = Row> {
     let trace = run.trace;
-    let losses = run.messages.all.iter().filter(|message| message.is_accident()).map(|lost| {
+    let losses = run.messages.all.iter().filter(|msg| msg.is_accident()).map(|lost| {
         Row::new(
             run,
             lost.sent,
@@ -117,7 +111,7 @@ fn small_faults(run: &ParsedRun<'_, '_>) -> impl Iterator<Item = Row> {
 }
 
 /// Describes the stack of the failing thread, the innermost function first.
-fn stack(run: &ParsedRun<'_, '_>) -> Option<String> {
+fn stack(run: &ParsedRun<'_>) -> Option<String> {
     let ParsedRun { trace, past, .. } = run;
     let is_recent = |event: &usize| trace.events[*event].at + TOGETHER >= trace.events[past.end].at;
     let own = |kind| {

@@ -1,5 +1,4 @@
 //! Builds the table rows that show what happened to a value, and chooses those that are visible when the report opens.
-//! Used by `report/`.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,9 +9,10 @@ use stormglass_checker::Sort;
 use super::actions::NodeOutput;
 use super::suspects::SuspectedFault;
 use super::values::find;
-use crate::report::html::steps::{ParsedRun, describe_fault};
+use crate::report::html::ParsedRun;
+use crate::report::html::steps::describe_fault;
 use crate::report::html::words::{cut, time};
-use crate::support::log_line::LogLevel;
+use crate::support::LogLevel;
 
 /// The maximum number of rows that are visible when the report opens; about one screenful.
 const SHOWN: usize = 17;
@@ -71,7 +71,7 @@ pub(super) enum RowRank {
 
 /// Builds the rows of a trail in chronological order. `mentions` must be in that order too.
 pub(super) fn rows(
-    run: &ParsedRun<'_, '_>,
+    run: &ParsedRun<'_>,
     actions: &[NodeOutput],
     mentions: &[&NodeOutput],
     suspects: &[SuspectedFault<'_>],
@@ -147,13 +147,7 @@ pub(super) fn rows(
 }
 
 impl Row {
-    pub(super) fn new(
-        run: &ParsedRun<'_, '_>,
-        event: usize,
-        node: usize,
-        rank: RowRank,
-        text: String,
-    ) -> Row {
+    pub(super) fn new(run: &ParsedRun<'_>, event: usize, node: usize, rank: RowRank, text: String) -> Row {
         let at = run.trace.events[event].at;
         Row {
             at,
@@ -168,7 +162,7 @@ impl Row {
         }
     }
 
-    fn of(run: &ParsedRun<'_, '_>, action: &NodeOutput, value: Option<&str>) -> Row {
+    fn of(run: &ParsedRun<'_>, action: &NodeOutput, value: Option<&str>) -> Row {
         let at = run.trace.events[action.event].at;
         let fate = action.transfer.and_then(|transfer| match transfer.arrived {
             None => Some("never arrived".to_owned()),

@@ -1,5 +1,4 @@
-//! Owns the clients of a run, and what the story expects of each node. Used by `story/context/faults/mod.rs` and
-//! `story/context/mod.rs`.
+//! Owns the clients of a run, and what the story expects of each node.
 //!
 //! `Stage` starts its clients here. `roles.rs` decides which other nodes count as clients, and `waiting.rs` waits for them.
 
@@ -18,12 +17,12 @@ use stormglass_sim::task::JoinHandle;
 use stormglass_sim::{NodeId, World};
 
 use super::{RunEvidence, RunSetup};
-use crate::support::streams::RandomStream;
+use crate::support::RandomStream;
 
 /// Describes what a client is waiting for, if it knows the client.
 type DescribeWait = Box<dyn Fn(&str) -> Option<String>>;
 
-/// The time for which a run waits for a further step, while `shrink` has removed every one that was due.
+/// How long a run waits for a further step after `shrink` has removed all that were due.
 const MAX_IDLE: Duration = Duration::from_secs(1);
 
 /// The owner of a run's clients, and of the story's waits.
@@ -52,7 +51,7 @@ struct TrackerState {
     answers_at_calm: Option<u64>,
     /// The time at which the latest storm ended. It is only recorded in edition 2.
     calm_since: Option<Duration>,
-    /// The time since which every optional step was a removed one.
+    /// When the current sequence of steps that `shrink` has removed began.
     steps_removed_since: Option<Duration>,
     /// When a schedule that was not fair was replaced by the default; zero if none was.
     fair_from: Duration,
@@ -66,7 +65,7 @@ struct ClientTask {
 }
 
 impl TrackerState {
-    /// Has the end of an unfinished client wake the caller. Is ready if there is none.
+    /// Polls the first unfinished client, so that its end wakes the caller. Is ready if all have finished.
     fn poll_clients(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let node = self.unfinished_clients().next().map(|client| client.node);
         let client = self.tasks.iter_mut().find(|client| Some(client.node) == node);

@@ -1,5 +1,5 @@
 //! Waits for clients and conditions on behalf of `Stage`, and reports a liveness violation at the timeout. It also
-//! gives the programs time to finish after the story's function has returned. Used by `cluster/`, `run/` and `story/`.
+//! gives the programs time to finish after the story's function has returned.
 
 use std::future::poll_fn;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use stormglass_sim::{NodeId, Schedule};
 use super::ClientTracker;
 use crate::outcome::verdict::{Expectation, ProgramState};
 use crate::outcome::{Failure, Verdict, Violation};
-use crate::support::units::span;
+use crate::support::span;
 
 /// Virtual time between two evaluations of a condition that a story waits for.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -100,7 +100,7 @@ impl ClientTracker {
         }
     }
 
-    /// Sleeps until the next poll that can find a goal reached, or the time `left` used up.
+    /// Sleeps for whole poll intervals: one, or as many as pass until a client ends or `left` has elapsed.
     async fn next_poll(&self, goal: WaitGoal<'_>, left: Duration) {
         let began = self.world.now();
         if matches!(goal, WaitGoal::Clients) && self.skips_polls() {

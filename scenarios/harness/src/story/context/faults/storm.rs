@@ -17,8 +17,7 @@ use crate::faults::plan::timeline::{TimedFault, Timeline};
 use crate::faults::plan::{PlanInputs, StormPlan};
 use crate::faults::topology::Topology;
 use crate::outcome::MissingEvidence;
-use crate::support::fault_table::FaultName;
-use crate::support::streams::happens;
+use crate::support::{FaultName, happens};
 use crate::weather::{Kind, Strike, Target, Weather};
 
 /// How long a server is down in the restart after the final reads.
@@ -69,7 +68,7 @@ impl FaultControl {
             plan.script.final_restart = final_restart;
             return plan;
         }
-        // A finding makes these draws too, because some of its tries copy them.
+        // A replay makes these draws too, because the runs that verify a fix may copy them.
         let mut plan = StormPlan::for_dependencies(context, rules.strategy, dependencies)
             .unwrap_or_else(|| StormPlan::with_strategy(context, rules.strategy));
         plan.script.final_restart = if plan.script.has_own_length { None } else { final_restart };
@@ -97,11 +96,7 @@ impl FaultControl {
     }
 
     fn topology(&self, servers: &[NodeId], clients: &[NodeId]) -> Topology {
-        Topology {
-            servers: servers.into(),
-            clients: clients.into(),
-            ..self.with(|state| state.topology.clone())
-        }
+        Topology { servers: servers.into(), clients: clients.into(), ..self.storm.borrow().topology.clone() }
     }
 
     fn injector(&self, topology: Topology) -> Injector {
