@@ -148,15 +148,14 @@ impl Command {
             return stage.context().evidence.end_broken("the files are kept", why);
         }
         let stall = world.longest_stall(node);
-        stage.context().evidence.record(|facts| {
-            facts.longest_stall = stall;
-            if tests.borrow().is_zero() {
-                facts.add_gap(MissingEvidence::NoTests);
-            }
-            if self.lacks_input && world.has_read_empty_stdin() {
-                facts.add_gap(MissingEvidence::InputMissing);
-            }
-        });
+        let evidence = &stage.context().evidence;
+        evidence.set_longest_stall(stall);
+        if tests.borrow().is_zero() {
+            evidence.add_gap(MissingEvidence::NoTests);
+        }
+        if self.lacks_input && world.has_read_empty_stdin() {
+            evidence.add_gap(MissingEvidence::InputMissing);
+        }
         let mut hints = String::new();
         if watch.recent.doubts_certificate() {
             hints += "\na certificate is not valid at the time of the program: --date sets that";

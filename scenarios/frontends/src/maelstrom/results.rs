@@ -12,7 +12,7 @@ use stormglass_harness::internal::history::{
     AnomalyClass, BuiltIn, CheckRules, Completeness, Level, Producer, ReadCoverage, Recorder, changes, check,
     decide, observes,
 };
-use stormglass_harness::internal::verdict::{AnswerSummary, Evidence, MissingEvidence};
+use stormglass_harness::internal::verdict::{AnswerSummary, MissingEvidence, RunEvidence};
 use stormglass_harness::internal::{Failure, print_note, printable};
 use stormglass_harness::{Stage, Verdict, Violation};
 use stormglass_sim::activity::Phase;
@@ -55,10 +55,7 @@ impl Ending {
     /// Returns the failures of the run.
     pub(super) fn check(&self) -> Vec<Failure> {
         let (journal, settings) = (&*self.journal.borrow(), &self.store.test.settings);
-        self.stage.context().evidence.record(|facts| {
-            facts.servers.clone_from(&journal.requests);
-            facts.errors.clone_from(&journal.errors);
-        });
+        self.stage.context().evidence.set_requests(&journal.requests, &journal.errors);
         let tolerated = &mut *self.tolerated.borrow_mut();
         if settings.rate == 0.0 && !settings.has_final_reads() {
             // No operations were requested, so the test only checks that the nodes run and print valid
@@ -76,7 +73,7 @@ impl Ending {
                 .chain(found.filter(|it| it.verdict == Verdict::Safety))
                 .collect();
         }
-        self.stage.context().evidence.record(|facts| record_operations(journal, settings, facts));
+        record_operations(journal, settings, &self.stage.context().evidence);
         let figures = Figures::of(journal, settings.workload);
         let mut found = Vec::from_iter(successes(journal, &figures));
         found.extend(availability(&figures, settings));
@@ -122,20 +119,20 @@ impl Drop for Ending {
 }
 
 /// Adds a summary of a complete run's operations to `evidence`.
-fn record_operations(journal: &Journal, settings: &Settings, evidence: &mut Evidence) {
+fn record_operations(journal: &Journal, settings: &Settings, evidence: &RunEvidence) {
     // A client's own crash says nothing about the nodes.
     let called = journal.history.recorder.operations.iter().filter(|operation| operation.f != "crash");
     let answered = called.clone().filter(|operation| is_answered(operation));
     let phase = |operation: &Operation| if operation.is_final { Phase::Calm } else { Phase::Storm };
     let coverage = ReadCoverage::of(&journal.history.recorder.operations);
-    evidence.answers = Some(AnswerSummary {
+    evidence.set_answers(Some(AnswerSummary {
         answered: answered.clone().count() as u64,
         last_read: answered.clone().rfind(|it| observes(it)).map(phase),
         has_called_write: called.clone().any(changes),
         first_write: called.clone().find(|it| it.answer().is_some() && changes(it)).map(phase),
         writes: coverage.acknowledged,
         unread_writes: coverage.unread,
-    });
+    }));
     if journal.history.abandoned_reads == settings.final_readers() {
         evidence.add_gap(MissingEvidence::CheckSkipped { check: "the phase of final reads".to_owned() });
     } else if journal.history.abandoned_reads > 0 {
@@ -234,9 +231,7 @@ fn workload(
             tolerated.push(format!("{} × {}: {}{STRICT}", anomaly.cases, anomaly.kind, anomaly.sentence));
             // A poll returns only part of a log, so only the checker knows how many messages were not read.
             if anomaly.kind == Kind::Unseen {
-                stage.context().evidence.record(|it| {
-                    it.answers.iter_mut().for_each(|it| it.unread_writes = anomaly.cases as u64)
-                });
+                stage.context().evidence.set_unread_writes(anomaly.cases as u64);
             }
         }
         if assessment.failures.is_empty() && assessment.further.is_empty() {

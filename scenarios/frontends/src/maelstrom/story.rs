@@ -78,10 +78,7 @@ async fn run(stage: Stage, store: Store) {
     let ending = results::Ending::new(stage.clone(), store, journal, clients);
     stage.context().evidence.add_final_check(move || ending.check());
     let is_rehearsal = stage.context().is_rehearsal();
-    stage
-        .context()
-        .evidence
-        .record(|facts| facts.expects_faults = !settings.nemesis.is_empty() && !is_rehearsal);
+    stage.context().evidence.expect_faults(!settings.nemesis.is_empty() && !is_rehearsal);
     let test = Test { stage, settings, network, nodes, operator, workers };
     select(pin!(test.phases()), pin!(test.network.breached.notified())).await;
 }
@@ -113,10 +110,8 @@ impl Test {
         }
         // Partitions separate only nodes, so they cannot affect those that talk only to services.
         if world.activity(|it| it.faults.is_empty() && it.has_unnoticed_partition()) {
-            self.stage.context().evidence.record(|facts| {
-                facts.expects_faults = false;
-                facts.note("no partition blocked a message between nodes");
-            });
+            self.stage.context().evidence.expect_faults(false);
+            self.stage.context().evidence.note("no partition blocked a message between nodes");
         }
         self.network.journal.borrow_mut().is_complete = true;
         self.probe(&generator).await;

@@ -358,7 +358,7 @@ impl ClusterFrontEnd for ClusterTest {
     fn record_end(&self) {
         self.monitors.iter().for_each(InvariantMonitor::finish);
         let errors = describe_errors(&self.last_errors.borrow());
-        self.stage.context().evidence.record(|facts| facts.last_output = errors);
+        self.stage.context().evidence.set_last_output(errors);
     }
 }
 

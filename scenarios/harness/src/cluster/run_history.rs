@@ -298,17 +298,16 @@ pub fn attempt_of(operation: &Operation, end: Duration) -> Attempt {
 impl CheckResult {
     /// Adds the check, the anomalies that it has tolerated and its dispute to a run, and returns all failures.
     pub fn record(self, stage: &Stage, rules: &CheckRules) -> Vec<Failure> {
-        stage.context().evidence.record(|facts| {
-            if self.is_decided {
-                facts.check_ran(&rules.title());
+        let evidence = &stage.context().evidence;
+        if self.is_decided {
+            evidence.check_ran(&rules.title());
+        }
+        for anomaly in &self.allowed {
+            match anomaly.kind {
+                Kind::NoRead => evidence.add_gap(MissingEvidence::NoRead),
+                kind => evidence.note(format!("the history has the allowed anomaly `{kind}`")),
             }
-            for anomaly in &self.allowed {
-                match anomaly.kind {
-                    Kind::NoRead => facts.add_gap(MissingEvidence::NoRead),
-                    kind => facts.note(format!("the history has the allowed anomaly `{kind}`")),
-                }
-            }
-        });
+        }
         if let Some(dispute) = self.dispute {
             stage.context().evidence.keep_dispute(dispute);
         }

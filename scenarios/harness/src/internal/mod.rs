@@ -49,10 +49,11 @@ pub use crate::testing::story_test::{Settings, StoryOutput, StoryTest};
 /// The evidence that front ends record about a run, and the rule for judging a whole campaign.
 pub mod verdict {
     pub use crate::outcome::verdict::{
-        AnswerSummary, COMMAND_CLAIM, COMPANION_STAYS, ChildExit, Evidence, Expectation, Hang, HangCause,
-        PriorFault, Process, ProcessEnd, ProcessKind, SanitizerReport, SanitizerReports, is_mostly_untested,
+        AnswerSummary, COMMAND_CLAIM, COMPANION_STAYS, ChildExit, Expectation, Hang, HangCause, PriorFault,
+        Process, ProcessEnd, ProcessKind, SanitizerReport, SanitizerReports, is_mostly_untested,
     };
     pub use crate::outcome::{Ability, MissingEvidence};
+    pub use crate::story::context::evidence::RunEvidence;
     pub use crate::story::processes::ProcessLog;
 }
 

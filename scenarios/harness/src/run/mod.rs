@@ -216,7 +216,7 @@ fn perform(
     }
     let is_stalled = evidence.ended_by() == Some(Verdict::Liveness);
     let executables = sim.executables();
-    context.note_executed(&executables.usage);
+    context.evidence.note_executed(&executables.usage);
     let activity = sim.activity();
     let costs = PhaseCosts::new(sim.phase_costs());
     let file_system = sim.file_system_relied_on();

@@ -17,10 +17,7 @@ pub struct ProcessLog {
 impl ProcessLog {
     /// Adds a process to the evidence.
     pub fn new(stage: &Stage, process: Process) -> ProcessLog {
-        let index = stage.context.evidence.record(|facts| {
-            facts.processes.push(process);
-            facts.processes.len() - 1
-        });
+        let index = stage.context.evidence.add_process(process);
         ProcessLog { stage: stage.clone(), index }
     }
 
@@ -69,7 +66,7 @@ impl ProcessLog {
             start.ignored_stop = ignored_stop;
         });
         let evidence = &self.stage.context.evidence;
-        match evidence.record(|facts| verdict::failures_of_last_exit(facts, &facts.processes[self.index])) {
+        match evidence.failures_of_last_exit(self.index) {
             Some(found) if self.change(|own| verdict::survives_last_exit(own)) => evidence.report(found),
             Some(found) => evidence.end_with(found),
             None => {}
@@ -110,13 +107,12 @@ impl ProcessLog {
 
     fn are_peers_listening(&self) -> bool {
         let world = self.stage.world();
-        self.stage.context.evidence.record(|facts| {
-            let own = &facts.processes[self.index];
-            let mut peers = facts.processes.iter().filter(|process| {
-                process.role == own.role && process.name != own.name && !process.is_unused()
-            });
-            peers.all(|peer| peer.node.is_some_and(|node| world.accepts_connections(node)))
-        })
+        self.stage
+            .context
+            .evidence
+            .peers_of(self.index)
+            .iter()
+            .all(|peer| peer.is_some_and(|node| world.accepts_connections(node)))
     }
 
     /// Returns the fault that could explain an exit now.
@@ -144,6 +140,6 @@ impl ProcessLog {
     }
 
     fn change<R>(&self, change: impl FnOnce(&mut Process) -> R) -> R {
-        self.stage.context.evidence.record(|facts| change(&mut facts.processes[self.index]))
+        self.stage.context.evidence.update_process(self.index, change)
     }
 }

@@ -149,7 +149,7 @@ impl Stage {
 
     /// Checks a safety claim: unless it holds, the run ends with the witness.
     pub fn claim(&self, holds: bool, claim: &str, witness: impl FnOnce() -> String) {
-        self.context.evidence.record(|evidence| evidence.rust.has_claim = true);
+        self.context.evidence.note_claim();
         if !holds {
             self.fail(claim, witness());
         }

@@ -121,7 +121,7 @@ impl Reader {
             ),
             detector: report.detector,
         };
-        self.stage.context().evidence.record(|facts| facts.sanitizers.add(report));
+        self.stage.context().evidence.add_sanitizer_report(report);
     }
 }
 

@@ -44,10 +44,11 @@ impl Run {
         nodes.iter().take(1).flat_map(|node| node.monitors.iter()).for_each(|monitor| monitor.finish());
         gaps.extend(self.unreachable(nodes));
         let names = Vec::from_iter(self.setup.clients.iter().map(|client| client.host.name.clone()));
-        self.stage.context().evidence.record(|facts| {
-            gaps.into_iter().for_each(|gap| facts.add_gap(gap));
-            facts.last_output = self.output.last_lines(&names);
-            facts.answers = self.log.as_ref().map(|log| log.history.evidence());
-        });
+        let evidence = &self.stage.context().evidence;
+        for gap in gaps {
+            evidence.add_gap(gap);
+        }
+        evidence.set_last_output(self.output.last_lines(&names));
+        evidence.set_answers(self.log.as_ref().map(|log| log.history.evidence()));
     }
 }

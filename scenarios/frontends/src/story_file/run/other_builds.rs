@@ -12,10 +12,10 @@ use crate::story_file::setup::Setup;
 pub(super) fn warn_at_end(stage: &Stage, setup: &'static Setup) {
     let of_end = stage.clone();
     stage.context().evidence.add_final_check(move || {
-        of_end.context().evidence.record(|facts| {
-            let warnings = Vec::from_iter(facts.executed.iter().filter_map(|it| warning(setup, it)));
-            warnings.into_iter().for_each(|warning| facts.note(warning));
-        });
+        let evidence = &of_end.context().evidence;
+        for warning in evidence.executed().iter().filter_map(|usage| warning(setup, usage)) {
+            evidence.note(warning);
+        }
         Vec::new()
     });
 }

@@ -79,7 +79,7 @@ impl ReplyTally {
         stage.context().evidence.add_final_check(move || {
             let answers = answers.borrow();
             let rare = answers.rare.iter().map(|name| ((*name).to_owned(), false));
-            evidence.record(|facts| facts.operations.extend(rare.chain(answers.was_answered.clone())));
+            evidence.set_operation_kinds(rare.chain(answers.was_answered.clone()));
             Vec::new()
         });
     }

@@ -20,16 +20,16 @@ impl Phases {
             Phase::Storm => Some(MissingEvidence::ClientsEndedBeforeFault),
             Phase::Calm => None,
         });
-        self.evidence.record(|facts| {
-            facts.clients_finished_at = Some(self.world.now());
-            gap.into_iter().for_each(|gap| facts.add_gap(gap));
-        });
+        self.evidence.note_clients_finished();
+        if let Some(gap) = gap {
+            self.evidence.add_gap(gap);
+        }
     }
 
     /// Requires a rare operation to succeed once per campaign rather than once per run, because all of its few attempts in
     /// one run may time out.
     pub fn record_rare_operation(&self, name: &str, is_answered: bool) {
-        self.evidence.record(|it| *it.operations.entry(name.to_owned()).or_default() |= is_answered);
+        self.evidence.note_operation_kind(name, is_answered);
         let event = format!("the operation `{name}` is answered");
         self.require_once(event, (!is_answered).then(|| format!("no `{name}` of the workload was answered")));
     }
@@ -38,10 +38,8 @@ impl Phases {
     pub(super) fn require_once(&self, event: String, note: Option<String>) {
         self.evidence.count_event(&event, 0);
         let Some(note) = note else { return self.stage.sometimes(&event) };
-        self.evidence.record(|facts| {
-            facts.missed.insert(event);
-            facts.note(note);
-        });
+        self.evidence.note_missed(event);
+        self.evidence.note(note);
     }
 
     pub(super) fn record_end(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
@@ -69,9 +67,9 @@ impl Phases {
                 answers.borrow().unanswered_operation().map(|name| MissingEvidence::OperationFailed { name }),
             );
         }
-        self.evidence.record(|facts| {
-            gaps.into_iter().for_each(|gap| facts.add_gap(gap));
-            facts.expects_faults = self.plan.expects_faults;
-        });
+        for gap in gaps {
+            self.evidence.add_gap(gap);
+        }
+        self.evidence.expect_faults(self.plan.expects_faults);
     }
 }

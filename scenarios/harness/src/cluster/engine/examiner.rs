@@ -38,10 +38,7 @@ impl Examiner<'_> {
         let mut transcript = Vec::new();
         let baseline = Baseline { measurements: self.measure(&mut transcript).await, ..Baseline::default() };
         self.availability.borrow_mut().baseline.clone_from(&baseline);
-        self.stage.context().evidence.examination(|examination| {
-            examination.baseline = Some(baseline);
-            examination.transcript.extend(transcript);
-        });
+        self.stage.context().evidence.set_baseline(baseline, transcript);
     }
 
     /// Returns what works once the roles have settled. `transcript` gets the last examination.
@@ -78,17 +75,16 @@ impl Examiner<'_> {
         let outages = availability.outages();
         let may_pass = outages.iter().all(|outage| !outage.prevents_pass);
         outages.into_iter().for_each(|outage| strictness.report_outage(self.stage, outage));
-        self.stage.context().evidence.examination(|examination| match &mut examination.baseline {
-            // Some requests are only made after the final reads, also in a rehearsal.
-            Some(baseline) => baseline.extend(&availability.measure_recovery()),
-            None if pass == RunPass::First && may_pass => {
-                let is_new = |it: &Measurement| availability.baseline.share_of(&it.capability).is_none();
-                let found = availability.shortfalls().into_iter().chain(availability.filled_roles());
-                examination.shortfalls.extend(found.filter(is_new));
-                examination.successes.extend(availability.successes_of_failing_operations());
-            }
-            None => {}
-        });
+        let evidence = &self.stage.context().evidence;
+        // Some requests are only made after the final reads, also in a rehearsal.
+        if evidence.has_baseline() {
+            evidence.extend_baseline(&availability.measure_recovery());
+        } else if pass == RunPass::First && may_pass {
+            let is_new = |found: &Measurement| availability.baseline.share_of(&found.capability).is_none();
+            let found = availability.shortfalls().into_iter().chain(availability.filled_roles());
+            evidence.add_shortfalls(found.filter(is_new));
+            evidence.add_earlier_successes(availability.successes_of_failing_operations());
+        }
         may_pass
     }
 

@@ -125,15 +125,12 @@ impl OpMeter {
 
     fn count(&self, server: NodeId, ending: OpEnding) {
         let name = self.stage.world().name(server);
-        self.stage.context().evidence.record(|facts| ending.count_in(facts.servers.entry(name).or_default()));
+        self.stage.context().evidence.count_request(name, ending);
     }
 
     /// Adds the outcomes of the actions to the evidence.
     pub(super) fn record_outcomes(&self) {
         let actions = self.stage.context().faults.actions();
-        self.stage.context().evidence.record(|facts| {
-            facts.actions = actions.counts.clone();
-            actions.errors.all().for_each(|quote| facts.errors.add(quote));
-        });
+        self.stage.context().evidence.set_actions(&actions.counts, &actions.errors);
     }
 }

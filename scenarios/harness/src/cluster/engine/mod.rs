@@ -172,7 +172,7 @@ impl Phases {
             let Some(has_read) = self.read_back(participants, front_end).await else {
                 return self.record_end(participants, front_end);
             };
-            self.evidence.record(|facts| facts.clients_finished_at = Some(self.world.now()));
+            self.evidence.note_clients_finished();
             // The history has its final reads, even if a final check ends the run.
             self.set_complete(has_read && participants.driver.is_some());
             front_end.final_checks().await;

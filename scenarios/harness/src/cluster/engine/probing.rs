@@ -94,7 +94,7 @@ impl Phases {
         });
         let scope = self.scope(front_end, keep);
         if self.pass == RunPass::First && scope.servers.iter().any(Participant::is_redirected) {
-            self.evidence.examination(|examination| examination.has_redirected = true);
+            self.evidence.note_redirection();
         }
         let examiner = self.examiner(driver, scope, keep);
         if !examiner.check_recovery(self.plan.strictness, PROBE_TIMEOUT + self.plan.recovery).await {

@@ -127,7 +127,7 @@ impl Phases {
         if driver.has_skipped_reads.take() && self.plan.strictness.policy() != PartialOutages::Warn {
             let share = WorkingShare::Only(participants.clients.len());
             let found = Measurement { capability: Capability::Clients(RequestKind::Read), share };
-            self.evidence.examination(|examination| examination.shortfalls.push(found));
+            self.evidence.add_shortfalls([found]);
         }
         if let Some(group) = lost.filter(|_| !driver.has_any_read()) {
             let role = group[0].group().to_owned();

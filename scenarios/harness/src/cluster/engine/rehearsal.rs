@@ -16,7 +16,6 @@ use stormglass_sim::time::sleep;
 
 use super::convergence::reads_like_error;
 use super::{ClusterFrontEnd, Driver, Participants, Phases, ProbeLog, RETRY, Server};
-use crate::outcome::verdict::failure_of_gap;
 use crate::outcome::{
     Baseline, Capability, MissingEvidence, RequestKind, RunPass, Verdict, WorkingShare, excerpt,
 };
@@ -47,7 +46,7 @@ impl Phases {
         sleep(WORKLOAD).await;
         match &participants.driver {
             Some(driver) => self.rehearse_operations(driver, front_end).await,
-            None => self.evidence.examination(|it| it.baseline = Some(Baseline::default())),
+            None => self.evidence.set_baseline(Baseline::default(), Vec::new()),
         }
         for group in participants.groups_with_state() {
             self.rehearse_state(group, participants.driver.as_deref()).await;
@@ -73,7 +72,7 @@ impl Phases {
 
     /// Ends the rehearsal, because the test cannot work.
     async fn give_up(&self, gap: MissingEvidence) {
-        let failure = self.evidence.record(|facts| failure_of_gap(&gap, facts));
+        let failure = self.evidence.failure_of_gap(&gap);
         self.evidence.end(Verdict::Undecided, failure.violation);
         pending().await
     }
@@ -161,9 +160,7 @@ impl Phases {
         let gap =
             MissingEvidence::StateNeverChanges { group: group[0].group().into(), state: excerpt(state) };
         match must_change {
-            true => self
-                .evidence
-                .examination(|it| it.obstacle = Some(format!("{}; {}", gap.text().what, gap.text().advice))),
+            true => self.evidence.set_obstacle(&gap),
             false => self.evidence.warn(self.plan.strictness.warning(&gap)),
         }
     }

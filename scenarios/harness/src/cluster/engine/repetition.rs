@@ -116,11 +116,7 @@ impl Phases {
                 survives = false;
             }
         }
-        self.evidence.examination(|examination| {
-            let baseline = examination.baseline.get_or_insert_default();
-            baseline.survives_actions = survives;
-            baseline.extend(&found);
-        });
+        self.evidence.add_actions_to_baseline(&found, survives);
     }
 
     /// Tries an action on each server. Returns whether it has succeeded on one, and has left all running.
@@ -191,7 +187,7 @@ impl Phases {
             }
         }
         let Some(baseline) = baseline else {
-            self.evidence.examination(|it| it.repeated.extend(due.iter().map(|trial| trial.name.clone())));
+            self.evidence.note_repeated_actions(due.iter().map(|trial| trial.name.clone()));
             for round in 0..BRIEF_ROUNDS {
                 for trial in due.iter_mut().filter(|trial| trial.successes == 0) {
                     sleep(RETRY * round).await;
@@ -199,7 +195,7 @@ impl Phases {
                 }
             }
             let found = due.iter().map(ActionTrial::measurement).filter(|it| it.share != WorkingShare::All);
-            return self.evidence.examination(|it| it.shortfalls.extend(found));
+            return self.evidence.add_shortfalls(found);
         };
         let (give_up_at, mut pause) = (self.world.now() + PROBE_TIMEOUT + self.plan.recovery, RETRY);
         let works = |trial: &ActionTrial| !baseline.exceeds(&[trial.measurement()]);

@@ -38,14 +38,12 @@ impl Strictness {
 
     pub(super) fn report_outage(self, stage: &Stage, Outage { gap, prevents_pass, error }: Outage) {
         let is_declared = self.policy() != PartialOutages::Auto && self.syntax != AdviceSyntax::Flags;
-        stage.context().evidence.record(|facts| match prevents_pass {
-            true => {
-                facts.outage_error = facts.outage_error.take().or(error);
-                facts.add_gap(gap);
-            }
-            false if is_declared => facts.note(gap.warning()),
-            false => facts.note(self.warning(&gap)),
-        });
+        let evidence = &stage.context().evidence;
+        match prevents_pass {
+            true => evidence.add_outage(gap, error),
+            false if is_declared => evidence.note(gap.warning()),
+            false => evidence.note(self.warning(&gap)),
+        };
     }
 
     /// Says what was seen, and what the test can declare about it.

@@ -425,6 +425,6 @@ impl<M: Model<Input: Clone>> OpHistory<M::Input, M::Output> for TypedHistory<M> 
     fn record_end(&self) {
         let counted = self.history.answers();
         let answers = self.tally.borrow().evidence(counted.writes, counted.unread_writes);
-        self.stage.context().evidence.record(|facts| facts.answers = Some(answers));
+        self.stage.context().evidence.set_answers(Some(answers));
     }
 }

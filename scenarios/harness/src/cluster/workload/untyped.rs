@@ -109,6 +109,6 @@ impl<Op, Reply> OpHistory<Op, Reply> for UntypedHistory<Op, Reply> {
         if self.history.answers.borrow().is_complete() {
             self.is_valid();
         }
-        self.stage.context().evidence.record(|facts| facts.answers = Some(self.history.evidence()));
+        self.stage.context().evidence.set_answers(Some(self.history.evidence()));
     }
 }

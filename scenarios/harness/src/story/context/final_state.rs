@@ -35,13 +35,7 @@ impl RunContext {
         };
         let panics = panics.into_iter().map(describe).collect();
         let awaits_answer = self.clients.awaits_answer();
-        self.evidence.record(|evidence| {
-            let story = &mut evidence.rust;
-            story.is_strict = rules.edition.fails_on_errors;
-            story.nodes = nodes;
-            story.panics = panics;
-            story.awaits_answer = awaits_answer;
-        });
+        self.evidence.set_final_state(rules.edition.fails_on_errors, nodes, panics, awaits_answer);
     }
 
     /// Adds a history to the evidence, when the run is over.
@@ -66,11 +60,7 @@ impl RunContext {
         let outage = self.clients.calm_since().and_then(|calm| history.outage_since(calm));
         // A cluster test finds outages with its own probes, which the history may lack.
         let outage = if self.faults.has_workload() { None } else { outage };
-        self.evidence.record(|evidence| {
-            evidence.rust.histories.push(answers);
-            evidence.rust.has_read_after_fault |= history.has_read_after_fault();
-            evidence.rust.outage = evidence.rust.outage.max(outage);
-        });
+        self.evidence.add_history(answers, history.has_read_after_fault(), outage);
     }
 
     fn node_record(&self, node: NodeId) -> NodeRecord {

@@ -18,7 +18,6 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use stormglass_sim::World;
-use stormglass_sim::process::Usage;
 
 use self::clients::ClientTracker;
 pub(crate) use self::evidence::RunEvidence;
@@ -60,19 +59,7 @@ impl RunContext {
     /// Notes that the test knows how to rehearse, if this run is to.
     pub fn begin_rehearsal(&self, is_strict: bool) {
         if self.is_rehearsal() {
-            self.evidence.examination(|found| (found.has_begun, found.is_strict) = (true, is_strict));
-        }
-    }
-
-    /// Notes which programs have run on which nodes.
-    pub(crate) fn note_executed(&self, usage: &[Usage]) {
-        self.evidence.record(|facts| facts.executed = usage.to_vec());
-        if self.is_rehearsal() {
-            self.evidence.examination(|examination| {
-                examination.executed.extend(usage.iter().map(|used| used.program.clone()));
-                examination.executed.sort();
-                examination.executed.dedup();
-            });
+            self.evidence.begin_rehearsal(is_strict);
         }
     }
 

@@ -2,6 +2,8 @@
 //!
 //! Stories, front ends and the phases of a cluster test add to it. `run/mod.rs` takes it when the world has ended.
 
+mod examination;
+mod facts;
 pub(crate) mod for_reports;
 mod stalls;
 
@@ -15,10 +17,8 @@ use stormglass_sim::{NodeId, World};
 
 use super::RunSetup;
 use crate::history::dispute::Dispute;
-use crate::outcome::verdict::{self, Evidence};
-use crate::outcome::{
-    Clue, EventCounts, Examination, Failure, MissingEvidence, RehearsalStep, Verdict, Violation, excerpt,
-};
+use crate::outcome::verdict::Evidence;
+use crate::outcome::{Clue, EventCounts, Examination, Failure, Verdict, Violation};
 
 /// The number of failures beyond which the last step of a run adds no further ones.
 const MAX_FAILURES: usize = 20;
@@ -100,65 +100,9 @@ impl RunEvidence {
         Self { world, setup, state: RefCell::default() }
     }
 
-    /// Calls `update` with the facts from which the verdict is computed. This also works from a final check.
-    pub fn record<R>(&self, update: impl FnOnce(&mut Evidence) -> R) -> R {
-        update(&mut self.state.borrow_mut().collected.facts)
-    }
-
-    /// Adds a note to the result. Campaigns group notes by their text, so leave out values and times.
-    pub fn note(&self, text: impl Into<String>) {
-        self.record(|facts| facts.note(text));
-    }
-
-    /// Records that the run lacks this evidence for a pass.
-    pub fn add_gap(&self, gap: MissingEvidence) {
-        self.record(|facts| facts.add_gap(gap));
-    }
-
-    /// Records that the run cannot pass unless this check runs.
-    pub fn request_check(&self, check: &str) {
-        self.record(|facts| facts.request_check(check));
-    }
-
-    pub(crate) fn check_ran(&self, check: &str) {
-        self.record(|facts| facts.check_ran(check));
-    }
-
-    /// Counts an error of an operation, an action or another `subject`.
-    pub fn quote_error(&self, subject: &str, text: &str) {
-        self.record(|facts| facts.quote_error(subject, text));
-    }
-
     /// Counts an event that some run of a campaign must reach. A `count` of 0 only declares it.
     pub fn count_event(&self, event: &str, count: u64) {
         *self.state.borrow_mut().collected.seen.entry(event.into()).or_default() += count;
-    }
-
-    /// Adds a warning to the result of a rehearsal, unless it is already there.
-    pub(crate) fn warn(&self, text: String) {
-        let warnings = &mut self.state.borrow_mut().collected.examination.warnings;
-        if !warnings.contains(&text) {
-            warnings.push(text);
-        }
-    }
-
-    /// Adds a request and its answer to the transcript of a rehearsal.
-    pub(crate) fn transcribe(&self, request: &str, answer: &str, ok: bool) {
-        let step = RehearsalStep { request: request.into(), answer: excerpt(answer), ok };
-        self.examination(|found| found.transcript.push(step));
-    }
-
-    /// Runs `step` and transcribes its output. If the run ends first, the transcript says so.
-    pub(crate) async fn transcribe_step(&self, request: &str, step: impl Future<Output = String>) {
-        self.transcribe(request, "the run ended here", false);
-        let output = step.await;
-        self.examination(|found| found.transcript.pop());
-        self.transcribe(request, &output, true);
-    }
-
-    /// Calls `act` with the measurements by which a run is compared with its rehearsal.
-    pub(crate) fn examination<R>(&self, act: impl FnOnce(&mut Examination) -> R) -> R {
-        act(&mut self.state.borrow_mut().collected.examination)
     }
 
     /// Ends the run with a violation.
@@ -235,16 +179,6 @@ impl RunEvidence {
     pub(crate) fn end_inconclusive(&self, reason: &str) {
         self.state.borrow_mut().collected.inconclusive.get_or_insert_with(|| reason.to_owned());
         self.world.fail(format!("inconclusive: {reason}"));
-    }
-
-    /// Returns whether some node has not recovered yet, but may do so with more time.
-    pub fn is_recovering(&self) -> bool {
-        self.record(|facts| verdict::is_recovering(facts))
-    }
-
-    /// Returns whether ending the run now would report a failed node. If so, later phases can be skipped.
-    pub fn has_failed_node(&self) -> bool {
-        self.record(|facts| verdict::has_failed_node(facts))
     }
 
     pub(crate) fn ended_by(&self) -> Option<Verdict> {

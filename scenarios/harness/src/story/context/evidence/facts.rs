@@ -1,0 +1,207 @@
+//! Records the facts from which `outcome/verdict/mod.rs` computes a run's verdict. Final checks may record them too.
+
+use std::cell::RefMut;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use stormglass_sim::NodeId;
+use stormglass_sim::process::Usage;
+
+use super::RunEvidence;
+use crate::outcome::verdict::{
+    self, AnswerSummary, Evidence, NodePanic, NodeRecord, Process, SanitizerReport,
+};
+use crate::outcome::{ActionCounts, ErrorCounts, Failure, MissingEvidence, Operations, RunPass};
+use crate::recovery::OpEnding;
+
+impl RunEvidence {
+    fn facts(&self) -> RefMut<'_, Evidence> {
+        RefMut::map(self.state.borrow_mut(), |state| &mut state.collected.facts)
+    }
+
+    /// Adds a note to the result. Campaigns group notes by their text, so leave out values and times.
+    pub fn note(&self, text: impl Into<String>) {
+        self.facts().note(text);
+    }
+
+    /// Records that the run lacks this evidence for a pass.
+    pub fn add_gap(&self, gap: MissingEvidence) {
+        self.facts().add_gap(gap);
+    }
+
+    /// Records that the run cannot pass unless this check runs.
+    pub fn request_check(&self, check: &str) {
+        self.facts().request_check(check);
+    }
+
+    pub(crate) fn check_ran(&self, check: &str) {
+        self.facts().check_ran(check);
+    }
+
+    /// Counts an error of an operation, an action or another `subject`.
+    pub fn quote_error(&self, subject: &str, text: &str) {
+        self.facts().quote_error(subject, text);
+    }
+
+    /// Returns whether some node has not recovered yet, but may do so with more time.
+    pub fn is_recovering(&self) -> bool {
+        verdict::is_recovering(&self.facts())
+    }
+
+    /// Returns whether ending the run now would report a failed node. If so, later phases can be skipped.
+    pub fn has_failed_node(&self) -> bool {
+        verdict::has_failed_node(&self.facts())
+    }
+
+    /// Says whether a run without any fault has tested nothing.
+    pub fn expect_faults(&self, expects_faults: bool) {
+        self.facts().expects_faults = expects_faults;
+    }
+
+    /// Keeps the programs' last lines, to explain an undecided run. Each follows a line break.
+    pub fn set_last_output(&self, lines: String) {
+        self.facts().last_output = lines;
+    }
+
+    pub fn set_answers(&self, answers: Option<AnswerSummary>) {
+        self.facts().answers = answers;
+    }
+
+    pub fn set_unread_writes(&self, count: u64) {
+        if let Some(answers) = &mut self.facts().answers {
+            answers.unread_writes = count;
+        }
+    }
+
+    pub fn set_longest_stall(&self, stall: Duration) {
+        self.facts().longest_stall = stall;
+    }
+
+    pub fn add_sanitizer_report(&self, report: SanitizerReport) {
+        self.facts().sanitizers.add(report);
+    }
+
+    /// Sets the outcomes of the requests to each server and their errors, for a front end that counts them itself.
+    pub fn set_requests(&self, servers: &BTreeMap<String, Operations>, errors: &ErrorCounts) {
+        self.facts().servers.clone_from(servers);
+        self.facts().errors.clone_from(errors);
+    }
+
+    pub(crate) fn count_request(&self, server: String, ending: OpEnding) {
+        ending.count_in(self.facts().servers.entry(server).or_default());
+    }
+
+    pub(crate) fn set_actions(&self, counts: &BTreeMap<String, ActionCounts>, errors: &ErrorCounts) {
+        self.facts().actions.clone_from(counts);
+        for quote in errors.all() {
+            self.facts().errors.add(quote);
+        }
+    }
+
+    /// Sets for each kind of operation whether one was answered.
+    pub(crate) fn set_operation_kinds(&self, kinds: impl Iterator<Item = (String, bool)>) {
+        self.facts().operations.extend(kinds);
+    }
+
+    pub(crate) fn note_operation_kind(&self, name: &str, is_answered: bool) {
+        *self.facts().operations.entry(name.to_owned()).or_default() |= is_answered;
+    }
+
+    /// Notes that this run lacks an event which some run of the campaign must have.
+    pub(crate) fn note_missed(&self, event: String) {
+        self.facts().missed.insert(event);
+    }
+
+    /// Notes that servers may shut down from now on.
+    pub(crate) fn note_clients_finished(&self) {
+        self.facts().clients_finished_at = Some(self.world.now());
+    }
+
+    /// Records that something no longer works. The result quotes the first such error.
+    pub(crate) fn add_outage(&self, gap: MissingEvidence, error: Option<String>) {
+        let mut facts = self.facts();
+        facts.outage_error = facts.outage_error.take().or(error);
+        facts.add_gap(gap);
+    }
+
+    pub(crate) fn failure_of_gap(&self, gap: &MissingEvidence) -> Failure {
+        verdict::failure_of_gap(gap, &self.facts())
+    }
+
+    /// Notes which programs have run on which nodes.
+    pub(crate) fn note_executed(&self, usage: &[Usage]) {
+        self.facts().executed = usage.to_vec();
+        if let RunPass::Rehearsal { .. } = self.setup.pass {
+            let paths = &mut self.examination().executed;
+            paths.extend(usage.iter().map(|used| used.program.clone()));
+            paths.sort();
+            paths.dedup();
+        }
+    }
+
+    /// Returns these programs. They are known only in final checks.
+    pub fn executed(&self) -> Vec<Usage> {
+        self.facts().executed.clone()
+    }
+
+    /// Adds a process whose exits count for the verdict, and returns its index.
+    pub(in crate::story) fn add_process(&self, process: Process) -> usize {
+        self.facts().processes.push(process);
+        self.facts().processes.len() - 1
+    }
+
+    pub(in crate::story) fn update_process<R>(
+        &self,
+        index: usize,
+        change: impl FnOnce(&mut Process) -> R,
+    ) -> R {
+        change(&mut self.facts().processes[index])
+    }
+
+    pub(in crate::story) fn failures_of_last_exit(&self, index: usize) -> Option<Vec<Failure>> {
+        let facts = self.facts();
+        verdict::failures_of_last_exit(&facts, &facts.processes[index])
+    }
+
+    /// Returns the nodes of the other processes that are in use and have the same role.
+    pub(in crate::story) fn peers_of(&self, index: usize) -> Vec<Option<NodeId>> {
+        let all = &self.facts().processes;
+        let own = &all[index];
+        let peers =
+            all.iter().filter(|peer| peer.role == own.role && peer.name != own.name && !peer.is_unused());
+        peers.map(|peer| peer.node).collect()
+    }
+
+    /// Notes that a Rust story has checked something itself.
+    pub(in crate::story) fn note_claim(&self) {
+        self.facts().rust.has_claim = true;
+    }
+
+    /// Records how the nodes of a Rust story have ended.
+    pub(in crate::story) fn set_final_state(
+        &self,
+        is_strict: bool,
+        nodes: Vec<NodeRecord>,
+        panics: Vec<NodePanic>,
+        awaits_answer: bool,
+    ) {
+        let story = &mut self.facts().rust;
+        story.is_strict = is_strict;
+        story.nodes = nodes;
+        story.panics = panics;
+        story.awaits_answer = awaits_answer;
+    }
+
+    /// Adds the summary of a history that a Rust story has recorded.
+    pub(in crate::story) fn add_history(
+        &self,
+        answers: AnswerSummary,
+        has_read_after_fault: bool,
+        outage: Option<Duration>,
+    ) {
+        let story = &mut self.facts().rust;
+        story.histories.push(answers);
+        story.has_read_after_fault |= has_read_after_fault;
+        story.outage = story.outage.max(outage);
+    }
+}
