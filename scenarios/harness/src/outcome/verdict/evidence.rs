@@ -12,11 +12,11 @@ use crate::outcome::{ActionCounts, ErrorCounts, Operations, QuotedError, Tested}
 
 /// The recorded facts about a run, from which its verdict is computed.
 #[derive(Debug, Default)]
-pub struct Evidence {
+pub(crate) struct Evidence {
     pub(crate) processes: Vec<Process>,
     pub(crate) rust: RustStory,
     /// What sanitizers have reported.
-    pub sanitizers: super::SanitizerReports,
+    pub(crate) sanitizers: super::SanitizerReports,
     /// The virtual time at the end of the run.
     pub(crate) ended_at: Duration,
     /// For each check that the story has requested, whether it ran.
@@ -26,54 +26,54 @@ pub struct Evidence {
     /// The events that this run has lacked, and that some run of a campaign must have.
     pub(crate) missed: BTreeSet<String>,
     /// The summary of the clients' operations, if the story records them.
-    pub answers: Option<AnswerSummary>,
+    pub(crate) answers: Option<AnswerSummary>,
     /// The outcomes of the requests to each server, if the front end knows them.
-    pub servers: BTreeMap<String, Operations>,
+    pub(crate) servers: BTreeMap<String, Operations>,
     pub(crate) actions: BTreeMap<String, ActionCounts>,
     /// For each kind of operation of the workload, whether one was answered.
     pub(crate) operations: BTreeMap<String, bool>,
     /// The errors of the operations and actions.
-    pub errors: ErrorCounts,
+    pub(crate) errors: ErrorCounts,
     /// What the system has last answered to a request that no longer works.
     pub(crate) outage_error: Option<String>,
     /// The programs that have run. Only final checks see them.
-    pub executed: Vec<stormglass_sim::process::Usage>,
+    pub(crate) executed: Vec<stormglass_sim::process::Usage>,
     /// The longest time for which a thread was stalled, if the front end measures it.
-    pub longest_stall: Duration,
+    pub(crate) longest_stall: Duration,
     /// Whether the story asks for faults.
-    pub expects_faults: bool,
+    pub(crate) expects_faults: bool,
     /// The time at which the clients finished their work. Servers may shut down after that.
-    pub clients_finished_at: Option<Duration>,
+    pub(crate) clients_finished_at: Option<Duration>,
     /// The programs' last output lines, shown to explain an undecided run. Each line is preceded by
     /// a newline.
-    pub last_output: String,
+    pub(crate) last_output: String,
 }
 
 impl Evidence {
     /// Records that the run cannot pass unless this check runs.
-    pub fn request_check(&mut self, check: &str) {
+    pub(crate) fn request_check(&mut self, check: &str) {
         self.checks.entry(check.to_owned()).or_default();
     }
 
     /// Records that a check has examined the run.
-    pub fn check_ran(&mut self, check: &str) {
+    pub(crate) fn check_ran(&mut self, check: &str) {
         self.checks.insert(check.to_owned(), true);
     }
 
     /// Records missing evidence that the harness cannot detect by itself, such as a story file's
     /// fault command that failed every time.
-    pub fn add_gap(&mut self, gap: MissingEvidence) {
+    pub(crate) fn add_gap(&mut self, gap: MissingEvidence) {
         self.gaps.push(gap);
     }
 
     /// Adds a note to the result. Campaigns group notes by their text, so leave out values and
     /// times.
-    pub fn note(&mut self, text: impl Into<String>) {
+    pub(crate) fn note(&mut self, text: impl Into<String>) {
         self.notes.insert(text.into());
     }
 
     /// Counts an error of an operation, an action or another `subject`.
-    pub fn quote_error(&mut self, subject: &str, text: &str) {
+    pub(crate) fn quote_error(&mut self, subject: &str, text: &str) {
         self.errors.add(QuotedError { subject, text, count: 1 });
     }
 

@@ -27,7 +27,7 @@ pub(crate) use self::recovery::failures_of_last_exit;
 use super::{Failure, MissingEvidence, RunOptions, Severity, Tested, UNTESTED, Verdict, Violation, excerpt};
 use crate::support::printable;
 pub use command::{COMMAND_CLAIM, Hang, HangCause};
-pub use evidence::Evidence;
+pub(crate) use evidence::Evidence;
 pub(crate) use exits::survives_last_exit;
 pub(crate) use findings::failure_of;
 pub use process::{ChildExit, Expectation, PriorFault, Process, ProcessEnd, ProcessKind};

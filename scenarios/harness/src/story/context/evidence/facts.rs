@@ -63,20 +63,24 @@ impl RunEvidence {
         self.facts().last_output = lines;
     }
 
+    /// Sets the summary of the clients' operations, or `None` if the story records none.
     pub fn set_answers(&self, answers: Option<AnswerSummary>) {
         self.facts().answers = answers;
     }
 
+    /// Corrects the number of acknowledged writes in that summary whose key was not read afterwards.
     pub fn set_unread_writes(&self, count: u64) {
         if let Some(answers) = &mut self.facts().answers {
             answers.unread_writes = count;
         }
     }
 
+    /// Sets the longest time for which the simulator has stalled a thread.
     pub fn set_longest_stall(&self, stall: Duration) {
         self.facts().longest_stall = stall;
     }
 
+    /// Adds what a program's sanitizer has reported.
     pub fn add_sanitizer_report(&self, report: SanitizerReport) {
         self.facts().sanitizers.add(report);
     }
