@@ -121,7 +121,8 @@ impl Cluster {
         self.with_membership(rules, change)
     }
 
-    /// Returns the weather with the kinds that start the actions.
+    /// Validates and registers the actions and changes of members. Returns the test's weather, extended by the kinds of
+    /// faults that start them.
     pub(super) fn declare_actions(&self, servers: &[NodeId]) -> Result<Weather, String> {
         let (Administration { actions, members, limit }, mut weather) = (&self.administration, self.weather);
         if *limit == Some(0) {

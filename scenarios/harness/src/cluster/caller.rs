@@ -16,7 +16,7 @@ use stormglass_sim::time::timeout;
 use super::engine::OpEnding;
 use crate::support::span;
 
-/// The time that a task has after the timeout to show that it is not blocked.
+/// The extra time that a task gets to report a timeout. If it does not, it counts as blocked.
 const GRACE: Duration = Duration::from_millis(1);
 
 pub(super) type UserCall<C, Op, Reply> =
@@ -45,7 +45,7 @@ pub(super) struct UserFunctions<C, Op, Reply> {
 /// Why a request has no reply.
 pub(super) struct NoReply {
     pub(super) ending: OpEnding,
-    /// What the server did, as the predicate of a sentence.
+    /// What the server did, worded to follow its name, as in "refused the operation".
     pub(super) what: String,
 }
 
@@ -64,7 +64,7 @@ struct ClientSession<C> {
 }
 
 impl NoReply {
-    /// Describes an error, or with `None` the timeout `limit`.
+    /// Describes why a call has failed. If `error` is `None`, the call has timed out after `limit`.
     pub(super) fn new(error: Option<OpError>, limit: Duration) -> NoReply {
         let unknown = |what| NoReply { ending: OpEnding::Unknown, what };
         match error {
@@ -122,7 +122,7 @@ pub(super) struct CallTask {
 }
 
 impl CallTask {
-    /// Calls a function of the user's for one server. An error is the predicate of a sentence about that server.
+    /// Calls a function of the user's for one server. An error is worded to follow the name of that server.
     pub(super) async fn ask<T: 'static>(
         &mut self,
         function: &OnServer<T>,

@@ -19,7 +19,7 @@ use crate::workloads::generator::Bias;
 /// The pause between a client's attempts to get its first answer.
 const STARTUP_PAUSE: Duration = Duration::from_millis(100);
 
-/// The most time for a request of the survey, which delays the storm.
+/// The longest timeout of a request in `survey`. It is short, because the storm waits for these requests.
 const SURVEY_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The share of operations before which a client switches to the next server. A client that kept to a working server would
@@ -83,8 +83,8 @@ impl<C: 'static, Op: Clone + 'static, Reply: 'static> RustClient<C, Op, Reply> {
         }
     }
 
-    /// Finds out how many servers read and write before the first fault. A second pass shows that they do so at the
-    /// same time.
+    /// Sends each server a read and a write before the first fault, to find out how many serve them. Those that answer
+    /// are asked again, so that two successive leaders do not count as two working servers.
     pub(super) async fn survey(&mut self, limit: Duration) {
         let mut rng = SmallRng(0);
         for task in [ProbeOp::Read, ProbeOp::Write] {

@@ -237,7 +237,7 @@ impl Drop for RunningOp {
     }
 }
 
-/// The way to one process.
+/// A connection to the process of a library. It is valid until that process ends.
 struct LibraryLink<H> {
     node: NodeId,
     inbox: Arc<CallQueue<H>>,
@@ -250,7 +250,7 @@ impl<H> LibraryLink<H> {
 }
 
 impl<H: Send + Sync + 'static> Embedded<H> {
-    /// Turns a function of a handle into one of a server's number.
+    /// Wraps `function` so that it takes the number of a server, and runs in that server's process with its handle.
     fn remote<A: Send + 'static, T: Send + 'static>(
         self,
         function: impl AsyncFn(&H, A) -> Result<T, OpError> + Send + Sync + 'static,

@@ -24,11 +24,12 @@ type CloseHandle<H> = Box<dyn Fn(H) -> Result<(), OpError> + Send + Sync>;
 
 /// The queue of a process whose handle is open.
 pub(super) struct CallQueue<H> {
-    /// The number of the node's start.
+    /// How often the node had started when this process began, which tells it from later processes.
     pub(super) start: u64,
     /// The number of operations that have begun in this process and have not returned.
     pub(super) operations: Arc<AtomicU64>,
-    /// It is never dropped, because that would wake the runtime of a process that may have crashed.
+    /// The sender of calls. It is never dropped, because that would wake the runtime of a process that may have
+    /// crashed.
     pub(super) jobs: ManuallyDrop<mpsc::UnboundedSender<LibraryCall<H>>>,
 }
 

@@ -52,7 +52,7 @@ use crate::{Stage, Weather};
 /// The default time between the storm and the final reads. It is shorter than in a story file, because Rust nodes start at once.
 const RECOVERY: Duration = Duration::from_secs(1);
 
-/// The claim that a mistake in a test violates.
+/// The claim that is reported as violated if the test itself is set up wrongly.
 pub(crate) const VALID: &str = "the cluster test is valid";
 
 /// Marks a [`Cluster`] whose functions get the number of a server, and reach it over the network.
@@ -81,10 +81,12 @@ pub struct Cluster<A = Remote> {
     has_static_state: bool,
     /// Returns a node on which a call of an embedded library still runs.
     pending_call: Rc<dyn Fn() -> Option<NodeId>>,
+    /// The names of the servers and groups that are allowed to exchange no message.
     idle: Vec<String>,
     connections: ConnectionMode,
     keeps_sessions: bool,
     setup: Vec<OnServer<()>>,
+    /// Returns the state of a server as text, for the check that the replicas converge.
     state: Option<OnServer<String>>,
     administration: Administration,
 }
@@ -296,7 +298,7 @@ impl<A> Cluster<A> {
                 format!("{:?} (state {})", seen[index], index + 1)
             }))
         });
-        // A further call adds to the state.
+        // If `converges` is called several times, the results of all its functions are compared.
         let Some(earlier) = self.state.clone() else { return Cluster { state: Some(describe), ..self } };
         let both = async move |server| Ok(format!("{}, {}", earlier(server).await?, describe(server).await?));
         Cluster { state: Some(on_server(both)), ..self }

@@ -29,8 +29,8 @@ use crate::{Stage, Weather};
 
 const MIN_CLIENTS: u64 = 3;
 
-/// The operations of all spikes for a single embedded library. They are cheap without a network, and a storage engine
-/// needs many to flush and compact.
+/// How many operations a run may perform in spikes, without pauses, if it tests a single embedded library. They are
+/// cheap without a network, and a storage engine needs many to flush and compact.
 const ENGINE_OPERATIONS: u64 = 1200;
 
 /// The interval at which servers that have ended after a disk error are started again.
@@ -159,7 +159,7 @@ struct ClusterTest {
     weather: Weather,
     pace: Pace,
     servers: Vec<Rc<dyn Server>>,
-    /// The first group.
+    /// The servers that clients talk to, which are those of the first group.
     reachable_servers: Vec<NodeId>,
     client_count: u64,
     clients: Vec<engine::StartedClient>,

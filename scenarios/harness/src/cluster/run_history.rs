@@ -34,8 +34,9 @@ pub struct RunHistory {
     /// The probes that only the trace shows.
     unchecked: RefCell<Recorder>,
     latest: RefCell<BTreeMap<String, LatestCall>>,
-    /// It is built at the first final read after a write.
+    /// An index of the writes that final reads must reflect. It is built on demand, and dropped at each write.
     due_writes: RefCell<Option<DueWrites>>,
+    /// Whether a lagging replica has used up its time to catch up.
     is_overdue: Cell<bool>,
     /// The failures of the complete history, if it has not changed since its check.
     failures: RefCell<Option<Vec<Failure>>>,
@@ -112,7 +113,7 @@ impl RunHistory {
         call
     }
 
-    /// Records the connection that has carried a call, if the level is about sessions.
+    /// Records the connection that has carried a call. Levels other than linearizability treat each as its own client.
     pub(crate) fn set_session(&self, call: OpenCall, session: u32) {
         if self.rules.level != Level::Linearizable {
             let client = self.client_of(call);

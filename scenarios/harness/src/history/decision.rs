@@ -19,7 +19,7 @@ pub struct Decision {
     /// What might explain a violation.
     pub remarks: Vec<String>,
     pub contradiction: Contradiction,
-    /// A history that is not linearizable, as its model sees it.
+    /// The operations as reads and writes of values, if the history is not linearizable.
     pub entries: Vec<IndexedOp>,
 }
 
@@ -40,8 +40,8 @@ impl From<CheckVerdict> for Decision {
 }
 
 impl Decision {
-    /// Gives each symptom or independent anomaly of a decision its failure. Reads from the time `final_from` on show the
-    /// final state.
+    /// Returns one failure for each symptom or independent anomaly. Reads from the time `final_from` on show the final
+    /// state.
     pub(crate) fn failures(&self, rules: &CheckRules, final_from: Option<u64>) -> Vec<Failure> {
         let Decision { conclusion, classes, remarks, entries, .. } = self;
         let with_remarks =
@@ -60,13 +60,13 @@ impl Decision {
     }
 }
 
-/// The operations that a check names, as indices into the history that it has checked.
+/// The operations that a checker cites as the evidence of a violation, as indices into the checked history.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 #[doc(hidden)]
 pub struct Contradiction {
     pub operations: Vec<usize>,
-    /// A valid order of some operations.
+    /// The operations that the checker could still explain, in a valid order.
     pub order: Vec<usize>,
     /// The operation whose result cannot be explained, if the check singles one out.
     pub culprit: Option<usize>,

@@ -7,7 +7,7 @@ use stormglass_checker::{Answer, Model, Operation, Role, workloads};
 
 use super::access::{KeyAccess, Verb, accesses, canonical, is_refusal};
 
-/// An operation as the index sees it.
+/// An operation of any model, reduced to its times and its effects on keys.
 pub struct IndexedOp {
     pub(crate) span: OpSpan,
     pub(super) effects: Vec<KeyEffect>,
@@ -48,10 +48,10 @@ pub(super) enum ValueEffect {
 /// What a read has returned.
 #[derive(Clone)]
 pub(crate) enum ReadValue {
-    /// A missing value is empty.
+    /// A single value, which is empty if the key is missing.
     Value(Text),
     List(Vec<Text>),
-    /// Elements of which one may stand for several writes.
+    /// The elements of a set. An element appears once even if it was added several times.
     Set(Vec<Text>),
     Count(i64),
     /// The element that a queue or a stack has given out.

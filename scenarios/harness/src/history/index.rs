@@ -1,4 +1,7 @@
 //! Finds, for each key, which writes a read contains and which it misses.
+//!
+//! A write is a *put*, which replaces the value, or an *addition* of an element, a suffix or an amount. A value that
+//! was read consists of a *base*, which was put or is the empty initial value, and the additions since.
 
 use std::collections::BTreeMap;
 
@@ -26,6 +29,7 @@ pub(crate) struct KeyHistory {
     /// The operations that may have had an effect which is not understood here.
     pub(super) opaque: Vec<usize>,
     pub(crate) has_puts: bool,
+    /// Whether an operation may have removed an unknown element, as an unanswered dequeue does.
     has_unknown_removal: bool,
     sources: FxHashMap<Text, ValueWrites>,
     /// The distinct lengths of the values that were put, and of those that were added.
@@ -60,12 +64,13 @@ pub(crate) struct IndexedRead {
     pub(crate) seen: ReadValue,
     /// Whether writes explain all that it has returned.
     pub(crate) is_written: bool,
-    /// The put with which its value begins; several if the value can be split in several ways.
+    /// The possible bases of the value. There are several if it can be split into writes in several ways.
     bases: Vec<Text>,
     /// How often it has each element or suffix, at most.
     added: FxHashMap<Text, usize>,
+    /// Whether the value can be split into writes in more than one way.
     is_ambiguous: bool,
-    /// The time by which its base had replaced all earlier writes. The initial value has replaced none.
+    /// The time by which the put of its base had taken effect, or `None` if the base is the initial value.
     based_at: Option<u64>,
 }
 
@@ -125,7 +130,7 @@ impl IndexedRead {
         self.span.end.unwrap_or(NEVER)
     }
 
-    /// Returns how often it has a value, as a put or else as an addition.
+    /// Returns how often the result contains `value`: as its base if `is_put`, and otherwise as an addition.
     pub(crate) fn occurrences(&self, value: &str, is_put: bool) -> usize {
         match &self.seen {
             ReadValue::Value(text) if !self.is_written && !is_put => text.matches(value).count(),

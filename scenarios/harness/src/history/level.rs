@@ -80,7 +80,7 @@ impl Level {
         })
     }
 
-    /// Whether the level depends on real time. For levels of objects.
+    /// Returns whether the level depends on real time. It is `false` for all levels of transactions.
     pub fn asks_for_time(self) -> bool {
         matches!(self, Level::Linearizable | Level::Convergence | Level::ForkLinearizable)
     }

@@ -1,6 +1,6 @@
 //! Converts between operations and the JSON objects of clients, recordings and exports.
 //!
-//! An operation keeps the fields that its client has printed as its details, because only its model knows them all.
+//! The `details` of an operation keep the fields that its client has printed, since a model may need any of them.
 
 use serde_json::{Map, Value, json};
 use stormglass_checker::ClientNames;
@@ -47,7 +47,7 @@ fn operation(fields: &Fields, answer: Option<Edn>) -> Operation {
     operation
 }
 
-/// Returns an output that may be too long to be stored twice.
+/// Returns the answer if it is a list, except for a transaction. A list may be long, so `details` has no copy of it.
 fn list_output(operation: &Operation) -> Option<&Edn> {
     operation.answer().filter(|answer| operation.f != "txn" && answer.items().is_some())
 }
@@ -105,7 +105,7 @@ pub fn parse(line: &str) -> Result<ParsedOp, String> {
     Ok(ParsedOp { client: Edn::from(&client).text().ok_or("\"client\" is missing")?, operation })
 }
 
-/// Returns an operation with the fields that `stormglass check` reads. Only those of a transaction show a failure.
+/// Returns an operation as the object that `stormglass check` reads. Only a transaction has a field for its failure.
 pub fn object(operation: &Operation, clients: &ClientNames, rules: &CheckRules) -> Edn {
     let mut fields = operation.details.as_ref().map_or_else(|| fields_of(operation), |it| it.fields.clone());
     fields.extend(list_output(operation).map(|output| pair("output", output.clone())));

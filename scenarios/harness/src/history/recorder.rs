@@ -6,7 +6,7 @@ use std::time::Duration;
 use stormglass_checker::ClientNames;
 use stormglass_checker::workloads::{Operation, Outcome};
 
-/// The numbers of sessions begin here, above those of clients.
+/// The lowest number of a session, which is one connection of a client. Clients have the numbers below it.
 const FIRST_SESSION: u64 = 1 << 40;
 
 /// What stands between the name of a client and the number of one of its sessions in a file.
@@ -16,6 +16,7 @@ const SESSION_MARK: char = '#';
 pub struct Recorder<O = Operation> {
     pub operations: Vec<O>,
     pub clients: ClientNames,
+    /// The latest timestamp that was handed out, in nanoseconds.
     latest: u64,
 }
 
@@ -90,7 +91,7 @@ impl Recorder {
         let own = self.number(client);
         let number = (own + 1) * FIRST_SESSION + u64::from(session);
         self.clients.insert(number, client);
-        // The name must keep leading to the client itself.
+        // Insert the client again, so that a lookup of the name finds the client and not this session.
         self.clients.insert(own, client);
         number
     }

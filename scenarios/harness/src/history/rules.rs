@@ -81,7 +81,7 @@ impl CheckRules {
         self.own_workload().is_some_and(|it| it.forbids().contains(&kind) || it.allows().contains(&kind))
     }
 
-    /// Returns whether `allow` may name an anomaly. The comparison with the final reads adds two to those of the checker.
+    /// Returns whether `allow` may name an anomaly: one of the checker's, or `Lost` or `Diverged` from the final reads.
     pub fn can_allow(&self, kind: Kind) -> bool {
         let has_final_reads = self.own_workload().is_some() || self.due_writes(&[]).is_some();
         self.has_anomaly(kind) || matches!(kind, Kind::Lost | Kind::Diverged) && has_final_reads
@@ -98,7 +98,8 @@ impl CheckRules {
         }
     }
 
-    /// Returns whether the checker gets an operation. It gets a failed one only if it can recognise a read of it.
+    /// Returns whether an operation is passed to the checker. Failed operations go only to checkers that use them, for
+    /// example to detect a read of an aborted write.
     pub(crate) fn checks(&self, operation: &Operation) -> bool {
         !operation.has_failed()
             || operation.f == "txn"

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::outcome::Operations;
 
-/// Fewer attempts may all fail by chance.
+/// The number of failed attempts from which something counts as down. Fewer may all fail by chance.
 pub(super) const MIN_TRIES: u64 = 3;
 
 /// How an operation has ended.
@@ -22,7 +22,7 @@ pub enum OpEnding {
 }
 
 impl OpEnding {
-    /// Adds one to its count.
+    /// Increments the counter for this ending in `outcomes`.
     pub fn count_in(self, outcomes: &mut Operations) {
         match self {
             Self::Answered | Self::Declined => outcomes.ok += 1,

@@ -1,9 +1,12 @@
 //! Decides whether a system has recovered: what works without faults must work after them. An *examination* tries each
 //! kind of operation through each client and each server.
 //!
-//! A front end adds the outcome of each operation to an [`Availability`], and performs the operations that [`ProbeRounds`]
-//! asks for. Without faults that gives a baseline, and after them the [`Outage`]s. This module has no world and no
-//! clock, so simulated runs, Maelstrom tests and recordings all use it.
+//! A front end adds the outcome of each operation to an [`Availability`], and performs the operations that
+//! [`ProbeRounds`] asks for. Without faults that gives a baseline, and after them the [`Outage`]s. This module has no
+//! world and no clock, so simulated runs, Maelstrom tests and recordings all use it.
+//!
+//! A *participant* is a client or a server, and a *capability* is something it can do, such as serving a write. A
+//! system has *roles* if only some participants have a capability without faults, as when only the leader writes.
 
 mod attempts;
 mod outages;
@@ -43,9 +46,10 @@ pub struct Availability {
     policy: PartialOutages,
     /// What is examined.
     pub scope: ProbeScope,
-    /// What must work. A capability that it lacks is only measured.
+    /// What works without faults, and so must work after them. A capability that is not listed causes no outage.
     pub(crate) baseline: Baseline,
-    /// How many must work before the others are no longer awaited, where the baseline does not say.
+    /// How many participants have each capability in the rehearsal. Once as many have recovered, the probes do not wait
+    /// for the others, unless the baseline demands more.
     pub(crate) role_counts: RoleCounts,
     /// When each client or server last took part in an answered operation, if there are roles.
     answered_at: BTreeMap<String, Duration>,
@@ -75,7 +79,7 @@ impl Availability {
         self.baseline.extend(&found);
     }
 
-    /// Measures the capabilities for which all were asked, by their latest attempts.
+    /// Measures, by the latest attempts, each capability for which every participant has a success or a failure.
     pub(crate) fn measure_survey(&self) -> Vec<Measurement> {
         self.measure(AttemptCounts::works, &|all| {
             !all.is_empty() && all.iter().all(|attempts| attempts.is_known())
@@ -89,6 +93,7 @@ impl Availability {
         })
     }
 
+    /// Counts the participants for which `works` holds, for each capability whose attempts satisfy `suffices`.
     fn measure(
         &self,
         works: fn(&AttemptCounts) -> bool,
@@ -112,7 +117,8 @@ impl Availability {
         for attempts in participants.chain(self.keys.values_mut()).chain([&mut self.writes]) {
             attempts.forget_recovery();
         }
-        // No write may have met the outage of a key yet, if the last fault has caused it.
+        // Some keys that seem to work are probed too, because the last fault may have broken them after their last
+        // write.
         let mut keys: Vec<_> = self.keys.iter().collect();
         keys.order_by_key(|(_, key)| std::cmp::Reverse(key.successes));
         let is_due = |rank, key: &AttemptCounts| !key.works() || rank < SAMPLED_KEYS && key.successes > 1;
@@ -165,14 +171,16 @@ impl Availability {
         }
     }
 
-    /// Returns whether all clients have a capability in the rehearsal, although the servers have roles.
+    /// Returns whether a failing client may still be searching for the leader: the servers have roles, but all clients
+    /// have this capability in the rehearsal.
     pub(crate) fn may_seek_leader(&self, capability: &Capability) -> bool {
         matches!(capability, Capability::Clients(_))
             && self.role_counts != RoleCounts::default()
             && self.role_counts.share_of(capability).is_none()
     }
 
-    /// Returns whether as many have recovered as have a role in the rehearsal, and no baseline demands more.
+    /// Returns whether as many participants have regained a capability as had it in the rehearsal, or in the baseline
+    /// if that lists it. It is `false` for a capability without roles.
     fn are_roles_filled(&self, capability: &Capability) -> bool {
         let Some(expected) = self.role_counts.share_of(capability) else { return false };
         let expected = self.baseline.share_of(capability).unwrap_or(expected);

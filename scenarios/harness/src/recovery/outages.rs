@@ -35,7 +35,8 @@ pub struct Outage {
 }
 
 impl Availability {
-    /// Returns what has been tried since the recovery and does not work, without the effects of other outages.
+    /// Returns what has kept failing since the recovery. Since one outage often causes others, the result is either the
+    /// failure of all writes, or at most one outage of clients or servers and one of a key.
     pub fn outages(&self) -> Vec<Outage> {
         if self.lacks_write() && self.writes.tries >= MIN_TRIES {
             let prevents_pass = !self.may_refuse || self.policy == PartialOutages::Fail;
@@ -56,7 +57,7 @@ impl Availability {
         of_participants.min_by_key(is_mild).into_iter().chain(of_keys.min_by_key(is_mild)).collect()
     }
 
-    /// Measures the capabilities at which a participant keeps failing.
+    /// Measures how many participants work, for each kind of request at which one of them keeps failing.
     pub(crate) fn shortfalls(&self) -> Vec<Measurement> {
         let failing =
             self.scope.capabilities().into_iter().filter(|capability| !self.failing(capability).is_empty());
@@ -69,7 +70,8 @@ impl Availability {
         failing.map(measure).collect()
     }
 
-    /// Measures the capabilities for which not all were awaited, because the roles were filled.
+    /// Measures the kinds of requests for which only some participants have recovered, but as many as work in the
+    /// rehearsal. For example, only a leader may accept writes.
     pub(crate) fn filled_roles(&self) -> Vec<Measurement> {
         let filled =
             self.scope.capabilities().into_iter().filter(|capability| self.are_roles_filled(capability));
@@ -111,7 +113,8 @@ impl Availability {
         let expected = self.baseline.share_of(capability).filter(|expected| expected > share)?;
         let failing = self.failing(capability);
         let names = failing.iter().map(|participant| participant.name.clone()).collect();
-        // If not all work without faults, they have roles, and one of them may have taken over a second role.
+        // If only some participants work without faults, they have roles such as leader. Fewer may then work in a
+        // correct system, because one of them has taken over a second role.
         let mut is_certain = expected == WorkingShare::All && !self.may_have_shrunk;
         let fewer = |ability, names| MissingEvidence::FewerWork { ability, names };
         let gap = match capability {

@@ -11,15 +11,15 @@ use super::attempts::{AttemptCounts, MIN_TRIES};
 use super::{Availability, Participant};
 use crate::outcome::{Capability, RequestKind};
 
-/// The pause between two rounds doubles from the first value to the second. Few attempts keep a history with
-/// their unknown outcomes easy to check.
+/// The pause between two rounds grows exponentially from this value to `MAX_PAUSE`. That keeps the number of probes
+/// with unknown outcomes small, which make a history expensive to check.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const MAX_PAUSE: Duration = Duration::from_secs(4);
 
 /// An outage that is only a warning is given up after this many rounds in which nothing began to work.
 const ROUNDS_FOR_WARNING: u32 = 6;
 
-/// Any other outage gets at least this many, however short the timeout is.
+/// An outage that prevents a pass is probed for at least this many rounds, however short the timeout is.
 const MIN_ROUNDS: u32 = 8;
 
 /// An operation that a front end is to perform, and to add to the [`Availability`].
@@ -31,7 +31,7 @@ pub struct Probe {
     pub server: Option<String>,
     /// The operation.
     pub task: ProbeOp,
-    /// Whether it is not worth a whole timeout, because as many work already as in the rehearsal.
+    /// Whether a short timeout is enough, because as many clients or servers already work as in the rehearsal.
     pub is_brief: bool,
 }
 
@@ -51,7 +51,7 @@ pub enum ProbeOp {
     Write,
     /// A write of this key.
     WriteKey(String),
-    /// An operation of this further kind, on the key of the latest `Write`.
+    /// An operation with this name, such as `cas`, on the key of the latest `Write`.
     Operation(String),
 }
 
@@ -64,7 +64,7 @@ pub enum ProbeStep {
     Pause(Duration),
 }
 
-/// What a probe is to find out about a participant.
+/// A question for probes to answer: whether a client or server can perform a kind of request, or write a key.
 struct ProbeGoal {
     topic: ProbeSubject,
     participant: Participant,
@@ -84,13 +84,13 @@ pub struct ProbeRounds {
     give_up_at: Duration,
     /// The indices of the questions that remain in this round.
     round: VecDeque<usize>,
-    /// The probe for which the previous one has prepared a key.
+    /// The probe to return next. The previous probe was a write that prepared a key for it.
     prepared: Option<Probe>,
     /// The number of rounds since the last one in which something began to work.
     rounds: u32,
-    /// The least number of questions that a round has begun with.
+    /// The smallest number of unanswered questions at the start of any round. A new minimum counts as progress.
     fewest: usize,
-    /// The latest key of this round.
+    /// The key that was probed last in this round.
     last_key: Option<String>,
 }
 
@@ -133,7 +133,7 @@ impl ProbeRounds {
         }
     }
 
-    /// Returns `None` when [`Availability::outages`] has the result.
+    /// Returns the next step, or `None` when the probing is over and [`Availability::outages`] has the result.
     pub fn next(&mut self, availability: &Availability, now: Duration) -> Option<ProbeStep> {
         if let Some(probe) = self.prepared.take().or_else(|| self.next_of_round(availability)) {
             return Some(ProbeStep::Probe(probe));
@@ -212,7 +212,7 @@ impl ProbeGoal {
 impl Availability {
     /// Returns whether a probe could show something that is not known yet.
     fn is_open(&self, ProbeGoal { topic, participant, times_asked }: &ProbeGoal) -> bool {
-        // A workload may have no such operation.
+        // If a probe was requested but never attempted, the workload has no such operation.
         let is_pointless =
             |attempts: &AttemptCounts| attempts.has_recovered || *times_asked > 0 && attempts.tries == 0;
         let capability = match topic {
@@ -237,14 +237,14 @@ impl Availability {
             _ if *times_asked >= MIN_TRIES && attempts.failures == 0 => false,
             _ => match self.baseline.share_of(capability) {
                 Some(expected) => self.share(capability, |attempts| attempts.has_recovered) < expected,
-                // Even a request that a follower ignores may crash it.
+                // Ask each remaining participant once, because even a request that a follower ignores may crash it.
                 None if self.are_roles_filled(capability) => attempts.tries == 0,
                 None if self.may_seek_leader(capability)
                     && attempts.tries < self.scope.servers.len() as u64 =>
                 {
                     true
                 }
-                // Failures of the final reads may be long ago.
+                // Probe at least once, because the failures so far may be those of final reads long ago.
                 None => !attempts.is_down() || *times_asked == 0,
             },
         }

@@ -23,18 +23,18 @@ pub struct Participant {
     pub name: String,
     /// The client that makes its requests.
     pub client: String,
-    /// The servers that it uses, or else its own name. Clients with the same servers share their roles.
+    /// The servers that it uses, or else its own name. Working participants with equal lists are counted as one.
     pub servers: Vec<String>,
-    /// How much it is asked.
+    /// Which kinds of requests it is probed with.
     pub depth: ProbeDepth,
     /// Whether it may fail although all work without faults, because it has joined later or has lost its data.
     pub is_optional: bool,
 }
 
-/// How much a participant is asked. Each level includes those before it.
+/// The kinds of requests with which a participant is probed. Each level includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd)]
 pub enum ProbeDepth {
-    /// Any reply. The rest is asked of a client that uses only this server.
+    /// Any reply is enough. Reads and writes are probed through a client that uses only this server.
     Replies,
     /// A read.
     Reads,
@@ -56,21 +56,21 @@ pub struct OperationKind {
 /// What is known about a kind of operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpCategory {
-    /// It does not depend on the state of the data.
+    /// It belongs to a built-in workload, and must work whatever data is stored.
     BuiltIn,
-    /// The same, but it erases all data.
+    /// It is built in and erases all data, so it could hide a lost write.
     ErasesAll,
     /// It belongs to a user's model, so it may fail in some states.
     Custom,
 }
 
 impl Participant {
-    /// Returns whether its client is made to ask it in place of other servers.
+    /// Returns whether this server is probed by redirecting a client that normally uses other servers.
     pub(crate) fn is_redirected(&self) -> bool {
         matches!(self.depth, ProbeDepth::Reads | ProbeDepth::Writes)
     }
 
-    /// Describes one that is asked everything, through this client.
+    /// Creates a participant that `client` probes with every kind of operation.
     pub fn new(name: &str, client: &str) -> Participant {
         Participant {
             name: name.into(),
@@ -96,7 +96,7 @@ impl ProbeScope {
         of_both.chain([Capability::Replies]).collect()
     }
 
-    /// Returns those that are asked for a capability.
+    /// Returns the participants that are probed for a capability.
     pub(super) fn asked_for(&self, capability: &Capability) -> Vec<&Participant> {
         let depth = match capability {
             Capability::Clients(_) => return self.clients.iter().collect(),

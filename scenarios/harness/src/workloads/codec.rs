@@ -17,6 +17,6 @@ pub(crate) trait Codec<Op, Reply> {
         Vec::new()
     }
 
-    /// Gets each operation of the history when it is called, and again with its reply.
+    /// Lets the codec store the typed form of an operation. It is called at the operation's start, and with its reply.
     fn keep(&self, _index: usize, _: &Op, _: Option<Reply>) {}
 }

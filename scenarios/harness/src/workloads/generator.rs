@@ -67,7 +67,7 @@ pub struct Generator {
     /// The value that `register_writes` must reach before the next write is sent to a fresh key,
     /// which is never overwritten.
     next_single_write: u64,
-    /// The register of the latest probe that could write any key.
+    /// The register that the latest `ProbeOp::Write` has written. Probes of other operations, such as `cas`, reuse it.
     probed: ActiveKey,
 }
 
@@ -161,7 +161,7 @@ impl Generator {
         if self.settings.mix == OpMix::CasRegisters { vec![cas] } else { Vec::new() }
     }
 
-    /// Returns a write of a new value to the key of the latest probe that could write any key.
+    /// Returns a write of a new value to the key of the latest `ProbeOp::Write`.
     pub(super) fn overwrite_probe(&mut self, random: u64) -> Op {
         self.write(Some(self.probed.key), random)
     }
@@ -185,7 +185,7 @@ impl Generator {
         let value = self.value(match self.settings.mix {
             OpMix::CasRegisters => random % VALUES,
             OpMix::Registers => self.operations,
-            // Transactions and logs number the writes of each key.
+            // Ordinary writes count up to `max_writes_per_key` on each key, so a larger value is unique.
             _ => self.settings.max_writes_per_key + self.operations,
         });
         match self.settings.mix {

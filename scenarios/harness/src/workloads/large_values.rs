@@ -5,11 +5,11 @@
 
 use crate::support::SmallRng;
 
-/// The letters of a value number from `MIN_LENGTH` to below `MIN_LENGTH << OCTAVES`.
+/// A large value has at least `MIN_LENGTH` letters, and fewer than `MIN_LENGTH << OCTAVES`.
 const MIN_LENGTH: u64 = 256;
 const OCTAVES: u64 = 8;
 
-/// The characters that remain of a value that no client has written.
+/// The number of characters that the short form of a damaged value keeps.
 const SHOWN: usize = 40;
 
 /// Draws a large value that begins with `number`.

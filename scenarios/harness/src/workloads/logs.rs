@@ -1,6 +1,7 @@
 //! Sends and polls on append-only logs, with the generator and the checker of the workload `kafka`.
 //!
-//! A client needs no state: this module keeps its assignment and its positions, and each poll names its offset.
+//! A client needs no state: this module tracks which logs it polls and how far it has read, and each poll names its
+//! offset.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,7 +46,7 @@ pub struct Message {
     pub value: u64,
 }
 
-/// The generator of a run.
+/// A generator of sends and polls, which tracks the offsets in their replies.
 pub struct LogGenerator {
     generator: Generator,
     /// For each log to which a send was generated, the offsets that were acknowledged.
@@ -240,8 +241,8 @@ pub(crate) fn for_checker(history: &[Operation]) -> Cow<'_, [Operation]> {
 }
 
 /// Converts the result of [`for_checker`] to a history of sets, because the checker of `kafka` overlooks the loss of a
-/// message that some poll has returned. The last of a client's final polls of a log reads all that these have returned.
-/// Polls that do not name their offsets, as those of Maelstrom, stay as they are.
+/// message that some poll has returned. A client's final polls of one log are merged into one read of the set. Polls
+/// that do not name their offsets, as those of Maelstrom, stay as they are.
 pub(crate) fn as_sets(history: &[Operation]) -> Vec<Operation> {
     fn only_action(value: &Value) -> Option<&[Value]> {
         value.items()?.first()?.items()

@@ -1,5 +1,5 @@
-//! The workloads that Stormglass generates. Each file has the generator of one, the validation of its replies, and its
-//! conversion for the checker. `generator` draws the operations that need none of the latter two.
+//! The workloads that Stormglass generates. The file of a workload draws its operations, validates their replies, and
+//! converts both for the checker. `generator` draws the basic operations on which the workloads build.
 
 #![expect(missing_docs, reason = "users see only what `cluster` re-exports")]
 
@@ -23,7 +23,7 @@ use crate::recovery::{OperationKind, ProbeOp};
 pub trait Generate<Op, Reply> {
     fn next(&mut self, client: &str, random: u64, bias: Bias) -> Op;
 
-    /// Does nothing if the values are always distinctive.
+    /// Chooses between small and distinctive values to write. A generator with a fixed choice ignores it.
     fn set_values(&mut self, _: Values) {}
 
     /// Returns the operation that a probe of the recovery asks for, if the workload has one.
@@ -52,7 +52,7 @@ pub trait Generate<Op, Reply> {
     }
 }
 
-/// A generator that needs no replies, with its operations in the form of a front end.
+/// A wrapper that converts each drawn operation to the type of a front end. The inner generator sees no replies.
 pub struct MappedGenerator<Drawn, Op> {
     generator: Box<dyn Generate<Drawn, ()> + Send>,
     encode: Box<dyn Fn(Drawn) -> Op + Send>,

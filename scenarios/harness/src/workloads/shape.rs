@@ -6,6 +6,7 @@ use serde_json::Value;
 #[derive(Clone, Debug)]
 pub enum Op {
     Echo(String),
+    /// Asks for a unique ID.
     Generate,
     Broadcast(u64),
     AddElement(u64),
@@ -35,6 +36,7 @@ pub enum Op {
         message: u64,
     },
     Poll,
+    /// Sets the logs that a Kafka client polls.
     Assign(Vec<String>),
     /// Simulates a crash of a Kafka client, which forgets its offsets.
     Crash,

@@ -21,7 +21,8 @@ use crate::support::SmallRng;
 /// The most keys that a scan covers on each side of a key in use.
 const SCAN_RADIUS: u64 = 6;
 
-/// An unknown outcome counts this many times as much as on a register, since the order of appends multiplies the states.
+/// The factor by which an unknown outcome uses up a key faster than in the register workload. Keys are replaced to
+/// bound the checker's search, and the possible orders of appends multiply its states.
 const UNKNOWN_FACTOR: usize = 3;
 
 /// Returns the names of the operations that these features add to get and put.
@@ -147,7 +148,7 @@ impl From<Vec<(String, String)>> for StoreReply {
 pub struct StoreGenerator {
     registers: Generator,
     supported: Vec<Feature>,
-    /// Those that this run draws.
+    /// The subset of `supported` that this run uses.
     features: Vec<Feature>,
     has_chosen_features: bool,
     /// The value that each key would have if all operations so far had succeeded in order.
@@ -242,7 +243,7 @@ impl StoreGenerator {
         expected.previous = std::mem::replace(&mut expected.current, next);
     }
 
-    /// Returns an operation of one of its kinds, on the key of the latest probe.
+    /// Returns the operation called `name` on the key of the latest probe, if the store supports it.
     fn of_kind(&mut self, name: &str, random: u64) -> Option<StoreOp<u64>> {
         self.kinds().iter().find(|kind| kind.name == name)?;
         let StoreOp::Put { key, value } = plain(self.registers.overwrite_probe(random)) else { return None };

@@ -33,7 +33,8 @@ impl Phases {
             self.await_actions(participants).await;
         }
         let timed_out = self.faults.take_timed_out_actions();
-        // A late request of a cancelled action would undo its repetition. A test with `progress` has no late messages.
+        // Wait for delayed requests of the cancelled actions, which could undo the repetitions below. A test with the
+        // check `progress` has no such delays.
         if !timed_out.is_empty()
             && self.plan.progress.is_none()
             && self.stage.context().switches().awaits_late_actions
@@ -111,7 +112,7 @@ impl Phases {
         printable(&lines.join("\n")) + &(self.last_lines)(&[])
     }
 
-    /// A fault may make all attempts of one run fail, but some run of a campaign must succeed.
+    /// Requires each action to succeed in some run of the campaign, since faults may fail all attempts of one run.
     pub(super) fn record_actions(&self) {
         let actions = self.faults.actions();
         for (name, counts) in &actions.counts {

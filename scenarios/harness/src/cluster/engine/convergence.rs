@@ -13,7 +13,7 @@ use crate::support::{printable, span};
 /// The longest pause between two comparisons.
 const MAX_PAUSE: Duration = Duration::from_secs(5);
 
-/// The characters that a witness shows before the first difference, and in all.
+/// A witness quotes `SHOWN` characters of each state, starting `CONTEXT` characters before the first difference.
 const CONTEXT: usize = 40;
 const SHOWN: usize = 160;
 
@@ -89,7 +89,8 @@ impl Phases {
         }
     }
 
-    /// A single run may have one replica or no data, but a campaign in which all do has not tested convergence.
+    /// Records that the replicas agree. Some run of a campaign must compare at least two states that are not empty, or
+    /// convergence was not tested.
     fn record_agreement(&self, group: &str, states: &[&str]) {
         let event = format!("two replicas of `{group}` describe a state that is not empty");
         if states.len() > 1 && !states[0].trim().is_empty() {

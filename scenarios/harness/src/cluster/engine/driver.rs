@@ -18,7 +18,7 @@ use crate::recovery::Probe;
 use crate::support::SmallRng;
 use crate::workloads::generator::Bias;
 
-/// The least time for a final read, which may return much.
+/// The minimum timeout of a final read, which may return a lot of data.
 pub const FINAL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The pause before a final read is tried again.
@@ -28,7 +28,8 @@ pub const RETRY: Duration = Duration::from_secs(1);
 /// may refuse to run, so the answer may never come.
 const DAMAGED_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How long to retry a final read that another adapter could make, unless all can read without faults.
+/// How long an adapter retries a final read before it may leave the reads to another that has completed them. Its
+/// server may be a follower that never serves reads.
 const FOLLOWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The timeout of a probe that is not expected to work.
@@ -69,7 +70,8 @@ pub trait Adapter {
     /// Performs and records an operation.
     fn perform(&mut self, op: &Self::Op, timeout: Duration) -> impl Future<Output = OpEnding>;
 
-    /// Performs a probe of the recovery, unless its workload has no such operation. A rehearsal needs its text.
+    /// Performs a probe of the recovery, unless the workload has no such operation. In a rehearsal, it returns the
+    /// request and the answer as text for the transcript.
     fn probe(
         &mut self,
         probe: &Probe,
@@ -108,7 +110,7 @@ enum FinalTask {
     Probe { probe: Probe, keep: ProbeLog, done: oneshot::Sender<Option<RehearsalStep>> },
 }
 
-/// The orders for one adapter.
+/// The queue from which one adapter receives its final reads and probes.
 pub struct FinalTasks(mpsc::UnboundedReceiver<FinalTask>);
 
 /// What the adapters of a run share.
@@ -129,9 +131,9 @@ pub struct Driver {
     read_servers: RefCell<BTreeSet<NodeId>>,
     /// Whether all reads of this round were answered for some adapter.
     has_any_read: Cell<bool>,
-    /// Whether each adapter must complete them, even if another has.
+    /// Whether each adapter must complete its final reads, even if another has done so.
     pub(super) must_all_read: Cell<bool>,
-    /// Whether one has given up, because it may only have a follower.
+    /// Whether an adapter has given up its final reads, because its server may be a follower that serves none.
     pub(super) has_skipped_reads: Cell<bool>,
     /// The number of final reads that were answered so far.
     pub(super) final_reads: Cell<u64>,
@@ -293,7 +295,7 @@ impl Driver {
         }
     }
 
-    /// Returns when the probe has ended.
+    /// Has an adapter perform a probe, and waits for the result.
     pub(super) async fn probe(&self, probe: Probe, keep: ProbeLog) -> Option<RehearsalStep> {
         let (done, end) = oneshot::channel();
         let adapter = self.adapters.borrow().get(&probe.client)?.clone();

@@ -12,8 +12,9 @@ use crate::Stage;
 use crate::outcome::{Baseline, Measurement, RehearsalStep, RunPass, WorkingShare};
 use crate::recovery::{Availability, Probe, ProbeOp, ProbeRounds, ProbeStep};
 
-/// A rehearsal repeats its examination until two agree, at most this often and with this pause.
+/// A rehearsal repeats its examination until two in a row have the same result, but at most this often.
 const MAX_EXAMINATIONS: usize = 5;
+/// The pause after an examination in which something has failed, so that an election can finish.
 const SETTLING: Duration = Duration::from_secs(2);
 
 /// The time for which one of these examinations waits for a write.
@@ -26,7 +27,7 @@ type PerformProbe<'a> = Box<dyn Fn(Probe) -> LocalBoxFuture<'a, Option<Rehearsal
 pub struct Examiner<'a> {
     /// The stage of the run.
     pub stage: &'a Stage,
-    /// The record of its operations, whose scope is set.
+    /// The outcomes of the run's operations. Its `scope` must already list the clients and servers to probe.
     pub availability: &'a RefCell<Availability>,
     /// Performs the probes.
     pub perform: PerformProbe<'a>,
@@ -41,7 +42,8 @@ impl Examiner<'_> {
         self.stage.context().evidence.set_baseline(baseline, transcript);
     }
 
-    /// Returns what works once the roles have settled. `transcript` gets the last examination.
+    /// Repeats the examination until its result is stable, and returns the measurements on which the last two agree.
+    /// `transcript` gets the requests and answers of the last one.
     pub(super) async fn measure(&self, transcript: &mut Vec<RehearsalStep>) -> Vec<Measurement> {
         let baseline = std::mem::take(&mut self.availability.borrow_mut().baseline);
         let (mut previous, mut stable) = (Vec::new(), Vec::new());
@@ -76,7 +78,7 @@ impl Examiner<'_> {
         let may_pass = outages.iter().all(|outage| !outage.prevents_pass);
         outages.into_iter().for_each(|outage| strictness.report_outage(self.stage, outage));
         let evidence = &self.stage.context().evidence;
-        // Some requests are only made after the final reads, also in a rehearsal.
+        // A rehearsal adds these results to its baseline, because some requests are only made after the final reads.
         if evidence.has_baseline() {
             evidence.extend_baseline(&availability.measure_recovery());
         } else if pass == RunPass::First && may_pass {

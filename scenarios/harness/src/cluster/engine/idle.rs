@@ -27,7 +27,8 @@ impl Phases {
             let has_peer = peers.any(|peer| self.has_talked(peer.id()));
             let has_port = self.stage.context().clients.has_listened(node);
             let is_relevant = has_peer || has_port && self.answers.is_some();
-            // A spare or a standby either has no open port, or gets what is sent to it.
+            // A server that listens but has received no data, although others tried to reach it, cannot be a mere
+            // standby. So it prevents a pass.
             if is_relevant && was_sought && has_port {
                 self.evidence.add_gap(gap);
             } else if is_relevant {

@@ -28,6 +28,7 @@ pub struct OpWeights {
 /// and an unbiased mix of operations.
 #[derive(Clone, Copy, Default)]
 pub(super) struct LoadPattern {
+    /// Whether the clients stop their regular requests.
     pub(super) is_silent: bool,
     pub(super) is_burst: bool,
     /// Whether the clients send requests as soon as a fault begins or ends. Such requests can reach
@@ -53,6 +54,7 @@ pub(super) struct LoadSchedule {
     usual: LoadPattern,
     /// The length of each phase, or `None` if this seed uses the `usual` load throughout.
     length: Option<Duration>,
+    /// The seed from which the load of each phase is derived.
     salt: u64,
 }
 

@@ -1,5 +1,8 @@
 //! Counts the outcome of each client operation by client and server, for the check of the recovery and for the run's
 //! result.
+//!
+//! An *operation* counts for its client. It consists of one or more *requests*, each of which counts for one server. If
+//! a client chooses its servers itself, the network's message counters show which ones it has contacted.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -9,21 +12,23 @@ use stormglass_sim::NodeId;
 use crate::Stage;
 use crate::recovery::{Attempt, Availability, DataAccess, OpEnding, PartialOutages};
 
-/// Records the operations of a run.
+/// The outcomes of a run's operations and requests.
 pub struct OpMeter {
     stage: Stage,
+    /// Which clients, servers and keys work.
     pub(super) availability: RefCell<Availability>,
-    /// Whether the operations before the first fault are to become the baseline.
+    /// Whether the baseline, which says what works without faults, is still to be taken at the first fault.
     pub(super) awaits_first_fault: Cell<bool>,
+    /// The servers of the cluster. The list is empty during the setup.
     pub(super) servers: RefCell<Vec<NodeId>>,
-    /// For a sender and a receiver, the messages with data until the end of the client's latest operation.
+    /// For each `[sender, receiver]`, the number of messages with data at the latest call of `has_sent`.
     counted: RefCell<BTreeMap<[NodeId; 2], u64>>,
     /// For the node of each client, the server that it has asked last.
     latest_servers: RefCell<BTreeMap<NodeId, NodeId>>,
 }
 
 impl OpMeter {
-    /// Creates the record of a run.
+    /// Creates a meter. `policy` says whether a run may pass if only a part of the system recovers.
     pub fn new(stage: &Stage, policy: PartialOutages) -> Self {
         Self {
             stage: stage.clone(),
@@ -35,6 +40,7 @@ impl OpMeter {
         }
     }
 
+    /// Calls `act` on `availability`, after taking the baseline if the awaited first fault has been injected.
     pub(in crate::cluster) fn with<R>(&self, act: impl FnOnce(&mut Availability) -> R) -> R {
         let availability = &mut self.availability.borrow_mut();
         if self.awaits_first_fault.get()
@@ -55,14 +61,15 @@ impl OpMeter {
         }
     }
 
+    /// Keeps the error message of an unanswered operation for the run's result.
     fn quote_error(&self, operation: &Attempt) {
         if let Some(error) = operation.error.as_ref().filter(|_| !operation.ending.is_answer()) {
             self.stage.context().evidence.quote_error(&operation.name, error);
         }
     }
 
-    /// Adds an operation that a client has chosen itself. If the run has adapters, only they are examined, because
-    /// only their failures can be probed.
+    /// Adds an operation that a client has chosen itself. During the setup, or if the run has generated operations,
+    /// only its error message is kept. The check of the recovery prefers generated operations, since it can retry them.
     pub fn add_own_operation(&self, client: &str, operation: &Attempt) {
         let has_begun = !self.servers.borrow().is_empty();
         match has_begun && !self.stage.context().faults.has_workload() {
@@ -71,7 +78,9 @@ impl OpMeter {
         }
     }
 
-    /// Counts an operation for the servers that the client on `host` has chosen. It can only show that one works.
+    /// Counts an operation for each server to which the client on the node `host` has sent data since its previous one.
+    ///
+    /// The check of the recovery learns only of successes, since the client's choice of servers may explain a failure.
     pub fn add_contacts(&self, host: NodeId, operation: &Attempt) {
         let mut asked = self.servers.borrow().clone();
         asked.retain(|server| self.has_sent(host, *server));
@@ -82,10 +91,11 @@ impl OpMeter {
                     availability.note_answer(&self.stage.world().name(server), operation)
                 });
             }
-            // If several were asked, the network does not show which has performed it.
+            // If several servers were contacted, the network does not show which of them has performed the operation.
             let has_served = has_replied && asked.len() == 1;
             match operation.ending.is_answer() {
-                // A rehearsal asks each server itself, since a run can only repeat such a request.
+                // In a rehearsal, a server that the client happened to choose must not enter the baseline, because a
+                // run with faults could not repeat that request on purpose.
                 true if has_served && !self.stage.context().is_rehearsal() => {
                     self.add_request(host, server, operation)
                 }
@@ -98,13 +108,15 @@ impl OpMeter {
     /// Adds a request that the client on `host` was told to send to this server.
     pub fn add_request(&self, host: NodeId, server: NodeId, request: &Attempt) {
         self.latest_servers.borrow_mut().insert(host, server);
+        // This updates `counted`, so that the next operation is not credited with these messages.
         self.has_sent(host, server);
         let has_replied = self.has_sent(server, host);
         self.with(|it| it.add_request(&self.stage.world().name(server), request, has_replied));
         self.count(server, request.ending);
     }
 
-    /// Does the same for a server whose answer is the only sign that it is ready.
+    /// Adds a request like `add_request`, and marks the server as ready if it has answered over the network. This is
+    /// for servers that have no other readiness test.
     pub(crate) fn add_request_and_readiness(&self, host: NodeId, server: NodeId, request: &Attempt) {
         let replies = self.counted.borrow().get(&[server, host]).copied().unwrap_or(0);
         self.add_request(host, server, request);
@@ -117,7 +129,7 @@ impl OpMeter {
         self.latest_servers.borrow().get(&host).copied()
     }
 
-    /// Returns whether a node has sent data to another since the previous call for them.
+    /// Returns whether `from` has sent data to `to` since the previous call with these arguments.
     fn has_sent(&self, from: NodeId, to: NodeId) -> bool {
         let messages = self.stage.world().data_messages(from, to);
         self.counted.borrow_mut().insert([from, to], messages).unwrap_or(0) < messages
@@ -128,7 +140,7 @@ impl OpMeter {
         self.stage.context().evidence.count_request(name, ending);
     }
 
-    /// Adds the outcomes of the actions to the evidence.
+    /// Adds the outcomes of the actions, such as compactions, to the run's evidence.
     pub(super) fn record_outcomes(&self) {
         let actions = self.stage.context().faults.actions();
         self.stage.context().evidence.set_actions(&actions.counts, &actions.errors);

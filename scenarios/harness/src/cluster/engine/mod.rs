@@ -75,7 +75,8 @@ pub struct PhasePlan {
     pub progress: Option<Duration>,
     /// The mix of generated operations.
     pub weights: OpWeights,
-    /// How much load may be added to the clients' usual pace. With `None`, there is no contention either.
+    /// The limits of spikes, in which clients do not pause. `None` also turns off the periods in which they race on one
+    /// key.
     pub spikes: Option<SpikeLimits>,
     /// Whether one client's final reads are enough for each server, because clients have no state of their own.
     pub reads_once_per_server: bool,
@@ -83,7 +84,8 @@ pub struct PhasePlan {
     pub strictness: Strictness,
 }
 
-/// Returns what some of these clients and the servers have last reported. Each line follows a line break.
+/// A function that quotes the latest output of the named clients and of the servers, for the message of a failure. Each
+/// line begins with a line break.
 pub type LastLines = Box<dyn Fn(&[String]) -> String>;
 
 /// The state of one run of a cluster test.
@@ -265,7 +267,8 @@ impl Phases {
         self.within_deadline(claim, ready, describe, || participants::unready(self.world, &servers)).await;
     }
 
-    /// Waits for `work`, and ends the run if the deadline passes first. `stuck` names who is to blame then.
+    /// Waits for `work`. If the deadline passes under a fair schedule, the run ends with a violation of `claim`, for
+    /// which `describe` gives the witness and `stuck` the names of the nodes that were awaited.
     pub async fn within_deadline(
         &self,
         claim: &str,

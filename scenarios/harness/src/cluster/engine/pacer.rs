@@ -1,4 +1,6 @@
 //! Decides when each client performs its next operation, and how that operation is drawn.
+//!
+//! In a *burst*, clients pause less, and in a *spike* hardly at all. During *contention*, they use one key at once.
 
 use std::cell::OnceCell;
 use std::time::Duration;
@@ -15,7 +17,8 @@ use crate::workloads::generator::{Bias, KeySpread};
 /// The minimum delay before an adapter is restarted. It limits the CPU time spent on restarts.
 pub const RESTART: Duration = Duration::from_millis(300);
 
-/// A spike divides pauses by this. What remains varies the order of the clients, and lets virtual time pass.
+/// The factor by which a spike shortens pauses. They stay above zero, so that the order of the clients varies and
+/// virtual time passes.
 const SPIKE: u32 = 1000;
 
 /// The percentage of reads during contention. A race needs two writes, and a later read that shows their result.

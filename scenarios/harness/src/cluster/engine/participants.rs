@@ -50,10 +50,10 @@ pub trait Server {
     /// Returns its node.
     fn id(&self) -> NodeId;
 
-    /// Returns the name of the servers that replicate the same data.
+    /// Returns the name of its group, the servers that replicate the same data.
     fn group(&self) -> &str;
 
-    /// Returns whether only the names of the servers suggest that group.
+    /// Returns whether the group was guessed from the servers' names instead of being declared.
     fn is_group_guessed(&self) -> bool {
         false
     }
@@ -87,7 +87,8 @@ pub trait Server {
     /// Returns whether the test says that writes need not change that state.
     fn has_static_state(&self) -> bool;
 
-    /// Returns a text that is equal on replicas with the same data. An error is the predicate of a sentence about the server.
+    /// Returns a text that is equal on replicas with the same data. An error is worded to follow the server's name, as
+    /// in "refused the operation".
     fn state(&self) -> LocalBoxFuture<'_, Result<String, String>>;
 
     /// Brings the evidence about its processes up to date.

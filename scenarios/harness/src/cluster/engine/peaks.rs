@@ -32,7 +32,8 @@ impl SpikeLimits {
     /// The limits for a built-in workload.
     pub const DEFAULT: SpikeLimits = SpikeLimits { clients: 3, operations: 400 };
 
-    /// Returns the limits for a test with this many servers. In a cluster, spikes cost as much as they find.
+    /// Returns the limits for a test with this many servers. Several servers get no spikes, because the extra CPU time
+    /// cancels out the extra bugs found.
     #[must_use]
     pub fn for_servers(self, servers: usize, stage: &Stage) -> SpikeLimits {
         if servers > 1 && stage.context().switches().spikes_need_single_server {
@@ -63,8 +64,9 @@ struct Spike {
 pub(super) struct LoadPeaks {
     start: Duration,
     period: Duration,
+    /// The seed from which the kind of each period is derived.
     salt: u64,
-    /// The shares of the periods, in percent.
+    /// The percentage of the periods that begin with a spike.
     spike_percent: u64,
     contention_percent: u64,
     limits: SpikeLimits,

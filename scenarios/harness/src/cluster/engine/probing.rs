@@ -24,7 +24,7 @@ impl Phases {
     /// Starts the baseline from what this run shows before its first fault. The rehearsal supplies the rest.
     pub(super) fn prepare_baseline(&self, participants: &Participants, front_end: &dyn ClusterFrontEnd) {
         let mut availability = self.meter.availability.borrow_mut();
-        // Only a first pass is compared with the rehearsal afterwards.
+        // Probes may stop early only in the first pass of a seed, whose results are later compared with the rehearsal.
         if self.pass == RunPass::First {
             availability.role_counts = self.stage.context().setup.role_counts.clone();
         }
@@ -36,7 +36,8 @@ impl Phases {
             },
         };
         if front_end.has_surveyed() {
-            // Any other count may include a server that was still starting, or a leader with its successor.
+            // The survey has sent each server a read and a write. Trust it only if all participants work, or exactly
+            // one. Other counts may stem from a server that was still starting, or from a change of the leader.
             let mut found = availability.measure_survey();
             found.retain(|it| matches!(it.share, WorkingShare::All | WorkingShare::Only(1)));
             availability.baseline.extend(&found);
@@ -49,7 +50,7 @@ impl Phases {
     pub(super) fn scope(&self, front_end: &dyn ClusterFrontEnd, keep: ProbeLog) -> ProbeScope {
         let (mut scope, member_list) = (front_end.scope(keep), self.faults.member_list());
         scope.servers.retain(|it| self.world.id(&it.name).is_some_and(|node| member_list.is_member(node)));
-        // Only a rehearsal shows that the servers tolerate requests that were meant for others.
+        // Without a successful rehearsal, it is unknown whether servers tolerate requests that were meant for others.
         if matches!(&self.pass, RunPass::Only | RunPass::Second(Baseline { has_failed: true, .. })) {
             scope.servers.retain(|server| !server.is_redirected());
         }
@@ -59,7 +60,7 @@ impl Phases {
         for participant in scope.servers.iter_mut().chain(&mut scope.clients) {
             participant.is_optional = participant.servers.iter().all(may_fail);
         }
-        // Reads follow, which must still be able to show a loss.
+        // Final reads follow these probes, and could not reveal a lost write if a probe had erased all data.
         if keep == ProbeLog::InHistory && !self.stage.context().is_rehearsal() {
             scope.kinds.retain(|kind| kind.category != OpCategory::ErasesAll);
         }
@@ -163,7 +164,8 @@ impl Phases {
         }
     }
 
-    /// Finds a server that seems to hang although no client asks it. A replica that only receives looks the same.
+    /// Finds a server that receives messages but has sent none since its restart, although it did before. It may hang,
+    /// or be a replica that only receives.
     fn silent_server(&self, participants: &Participants) -> Option<Outage> {
         let is_silent = |server: &dyn Server, received_in_storm| {
             let (node, start) = (server.id(), self.world.starts(server.id()));

@@ -12,7 +12,7 @@ use crate::support::span;
 
 const INTERVAL: Duration = Duration::from_millis(20);
 
-/// Watches the run indefinitely.
+/// Watches the run, and fails it if a connected majority acknowledges no write for the time `limit`.
 pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit: Duration) {
     let Phases { stage, world, faults, answers: Some(answers), .. } = &*phases else { return };
     let reaches = |from, to| !world.is_cut(from, to) && !world.is_held(from, to);
@@ -58,7 +58,8 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
             [first, .., last] => *last - *first,
             _ => Duration::ZERO,
         };
-        // The faults stay as they are while a stall lasts longer than an election usually does.
+        // If writes have failed for longer than an election usually takes, the current faults are frozen below, so that
+        // the outage can reach `limit` before they heal.
         let suspicious = (limit / 3).min(phases.plan.storm / 8)..3 * limit;
         let is_suspicious = tried.first().is_some_and(|first| {
             suspicious.contains(&(world.now() - *first))
@@ -88,7 +89,8 @@ pub(super) async fn watch(phases: Rc<Phases>, participants: Participants, limit:
     }
 }
 
-/// Returns whether a server outside the majority may be a shard that is needed. It then records a warning.
+/// Records a warning and returns `true` if a server outside the majority was only guessed to be a replica. It may
+/// instead be a shard that writes need. A strict test trusts the guess.
 fn warns_of_guess(phases: &Phases, nodes: &[Rc<dyn Server>], majority: &[NodeId]) -> bool {
     let strictness = phases.plan.strictness;
     let absent = nodes.iter().find(|it| it.is_group_guessed() && !majority.contains(&it.id()));

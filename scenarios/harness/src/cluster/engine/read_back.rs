@@ -29,7 +29,8 @@ impl Phases {
             self.converge(participants).await;
             return Some(true);
         };
-        // Final checks would see a write that the history lacks, and may shut the servers down.
+        // A test with final checks is probed before the final reads. Later probes would make writes that the checks see
+        // but the history lacks, and the checks may shut the servers down.
         let probes_first = front_end.has_final_checks();
         let mut has_recovered = true;
         loop {
@@ -45,10 +46,11 @@ impl Phases {
             {
                 break;
             }
-            // A restart could repair what the reads have just shown, and the checks look at each client's last reads.
+            // Skip the restart if the history is already invalid. The restart could repair the damage, and the check
+            // looks only at each client's last reads.
             let restart = self.faults.take_final_restart();
             let restart = restart.filter(|_| !front_end.is_quiet() && front_end.is_history_valid());
-            // The history has its final reads, even if a probe ends the run.
+            // Unless a restart follows, mark the history as complete now, because a probe may end the run.
             self.set_complete(restart.is_none());
             if restart.is_some() {
                 self.answers.iter().for_each(|answers| answers.borrow_mut().final_from = None);

@@ -88,7 +88,8 @@ impl Phases {
         driver.pause();
         if let RunPass::Rehearsal { operations, .. } = self.pass.clone() {
             for (name, successes) in operations {
-                // Attempts with unknown outcomes may have taken effect too.
+                // Repeat the operation to see whether it stops working even without faults. Use twice the successes of
+                // the run with faults, since attempts with unknown outcomes may have taken effect too.
                 for client in driver.names().into_iter().cycle().take(2 * successes as usize) {
                     driver
                         .probe(Probe::new(client, ProbeOp::Operation(name.clone())), ProbeLog::InHistory)

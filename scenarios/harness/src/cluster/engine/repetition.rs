@@ -13,7 +13,7 @@ use super::{Action, ActionEnd, ClusterFrontEnd, Participants, Phases, ProbeLog, 
 use crate::outcome::{Capability, Measurement, MissingEvidence, RunPass, WorkingShare};
 use crate::recovery::PROBE_TIMEOUT;
 
-/// The rounds over the servers in which an action must succeed once. The pause between them doubles.
+/// How many rounds over all servers an action gets to succeed once. The pause between the rounds grows.
 const BRIEF_ROUNDS: u32 = 3;
 const MAX_PAUSE: Duration = Duration::from_secs(8);
 
@@ -119,12 +119,13 @@ impl Phases {
         self.evidence.add_actions_to_baseline(&found, survives);
     }
 
-    /// Tries an action on each server. Returns whether it has succeeded on one, and has left all running.
+    /// Tries an action on each server. Returns whether it has succeeded on one, without timing out or stopping a
+    /// server. `nth` numbers the sweeps of this action from 0.
     async fn sweep(&self, participants: &Participants, trial: &mut ActionTrial, nth: u64) -> bool {
         let start_of = |node| self.world.is_up(node).then(|| self.world.starts(node));
         let starts = || -> Vec<_> { participants.server_nodes().map(start_of).collect() };
         let (before, earlier, mut servers) = (starts(), trial.successes, self.servers_of(trial));
-        // An action that passes a role to the next server would otherwise seem to work on all.
+        // Alternate the order, or an action that hands the leadership to the next server would seem to work on all.
         if nth % 2 == 1 {
             servers.reverse();
         }
@@ -148,7 +149,7 @@ impl Phases {
                 trial.failing.extend((!is_done).then_some(server));
                 sleep(RESTART).await;
                 if outcome == ActionEnd::TimedOut || starts() != before {
-                    // As at the end of a storm.
+                    // Start the servers that the action has stopped, as the end of a storm does.
                     let running =
                         participants.servers.iter().zip(&before).filter(|(_, start)| start.is_some());
                     running.for_each(|(server, _)| self.world.restart(server.id()));

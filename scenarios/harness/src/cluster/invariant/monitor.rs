@@ -19,6 +19,7 @@ use crate::support::{printable, span};
 #[derive(Clone)]
 struct MatchedLine {
     node: NodeId,
+    /// How often the node had started when it printed the line.
     start: u64,
     /// The number of messages that the node sent between its latest start and this line.
     sends: u64,
@@ -43,6 +44,7 @@ pub struct InvariantMonitor {
     invariant: Invariant,
     /// The earlier lines that a new line may conflict with, grouped by the values named in `per`.
     lines: RefCell<BTreeMap<Vec<String>, VecDeque<MatchedLine>>>,
+    /// The conflicts that do not count yet under `once_sent`, because a node has sent nothing since its line.
     unsent: RefCell<Vec<ConflictingLines>>,
     /// Whether any node has printed a line, matching or not.
     has_read: Cell<bool>,
@@ -172,7 +174,8 @@ impl InvariantMonitor {
             InvariantRule::One(_) => it.value != line.value,
             _ => compare(&line.value, &it.value) == Some(Ordering::Less),
         };
-        // A node that contradicts itself has forgotten something. That of another may still be lost in a crash.
+        // A conflict within one start of a node counts at once. Otherwise the earlier line must be public, and between
+        // two nodes both lines must be, since a crash may still undo a decision that was never sent.
         let counts_now =
             |it: &MatchedLine| is_own(it) || is_public(it) && (it.node == line.node || is_public(line));
         let conflict = earlier.iter().filter(|it| counts_now(it)).rfind(contradicts);

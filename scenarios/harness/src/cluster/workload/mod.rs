@@ -178,7 +178,7 @@ impl<Op: Clone + 'static, Reply: 'static> Workload<Op, Reply> {
         self
     }
 
-    /// Creates a workload that has the history and the check of a story file's.
+    /// Creates a workload whose operations `codec` converts, so that they are recorded and checked as in a story file.
     pub(crate) fn untyped(
         generator: impl Generate<Op, Reply> + 'static,
         codec: impl Codec<Op, Reply> + 'static,

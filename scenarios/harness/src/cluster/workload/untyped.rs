@@ -18,7 +18,7 @@ impl OperationClass {
     pub(crate) fn of(request: &Operation) -> OperationClass {
         let Attempt { name, mut access, .. } = attempt_of(request, Duration::ZERO);
         if let DataAccess::Write(keys) = &mut access {
-            // The keys of a transaction are JSON.
+            // The keys of a transaction are JSON strings, so remove their quotes.
             for key in keys.iter_mut() {
                 key.retain(|c| c != '"');
             }
@@ -34,7 +34,7 @@ pub(crate) struct UntypedHistory<Op, Reply> {
     pub(crate) classify: Classify<Op>,
 }
 
-// The history is used as code of the simulator, so that no thread is preempted while it has borrowed it.
+// `unguarded` runs a closure as code of the simulator, so that no thread is preempted while it borrows the history.
 impl<Op, Reply> OpHistory<Op, Reply> for UntypedHistory<Op, Reply> {
     fn name(&self, op: &Op) -> String {
         unguarded(|| (self.classify)(op).name)
@@ -105,7 +105,7 @@ impl<Op, Reply> OpHistory<Op, Reply> for UntypedHistory<Op, Reply> {
     }
 
     fn record_end(&self) {
-        // A check of the user's runs inside the world, where a panic is an ordinary failure.
+        // Check now, while the world still runs, so that a panic in the user's check is an ordinary failure.
         if self.history.answers.borrow().is_complete() {
             self.is_valid();
         }

@@ -16,7 +16,7 @@ pub(crate) use self::value::{DisputedValue, ReadEvidence};
 pub use super::Contradiction;
 use super::entry::{IndexedOp, OpSpan};
 
-/// The content of the trace's line `order`.
+/// The operations and the value that explain a violation. The trace stores them in its line `order`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Dispute {
@@ -30,7 +30,7 @@ pub struct Dispute {
     /// The acknowledged writes that the last read of their key lacks.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) missing: Vec<usize>,
-    /// Whether the run's first failure is another one.
+    /// Whether the run's first failure is something other than this violation.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_secondary: bool,
     /// Whether the run has searched its messages and files for the disputed value.
@@ -58,7 +58,7 @@ impl Dispute {
         Dispute { has_transactions, ..Dispute::new(&entries, named) }
     }
 
-    /// Names transactions of which only the times of the calls are known.
+    /// Creates a dispute among `transactions`, which are indices into `calls`, the call times of all transactions.
     pub fn of_transactions(calls: &[u64], transactions: Vec<usize>) -> Dispute {
         let stamp = |&operation: &usize| {
             Some(TraceTime { operation, client: None, at: *calls.get(operation)?, is_end: false })

@@ -1,5 +1,5 @@
 //! Chooses the value that a report follows for a violated history, such as that of a lost write, and the reads that saw
-//! or missed it.
+//! or missed it. An operation is *named* if the checker cites it as evidence. Operations are indices into the history.
 
 use serde::{Deserialize, Serialize};
 use stormglass_checker::difference::{first_difference, list_around};
@@ -46,11 +46,13 @@ enum DisputeReason {
     MissedAndNamed,
     /// A read lacks it, and another named operation has it.
     Named,
+    /// A read lacks it after it had become visible, but no named operation has it.
     Missed,
     /// A named operation has written it.
     Written,
 }
 
+/// A value that a report could follow. Smaller candidates are preferred, so the order of the fields matters.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct ValueCandidate<'a> {
     reason: DisputeReason,
@@ -63,7 +65,7 @@ struct ValueCandidate<'a> {
     value: &'a str,
 }
 
-/// The keys in whose reads single writes can be recognised.
+/// The index of a history without its counters, whose sums do not show which writes a read contains.
 pub(super) struct TraceableKeys(HistoryIndex);
 
 impl TraceableKeys {

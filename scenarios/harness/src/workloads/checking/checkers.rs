@@ -88,7 +88,7 @@ impl Decision {
     }
 }
 
-/// Returns one case of an anomaly, and below it the first of all values, if there are several.
+/// Describes one case of an anomaly. If there are several, a second line gives their number and up to ten values.
 pub fn describe_anomaly(anomaly: &workloads::Anomaly) -> String {
     const MOST: usize = 10;
     let workloads::Anomaly { kind, sentence, values, .. } = anomaly;

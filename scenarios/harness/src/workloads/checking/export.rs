@@ -13,7 +13,7 @@ use crate::history::line::{self, ParsedOp};
 use crate::history::{CheckRules, Recorder};
 use crate::support::{HISTORY_HEADER, printable, shell_word};
 
-/// The beginning of the line of a failed operation. It is a comment to the readers that know no failures.
+/// The prefix of the line of a failed operation. Parsers that do not support failed operations skip it as a comment.
 const FAILED: &str = "# failed: ";
 
 /// The comment in the second line of an exported history.
@@ -29,14 +29,14 @@ pub struct HistoryNote {
     /// The times at which each client called its final reads.
     #[serde(default)]
     pub final_reads: BTreeMap<String, BTreeSet<u64>>,
-    /// The time at which the final reads began. It replaces `final_reads` if the lines number the clients, because earlier
-    /// versions refuse that combination.
+    /// The time at which the final reads began. It replaces `final_reads` if the lines identify clients by number,
+    /// because earlier versions reject `final_reads` in such a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub final_from: Option<u64>,
     /// The anomalies that the story tolerates.
     #[serde(default)]
     pub allow: Vec<String>,
-    /// Describes a scan with an entry too many, which its gets in the lines cannot show.
+    /// Describes a scan that returned a key twice or outside its range. The file stores scans as gets, which hide that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub extra_entry: Option<String>,
     /// Describes a scan whose keys were not in order.
@@ -47,12 +47,12 @@ pub struct HistoryNote {
     /// The other rules, as arguments of `stormglass check`. Older files have them only after [`Self::COMMAND`], if at all.
     #[serde(default)]
     pub arguments: Vec<String>,
-    /// The names of the clients that the lines number. They are here because `check` refuses unknown fields in a line.
+    /// The name for each client number in the lines. The names are here because `check` refuses unknown fields in a
+    /// line.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub clients: BTreeMap<String, String>,
 }
 
-/// Returns the file of a history.
 pub(crate) fn write(history: &Recorder, rules: &CheckRules, circumstances: &CheckContext) -> String {
     let WrongScans { extra_entry, unsorted } = WrongScans::of(history);
     let mut note = HistoryNote {

@@ -46,9 +46,10 @@ pub enum Completeness {
 pub struct CheckContext {
     pub(crate) completeness: Completeness,
     pub(crate) storm_ended_at: Option<u64>,
-    /// The time from which reads show the final state, even if some have no answer. Without it, the operations decide.
+    /// The time from which reads show the final state, even if some have no answer. If `None`, it is inferred from the
+    /// history.
     pub(crate) final_from: Option<u64>,
-    /// What was wrong with scans that the history has only as gets.
+    /// The mistakes of scans that an exported history notes in its header, since it stores each scan as single gets.
     pub(crate) wrong_scans: WrongScans,
 }
 
@@ -65,8 +66,10 @@ pub struct CheckResult {
     pub failures: Vec<Failure>,
     /// The failures of final reads and scans, which the checker does not see.
     pub further: Vec<Failure>,
+    /// The anomalies that were found, but that the rules tolerate.
     pub allowed: Vec<FoundAnomaly>,
     pub remarks: Vec<String>,
+    /// Whether the check has reached a verdict, either a pass or a violation.
     pub(crate) is_decided: bool,
     pub(crate) dispute: Option<Dispute>,
 }
@@ -97,7 +100,7 @@ pub fn check(
         if has_scans {
             decision.remarks.extend(scans::remark_on_parts(&named.operations, &checked));
         }
-        // Only the model tells a list from a set.
+        // Untyped operations would treat a list as a set, so use the model's view of them, which keeps the order.
         let is_list = rules.model() == Some(ModelName::AppendList) && decision.entries.len() == checked.len();
         dispute = Some(match is_list {
             true => Dispute::new(&decision.entries, named),

@@ -94,7 +94,8 @@ pub(crate) fn remark_on_parts(named: &[usize], parts: &[Operation]) -> Option<St
     named.iter().filter_map(|index| parts.get(*index)).any(is_part).then(|| remark.to_owned())
 }
 
-/// The witnesses of the mistakes of scans that their parts cannot show.
+/// Descriptions of the first scan with an extra key and the first with unsorted keys. The gets into which a scan is
+/// split cannot show these mistakes.
 #[derive(Default)]
 pub(crate) struct WrongScans {
     pub(crate) extra_entry: Option<String>,
@@ -155,8 +156,8 @@ fn failure(claim: &str, witness: String) -> Failure {
 
 /// Checks that scans are atomic, if the rules require it. Each key must be linearizable by itself.
 ///
-/// A key that no client writes during a scan has one value throughout. So only the other parts of a scan are kept together,
-/// and only the keys that these connect share a search.
+/// A key that no client writes during a scan has one value throughout, so its get is checked separately. The scan's
+/// other gets form one atomic *batch*. Only keys that batches connect are searched together.
 pub(crate) fn check_atomicity(
     parts: &[Operation],
     clients: &ClientNames,
