@@ -1,8 +1,8 @@
-//! Short names for distinctive values: `v12` is the twelfth value that a run has generated.
+//! Shortens *distinctive* values, the long and unique numbers that a workload writes: `v12` is the twelfth of a run.
 
 use crate::workloads::values::serial_of;
 
-/// Every number in the range of distinctive values has a serial number. A high one is taken for some other number.
+/// A number that decodes to this serial number or a higher one is probably not a generated value, and gets no alias.
 const MAX_SERIAL: u64 = 50_000;
 
 pub(crate) fn with_aliases(text: &str) -> String {

@@ -1,4 +1,4 @@
-//! Compares the failures of a campaign with those of an earlier one. `cli/publish.rs` calls it for `--compare`.
+//! Compares the failures of a campaign with those of an earlier one, for `--compare`.
 
 use super::overview::{FailureChange, rate};
 use super::{FailureOverview, Overview, StoryOverview, title};
@@ -34,7 +34,8 @@ impl<'a> StoryOverview<'a> {
         reports.into_iter().for_each(|report| self.add_absent(report, runs));
     }
 
-    /// Adds a failure that only the earlier campaign has. A run that has ended early says nothing about it.
+    /// Adds a failure that only the earlier campaign has. Only runs that reached all checks are evidence that it is
+    /// gone.
     fn add_absent(&mut self, report: FailureReport<'a>, earlier_runs: u64) {
         let runs = self.tally.fully_checked_runs();
         if runs == 0 {

@@ -87,8 +87,8 @@ fn of_check(verdict: Verdict, violation: &Violation) -> String {
     }
 }
 
-/// Returns what has happened, if the witness begins with that. The claims of executables are not their user's words, and would
-/// read like the opposite.
+/// Returns the first line of the witness if it should replace the claim as the headline. A built-in claim is not in the
+/// user's words, and could be misread as what happened instead of what was expected.
 pub(super) fn event(violation: &Violation, profile: StoryKind) -> Option<&str> {
     let is_built_in = profile.has_built_in_claims();
     let is_told =

@@ -25,7 +25,7 @@ fn spell(program: &Path, by_cargo: bool, arguments: &str) -> String {
         |up: usize| program.ancestors().nth(up).and_then(Path::file_name).map(|name| name.to_string_lossy());
     let example = folder(1).as_deref() == Some("examples");
     let profile = folder(if example { 2 } else { 1 });
-    // `./mine` is not on the path.
+    // A program that was started by a relative path, such as `./mine`, is probably not on the `PATH`.
     let is_relative = program.is_relative() && program.parent().is_some_and(|folder| folder != Path::new(""));
     // With another profile, as in `cargo demo`, a plain `cargo run` would build everything again.
     let has_own_profile = !matches!(profile.as_deref(), Some("debug" | "release"));

@@ -1,5 +1,4 @@
-//! Presents results: as text for the terminal, as files for CI servers, and as HTML. The commands and Rust tests call
-//! it.
+//! Presents results: as text for the terminal, as files for CI servers, and as HTML.
 
 mod aliases;
 mod comparison;

@@ -1,5 +1,4 @@
-//! The overview of a campaign. `fuzz`, `merge`, `exec`, `maelstrom` and Rust tests all build one, and the terminal,
-//! Markdown, JUnit and HTML are rendered from it.
+//! The overview of a campaign, from which the terminal text, Markdown, JUnit and HTML are rendered.
 
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
@@ -26,11 +25,11 @@ pub(crate) struct Overview<'a> {
     pub(crate) timer: Option<Timer>,
     /// The warnings about no particular story, which change no verdict.
     pub(crate) warnings: Vec<String>,
-    /// What the corpus has shown, if that is short enough for the last line.
+    /// The result of replaying the corpus of saved findings, if it is short enough for the last line.
     pub(crate) corpus: Option<String>,
     /// The command that continues the campaign, if it has ended early.
     pub(crate) resume: Option<String>,
-    /// The command that shows why a test cannot work.
+    /// The `rehearse` command to suggest if a test does not work even without faults.
     pub(crate) rehearse: Option<String>,
 }
 
@@ -38,24 +37,24 @@ pub(crate) struct StoryOverview<'a> {
     pub(crate) name: &'a str,
     pub(crate) claim: Option<&'a str>,
     pub(crate) tally: &'a StoryTally,
-    /// The most frequent first, and known ones last.
+    /// The distinct failures, the most frequent first. Those that the user has listed as known come last.
     pub(crate) failures: Vec<FailureOverview<'a>>,
-    /// The failures of the earlier campaign that this one does not have.
+    /// The failures that only the earlier campaign, given by `--compare`, has.
     pub(crate) gone: Vec<FailureOverview<'a>>,
-    /// First those that make the story undecided, then the others.
+    /// The warnings, beginning with those that make the story undecided.
     pub(crate) warnings: Vec<String>,
 }
 
 pub(crate) struct FailureOverview<'a> {
     pub(crate) report: FailureReport<'a>,
     pub(crate) title: String,
-    /// `None` without an earlier campaign.
+    /// How the failure compares with an earlier campaign, or `None` without `--compare`.
     pub(crate) change: Option<FailureChange>,
     /// Lines with its id, rate and seeds, and with what else is known about it.
     pub(crate) facts: Vec<String>,
     /// The saved run that is easiest to debug.
     pub(crate) finding: Option<PathBuf>,
-    /// The commands that repeat it, the first of them as `report.outcome`.
+    /// The commands that replay the failure. The first replays `report.outcome`, and the others findings of the corpus.
     pub(crate) replays: Vec<String>,
     /// The command with which to investigate it.
     pub(crate) next: Option<String>,
@@ -250,7 +249,7 @@ fn seed_list(seeds: &[u64], count: u64) -> String {
     format!(" ({} {}{more})", if count == 1 { "seed" } else { "seeds" }, shown.join(", "))
 }
 
-/// Says how many failures a known rate rejects in a campaign of `runs` runs.
+/// Says how many failures in `runs` runs exceed the accepted rate of a known failure, and so fail the campaign.
 pub(super) fn threshold(rate: FailureRate, runs: u64) -> String {
     match rate.rejected_from(runs) {
         Some(count) => {

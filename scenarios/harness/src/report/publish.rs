@@ -158,7 +158,6 @@ fn schedules(result: &CampaignResult) -> String {
     text
 }
 
-/// Returns the table of events.
 fn events(result: &CampaignResult) -> String {
     let mut text = String::new();
     for (tally, (event, times)) in

@@ -12,7 +12,7 @@ pub(crate) enum OverallStatus {
     Passed,
     OnlyKnownFailures,
     NotRun,
-    /// One of the programs of `exec` has no tests, which is in order if another has.
+    /// One of the programs of `exec` has no tests, which is acceptable if another program has some.
     NoTests,
     Undecided,
     Incomplete,

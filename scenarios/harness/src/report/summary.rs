@@ -13,18 +13,18 @@ use crate::campaign::{CampaignPlan, FailureRate, StoryTally};
 use crate::outcome::{Verdict, is_default};
 use crate::support::{WIDTH, counted, first_that_fit, printable, real_time, wrapped};
 
-/// The most stories of which each says by default what it has checked.
+/// In a campaign with more stories than this, only `--verbose` lists what each story has checked.
 const MAX_DETAILED: usize = 5;
 
-/// The most lines between the first and the last one of a story's passing campaign, besides warnings.
+/// The maximum number of lines about a passing story, not counting warnings and the campaign's first and last line.
 const PASS_LINES: usize = 3;
 
 /// What a summary shows beyond verdicts, failures and warnings.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct SummaryDetail {
-    /// Faults, operations, exits, schedules and fault strategies.
+    /// Whether to list faults, operations, exits, schedules and fault strategies.
     pub(crate) is_verbose: bool,
-    /// The lines with which a file of known failures would accept the new failures.
+    /// Whether to print the lines that would accept the new failures if added to the `--known` file.
     pub(crate) suggests_known: bool,
 }
 
@@ -106,7 +106,7 @@ impl Overview<'_> {
         }
     }
 
-    /// Names as much of what was never tested as fits on one line, or else all of it.
+    /// Lists what was never tested: as much as fits on one line, or all of it with `--verbose`.
     fn never_tested(&self, detail: SummaryDetail) -> String {
         let items = self.result.never_tested();
         if items.is_empty() {
@@ -146,8 +146,8 @@ impl Overview<'_> {
 }
 
 impl StoryOverview<'_> {
-    /// Returns the story's verdict, failures and warnings. `further_lines` counts the `coverage:` and `never tested:` lines
-    /// that follow. A passing story gets that many fewer lines, so that its campaign prints at most five.
+    /// Returns the story's verdict, failures and warnings. `further_lines` counts the `coverage:` and `never tested:`
+    /// lines that follow. A passing story gets that many fewer lines, so that its campaign prints at most five.
     fn summary(&self, detail: SummaryDetail, names_checks: bool, further_lines: usize) -> String {
         let mut text = verdict_line(self.name, self.status(), &self.activity());
         if detail.is_verbose {

@@ -75,7 +75,7 @@ fn activity_lines(tested: &Tested) -> [String; 2] {
     ]
 }
 
-/// Returns a line for each subject that the runs tested.
+/// Returns the lines about the runs' faults, operations, servers, actions, checks, errors and exits.
 pub(super) fn detail_lines(tested: &Tested) -> Vec<String> {
     let mut lines = Vec::from(activity_lines(tested));
     lines.extend(servers_line(tested));
@@ -91,7 +91,7 @@ pub(super) fn detail_lines(tested: &Tested) -> Vec<String> {
     lines
 }
 
-/// Quotes the commonest error of each subject. Subjects with the same error share a line.
+/// Quotes the commonest error of each subject (an operation, action or command). Similar errors share a line.
 fn error_lines(tested: &Tested) -> Vec<String> {
     let mut groups: Vec<Vec<QuotedError<'_>>> = Vec::new();
     for quote in tested.errors.commonest() {
@@ -100,7 +100,7 @@ fn error_lines(tested: &Tested) -> Vec<String> {
             None => groups.push(vec![quote]),
         }
     }
-    // Faults cause the errors that several subjects share, so the others say more.
+    // An error that several subjects share is probably caused by faults, so the more specific errors come first.
     groups.order_by_key(Vec::len);
     let line = |group: &Vec<QuotedError<'_>>| {
         let subjects = Vec::from_iter(group.iter().map(|it| it.subject)).join(", ");
@@ -113,7 +113,7 @@ fn error_lines(tested: &Tested) -> Vec<String> {
     groups.iter().map(line).collect()
 }
 
-/// Returns the first few of these lines.
+/// Returns the first few of `error_lines`, and says how many were omitted.
 pub(super) fn brief_error_lines(tested: &Tested) -> Vec<String> {
     let mut lines = error_lines(tested);
     if lines.len() > MAX_BRIEF_ERRORS + 1 {

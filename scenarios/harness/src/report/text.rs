@@ -91,8 +91,8 @@ pub(crate) fn other_failures(outcome: &RunResult) -> impl Iterator<Item = String
         .map(|failure| title(failure, outcome) + if outcome.rules.knows(failure) { " (known)" } else { "" })
 }
 
-/// Returns a line with the name and assertion of each failed test of the first violation, up to
-/// `MAX_TESTS`. Empty unless the run has the `Cluster` profile.
+/// Returns a line with the name and assertion of each failed test of the first violation, up to `MAX_TESTS`. Only the
+/// run of a story file has such lines.
 fn failed_tests(outcome: &RunResult) -> Vec<String> {
     let own = outcome.failures.iter().filter(|it| Some(&it.violation) == outcome.violation());
     let tests = own.filter(|it| {
@@ -149,7 +149,7 @@ pub fn headline(outcome: &RunResult) -> String {
     format!("{label}: {what}{node}{}{time}", if time.is_empty() { "" } else { "," })
 }
 
-/// Returns the line with the settings that a run has drawn. Unless `is_verbose`, many are only counted.
+/// Returns the line with the settings that a run has drawn. More than `MAX_SETTINGS` are listed only if `is_verbose`.
 fn settings(outcome: &RunResult, is_verbose: bool) -> Option<String> {
     let setting = |(name, value)| format!("{name} = {value}").replace('\n', "\\n");
     match outcome.settings.len() {

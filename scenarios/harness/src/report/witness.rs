@@ -6,8 +6,9 @@ use crate::support::value_text::{cut, sentence, without_runs};
 /// The most characters of a line.
 const LONGEST: usize = 240;
 
-/// The most lines into which one is divided, and the most lines of all.
+/// The number of clauses that are kept when a long line is split.
 const CLAUSES: usize = 5;
+/// The number of lines that are kept of a witness without thread stacks, and of one with them.
 const LINES: usize = 30;
 const LINES_OF_STACKS: usize = 200;
 
@@ -41,7 +42,7 @@ pub(crate) fn witness(violation: &Violation) -> Vec<String> {
     limit(lines, if has_stacks { LINES_OF_STACKS } else { LINES })
 }
 
-/// Divides a long line before a record that ends it, or at its semicolons.
+/// Splits a long line before a final struct value, such as `Row (version 3)`, or else at its semicolons.
 fn clauses(line: &str) -> Vec<String> {
     let is_record = |rest: &str| {
         let name = rest.split_once(" (").map_or("", |(name, _)| name);

@@ -1,4 +1,4 @@
-//! Errors of the commands. Used throughout the harness.
+//! Errors of the commands.
 
 use std::{fmt, io};
 

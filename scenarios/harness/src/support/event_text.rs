@@ -6,7 +6,6 @@ use serde_json::Value;
 
 use super::units::span;
 
-/// Describes an event: "a sent Put to b".
 pub(crate) fn event(line: &Value) -> String {
     let text = |name: &str| match &line[name] {
         Value::String(text) => text.clone(),

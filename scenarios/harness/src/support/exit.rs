@@ -17,7 +17,7 @@ pub fn exit_code(result: CommandResult) -> ExitCode {
     ExitCode::from(report_error(result))
 }
 
-/// Does the same as [`exit_code`], for a program that calls `exit`.
+/// Prints the error if there is one, and returns the exit code as a number, as `std::process::exit` needs it.
 pub(crate) fn report_error(result: CommandResult) -> u8 {
     super::interrupt::end_if_caught();
     let (code, text) = match result {

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use stormglass_sim::CrashPoint;
 
-/// A kind of fault. Story files write them as `power-losses`.
+/// A kind of fault. Story files write the names in kebab case, such as `power-losses`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -22,7 +22,7 @@ pub enum Kind {
     Pauses,
     /// Wrong clocks.
     Clocks,
-    /// The next four kinds together.
+    /// Shorthand for `SyncErrors`, `ReadErrors`, `WriteErrors` and `Stalls` together.
     Disks,
     /// Failed fsyncs.
     SyncErrors,
@@ -53,7 +53,8 @@ pub enum Kind {
     ClientPauses,
     /// One server after the other restarts gracefully, with [another program](crate::Stage::on_upgrade).
     Upgrades,
-    /// The test's [actions](crate::cluster::Cluster::action) and [commands](crate::Stage::add_command), such as a compaction.
+    /// The test's [actions](crate::cluster::Cluster::action) and [commands](crate::Stage::add_command), such as a
+    /// compaction.
     Commands,
     /// Messages from one server to another are held back and then delivered all at once. The
     /// opposite direction is unaffected.
@@ -86,7 +87,7 @@ enum Impact {
 /// faults).
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Occurs {
-    /// The fault occurs with some probability, and is never scheduled as a `Strike`.
+    /// The fault occurs with some probability, and is never scheduled as a single fault with a time and a target.
     Rate,
     /// Each disk operation has some probability of getting the fault.
     DiskRate,

@@ -7,7 +7,7 @@ use stormglass_sim::inputs::hash;
 
 use crate::support::terminal::printable;
 
-/// Hashes by what they are of: `story`, `program etcd`, `file client.py`.
+/// Maps the name of each input, such as `story`, `program etcd` or `file client.py`, to its hash.
 pub type Hashes = BTreeMap<String, String>;
 
 /// The hash of a file that cannot be read.

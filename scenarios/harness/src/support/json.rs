@@ -1,4 +1,4 @@
-//! Helpers for JSON and the fields of stored files. Used throughout the harness.
+//! Helpers for JSON and the fields of stored files.
 
 use serde::Serialize;
 use serde::de::{DeserializeOwned, Error};
@@ -13,8 +13,8 @@ pub(crate) fn from_bytes<T: DeserializeOwned>(json: &[u8]) -> serde_json::Result
 
 /// Serializes a value as indented JSON with a final line break.
 ///
-/// It indents the compact text to save build time. `serde_json::to_string_pretty` gives the same layout, but instantiates
-/// every `Serialize` implementation a second time.
+/// It indents the compact text to save build time. `serde_json::to_string_pretty` gives the same layout, but
+/// instantiates every `Serialize` implementation a second time.
 pub(crate) fn pretty(value: &impl Serialize) -> serde_json::Result<String> {
     serde_json::to_string(value).map(|compact| indented(&compact))
 }

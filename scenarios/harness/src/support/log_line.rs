@@ -74,7 +74,7 @@ fn prefixed(text: &str) -> Option<LogLine> {
     for place in 0..=PREFIX {
         let (word, after) = rest.split_once(char::is_whitespace)?;
         let level = match word {
-            // Redis's marks.
+            // Redis marks the level with a symbol.
             "*" if place > 0 => Some(LogLevel::Info),
             "#" if place > 0 => Some(LogLevel::Warning),
             _ if place == 0 && word.len() == 1 => None,

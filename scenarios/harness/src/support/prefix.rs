@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 static PREFIX: OnceLock<Vec<OsString>> = OnceLock::new();
 
-/// Sets them, once in a process.
+/// Sets the arguments that precede the subcommand. Only the first call in a process has an effect.
 pub fn set_prefix(words: Vec<OsString>) {
     PREFIX.get_or_init(|| words);
 }

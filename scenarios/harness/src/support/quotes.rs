@@ -23,7 +23,7 @@ pub struct QuotedError<'a> {
     pub subject: &'a str,
     /// What the system has answered.
     pub text: &'a str,
-    /// How often it has.
+    /// The number of times that the error occurred.
     pub count: u64,
 }
 
@@ -58,7 +58,7 @@ impl ErrorCounts {
             return *known += count;
         }
         let mut text = excerpt(text);
-        // The choice of the sample must not depend on the order in which runs end.
+        // Among similar errors, keep the text that sorts first, so that the order in which runs end does not matter.
         if let Some(alike) = errors.keys().find(|other| words(other).eq(words(&text))).cloned() {
             count += errors.remove(&alike).unwrap_or(0);
             text = text.min(alike);

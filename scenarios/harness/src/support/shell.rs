@@ -1,4 +1,4 @@
-//! Quoting for command lines that are printed to be copied. Used throughout the harness.
+//! Quoting for command lines that are printed to be copied.
 
 /// Returns a text as one word of a shell: in quotes, unless it needs none.
 pub fn shell_word(text: &str) -> String {

@@ -1,4 +1,4 @@
-//! The names of the random streams that stories and the weather use. Used throughout the harness.
+//! The names of the random streams that stories and the weather use. A stream holds all decisions of one purpose.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ pub(crate) const WORKLOAD_PHASES: &str = "workload phases";
 /// The stream from which episodes are drawn.
 pub(crate) const EPISODES: RandomStream<'static> = RandomStream::Weather("episodes");
 
-/// Returns the name of the stream that decides whether each fault of a strategy takes place.
+/// Returns the name of the stream that decides whether each fault that a fault strategy has planned takes place.
 pub(crate) fn of_steps(fault: FaultName) -> String {
     format!("{}/stored", RandomStream::Happens(fault))
 }
@@ -29,23 +29,23 @@ pub(crate) fn happens(world: World, fault: FaultName) -> bool {
     RandomStream::Happens(fault).open(world).happens()
 }
 
-/// A random stream. Findings name streams by their text form, so that never changes.
+/// The name of a random stream. Saved findings contain its text form, which therefore must not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RandomStream<'a> {
     /// `story/clients`: whether each client takes part.
     Clients,
     /// `story/servers`: whether each extra server takes part.
     Servers,
-    /// `story/settings/NAME`: whether a setting moves on to each further value.
+    /// `story/settings/NAME`: the value of a setting, as a series of decisions to advance to the next value.
     Setting(&'a str),
-    /// `story/faults/NAME`: whether each fault takes place that the story itself injects.
+    /// `story/faults/NAME`: whether each fault that the story itself injects takes place.
     StoryFault(&'a str),
     /// `story/NAME`: whether each other step of the story takes place.
     Step(&'a str),
     /// `weather/FAULT`: whether this fault exists in a run, and how often it strikes.
     Kind(FaultName),
-    /// `weather/FAULT/happens`: whether each occurrence of the fault is injected. For the
-    /// faults of a strategy, the name has a suffix.
+    /// `weather/FAULT/happens`: whether each occurrence of the fault is injected. For faults that a fault strategy has
+    /// planned, the name has the suffix `/stored`.
     Happens(FaultName),
     /// `weather/FAULT/when`: the time, place and duration of the fault, each time.
     Timing(FaultName),

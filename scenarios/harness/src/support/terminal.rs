@@ -1,5 +1,4 @@
-//! Output of the commands: results on stdout, everything else on stderr; in colour only where that is a terminal. Used
-//! throughout the harness.
+//! Output of the commands. Results go to stdout and everything else to stderr, in colour only on a terminal.
 
 use std::fmt::Display;
 use std::io::{self, Write};

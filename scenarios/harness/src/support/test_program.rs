@@ -30,7 +30,7 @@ pub struct TestProgram {
     pub file: &'static str,
     /// The name of its package.
     pub package: Option<&'static str>,
-    /// The name of the program, if it is a unit test of one.
+    /// The name of the binary target, if the test is one of its unit tests.
     pub binary: Option<&'static str>,
     /// Whether it is in the folder `tests`.
     pub is_integration: bool,
@@ -48,7 +48,7 @@ impl TestProgram {
         CURRENT.get().copied()
     }
 
-    /// Lets this test run the workers and commands of this program, unless another one does already.
+    /// Registers this test as the entry point for workers and commands, unless another test is registered already.
     pub(crate) fn adopt(&'static self) {
         CURRENT.get_or_init(|| self);
     }
@@ -71,7 +71,8 @@ impl TestProgram {
 
     /// Returns the command with which cargo runs this program.
     pub(crate) fn cargo_test(&self) -> String {
-        // Cargo runs a test in the folder of its package.
+        // Cargo runs a test in its package's folder, but `file` is relative to the workspace. If the file is not found,
+        // the package is not the workspace's root and needs `-p`.
         let package = self.package.filter(|_| !Path::new(self.file).exists());
         let package = package.map_or_else(String::new, |name| format!(" -p {name}"));
         let release = if cfg!(debug_assertions) { "" } else { " --release" };
@@ -81,7 +82,7 @@ impl TestProgram {
         }
     }
 
-    /// Makes a build of this program run a command.
+    /// Sets up `command`, which starts this test binary, to run the Stormglass command with these arguments.
     pub(crate) fn pass(&self, command: &mut Command, arguments: &[OsString]) {
         let arguments = arguments.join(&os_string(&[SEPARATOR]));
         let only = [self.test(), "--exact", "--include-ignored", "--nocapture", "--test-threads=1"];
@@ -89,11 +90,12 @@ impl TestProgram {
     }
 }
 
-/// The command that has built this program. A seed means another run in a build without preemption points.
+/// The cargo command that built this program. Suggested commands must use it too, because `stormglass cargo` inserts
+/// preemption points, which change the run of a seed.
 pub(crate) const CARGO: &str =
     if option_env!("STORMGLASS_POINTS_FOLDER").is_some() { "stormglass cargo" } else { "cargo" };
 
-/// Adds the arguments of a command to the start of a build of this program, whether it is a test or not.
+/// Passes Stormglass arguments to `command`, which starts a build of this program, be it a test binary or not.
 pub(crate) fn pass_arguments(command: &mut Command, arguments: &[OsString]) {
     match TestProgram::current() {
         Some(program) => program.pass(command, arguments),

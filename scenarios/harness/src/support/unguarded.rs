@@ -2,7 +2,7 @@
 
 use stormglass_sim::guard;
 
-/// A line to append to a message about such a run. It is empty where the guard removes these causes.
+/// The line to append when a seed does not replay. It is empty on platforms where calls of libc are intercepted.
 pub(crate) const LIKELY_CAUSE: &str = if guard::COVERED {
     ""
 } else {

@@ -1,4 +1,4 @@
-//! Durations and sizes on the command line and in output. Used throughout the harness.
+//! Durations and sizes on the command line and in output.
 
 use std::time::Duration;
 

@@ -10,7 +10,7 @@ pub(crate) use super::terminal::cut;
 /// The number of characters that a value may take.
 const ROOM: usize = 110;
 
-/// The depth below which brackets count as text.
+/// The maximum nesting depth that is parsed. Deeper brackets count as plain text.
 const DEEPEST: usize = 24;
 
 /// The most characters of a string, the most items of a list, and the longest run of one character.
@@ -21,12 +21,12 @@ const RUN: usize = 24;
 #[derive(PartialEq)]
 enum TextPart<'a> {
     Text(&'a str),
-    /// With its quotes.
+    /// A string, including its quotes.
     Quoted(&'a str),
     Group(BracketGroup<'a>),
 }
 
-/// Brackets, with the name before them and the items that commas separate in them.
+/// A value in brackets, such as `Row { a: 1, b: 2 }`, with its type name and its comma-separated items.
 #[derive(PartialEq)]
 struct BracketGroup<'a> {
     name: &'a str,
@@ -34,7 +34,8 @@ struct BracketGroup<'a> {
     items: Vec<Vec<TextPart<'a>>>,
 }
 
-/// Shortens the values in a sentence. Of two large values of one type, the parts that differ remain.
+/// Shortens the values in a sentence. If a large value has a *rival*, a different value of the same type in that
+/// sentence, only the parts in which they differ are kept. Otherwise its inner levels are omitted until it fits.
 pub(crate) fn sentence(text: &str) -> String {
     let parts = parts(&mut &*text, None, 0);
     let groups: Vec<&BracketGroup<'_>> = parts.iter().filter_map(TextPart::group).collect();
@@ -89,7 +90,8 @@ pub(crate) fn without_runs(text: &str) -> String {
     shorter
 }
 
-/// Reads parts up to a comma or the closing bracket, which remain in `rest`; without a bracket, all.
+/// Parses up to the next comma or the bracket `close`, which stays in `rest`. If `close` is `None`, parses all of
+/// `rest`.
 fn parts<'a>(rest: &mut &'a str, close: Option<char>, depth: usize) -> Vec<TextPart<'a>> {
     let mut parts = Vec::new();
     let ends = |c: char| close.is_some_and(|close| c == close || c == ',');
@@ -175,7 +177,7 @@ struct ValueStyle {
 #[derive(Clone, Copy, PartialEq)]
 enum ValueForm {
     Debug,
-    /// That of calls in a trace, `key "x", owner {number 7}`. A long list of small numbers is one of bytes.
+    /// The format of calls in a trace, `key "x", owner {number 7}`. A long list of small numbers is read as bytes.
     Payload,
     /// A shorter [`Payload`](Self::Payload): nested strings, ids and structs are shown without their field names.
     BarePayload,

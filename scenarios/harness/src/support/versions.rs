@@ -8,9 +8,11 @@ use stormglass_sim::activity::SimulatorRules;
 /// The format of the findings that this version writes.
 pub(crate) const FINDING_FORMAT: u32 = 9;
 
+/// The first format in which the seeds that share a boot snapshot are not consecutive.
 const FIRST_INTERLEAVED: u32 = 4;
 
-/// The behaviour that a run lacks if it replays an older finding. A new run has all of it.
+/// The behaviours that depend on the format of a finding. All are on in a new run, and the replay of an older finding
+/// turns off those that were added later.
 #[derive(Clone, Copy)]
 pub struct FormatSwitches {
     /// Several seeds continue from one boot snapshot.
@@ -29,11 +31,11 @@ pub struct FormatSwitches {
     pub has_fault_scripts: bool,
     /// Reading the clock is slow in some seeds.
     pub varies_clock_reads: bool,
-    /// A `#[story]` gives its tasks threads only after a trial without them.
+    /// A `#[story]` first runs without threads for its tasks, and gets them only if it turns out to need them.
     pub tries_without_threads: bool,
-    /// That trial is left out if the first step of the story needs threads.
+    /// The run without threads is skipped if the first step of the story already needs them.
     pub skips_futile_trials: bool,
-    /// Consecutive seeds take turns with the values of a setting.
+    /// Consecutive seeds cycle through the values of a setting.
     pub rotates_settings: bool,
     /// The end of a client wakes the story, which need not poll for it.
     pub skips_polls: bool,
@@ -105,8 +107,8 @@ pub(crate) fn is_readable(format: u64) -> bool {
     (1..=FINDING_FORMAT.into()).contains(&format)
 }
 
-/// Returns the format of the runs that verify the fix of a finding. Its failure may depend on the simulator's rules,
-/// but not on which seeds share a start.
+/// Returns the format of the runs that verify the fix of a finding. They keep the finding's simulator rules, on which
+/// the failure may depend, but always interleave the seeds that share a boot snapshot.
 pub(crate) fn for_verification(format: u32) -> u32 {
     format.max(FIRST_INTERLEAVED)
 }

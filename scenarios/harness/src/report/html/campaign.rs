@@ -70,7 +70,6 @@ struct FailureData {
 }
 
 impl CampaignPage<'_> {
-    /// Returns the HTML.
     pub(crate) fn html(&self) -> String {
         let overview = self.overview;
         let result = overview.result;

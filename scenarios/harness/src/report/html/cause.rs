@@ -10,7 +10,7 @@ use super::{EventKind, ParsedRun, Trace};
 use crate::support::printable;
 use crate::support::value_text::cut;
 
-/// The most steps that are chosen by their scores, and the least score of one.
+/// The maximum number of steps that are chosen by score, and the minimum score that they need.
 const STEPS: usize = 10;
 const LEAST_SCORE: f64 = 2.5;
 
@@ -40,7 +40,8 @@ fn cause(run: &ParsedRun<'_>, steps: &[ReportStep], waits: &[String]) -> String 
     lines.join("\n")
 }
 
-/// Returns the text for a run whose messages are readable. Once it is shrunk, they tell more than a trail without copies.
+/// Returns the text for a run that is explained by its messages instead of its logs. A violated history that was not
+/// shrunk gets only its trail. Other runs get the steps, and the trail if its value was found in a message or a file.
 pub(super) fn of_linked_run(
     run: &ParsedRun<'_>,
     steps: &[ReportStep],
@@ -68,7 +69,6 @@ pub(super) fn of_cluster(run: &ParsedRun<'_>, steps: &[ReportStep], cluster: &Cl
     first.into_iter().chain(titled(TrailSubject::Dispute)).collect::<Vec<_>>().join("\n")
 }
 
-/// Formats a trail that has a title.
 fn titled_trail(trace: &Trace<'_>, trail: &Trail) -> String {
     let row = |row: &Row| {
         let remarks =
@@ -89,8 +89,8 @@ fn titled_trail(trace: &Trace<'_>, trail: &Trail) -> String {
     lines.join("\n")
 }
 
-/// Returns the outages that are not shown yet: crashes, pauses, partitions and the like. Those that shrinking has kept
-/// matter whatever their scores are. Of another run, only the last few are returned.
+/// Returns the outages that are not shown yet, such as crashes, pauses and partitions. In a shrunk run all of them
+/// matter, whatever their scores. In other runs, only the last `OUTAGES` are considered.
 fn omitted_outages<'a>(
     run: &ParsedRun<'_>,
     steps: &'a [ReportStep],

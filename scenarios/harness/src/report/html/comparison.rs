@@ -46,8 +46,8 @@ pub(super) fn mark_difference(
     steps.insert(place, step);
 }
 
-/// Returns the data of the comparison run, from the first difference until shortly after the other run
-/// failed.
+/// Returns the data of the passing run `trace`, up to the time `until` at which the run `first` failed. It covers at
+/// least 50 median message latencies after `difference`, the first event in which the runs differ.
 pub(super) fn second_run(
     name: &str,
     trace: &Trace<'_>,

@@ -89,7 +89,7 @@ fn choose(steps: &[ReportStep], past: &CausalPast, most: usize) -> BTreeSet<usiz
     rest.order_by_key(|index| past.end.abs_diff(steps[*index].first));
     let mut room = most;
     let fits = |index: &usize| {
-        // A send, a delivery, and perhaps the wait before them.
+        // A step needs its first and last event. Each message adds a send, a delivery and perhaps a wait.
         let needs = 2 + 3 * steps[*index].messages.len();
         room = room.saturating_sub(needs);
         room > 0
@@ -103,8 +103,8 @@ pub(super) fn is_cause(kind: EventKind) -> bool {
     !matches!(kind, Run | Spawn | Exit | Timer | Disk | Other)
 }
 
-/// Adds and returns the long waits and calls of the test that led to the events, which chains of causes also
-/// show.
+/// Finds the long waits and the direct calls between nodes that led to the `kept` events, adds them to `kept`, and
+/// returns them. A wait is long compared with `usual_delay`, the median latency of a message.
 fn keep_waits(trace: &Trace<'_>, kept: &mut BTreeSet<usize>, usual_delay: u64) -> BTreeSet<usize> {
     let mut is_followed = vec![false; trace.events.len()];
     let mut waits = BTreeSet::new();

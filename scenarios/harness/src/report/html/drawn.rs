@@ -7,20 +7,24 @@ use std::collections::BTreeSet;
 use rustc_hash::FxHashMap;
 use serde::Serialize;
 
-/// A run, or a history.
+/// All that is drawn of one run, or of one recorded history.
 #[derive(Default, Serialize)]
 pub(super) struct RunData {
     pub(super) name: String,
     pub(super) nodes: Vec<String>,
     /// The nodes that call operations; they are drawn on the left.
     pub(super) clients: BTreeSet<usize>,
+    /// The names of the kinds of messages.
     pub(super) kinds: Vec<String>,
     pub(super) events: EventColumns,
     pub(super) steps: Vec<StepData>,
     /// The events on the chain of causes of the violation, the latest first.
     pub(super) chain: Vec<usize>,
+    /// The event at which the run failed, or else its last event.
     pub(super) end: usize,
+    /// The node on which the run failed.
     pub(super) node: usize,
+    /// The node that made the wrong decision, such as the server that gave a wrong answer.
     pub(super) decided_by: usize,
     /// Pairs of a node and the last of its events that `decided_by` could know of.
     pub(super) known: Vec<(usize, usize)>,
@@ -49,6 +53,7 @@ pub(super) struct EventColumns {
     pub(super) payload: FxHashMap<usize, String>,
 }
 
+/// One sentence of the report, about the events from `first` to `last`. Most fields are copied from `ReportStep`.
 #[derive(Default, Serialize)]
 pub(super) struct StepData {
     pub(super) first: usize,
@@ -57,6 +62,7 @@ pub(super) struct StepData {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) other_nodes: Vec<usize>,
     pub(super) text: String,
+    /// The shortened payloads of its request and the answers.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) said: String,
     pub(super) score: f32,
@@ -67,6 +73,7 @@ pub(super) struct StepData {
     pub(super) lane: usize,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) messages: Vec<MessageData>,
+    /// The number of other steps with similar messages, or 0 if the report does not mention them.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) alike: usize,
     /// The position of an operation in the linearization, and the event after which it took effect.

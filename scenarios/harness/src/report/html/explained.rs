@@ -7,17 +7,19 @@ use stormglass_checker::{CollectByInsert, Sort};
 use super::{EventKind, Span, SpanEnd, SpanKind, Trace};
 use crate::history::dispute::{Dispute, TraceTime};
 
-/// The most nanoseconds by which a history's time exceeds that of the trace. It counts up within one instant.
+/// The maximum lead of a history's timestamp over the trace's time, in nanoseconds. A history keeps its timestamps
+/// distinct by adding a nanosecond for each call or return within one instant.
 const MAX_LEAD: u64 = 100_000;
 
-/// The result of a check. Operations are indices of spans, except in `dispute`.
+/// The checker's evidence for a violated history. Operations are given as indices into the run's spans, except in
+/// `dispute`, which numbers them as the history does.
 #[derive(Debug)]
 pub(super) struct LocatedDispute {
     /// An order that explains as many operations as possible.
     pub(super) order: Vec<usize>,
     /// Operations that contradict each other.
     pub(super) contradiction: Vec<usize>,
-    /// The one of them whose result cannot be explained.
+    /// The operation whose result cannot be explained.
     pub(super) culprit: usize,
     /// The acknowledged writes that the last read of their key lacks.
     pub(super) missing: BTreeSet<usize>,
@@ -62,10 +64,11 @@ struct OpBoundary {
     event: usize,
     span: usize,
     is_end: bool,
-    /// The time that a history gives it.
+    /// Its timestamp as a history would record it, which is later than that of the previous boundary.
     time: u64,
 }
 
+/// Maps the history's numbers of operations to spans, by matching their timestamps and clients.
 fn by_time(trace: &Trace<'_>, spans: &[Span], stamps: &[TraceTime]) -> BTreeMap<usize, usize> {
     let mut edges = Vec::new();
     for (span, it) in spans.iter().enumerate().filter(|(_, span)| span.what == SpanKind::Operation) {

@@ -2,7 +2,7 @@
 
 use super::{EventKind, Trace};
 
-/// The number of files read last that a failure is taken to be about.
+/// The maximum number of a node's latest reads that are suspected of causing its failure.
 const LAST_READ: usize = 2;
 
 /// The most changes in the history of a file.
@@ -63,8 +63,8 @@ impl FileActivity {
         self.0.iter().any(|op| op.event > event && looks(op) && is_below(&op.path))
     }
 
-    /// Returns the last read of each file that `witness` names. If it names none, returns the reads that are the node's
-    /// last operations.
+    /// Returns the latest reads of the files that `witness` names. If it names none, returns the latest reads that no
+    /// change to a file has followed.
     pub(super) fn suspect_reads(&self, witness: &str) -> Vec<&FileOperation> {
         let words: Vec<_> = witness.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c)).collect();
         let is_named = |op: &&FileOperation| name(&op.path).contains('.') && words.contains(&name(&op.path));

@@ -59,15 +59,15 @@ pub struct Operation {
     pub text: String,
     /// The line of the file on which it begins.
     pub line: u64,
-    /// The state after it, in the order that explains the history.
+    /// The model's state after this operation, in the order that explains the history.
     pub state: Option<String>,
 }
 
 /// The call and return events of the operations shown in the report, in chronological order.
 struct HistoryEvents {
-    /// The events of each operation: its call, and its return.
+    /// Maps each operation to the indices of its call and its return in `events`.
     of: BTreeMap<usize, (usize, Option<usize>)>,
-    /// Times, and operations.
+    /// The time of each event, and the index of its operation.
     events: Vec<(u64, usize)>,
 }
 
@@ -92,7 +92,7 @@ impl HistoryPage<'_> {
         document::page(self.title, &data, document::ReportKind::Run)
     }
 
-    /// Returns the operations that are wrong.
+    /// Returns the operations of the contradiction and of the dependency cycle.
     fn wrong(&self) -> BTreeSet<usize> {
         let ends = self.cycle.iter().flat_map(|(from, to, _)| [*from, *to]);
         self.contradiction.iter().copied().chain(ends).collect()
@@ -138,7 +138,7 @@ impl HistoryPage<'_> {
             // inherits the time of the event before it.
             let is_fault = index >= self.first_fault;
             moments.push((call - start, is_fault, false, index));
-            // Operations that touch are concurrent, so calls come first.
+            // A call at the same time as a return is concurrent with it, so calls sort first.
             moments.extend(returned.map(|at| (at.saturating_sub(start), is_fault, true, index)));
         }
         moments.order();
@@ -223,7 +223,6 @@ impl HistoryPage<'_> {
         }
     }
 
-    /// Describes an operation.
     fn step(&self, index: usize) -> StepData {
         let Operation { client, text, line, state, returned, .. } = &self.operations[index];
         let is_fault = index >= self.first_fault;

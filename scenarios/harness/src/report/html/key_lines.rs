@@ -1,11 +1,12 @@
-//! Chooses the few log lines that tell the cause of a failure: by their level, by their words, and by what the story
-//! does not print when it passes.
+//! Chooses the few log lines that best explain a failure. A line scores higher if its level is severe, if it has
+//! certain keywords, and if a passing run does not print it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::LogEntry;
 use crate::support::LogLevel;
 
+/// The maximum number of chosen lines, and the minimum score that they need.
 const MOST: usize = 6;
 const LEAST_SCORE: f64 = 3.0;
 
@@ -24,7 +25,7 @@ const ROLES: [&str; 11] = [
     "transition to",
 ];
 
-/// Words in lines about data or rights that are given up.
+/// Words in lines about the loss of data, or of a right such as a lease.
 const LOSSES: [&str; 14] = [
     "discard",
     "expire",
@@ -68,14 +69,14 @@ struct RankedLine<'a> {
     is_about_roles: bool,
 }
 
-/// Returns the indices of the chosen entries, in order. `passing` are those of a run that holds, if there is one.
+/// Returns the indices of the chosen entries, in order. `passing` is the log of a passing run, and may be empty.
 pub(super) fn choose(entries: &[LogEntry], passing: &[LogEntry], window: TimeWindow) -> Vec<usize> {
     let is_early = |entry: &&LogEntry| entry.at < window.first_fault;
     let at_start: BTreeSet<LogTemplate<'_>> =
         entries.iter().chain(passing).filter(is_early).map(template).collect();
     let usual: BTreeSet<LogTemplate<'_>> =
         passing.iter().filter(|entry| !is_early(entry)).map(template).collect();
-    // Of equal lines, the last before the violation, or else the first after it.
+    // For each template, keep the last line before the violation, or else the first one after it.
     let mut nearest: BTreeMap<LogTemplate<'_>, usize> = BTreeMap::new();
     for (index, entry) in
         entries.iter().enumerate().filter(|(_, entry)| !is_early(entry) && !entry.is_shown_elsewhere)
@@ -89,7 +90,8 @@ pub(super) fn choose(entries: &[LogEntry], passing: &[LogEntry], window: TimeWin
     for (template, index) in nearest.into_iter().filter(|(template, _)| !template.is_empty()) {
         let novelty = match (usual.contains(&template), at_start.contains(&template)) {
             (true, _) => -4.0,
-            // An election is news, although each start has one. A banner after a restart is not.
+            // A line that also appears at startup may be an election or a mere banner, so its keywords and level
+            // decide.
             (false, true) => 0.5,
             (false, false) => 3.0,
         };

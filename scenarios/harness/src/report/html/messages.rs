@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use super::segments::{self, TcpConnections, TcpSegment};
 use super::{EventKind, SegmentRole, Trace};
 
-/// One message. Its fields refer to events by index.
+/// One message. `sent` and `arrived` are indices of events, and `from` and `to` are indices of nodes.
 #[derive(Clone, Debug)]
 pub(super) struct TracedMessage {
     /// An index into [`Messages::kinds`].
@@ -19,8 +19,9 @@ pub(super) struct TracedMessage {
     pub(super) sent: usize,
     pub(super) arrived: Option<usize>,
     pub(super) lost: Option<MessageLoss>,
+    /// Whether it is a duplicate that the network has made.
     pub(super) is_copy: bool,
-    /// The answer to a request.
+    /// For a request, the index of its answer among all messages.
     pub(super) answer: Option<usize>,
     pub(super) bytes: u64,
     pub(super) role: SegmentRole,
@@ -35,7 +36,8 @@ impl TracedMessage {
         self.lost.as_ref().is_some_and(|loss| causes.contains(&&*loss.why))
     }
 
-    /// Returns whether a step tells of it. What TCP sends by itself counts only if its loss is a fault or keeps a client out.
+    /// Returns whether the report describes this message in a step; an answer shares the step of its request. A
+    /// connection attempt counts only if it was lost, and a control segment or retransmission only if lost at random.
     fn begins_step(&self) -> bool {
         match self.role {
             SegmentRole::Call | SegmentRole::Data => !self.is_answer,
@@ -64,7 +66,7 @@ pub(super) struct Messages {
     pub(super) all: Vec<TracedMessage>,
     pub(super) kinds: Vec<String>,
     pub(super) exchanges: Vec<Exchange>,
-    /// The typical latency of a message, in nanoseconds.
+    /// The median latency of the run's messages, in nanoseconds. It is the yardstick for long delays and waits.
     pub(super) usual_delay: u64,
 }
 

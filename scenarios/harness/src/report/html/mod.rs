@@ -1,10 +1,10 @@
 //! The HTML report that explains a run: a single file that loads nothing else.
 //!
 //! This module reads the trace and decides what matters; the scripts only draw. [`trace`] reads the events,
-//! [`messages`] and [`spans`] join them into messages and intervals, [`past`] follows the causes of the
-//! violation, [`steps`] says in words what happened and how important it is, and [`data`] chooses what the
-//! report contains; [`cause`] does that for the terminal. [`history`] does the same for histories without a trace. All texts reach the report as JSON,
-//! and the scripts insert them as text, never as HTML.
+//! [`messages`] and [`spans`] join them into messages and intervals, [`past`] follows the causes of the violation, and
+//! [`steps`] says in words what happened and how important it is. [`data`] chooses the steps for the report, and
+//! [`cause`] those for the terminal. [`history`] builds the report of a history without a trace. All texts reach the
+//! report as JSON, and the scripts insert them as text, never as HTML.
 
 mod breakpoint;
 mod campaign;
@@ -56,7 +56,7 @@ use crate::diagnosis::explain::{DecisiveStep, Explanation, FailureEstimate};
 use crate::outcome::{Clue, RunResult, Violation, ViolationKind};
 use crate::report;
 
-/// The number of log lines from which a trace is taken for one of real servers.
+/// If only a trace is given, this many log lines make the report treat it as a run of executables.
 const MANY_LOG_LINES: usize = 30;
 
 /// The input for a run's HTML report. Only `trace` is required.
@@ -70,14 +70,14 @@ pub struct HtmlReport<'a> {
     pub outcome: Option<&'a RunResult>,
     /// What the story claims.
     pub claim: Option<&'a str>,
-    /// What `shrink` has left of the run.
+    /// A description of what remains after `shrink`, or `None` if the run was not shrunk.
     pub summary: Option<&'a str>,
     /// The command that replays the run.
     pub replay: Option<&'a str>,
     /// The arguments that name the run in other commands.
     pub reference: Option<&'a str>,
     pub explanation: Option<&'a Explanation>,
-    /// A run that holds with its label, for comparison.
+    /// The label and the trace of a passing run, for comparison.
     pub other: Option<(&'a str, &'a str)>,
     /// Whether the other run is hidden until the reader asks for it.
     pub hides_other: bool,
@@ -134,6 +134,7 @@ struct EmbeddedJson<'a> {
     replay: Option<&'a str>,
     /// The command that debugs the failure.
     debug: Option<String>,
+    /// A sentence that names the peers from which the node at fault had received nothing.
     silence: Option<String>,
     /// What else the reader should know.
     remarks: &'a [String],
@@ -277,14 +278,14 @@ impl HtmlReport<'_> {
             || self.with_run(is_explained) != Ok(true)
     }
 
-    /// Returns the overview of a run of real servers, and weighs its steps accordingly.
+    /// Returns the overview of a run that is explained by its logs, and adjusts the scores of `steps` to match.
     fn cluster(
         &self,
         run: &ParsedRun<'_>,
         passing: Option<&Trace<'_>>,
         steps: &mut Vec<ReportStep>,
     ) -> Option<ClusterView> {
-        // Of a trace alone, the story is unknown.
+        // Without the run's result, the kind of story must be guessed from the trace.
         let has_many_logs = || run.trace.of_kind(trace::EventKind::Log).count() >= MANY_LOG_LINES;
         let is_cluster =
             self.outcome.map_or_else(has_many_logs, |outcome| outcome.profile.is_explained_by_logs());
@@ -331,7 +332,8 @@ fn check_name(violation: &Violation) -> &str {
     if violation.kind() == ViolationKind::Linearizable { "linearizability" } else { &violation.claim }
 }
 
-/// Returns what the tasks of a stalled run wait for, unless the witness has it. The story itself only waits for the recovery.
+/// Returns what the tasks of a stalled run wait for, unless the witness has it. The story itself only waits for the
+/// recovery.
 fn waits(trace: &Trace<'_>, witness: &[String]) -> Vec<String> {
     let waits = (0..trace.events.len()).filter(|index| trace.events[*index].kind == trace::EventKind::Wait);
     let waits: Vec<String> = waits.map(|index| cut(&trace.detail(index).message, 400)).collect();

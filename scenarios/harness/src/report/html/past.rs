@@ -20,7 +20,8 @@ pub(super) struct CausalPast {
     pub(super) chain: Vec<usize>,
     /// The node that made the wrong decision: the server that gave a wrong answer.
     pub(super) decided_by: usize,
-    /// For each node that was active later: its last event in the causal past of the deciding node.
+    /// Maps each node of which `decided_by` had only outdated knowledge to its last event that could have influenced
+    /// the decision.
     pub(super) known: BTreeMap<usize, usize>,
     /// What the checker found out about a violated history.
     pub(super) explained: Option<LocatedDispute>,
@@ -29,7 +30,7 @@ pub(super) struct CausalPast {
 /// The most messages in a chain of causes.
 const MAX_HOPS: usize = 12;
 
-/// Finds the violation in a trace.
+/// Finds the violation in a trace, and its causes. `usual_delay` is the median latency of a message, in nanoseconds.
 pub(super) fn past(
     trace: &Trace<'_>,
     spans: &[Span],
@@ -65,7 +66,7 @@ pub(super) fn past(
         None => None,
     };
     let decided = decided.unwrap_or(start);
-    // A check of the test runs after the step of a node.
+    // If the event belongs to a check of the test (node 0), blame the node on which the violation happened.
     past.decided_by = Some(trace.events[decided].node).filter(|node| *node != 0).unwrap_or(past.node);
     past.known = known(trace, decided, past.decided_by, usual_delay);
     past
@@ -104,8 +105,8 @@ fn chain(trace: &Trace<'_>, start: usize, usual_delay: u64) -> Vec<usize> {
     chain
 }
 
-/// Returns, for each other node that was active later, its last event in the causal past of `decided` on the
-/// node `own`.
+/// Returns each other node's last event that could have influenced the event `decided` on the node `own`. A node is
+/// included only if that event is old and the node has sent a message since.
 fn known(trace: &Trace<'_>, decided: usize, own: usize, usual_delay: u64) -> BTreeMap<usize, usize> {
     let mut latest: FxHashMap<usize, usize> = FxHashMap::default();
     // A step may have read whatever an earlier step of its node has written.

@@ -33,17 +33,18 @@ struct TcpFlow {
 pub(super) struct TcpConnections {
     /// The direction from each client to its server, with whether the server has accepted.
     opened: FxHashMap<TcpFlow, bool>,
-    /// The latest data of each client that has no answer.
+    /// For each direction from a client to its server, the index of the latest data message without an answer.
     unanswered: FxHashMap<TcpFlow, usize>,
+    /// The sequence numbers sent so far, by which retransmissions are recognised.
     sent: FxHashSet<(TcpFlow, u64)>,
 }
 
 /// A message that was classified.
 pub(super) struct TcpSegment {
     pub(super) role: SegmentRole,
-    /// The data that it answers.
+    /// The index of the message that this one answers.
     pub(super) answers: Option<usize>,
-    /// Earlier data without an answer that it continues.
+    /// The index of an earlier, unanswered message that this one continues.
     pub(super) continues: Option<usize>,
 }
 

@@ -1,12 +1,14 @@
 //! Finds the peers from which the node that caused a failure had received nothing, so that a report can name that as a
 //! cause.
 //!
-//! A silence alone is no cause. It is shown if faults made it, and a run without them both breaks the silence and holds.
+//! A silence may be normal. It is reported only if a message from the peer was lost, and if a message from that peer
+//! does arrive during the same period of a passing run.
 
 use super::words::{list, time};
 use super::{CausalPast, Messages, Span, SpanKind, Trace, TracedMessage};
 
-/// Keeps in `past.known` the servers whose silence the passing run `other` confirms, and describes it.
+/// Reduces `past.known` to the silent servers that were heard in the passing run `other`, and returns a sentence about
+/// them.
 pub(super) fn confirm(
     past: &mut CausalPast,
     trace: &Trace<'_>,

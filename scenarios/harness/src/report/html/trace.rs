@@ -27,12 +27,14 @@ pub(super) enum EventKind {
     Client,
     Property,
     Finding,
+    /// The checker's evidence for a violated history.
     Order,
     State,
     /// A state named `progress`, which changes too often for reports. Only `--logs` shows it.
     Progress,
-    /// The states [`FAILING_STACK`] and [`ANSWERED_BY`].
+    /// The state [`FAILING_STACK`], which holds the stack of a failing thread.
     Stack,
+    /// The state [`ANSWERED_BY`], in which a client notes the server that answered it.
     Answerer,
     Log,
     /// A printed line that holds an assertion as JSON. Only `--logs` shows it.
@@ -42,6 +44,7 @@ pub(super) enum EventKind {
     Error,
     Wait,
     Thread,
+    /// A result of the search for a value in messages and files.
     Found,
     #[serde(other)]
     Other,
@@ -64,7 +67,7 @@ impl EventKind {
     }
 }
 
-/// What every line has.
+/// The fields that are parsed for every line. `cause` and `sent` are ids of earlier events, or 0.
 #[derive(Deserialize)]
 struct EventHeader<'a> {
     #[serde(default)]
@@ -154,7 +157,8 @@ pub(super) struct TraceEvent {
     line: (usize, usize),
 }
 
-/// A line `found`: the disputed value is in the preceding message, or its presence in a file has changed.
+/// A `found` line of the trace, about the value over which a history's operations disagree. Either the preceding
+/// message contains that value, or its presence in a file has changed. The `u8` fields are flags.
 #[derive(Clone, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct ValueMatch {
@@ -163,7 +167,7 @@ pub(super) struct ValueMatch {
     pub(super) event: usize,
     #[serde(skip)]
     pub(super) node: usize,
-    /// `None` for a message.
+    /// The inode of the file, or `None` for a message.
     pub(super) inode: Option<u64>,
     pub(super) path: String,
     pub(super) readable: u8,
@@ -177,7 +181,8 @@ pub(super) struct ValueMatch {
 pub(super) struct Trace<'a> {
     text: &'a str,
     pub(super) events: Vec<TraceEvent>,
-    /// They are not among the events, so that a run can be compared with one that did not search.
+    /// The `found` lines. They are kept out of `events`, so that a run compares equal to one that searched for no
+    /// value.
     pub(super) value_matches: Vec<ValueMatch>,
     /// The names of the nodes, in the order in which they appear.
     pub(super) nodes: Vec<String>,
@@ -229,7 +234,6 @@ impl<'a> Trace<'a> {
         Ok(trace)
     }
 
-    /// Returns the line of an event.
     pub(super) fn line(&self, index: usize) -> &'a str {
         let (from, until) = self.events[index].line;
         &self.text[from..until]
@@ -245,7 +249,6 @@ impl<'a> Trace<'a> {
         self.events.iter().enumerate().filter(move |(_, event)| event.kind == kind)
     }
 
-    /// Returns the index of a node.
     pub(super) fn node(&self, name: &str) -> Option<usize> {
         self.nodes.iter().position(|node| node == name)
     }

@@ -49,7 +49,7 @@ pub(super) fn first_word(text: &str) -> &str {
     text.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default()
 }
 
-/// Describes a clock fault of the trace as a predicate and as a short label. `None` if it ends a fault.
+/// Describes a clock fault as a sentence without its subject, and as a short label. Returns `None` for a fault's end.
 pub(super) fn clock_fault(what: &str) -> Option<(String, &'static str)> {
     let amount = what.split_once('(').and_then(|(_, rest)| rest.trim_end_matches(')').parse::<i64>().ok());
     let size = amount.unwrap_or(0).unsigned_abs();
@@ -75,7 +75,7 @@ pub(super) fn clock_fault(what: &str) -> Option<(String, &'static str)> {
     })
 }
 
-/// Describes a disk fault of the trace as a predicate.
+/// Describes a disk fault as a sentence without its subject, such as `cannot sync /a`.
 pub(super) fn disk_fault(what: &str, path: &str) -> String {
     let effect = match first_word(what) {
         "Stall" => {

@@ -22,7 +22,7 @@ pub(crate) type Socket = std::net::TcpStream;
 impl FileId {
     /// Returns the identity of the file at a path, following links.
     pub fn of_path(path: &Path) -> io::Result<FileId> {
-        // The flag admits folders. Without any access rights, another process's lock is no obstacle.
+        // The flag allows opening a folder. Asking for no access rights avoids conflicts with other processes' locks.
         FileId::of_file(&File::options().access_mode(0).custom_flags(FILE_FLAG_BACKUP_SEMANTICS).open(path)?)
     }
 

@@ -1,6 +1,6 @@
 //! Builds the first screen of the HTML report for executables: a lane for each node, and the log lines that matter.
 //!
-//! Their messages are many and mostly binary, so the story is told by faults, the clients' results and logs.
+//! Executables send many messages, mostly binary, so faults, the clients' results and logs explain the run instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,7 +49,7 @@ struct LaneBar {
 }
 
 impl ClusterView {
-    /// `passing` is a run of the same story that holds.
+    /// Builds the view. `passing` is a passing run of the same story, which shows what log lines are normal.
     pub(super) fn of(run: &ParsedRun<'_>, passing: Option<&Trace<'_>>, outcome: Option<&RunResult>) -> Self {
         let identities = &outcome.map(RunResult::identities).unwrap_or_default();
         let mut logs = super::log_entries::entries(run.trace);
@@ -109,7 +109,7 @@ impl ClusterView {
         self.trails.iter().find(|trail| trail.subject == subject)
     }
 
-    /// Puts the chosen lines among the first steps, in place of other lines and of bytes.
+    /// Adjusts the scores of the steps, so that the key log lines rank high, and other lines and binary data rank low.
     pub(super) fn weigh(&self, trace: &Trace<'_>, steps: &mut Vec<ReportStep>) {
         let entry = |step: &ReportStep| self.logs.binary_search_by_key(&step.first, |entry| entry.event).ok();
         let is_log = |step: &ReportStep| {
@@ -204,7 +204,7 @@ fn bars(run: &ParsedRun<'_>) -> Vec<LaneBar> {
             (SpanKind::State | SpanKind::Exit, _) => continue,
         };
         bars.push(bar(span, look, span.last.unwrap_or(end)));
-        // A partition is told of the nodes on one side; their lanes name the other.
+        // A partition is drawn in the lanes of one side, so its label names the nodes of the other side.
         if let Some(bar) = bars.last_mut()
             && span.outage == Some(OutageKind::CutOff)
         {

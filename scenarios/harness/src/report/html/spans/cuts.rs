@@ -11,7 +11,7 @@ use crate::report::html::words::list;
 pub(super) struct CutLinks {
     /// The event that cut each link, by its ends.
     open: BTreeMap<(usize, usize), usize>,
-    /// The links that were cut and restored at the same two times, with the first and the last event.
+    /// The partitions, by the times at which their links were cut and restored.
     closed: BTreeMap<(u64, Option<u64>), Partition>,
 }
 

@@ -20,7 +20,7 @@ struct CutLink {
 #[derive(Default)]
 pub(super) struct InjectedPartitions {
     pub(super) spans: Vec<Span>,
-    /// The link events that they account for.
+    /// The link events that these partitions explain, which must not be reported again as cuts made by the story.
     pub(super) events: BTreeSet<usize>,
 }
 
@@ -52,6 +52,7 @@ impl InjectedSpans {
         }
     }
 
+    /// Returns a span for each node on the smaller side of each injected partition.
     pub(super) fn partitions(&self, trace: &Trace<'_>) -> InjectedPartitions {
         let (links, mut found) = (cut_links(trace), InjectedPartitions::default());
         let at = |event: usize| trace.events[event].at;
@@ -63,6 +64,7 @@ impl InjectedSpans {
                 .filter(|link| at(link.first) <= from && link.last.is_none_or(|last| at(last) >= until));
             let mut sides = [&fault.struck.nodes, &fault.struck.from]
                 .map(|side| side.iter().filter_map(|name| trace.node(name)).collect::<Vec<_>>());
+            // The log does not name the other side, so assume that the node which lost most links was isolated.
             if fault.struck.from.is_empty() {
                 let new: Vec<_> =
                     lasting.clone().filter(|link| at(link.first) == from).map(|link| link.ends).collect();

@@ -59,7 +59,7 @@ pub(super) struct Span {
     pub(super) last: Option<usize>,
     /// A predicate for the node, such as `is paused`; for operations, the operation with its result.
     pub(super) text: String,
-    /// A few words for the picture.
+    /// A short label for the diagram.
     pub(super) short: String,
     /// The client and the number of an operation.
     pub(super) client: Option<(u64, u64)>,
@@ -118,7 +118,7 @@ pub(super) fn spans(trace: &Trace<'_>, outcome: Option<&RunResult>) -> Vec<Span>
     spans
 }
 
-/// The subject of a span. A node has at most one open span per topic.
+/// The subject of a span. A node has at most one open span per subject.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum SpanSubject {
     Life,

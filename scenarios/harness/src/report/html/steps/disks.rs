@@ -12,7 +12,7 @@ use crate::support::value_text::{cut, without_runs};
 const OPERATIONS: usize = 6;
 const PAUSE: u64 = 50_000_000;
 
-/// The most losses that are told of one power loss.
+/// The number of a power loss's effects that get a high score. Up to ten times as many get a step.
 const LOSSES: usize = 4;
 
 /// Returns the report's rows about disks: one for each piece of data lost in a power loss, and one
@@ -53,7 +53,7 @@ pub(super) fn disk_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
                 });
             }
         }
-        // Each process gets this folder, and the sync that keeps it.
+        // The simulator creates and syncs `/tmp` for each process. Hide both operations, which are not the program's.
         if detail.op == "create_dir" && detail.path == "/tmp" {
             prepared.insert(event.node, event.at);
         }
@@ -82,7 +82,7 @@ pub(super) fn disk_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     steps
 }
 
-/// Describes an operation, unless it says nothing.
+/// Describes a disk operation, or returns `None` if it is of no interest to a reader.
 pub(in crate::report) fn operation(detail: &EventDetail<'_>) -> Option<String> {
     let EventDetail { op, path, payload, message, error, len, .. } = detail;
     let path = cut(path, 80);

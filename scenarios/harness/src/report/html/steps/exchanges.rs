@@ -12,14 +12,14 @@ use crate::report::html::words::{cut, list, time};
 use crate::report::html::{SegmentRole, SpanKind, TracedMessage};
 use crate::support::value_text::{self, without_runs};
 
-/// Returns a step for each exchange.
+/// Returns a step for each *exchange*: the requests of one kind that a node sent at once, with their answers.
 pub(in crate::report) fn exchange_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let traffic = TrafficStats::of(run);
     let exchanges = run.messages.exchanges.iter().enumerate();
     exchanges.map(|(index, exchange)| traffic.step(index, exchange)).collect()
 }
 
-/// What makes one exchange more important than others.
+/// The statistics of a run's messages from which each exchange gets its score.
 struct TrafficStats<'a> {
     run: &'a ParsedRun<'a>,
     /// The exchanges on the chain of causes, numbered from the violation back.
@@ -29,6 +29,7 @@ struct TrafficStats<'a> {
     /// The class of each exchange and its novelty: 3 if its node had sent none of this kind since the last
     /// fault, 1.5 if none of this size.
     sorts: Vec<(ExchangeClass, f64)>,
+    /// The number of exchanges in each class.
     often: BTreeMap<ExchangeClass, usize>,
     /// The number of messages lost at random.
     accidents: usize,
@@ -87,6 +88,8 @@ impl<'a> TrafficStats<'a> {
         step
     }
 
+    /// Scores an exchange higher if it is novel, rare, recent or a cause of the violation; the weights are heuristic.
+    /// `is_remarkable` means that one of its messages was lost at random, duplicated or late.
     fn score(&self, index: usize, exchange: &Exchange, all: &[&TracedMessage], is_remarkable: bool) -> f64 {
         let ((sort, novelty), count) = (self.sorts[index], self.sorts.len());
         let (alike, is_reduced) = (self.often[&sort] - 1, self.run.is_reduced);
@@ -161,7 +164,8 @@ fn payload(run: &ParsedRun<'_>, message: &TracedMessage, most: usize) -> String 
     }
 }
 
-/// Removes a first field such as `by {session 3, number 1}`, since the step names the sender and its details have the rest.
+/// Removes a first field such as `by {session 3, number 1}`, since the step names the sender and its details have the
+/// rest.
 fn without_sender(payload: &str) -> &str {
     let fields = payload.strip_prefix("by {").and_then(|rest| rest.split_once("}, "));
     fields.filter(|(sender, _)| !sender.contains(['{', '"'])).map_or(payload, |(_, others)| others)

@@ -49,7 +49,7 @@ pub(super) struct ReportStep {
     /// If this step is a partition, the other nodes on the same side as `node`.
     pub(super) other_nodes: Vec<usize>,
     pub(super) text: String,
-    /// What its calls and their answers said.
+    /// The shortened payloads of its request and the answers.
     pub(super) said: String,
     pub(super) score: f64,
     pub(super) look: StepKind,
@@ -59,7 +59,7 @@ pub(super) struct ReportStep {
     pub(super) lane: usize,
     /// The messages of an exchange.
     pub(super) messages: Vec<usize>,
-    /// The number of other steps with the same text.
+    /// The number of other steps with similar messages, or 0 if the report does not mention them.
     pub(super) alike: usize,
     /// The position of an operation in the linearization, from 1, and the event after which it took effect.
     pub(super) place: Option<(usize, usize)>,
@@ -106,7 +106,7 @@ pub(super) struct ParsedRun<'a> {
     pub(super) spans: &'a [Span],
     pub(super) past: &'a CausalPast,
     pub(super) violation: Option<&'a Violation>,
-    /// The lines of its witness, as readers get them.
+    /// The lines of the violation's witness, shortened for display.
     pub(super) witness: &'a [String],
     /// Whether `shrink` has removed all faults that the failure does not need.
     pub(super) is_reduced: bool,
@@ -134,12 +134,12 @@ pub(super) fn steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     steps
 }
 
-/// Returns a number from 1, for what happened once, down to 0, for what happens all the time.
+/// Returns a weight that falls from 1 towards 0 as `times`, the number of repetitions, grows. It is 0.5 at `usual`.
 pub(super) fn rarity(times: usize, usual: f64) -> f64 {
     1.0 / (1.0 + (1.0 + times as f64 / usual).log2())
 }
 
-/// Returns a number from 1, for the last of `all`, down to 0.
+/// Returns a weight that falls from 1 towards 0 with the distance of `index` from `all`. It is 0.5 at distance `scale`.
 fn recency(index: usize, all: usize, scale: f64) -> f64 {
     1.0 / (1.0 + (all - index) as f64 / scale)
 }

@@ -3,8 +3,9 @@
 use super::{ParsedRun, ReportStep, StepKind};
 use crate::report::html::EventKind;
 
-/// The number of preemptions before the end that rank like faults, unless the run is reduced to a [`FEW`].
+/// The number of last preemptions before the failure that score as high as faults, in a run without clients.
 const RECENT: usize = 3;
+/// If a shrunk run has at most this many preemptions, the failure probably needs them, so all score as high as faults.
 const FEW: usize = 6;
 
 pub(super) fn switch_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
@@ -21,7 +22,8 @@ pub(super) fn switch_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
         }
     }
     let are_needed = run.is_reduced && steps.len() <= FEW;
-    // The last preemptions can explain the crash of one program. In a cluster with clients, the cause is usually much earlier.
+    // The last preemptions can explain the crash of one program. In a cluster with clients, the cause is usually much
+    // earlier.
     if !are_needed && run.spans.iter().any(|span| span.client.is_some()) {
         return steps;
     }

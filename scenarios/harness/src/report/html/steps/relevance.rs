@@ -6,7 +6,7 @@ use super::{FileUse, ParsedRun, ReportStep, StepKind, rarity, retries, values};
 use crate::report::html::files::FileActivity;
 use crate::report::html::{EventKind, OutageKind};
 
-/// The number of faults of one kind that are shown without another reason.
+/// The number of latest faults of each kind that count as relevant just because they are recent.
 const FAULTS: usize = 3;
 
 /// Changes the scores of steps, which are in the order of their first events.
@@ -54,7 +54,7 @@ fn by_values(steps: &mut [ReportStep], wanted: &[&str]) {
     }
 }
 
-/// Raises what the operations that contradict each other caused, above all shortly before their answers.
+/// Raises the steps that the contradicting operations caused, especially those shortly before their answers.
 fn by_operations(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     let Some(explained) = &run.past.explained else { return };
     let events = &run.trace.events;
@@ -79,7 +79,7 @@ fn by_operations(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     }
 }
 
-/// Raises the last things that the deciding node logged, wrote and exchanged.
+/// Raises the last log lines, disk operations and messages of the node that made the wrong decision.
 fn by_node(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     let node = run.past.decided_by;
     if run.violation.is_none() || node == 0 {
@@ -90,7 +90,7 @@ fn by_node(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
         let is_its = |step: &&mut ReportStep| {
             step.look == look && step.score > 0.3 && (step.node == node || receives(step))
         };
-        // Of each kind of message only the latest.
+        // Only the latest message of each kind is raised.
         let mut kinds = BTreeSet::new();
         let is_new = |step: &&mut ReportStep| {
             step.messages.first().is_none_or(|first| kinds.insert(run.messages.all[*first].kind))

@@ -8,7 +8,8 @@ use crate::report::html::{Span, SpanKind, TracedMessage};
 /// The score of the steps that show a retry: above that of the operations that contradict each other.
 const SCORE: f64 = 20.0;
 
-/// Marks and raises the latest retry of a request with a value that the witness names, its first attempt, and what both wrote.
+/// Finds the latest retried request that contains one of `wanted`, the values in the witness. Adds a remark to both
+/// attempts, and raises their scores and those of the disk writes that followed them.
 pub(super) fn raise(run: &ParsedRun<'_>, steps: &mut [ReportStep], wanted: &[&str]) {
     let is_about_value = |span: &&Span| {
         span.what == SpanKind::Operation && values(&span.text).iter().any(|value| wanted.contains(value))
@@ -22,7 +23,7 @@ pub(super) fn raise(run: &ParsedRun<'_>, steps: &mut [ReportStep], wanted: &[&st
     let retry = format!("a retry, although the attempt at {earlier} had arrived");
     for (index, remark) in [(first, "the client will send it again"), (last, &retry)] {
         let text = &mut steps[index].text;
-        // After a quoted request, a colon begins the remarks.
+        // The remarks of a step follow a colon. A colon inside the quoted request does not count.
         let has_remarks = text.rsplit('"').next().is_some_and(|rest| rest.contains(": "));
         text.extend([if has_remarks { "; " } else { ": " }, remark]);
         let request = &run.messages.all[steps[index].messages[0]];
@@ -67,6 +68,7 @@ fn retry<'a>(
         (begin..end).filter(is_request).filter(|index| value(*index).is_some()).collect();
     let last = *requests.iter().rfind(|index| message(**index).arrived.is_some())?;
     let answer = |request: &TracedMessage| request.answer.map(|answer| &run.messages.all[answer]);
+    // An attempt may have taken effect if the client retried before any answer, or got the same answer both times.
     let is_first_attempt = |pair: &&[usize]| {
         let (request, next) = (message(pair[0]), message(pair[1]));
         let is_late = answer(request).and_then(|answer| answer.arrived).is_none_or(|at| at > next.sent);

@@ -52,7 +52,8 @@ struct NodePort {
     port: u64,
 }
 
-/// Returns all actions up to the failure: first the network messages, then the log entries.
+/// Returns all output of the nodes up to the failure: first the network messages, then the log entries. An *action*
+/// here is one such output, not the administrative work of a storm.
 pub(super) fn actions(run: &ParsedRun<'_>, logs: &[LogEntry]) -> Vec<NodeOutput> {
     let mut actions = messages(run);
     actions.extend(logs.iter().filter(|entry| entry.event <= run.past.end).map(|entry| NodeOutput {

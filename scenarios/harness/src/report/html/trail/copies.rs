@@ -14,12 +14,13 @@ use crate::report::html::{EventKind, ParsedRun, SegmentRole, TracedMessage};
 
 const NO_OTHER: &str = "it is found in no other file there";
 
-/// The words of a removal that does not name the fault which closed the file.
+/// The phrase for a value that vanished when a deleted file was closed. Such a row does not name the fault behind it.
 pub(super) const LOST_WITH_UNLINKED: &str = "is lost with the unlinked";
 
 /// The files of one server that have the value, by inode.
 type ValueFiles<'a> = BTreeMap<u64, &'a ValueMatch>;
 
+/// The messages and files in which the value was found.
 pub(super) struct ValueCopies<'a> {
     run: &'a ParsedRun<'a>,
     /// The value as the report calls it.
@@ -42,7 +43,8 @@ enum DiskChange {
 }
 
 impl<'a> ValueCopies<'a> {
-    /// `since` is the time of the value's write. An earlier match is a coincidence.
+    /// Collects the matches from `since` on, the time at which the value was written. An earlier match is a
+    /// coincidence.
     pub(super) fn of(run: &'a ParsedRun<'a>, name: &'a str, since: u64) -> ValueCopies<'a> {
         // The times of a history are slightly ahead of those of the trace.
         let is_early = |found: &&ValueMatch| run.trace.events[found.event].at < since.saturating_sub(1000);
@@ -64,7 +66,8 @@ impl<'a> ValueCopies<'a> {
         files
     }
 
-    /// Counts the durable copies at an event, unless no file ever shows the value.
+    /// Describes which nodes have a copy at an event, and whether it is durable. Returns `None` if the value was never
+    /// found in any file.
     pub(super) fn census(&self, event: usize, servers: &BTreeSet<usize>) -> Option<String> {
         self.files.first()?;
         let (mut durable, mut volatile, mut received) = (Vec::new(), Vec::new(), Vec::new());
@@ -123,7 +126,7 @@ impl<'a> ValueCopies<'a> {
             let is_request = !servers.contains(&message.from);
             let event = message.arrived.unwrap_or(message.sent);
             let is_stored = !self.files_at(message.to, event).is_empty();
-            // After a server has lost its last copy, the next one is news again.
+            // After a server has lost its last copy, the next arrival counts as a first one again.
             let removed_at = self
                 .files
                 .iter()
@@ -197,7 +200,7 @@ impl<'a> ValueCopies<'a> {
         rows
     }
 
-    /// Returns the rename or deletion that took the name of a file which is still open, unless the value is in another.
+    /// Returns a row for the rename or deletion that unlinked an open file, unless a linked file has the value too.
     fn unlinking(&self, file: &ValueMatch, files: &ValueFiles<'_>) -> Option<Row> {
         let trace = self.run.trace;
         let is_own = |event: &usize| {

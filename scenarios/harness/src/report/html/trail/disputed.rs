@@ -29,7 +29,7 @@ const MAX_ROWS: usize = 200;
 const TOGETHER: u64 = 50_000_000;
 const MAX_JOINED: usize = 130;
 
-/// A warning within this many nanoseconds of a removal is quoted with it.
+/// A warning is quoted with the removal of a copy from a file if they are at most this many nanoseconds apart.
 const NEAR: u64 = 200_000_000;
 
 /// The part of a run in which the anomaly arose.
@@ -39,13 +39,14 @@ struct AnomalyPeriod<'a> {
     events: RangeInclusive<usize>,
     /// The servers that answered these two operations, or that lost a copy.
     suspects: BTreeSet<usize>,
-    /// The times at which they did.
+    /// The times of those answers and losses, in nanoseconds.
     moments: Vec<u64>,
 }
 
-/// Rows of one kind, the most telling first. The first `reserved` are preferred to the further rows of other kinds.
+/// Rows of one kind, the most informative first.
 struct RowGroup {
     rows: Vec<Row>,
+    /// The number of rows that this group gets before the groups share the remaining room.
     reserved: usize,
 }
 
@@ -54,7 +55,7 @@ pub(in crate::report) fn disputed_trail(
     logs: &[LogEntry],
     outcome: Option<&RunResult>,
 ) -> Option<Trail> {
-    // The history may be wrong besides the failure that the report is about.
+    // Do not use `run.past.explained`, which is `None` if the report is about another failure than the history.
     let explained = &LocatedDispute::of(run.trace, run.spans)?;
     let disputed = explained.dispute.disputed.as_ref();
     let name = disputed.map(|value| cut(&with_aliases(&value.value), 40)).unwrap_or_default();
@@ -122,7 +123,7 @@ fn names_fault(removal: &Row, fault: &Row) -> bool {
     (removal.node, removal.at) == (fault.node, fault.at) && !removal.text.contains(LOST_WITH_UNLINKED)
 }
 
-/// Decides whether a violated history has to do with the failure, if that is another one.
+/// Decides whether the violated history is related to the failure that the report explains.
 fn subject(run: &ParsedRun<'_>, disputed: Option<&DisputedValue>, removals: &[Row]) -> TrailSubject {
     let is_named = |value: &DisputedValue| {
         value.is_distinctive
@@ -158,7 +159,7 @@ fn choose<const N: usize>(groups: [RowGroup; N]) -> Vec<Row> {
     ranked.into_iter().enumerate().map(|(place, (_, row))| Row { is_shown: place < SHOWN, ..row }).collect()
 }
 
-/// Returns the events of the rows that a later step may be an effect of.
+/// Returns the events that may cause later steps, so that rows must not be joined across them.
 fn barriers(run: &ParsedRun<'_>, operations: &[DisputedOp<'_>], duplications: &[Row]) -> BTreeSet<usize> {
     let changes =
         run.spans.iter().filter(|span| span.what == SpanKind::Fault || span.is_leader).map(|span| span.first);
@@ -227,7 +228,7 @@ impl<'a> AnomalyPeriod<'a> {
         self.run.trace.events[event].at
     }
 
-    /// Returns the time between a span and the nearest moment.
+    /// Returns the time between a span and the nearest of `moments`.
     fn distance(&self, span: &Span) -> Option<u64> {
         let (from, until) = (self.at(span.first), span.last.map_or(u64::MAX, |last| self.at(last)));
         self.moments.iter().map(|at| from.saturating_sub(*at).max(at.saturating_sub(until))).min()
@@ -319,7 +320,7 @@ impl<'a> AnomalyPeriod<'a> {
     }
 }
 
-/// Says which half of the trail is missing, and why.
+/// Explains why the trail shows no messages or no files with the value.
 fn note(
     dispute: &Dispute,
     copies: &ValueCopies<'_>,

@@ -9,7 +9,8 @@ use super::copies::{ValueCopies, file_name};
 use super::rows::{Row, RowRank};
 use crate::report::html::{EventKind, ParsedRun, SegmentRole};
 
-/// Returns the steps before the event `read`, beginning with those of the server that answered it.
+/// Returns rows for the possible causes before the event `read`: first a client's last retry, then the events on
+/// `reader`, the server that answered the read, and then those on other servers.
 pub(super) fn duplications(
     run: &ParsedRun<'_>,
     copies: &ValueCopies<'_>,
@@ -54,6 +55,7 @@ fn second_arrivals(
             continue;
         }
         let is_request = !servers.contains(&message.from);
+        // Requests of clients are counted over all servers, and messages between servers for each receiver.
         let count = counts.entry((!is_request).then_some(message.to)).or_default();
         *count += 1;
         let text = format!("receives {} from {}", copies.name, run.trace.called(message.from));
@@ -74,6 +76,7 @@ fn second_arrivals(
 
 fn second_writes(run: &ParsedRun<'_>, copies: &ValueCopies<'_>) -> Vec<Row> {
     let mut nodes = BTreeSet::new();
+    // A single write may store the value several times, so the first match sets the normal number of copies.
     let usual = copies.files.first().map_or(1, |first| first.copies);
     let files = copies.files.iter().filter(|found| found.copies > usual && nodes.insert(found.node));
     let text = |file| format!("writes {} to {} a second time", copies.name, file_name(file));

@@ -14,7 +14,7 @@ use crate::outcome::{FailureSignature, RunResult, StoryKind};
 use crate::report::html::steps::describe_fault;
 use crate::report::html::{EventKind, LogEntry, ParsedRun, Span, SpanKind};
 
-/// The most faults, and the most stops whose circumstances are shown.
+/// The maximum numbers of faults and of stops (crashes, power losses and exits) that are shown.
 const FAULTS: usize = 6;
 const STOPS: usize = 3;
 
@@ -90,6 +90,7 @@ fn faults(run: &ParsedRun<'_>, servers: &BTreeSet<usize>) -> Vec<Row> {
     rows.filter(|row| seen.insert(row.text.clone())).take(FAULTS).collect()
 }
 
+/// Returns rows for randomly lost messages and for a shrunk run's preemptions, each only if there are at most `FEW`.
 fn small_faults(run: &ParsedRun<'_>) -> impl Iterator<Item = Row> {
     let trace = run.trace;
     let losses = run.messages.all.iter().filter(|msg| msg.is_accident()).map(|lost| {

@@ -66,7 +66,7 @@ pub(super) struct Trail {
     pub(super) title: Option<String>,
     /// Whether the value was found in a message or a file.
     pub(super) has_copies: bool,
-    /// What the search could not show.
+    /// An explanation of why the value was not found in messages or files.
     pub(super) note: Option<String>,
 }
 

@@ -16,12 +16,15 @@ const MAX_NAMED: usize = 4;
 /// A row gives the duration of an operation that took at least this many nanoseconds.
 const SLOW: u64 = 100_000_000;
 
+/// An operation that is evidence of a violated history. The *disputed value* is what such operations disagree on.
 pub(super) struct DisputedOp<'a> {
     pub(super) span: &'a Span,
     pub(super) server: Option<usize>,
-    /// Whether it writes the disputed value, and whether it reads its key.
+    /// Whether it writes the disputed value.
     pub(super) is_write: bool,
+    /// Whether it reads the key of the disputed value.
     pub(super) is_reading: bool,
+    /// Whether it is the first read with a wrong result.
     pub(super) is_first_wrong: bool,
     pub(super) row: Row,
 }
@@ -37,7 +40,8 @@ pub(super) fn servers(run: &ParsedRun<'_>) -> BTreeSet<usize> {
     servers
 }
 
-/// Returns the write and the reads of the disputed value, which is called `name`, and the operations that the check names.
+/// Returns the write and the reads of the disputed value, which is called `name`, and the operations that the check
+/// names.
 pub(super) fn operations<'a>(
     run: &'a ParsedRun<'_>,
     explained: &LocatedDispute,

@@ -60,6 +60,7 @@ pub(super) enum RowRank {
     Step,
     /// The row is the value's first or last mention, or a lost, late or duplicated message.
     Notable,
+    /// The row is the last thing that a node did before a suspected fault.
     LastStep,
     Fault,
     /// The last copy of the value on a server, or the last durable one, is removed.

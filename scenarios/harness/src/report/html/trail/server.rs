@@ -20,12 +20,13 @@ use crate::report::html::{
 /// The most disk operations that are shown in a row.
 const OPERATIONS: usize = 7;
 
-/// The most files that are shown of one power loss, and the most log lines of one start.
+/// The maximum numbers of files shown for one power loss, and of log lines shown after one restart.
 const LOSSES: usize = 2;
 const FIRST_LINES: usize = 2;
 
-/// Only this many of a server's latest stops are examined, and of the latest operations.
+/// The number of a server's latest stops that are examined.
 const MAX_STOPS: usize = 12;
+/// The number of latest operations, of all clients, that are searched for one that this server answered.
 const LAST_ANSWERS: usize = 12;
 
 /// Steps within this many nanoseconds are taken for one piece of work.
@@ -46,7 +47,7 @@ pub(super) struct ServerRows<'a> {
 /// A crash, a power loss or an exit, with what came right before and after it.
 pub(super) struct ServerStop {
     pub(super) event: usize,
-    /// The number of signs that it has to do with the failure.
+    /// The number of signs that this stop is related to the failure, such as lost data or an interrupted write.
     pub(super) weight: usize,
     pub(super) rows: Vec<Row>,
 }
@@ -96,7 +97,7 @@ impl<'a> ServerRows<'a> {
         rows.extend(self.last_exchange(&life));
         rows.extend(self.last_arrival(&life));
         rows.extend(self.last_answer(&life));
-        // What it has written in a partition may be unknown to the others.
+        // Add the node's last writes during its last partition, because the other servers may not know of them.
         let is_cut = |span: &&Span| {
             span.node == self.node && span.outage == Some(OutageKind::CutOff) && life.contains(&span.first)
         };
@@ -106,7 +107,7 @@ impl<'a> ServerRows<'a> {
         rows
     }
 
-    /// Returns the last operation that the server has answered, if it is among the last ones of all.
+    /// Returns the last operation that the server answered, if it is among the last `LAST_ANSWERS` that returned.
     fn last_answer(&self, events: &Range<usize>) -> Option<Row> {
         let has_returned = |span: &&Span| {
             span.answer == SpanEnd::Returned && span.last.is_some_and(|at| events.contains(&at))
@@ -139,7 +140,7 @@ impl<'a> ServerRows<'a> {
             .collect()
     }
 
-    /// Returns `None` if the server has not started again, since what it left behind then had no effect.
+    /// Describes a stop. Returns `None` if the server never restarted, since the state of its disk then had no effect.
     fn stop(&self, span: &Span) -> Option<ServerStop> {
         let event = span.first;
         let restart = self.starts().find(|start| (event..self.run.past.end).contains(start))?;
@@ -210,7 +211,7 @@ impl<'a> ServerRows<'a> {
             .filter(|op| events.contains(&op.event) && op.effect != FileEffect::Reads);
         let mut rows: Vec<_> = changes.filter_map(|op| self.disk_row(op)).take(OPERATIONS).collect();
         let end = rows.first().map_or(0, |last| last.at);
-        // On a slow disk the work takes longer, but the server is silent meanwhile.
+        // A slow disk may need longer than `WORK`, so also keep all operations since the server last sent a message.
         let sent = self
             .messages
             .iter()
