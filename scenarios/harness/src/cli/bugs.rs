@@ -66,6 +66,7 @@ struct BugSearch {
     schedule: Option<Schedule>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     weather: Vec<String>,
+    /// The number of seeds that have been handed to workers.
     #[serde(skip)]
     given: u64,
 }
@@ -122,7 +123,7 @@ impl BugSearch {
     ) -> Result<(), CommandError> {
         let BugsCommand { from, seeds, schedule, .. } = *bugs;
         let most = bugs.harmless_seeds.filter(|_| self.harmless).unwrap_or(seeds);
-        // The lowest failure: its place among the seeds, its outcome, and the CPU time until then.
+        // The failure of the earliest seed: its offset from `--from`, its outcome, and the CPU time used until then.
         let first: std::cell::RefCell<Option<(usize, RunResult, f64)>> = std::cell::RefCell::default();
         let bug = self.bug;
         let given = &mut self.given;

@@ -184,7 +184,7 @@ fn pin_faults(overrides: &mut Overrides, decisions: &[Decision]) {
         }
     }
     overrides.points.retain(|stream, _| match stream.as_str().into() {
-        // The faults of a strategy have a suffix on the name of their stream. They come from the record.
+        // Drop the faults of a fault strategy, whose stream names have a suffix. The recorded steps repeat them.
         plain @ Happens(fault) => can_inject(fault) && *stream == plain.to_string(),
         _ => true,
     });

@@ -23,7 +23,8 @@ use crate::support::prefix::prefix;
 use crate::support::test_program::pass_arguments;
 use crate::support::{CommandError, duration, os, print_line, printable, shell_word, span};
 
-/// What gdb does before the run. It passes on the signals with which the simulator traps system calls and `rdtsc`.
+/// The commands that gdb runs first. They pass on the signals with which the simulator traps system calls and `rdtsc`.
+/// A SIGSEGV still stops gdb, unless the instruction begins like `rdtsc` (bytes 0f 31) or `rdtscp` (0f 01).
 const SETUP: [&str; 10] = [
     "set breakpoint pending on",
     "set print thread-events off",
@@ -165,9 +166,9 @@ impl DebugCommand {
         arguments.extend(self.run.name.bug.as_ref().map(|bug| format!("--bug={bug}").into()));
         arguments.extend([&self.run.name.what].into_iter().chain(&self.run.name.rest).map(OsString::from));
         let mut gdb = Command::new("gdb");
-        // Each thread of a process is then one that gdb lists.
+        // Give each simulated thread a kernel thread, so that gdb lists it.
         gdb.env("STORMGLASS_KERNEL_THREADS", "1").arg("-q");
-        // Earlier panics, and the user's breakpoints, must not stop the run before its moment.
+        // Run to the point that `--at` and `--node` select before breaking on panics or at the user's breakpoints.
         let to_moment = ["tbreak stormglass_moment", "run"].into_iter().filter(|_| self.has_moment());
         let lines = SETUP.into_iter().chain(to_moment).chain(["break rust_panic"]);
         gdb.args(lines.flat_map(|line| ["-ex", line])).args(&self.gdb);
@@ -204,7 +205,7 @@ impl DebugCommand {
                 span(at)
             ))));
         }
-        // A history is checked after the run.
+        // A history is checked only after the run, so trigger gdb's failure breakpoint here.
         if outcome.violation_kind() == Some(ViolationKind::Linearizable) {
             stormglass_sim::property::stormglass_failure();
         }

@@ -10,7 +10,8 @@ use super::subject::InputSource;
 use crate::run::inputs::Manifest;
 use crate::support::os;
 
-/// One folder with each file under its hash and its last name. So no recorded path decides where a file is written.
+/// A flat folder with copies of the recorded ELF files, each under its hash and under its base name. Recorded
+/// directories are ignored, so that a finding cannot cause a write outside of the folder.
 pub(super) struct DebugFiles<'a> {
     manifest: &'a Manifest,
     pub(super) folder: PathBuf,
@@ -22,7 +23,7 @@ fn is_elf(path: &Path) -> bool {
 }
 
 impl<'a> DebugFiles<'a> {
-    /// Makes the copies in a new folder within `parent`, unless the machine's own files serve.
+    /// Copies the files to a new folder within `parent`. Returns `None` if gdb can use the host's own files.
     pub(super) fn provide(source: &'a InputSource, parent: &Path) -> io::Result<Option<DebugFiles<'a>>> {
         let InputSource { manifest: Some(manifest), changes, .. } = source else { return Ok(None) };
         let files = Vec::from_iter(manifest.contents().filter(|it| is_elf(&manifest.store.path(it.hash))));
@@ -35,7 +36,7 @@ impl<'a> DebugFiles<'a> {
         for file in &files {
             fs::copy(manifest.store.path(file.hash), folder.join(file.hash))?;
         }
-        // Of two files with one name, the first keeps it.
+        // If two files have the same base name, linking the second one fails, which is ignored.
         let link = |path: PathBuf, target: &str| {
             let target = folder.join(Path::new(target).file_name()?);
             fs::hard_link(target, folder.join(path.file_name()?)).ok()
@@ -52,7 +53,7 @@ impl<'a> DebugFiles<'a> {
     /// Points the link to a program at its copy.
     pub(super) fn redirect(&self, link: &Path) -> io::Result<()> {
         let program = fs::read_link(link)?;
-        // The simulator has saved a program that the host lacks. One copy is enough.
+        // If the host lacks the program, the simulator has saved it next to the link. That duplicate is removed below.
         let saved = link.with_extension("elf");
         let content = fs::read(&saved).ok();
         let found = self.manifest.contents().find(|it| match &content {

@@ -64,7 +64,7 @@ type RunKey = (String, u64);
 impl DeterminismCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let mut requests = self.requests(stories)?;
-        // `None` is this program.
+        // The builds that repeat the runs. `None` stands for this program.
         let others: Vec<Option<&Path>> = match &self.against[..] {
             [] => vec![None],
             given => given.iter().map(|program| Some(program.as_path())).collect(),
@@ -73,12 +73,11 @@ impl DeterminismCommand {
             self.try_out(program, &requests)?;
         }
         let progress = Progress::new(Some(((1 + others.len()) * requests.len()) as u64));
-        // Only the first pass branches, as a campaign does.
+        // Only the first pass may continue from boot snapshots, as a campaign does, so the comparison tests those too.
         let branches =
             Vec::from_iter(requests.iter().map(|request| RunRequest { may_branch: true, ..request.clone() }));
         let first = self.pass(None, &branches, &progress)?;
-        // In reverse order and in new processes: this also shows state that a process keeps from one seed to
-        // the next.
+        // Repeat the runs in reverse order and in new processes, to expose state that leaks from one seed to the next.
         requests.reverse();
         for other in others {
             let second = self.pass(other, &requests, &progress)?;
@@ -163,7 +162,7 @@ impl DeterminismCommand {
         Ok(runs.map(request).collect())
     }
 
-    /// Runs all requests. Addresses differ between passes, which exposes code that depends on them.
+    /// Runs all requests. Memory addresses differ between passes, which exposes code that depends on them.
     fn pass(
         &self,
         program: Option<&Path>,
@@ -200,7 +199,7 @@ impl DeterminismCommand {
     ) -> Result<(PathBuf, TracedRun), CommandError> {
         let path = std::path::absolute(self.findings.join(format!("{}.{part}.trace.jsonl", request.name())))?;
         let request = RunRequest { trace: Some(path.clone()), ..request.clone() };
-        // It may be the trace of an earlier run of this command.
+        // Remove any trace that an earlier invocation has left, so that it is not mistaken for this run's.
         _ = std::fs::remove_file(&path);
         let (outcome, mut decisions) =
             self.workers.at_any_addresses().one().of_program(program).record(request.clone())?;

@@ -22,7 +22,8 @@ const FEW_FAILURES: u64 = 3;
 
 const DEFAULT_TIME: TimeBudget = TimeBudget::Cpu(Duration::from_secs(180));
 
-/// The part of the default time that a fix gets although enough runs have passed.
+/// After the runs similar to the finding have passed, ordinary seeds run until the verification has used at most this
+/// much time in total. They may expose an incomplete fix. `--time` overrides this limit.
 const PLAIN_SEEDS_UNTIL: TimeBudget = TimeBudget::Cpu(Duration::from_secs(60));
 
 /// The `replay` options for verifying a fix with runs similar to the finding.
@@ -103,7 +104,8 @@ impl FixSearch {
     }
 }
 
-/// Returns whether a replay has the finding's own programs, so that only other faults can explain a pass.
+/// Returns whether an old finding that does not store its faults is replayed with unchanged programs. A pass then shows
+/// only that this version plans different faults, not that the bug is fixed.
 pub(super) fn is_unchanged(finding: &SavedRun, source: &InputSource) -> bool {
     finding.lacks_scripts() && finding.profile().is_loaded_from_file() && !source.differs
 }

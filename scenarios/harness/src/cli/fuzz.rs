@@ -102,7 +102,7 @@ pub struct FuzzCommand {
     workers: Workers,
 }
 
-/// Parses the number of seeds, and translates a range into the options that mean it.
+/// Parses the number of seeds. If the user gave a range, the error suggests the equivalent `--from` and `--seeds`.
 fn seed_count(text: &str) -> Result<u64, String> {
     let range = ["..=", "..", "-"].into_iter().find_map(|separator| {
         let (first, end) = text.split_once(separator)?;
@@ -180,7 +180,7 @@ impl FuzzCommand {
             print_note(also);
         }
         let code = ending.and(published)?;
-        // Last: a campaign that is killed before this prints its result when it is resumed.
+        // Remove the state last, so that a campaign that is killed while reporting can be resumed to print its result.
         campaign.remove_state()?;
         Ok(code)
     }
@@ -236,8 +236,8 @@ impl FuzzCommand {
         report::command(&words.join(" "))
     }
 
-    /// Starts or resumes the campaign. It is resumed by --resume, and by the same command line with --from: a
-    /// job that is requeued repeats it.
+    /// Starts or resumes the campaign. Repeating a command line that has `--from` resumes it just as `--resume` does,
+    /// so that a requeued job continues its work.
     fn open(&self, plan: Option<CampaignPlan>, stories: &Catalog) -> Result<Campaign, CommandError> {
         let mut campaign = match plan {
             Some(plan) => Campaign::start(&self.findings, plan, self.corpus.clone(), stories)?,

@@ -16,8 +16,8 @@ use crate::report::html::{HtmlReport, TraceExcerpt};
 use crate::story::Story;
 use crate::support::{CommandError, link, print_line, printable, wrapped};
 
-/// Runs a request, and returns its trace with the outcome; `None` if the process of the run died. The trace is also
-/// written to `path`, if there is one.
+/// Runs a request, and returns its outcome and its trace. The trace is `None` if the process of the run died. It is
+/// also written to `path`, if there is one.
 pub fn run_with_trace(
     request: RunRequest,
     limits: Limits,
@@ -26,7 +26,7 @@ pub fn run_with_trace(
     with_trace(request, limits, path, run_one)
 }
 
-/// Does the same for a repetition of a run: what its nodes print is not shown.
+/// Like `run_with_trace`, but hides what the nodes print, because it repeats an earlier run.
 pub(super) fn repeat_with_trace(
     request: RunRequest,
     limits: Limits,
@@ -40,7 +40,7 @@ fn repeat(request: RunRequest, limits: Limits) -> Result<RunResult, CommandError
     outcome.ok_or_else(|| CommandError::Internal("the worker process returned no outcome".into()))
 }
 
-/// Does the same for the option `--logs`: shows on stderr what the nodes print and do.
+/// Like `run_with_trace`, but shows on stderr what the nodes print and do, for `--logs`.
 pub(super) fn run_with_logs(
     request: RunRequest,
     profile: StoryKind,
@@ -52,7 +52,7 @@ pub(super) fn run_with_logs(
         return run_with_trace(RunRequest { shows_logs: true, ..request }, limits, path);
     }
     let (outcome, Some(trace)) = repeat_with_trace(request.clone(), limits, path)? else {
-        // A run that ends its process leaves only what it has printed.
+        // The process died without writing a trace, so run it again and let it print its output directly.
         return Ok((run_one(request, limits)?, None));
     };
     let page = HtmlReport { trace: &trace, ..HtmlReport::of(&outcome) };
@@ -121,7 +121,8 @@ fn with_trace(
     let request = RunRequest { lists_faults: true, ..request };
     let mut file = folder.path().join("trace.jsonl");
     let outcome = run(RunRequest { trace: Some(file.clone()), ..request.clone() }, limits)?;
-    // Only the end of a run shows which value to search for.
+    // A report follows the value that a violated history disagrees about. That value is known only after the run, so
+    // repeat the run to trace where it appears.
     if outcome.disputed_value.is_some()
         && outcome.disputed_value != request.follows
         && !request.traces_history
@@ -151,7 +152,7 @@ fn with_trace(
                 false => CommandError::Internal(format!("{}: {error}", path.display())),
             })?
         }
-        // An older trace would be mistaken for this run's. A link or a device is not one.
+        // Remove an older trace, which would be mistaken for this run's. Leave symbolic links and devices alone.
         (Some(path), None) if !is_stdout(path) && fs::symlink_metadata(path).is_ok_and(|it| it.is_file()) => {
             _ = fs::remove_file(path);
         }

@@ -28,7 +28,7 @@ pub(super) fn missing_result(path: &Path) -> Result<Option<String>, CommandError
 /// Returns a warning if a path does not exist, and fails if a similar one does.
 fn missing(flag: &str, path: &Path, consequence: &str) -> Result<Option<String>, CommandError> {
     let Some(absent) = path.ancestors().take_while(|path| is_absent(path)).last() else { return Ok(None) };
-    // Names that differ only in digits are those of other nights or shards.
+    // Ignore digits: names that differ only in a date or a shard number are not misspellings of each other.
     let letters =
         |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().replace(char::is_numeric, "");
     let is_similar =

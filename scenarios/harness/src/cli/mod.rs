@@ -156,7 +156,7 @@ fn parse_after(
 
 /// Prints what clap has to say, and returns the exit code.
 fn print_message(error: clap::Error) -> u8 {
-    // A closed stream cannot take the message.
+    // Ignore the error, because the output stream may be closed.
     _ = error.print();
     if error.use_stderr() { USAGE } else { 0 }
 }

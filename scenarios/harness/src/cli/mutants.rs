@@ -155,7 +155,8 @@ impl MutantsCommand {
         Ok(u8::from(report.has_survivors()))
     }
 
-    /// Returns the mutants to try, those that no run reaches, and the number left out of the sample.
+    /// Applies `--only`, `--shard` and `--sample`. Returns the remaining mutants, including those that no run reaches,
+    /// and the number that the sample left out.
     fn chosen(
         &self,
         mut mutants: Vec<Mutant>,
@@ -229,7 +230,7 @@ impl MutantsCommand {
             "paths": self.path,
             "since": self.since,
         });
-        // Next to this program in a clone of Stormglass, otherwise on the path.
+        // Look for the builder next to this program, as in a clone of Stormglass, and otherwise in `PATH`.
         let near =
             this.ancestors().skip(1).take(2).map(|folder| folder.join(BUILDER)).find(|file| file.is_file());
         let mut command = Command::new(near.unwrap_or_else(|| BUILDER.into()));

@@ -17,7 +17,7 @@ use crate::report::{self, Overview, VerdictCounts};
 use crate::story::Story;
 use crate::support::{CommandError, CommandResult, interrupt, shell_word};
 
-/// The runs of some programs, which are identified by their indices.
+/// A campaign over several programs. The `program` argument of a method is an index into the names passed to `begin`.
 pub struct ExecCampaign {
     plan: CampaignPlan,
     story: Story,
@@ -30,14 +30,14 @@ pub struct ExecCampaign {
     timer: Timer,
     /// What remains of `--cpu` for the programs that have not run.
     cpu_left: Option<Duration>,
-    /// Whether a program without tests is in order, because another one has some.
+    /// Whether to omit the warning that a program ran no tests, because another program has some.
     pub allows_no_tests: bool,
     /// Whether a seed has given two different runs.
     pub is_nondeterministic: bool,
     _signals: interrupt::SignalGuard,
 }
 
-/// The end of a campaign before its last run.
+/// Why a campaign ended before its last run, and how to continue it.
 pub struct EarlyEnd {
     /// The cause.
     pub error: CommandError,

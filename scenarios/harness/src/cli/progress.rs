@@ -38,8 +38,8 @@ impl Progress {
         Progress::with(total, if total.is_some() { "[{bar:16}] {wide_msg}" } else { "{spinner} {wide_msg}" })
     }
 
-    /// Creates a progress that writes no lines to a file or pipe unless someone asks for them. A CI job gets
-    /// them, because some CI servers end a silent job.
+    /// Creates the progress display of a campaign. If stderr is not a terminal, it prints lines only with `--verbose`,
+    /// with `STORMGLASS_PROGRESS`, or in CI, because some CI servers kill a silent job.
     pub(crate) fn of_campaign(total: Option<u64>, is_verbose: bool) -> Progress {
         let mut progress = Progress::new(total);
         let is_set = |name| std::env::var_os(name).is_some();

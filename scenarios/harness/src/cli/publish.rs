@@ -171,7 +171,7 @@ impl PublishOptions {
     /// Reads the result that `--compare` names.
     pub(super) fn earlier(&self) -> Result<EarlierResult, CommandError> {
         let Some(path) = &self.compare else { return Ok(EarlierResult::NotAsked) };
-        // Otherwise this would be refused only on the second night, when the file exists.
+        // Check this before the file exists, so that a recurring job fails on its first run and not on its second.
         if self.json.as_deref().map(resolve) == Some(resolve(path)) {
             return Err(CommandError::usage(
                 "--json would replace the file of --compare; choose another path",

@@ -139,7 +139,7 @@ impl ReplayCommand {
         if !(self.logs || self.html.is_some() || self.pcap.is_some() || has_excerpt) {
             return Ok((run_traced(request, limits, trace)?, None));
         }
-        // With the value to search for, one traced run is enough.
+        // Take the value that the report follows from the finding, which saves a second traced run.
         let request = RunRequest {
             follows: finding.and_then(|it| it.expected.as_ref()?.disputed_value.clone()),
             ..request

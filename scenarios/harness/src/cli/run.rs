@@ -108,13 +108,13 @@ pub(super) fn run_traced(
     if descriptor(path).is_none() {
         return run_one(RunRequest { trace: Some(std::path::absolute(path)?), ..request }, limits);
     }
-    // The worker process writes the trace, and its stdout is not this one.
+    // The worker process cannot write to this process's descriptors, so pass the trace through a temporary file.
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("trace.jsonl");
     let outcome = run_one(RunRequest { trace: Some(file.clone()), ..request }, limits)?;
     match fs::read(&file) {
         Ok(trace) => write_output(path, &trace)?,
-        // A process that died wrote none.
+        // The worker died before it wrote the trace.
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         Err(error) => return Err(CommandError::Internal(format!("{}: {error}", file.display()))),
     }

@@ -106,7 +106,7 @@ impl RunName {
     }
 }
 
-/// Returns the value that was given in either or both of two places.
+/// Merges a value that can be given in two places, and fails if the two differ.
 fn agree<T: Display + PartialEq>(
     noun: &str,
     one: Option<T>,

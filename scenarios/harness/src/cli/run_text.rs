@@ -35,7 +35,7 @@ pub(super) fn body(
     }
     // A run that killed its worker process has no counts.
     let Some(digest) = outcome.digest else { return text };
-    // A story in Rust may not name its checks, but it states what they show.
+    // A Rust story need not name its checks. If it names none, print its claim instead.
     let is_unnamed = outcome.verdict == Verdict::Holds
         && outcome.tested.checks.is_empty()
         && outcome.tested.nothing.is_empty();

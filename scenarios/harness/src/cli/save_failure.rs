@@ -16,7 +16,7 @@ use crate::support::{CommandError, link, print_note, shell_word, wrapped};
 
 #[doc(hidden)]
 pub struct SavedFailure {
-    /// The smallest finding.
+    /// The path of the shrunk finding, or of the original one if it was not shrunk.
     pub path: PathBuf,
     pub reduced: Option<ShrunkFinding>,
 }
@@ -24,13 +24,14 @@ pub struct SavedFailure {
 #[doc(hidden)]
 pub struct ShrunkFinding {
     pub outcome: RunResult,
-    /// Whether it needs each of its faults and preemptions.
+    /// Whether the failure needs each of the remaining faults and preemptions.
     pub is_minimal: bool,
     /// The lines that summarize the shrunk failure and give the location of its HTML report.
     pub text: String,
 }
 
-/// Repeats a failed run with its story file, and saves it as `NAME-SEED.json`. Then reduces it for `time`, unless that is zero.
+/// Repeats a failed run from its story file, and saves it as `NAME-SEED.json`. Then shrinks it within the budget
+/// `time`, unless that is zero.
 pub fn save_failure(
     stories: &Catalog,
     mut outcome: RunResult,

@@ -36,7 +36,7 @@ pub fn repeats(workers: Workers, request: &RunRequest, first: &RunResult) -> Res
     Ok(false)
 }
 
-/// Returns the digest of a run. One whose process was ended has nothing to compare.
+/// Returns the digest of a run, or `None` if its process died or it ran out of CPU time or memory.
 fn comparable_digest(run: &RunResult) -> Option<u64> {
     run.digest.filter(|_| !run.is_cut_short())
 }
@@ -45,7 +45,8 @@ fn differ(first: &RunResult, second: &RunResult) -> bool {
     comparable_digest(first).zip(comparable_digest(second)).is_some_and(|(first, second)| first != second)
 }
 
-/// Compares the first seed of each story file of a campaign, as a branch and alone. Returns whether all have repeated.
+/// Checks that the first seed of each story file gives the same run from a boot snapshot as from a fresh start. Returns
+/// whether that holds for all story files of the campaign.
 pub(super) fn story_files_repeat(
     stories: &Catalog,
     workers: Workers,
@@ -61,7 +62,7 @@ pub(super) fn story_files_repeat(
                 {
                     continue;
                 }
-                // A program may have been rebuilt during the campaign, so two new runs decide.
+                // A program may have been rebuilt during the campaign, so compare two new runs before reporting this.
                 alone
             }
             None => RunRequest::new(story, campaign.plan().from, None),

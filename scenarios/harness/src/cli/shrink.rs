@@ -65,6 +65,7 @@ struct ShrinkJson<'a> {
     faults: usize,
     operations: usize,
     runs: u64,
+    /// Whether the result is fully minimal, including decisions other than faults and operations.
     finished: bool,
     /// Whether no single fault or operation can be removed.
     finished_outside: bool,
@@ -88,7 +89,8 @@ struct SavedOther {
 }
 
 impl SavedOther {
-    /// Saves the run among the findings. The result may go to a corpus, where an open bug must not appear unasked.
+    /// Saves the run in `findings/` and not next to `--output`, which may be in a corpus. There, a finding of an
+    /// unfixed bug would make later campaigns fail.
     fn save(
         OtherFailure { finding, size }: &OtherFailure,
         stories: &Catalog,
@@ -114,7 +116,7 @@ impl SavedOther {
     }
 }
 
-/// Returns the default effort for a story. A run of a story file takes seconds.
+/// Returns the default budget for shrinking. Stories with executables get a CPU budget, since their runs are slow.
 pub(super) fn effort(profile: StoryKind, workers: Workers) -> ShrinkBudget {
     let effort = ShrinkBudget {
         workers,
@@ -125,7 +127,8 @@ pub(super) fn effort(profile: StoryKind, workers: Workers) -> ShrinkBudget {
     };
     let time = TimeBudget::Cpu(Duration::from_secs(60));
     match profile {
-        // The search for costly runs does not suit a command, whose only faults are stalls in many small streams.
+        // `is_costly` selects a search that tries few candidates. That does not suit a command, whose only faults are
+        // thread stalls, spread over many small random streams.
         StoryKind::Command | StoryKind::Executables => ShrinkBudget { time, ..effort },
         StoryKind::StoryFile => ShrinkBudget { time, is_costly: true, ..effort },
         StoryKind::Linked | StoryKind::Maelstrom => effort,
@@ -182,7 +185,7 @@ fn conclusion(shrunk: &ShrinkResult, is_costly: bool) -> String {
     let state = match shrunk.minimal {
         Minimality::Everything => "minimal: none of these can be removed",
         Minimality::Operations if !is_costly => "no fault and no operation can be removed",
-        // A removal from a costly run is tried only a few times.
+        // With slow runs, each removal is tried only a few times, so the message claims less.
         Minimality::Operations => "no further fault or operation could be removed",
         Minimality::Faults => "not minimal yet, but no further fault could be removed",
         Minimality::Nothing => "not minimal yet",

@@ -63,8 +63,9 @@ pub struct SelectedRun {
 /// Where the inputs of a run come from.
 #[derive(Default)]
 pub(super) struct InputSource {
-    /// The recording, if it is used.
+    /// The list of the finding's recorded inputs, if the run uses them instead of the host's files.
     pub(super) manifest: Option<Manifest>,
+    /// How the host's files and environment variables differ from the recorded ones.
     pub(super) changes: InputChanges,
     /// Whether the run has other inputs than its finding had, as far as is known.
     pub(super) differs: bool,
@@ -104,7 +105,7 @@ impl RunArgs {
         self.subject_or(stories, None)
     }
 
-    /// Does the same for a command that has a seed of its own if none is given.
+    /// Like `subject`, but uses `default_seed` if the arguments name no seed.
     pub(super) fn subject_or(
         &self,
         stories: &Catalog,
@@ -279,8 +280,8 @@ impl SelectedRun {
         self.request.name() + ".json"
     }
 
-    /// Returns the run's profile. Whether a Rust story starts executables is only known after
-    /// running it, so that part is taken from the finding, if there is one.
+    /// Returns the kind of the run's story. Whether a Rust story starts executables is only known after running it, so
+    /// that part is taken from the finding, if there is one.
     pub fn profile(&self, stories: &Catalog) -> StoryKind {
         let stored = self.file.as_ref().map(|(_, finding)| finding.profile());
         stories.profile(&self.request.story).of_run(stored == Some(StoryKind::Executables))

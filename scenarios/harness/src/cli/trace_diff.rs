@@ -10,7 +10,7 @@ use stormglass_sim::chance::Decision;
 use crate::report;
 use crate::support::printable;
 
-/// Number of decisions of a step that the text shows.
+/// The maximum number of random decisions that are printed for the differing event of each run.
 const SHOWN: usize = 3;
 
 /// The trace and the decisions of one run.
@@ -29,7 +29,7 @@ pub(super) struct DiffSide {
     pub(super) words: String,
     /// The node, the task and the line of code that started the task.
     pub(super) place: String,
-    /// The decisions of the same step.
+    /// The random decisions that were made in the simulator step that caused the event.
     pub(super) drawn: Vec<Decision>,
 }
 

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 pub struct Clue {
     /// What is wrong.
     pub what: String,
-    /// Since when, and after which fault.
+    /// A description of when the problem began, and after which fault.
     pub since: String,
-    /// Whether reports show it without being asked.
+    /// Whether reports show this clue by default.
     pub is_relevant: bool,
 }
 
@@ -18,6 +18,6 @@ impl Clue {
     /// The exit code with which a client says that the service has stopped: `EX_UNAVAILABLE` of sysexits.h.
     pub const STOPPED: i32 = 69;
 
-    /// The exit code with which it says that the service has resumed, but late: `EX_TEMPFAIL`.
+    /// The exit code with which a client says that the service has resumed, but late: `EX_TEMPFAIL`.
     pub const LATE: i32 = 75;
 }

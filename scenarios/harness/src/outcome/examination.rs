@@ -13,29 +13,29 @@ pub(crate) enum RequestKind {
     Read,
     /// A plain write.
     Write,
-    /// The further kind of operation with this name.
+    /// Any other kind of operation, by its name.
     Operation(String),
 }
 
-/// Something that a system can do. The loss of one may explain the loss of those after it.
+/// Something that a system can do. Losing a capability may explain the loss of those that are declared later.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Capability {
     /// Servers reply, if only with an error.
     Replies,
     /// Servers perform a request that is directed to them.
     Servers(RequestKind),
-    /// Clients get a request performed.
+    /// The requests of clients succeed, through any server.
     Clients(RequestKind),
-    /// Servers perform this action, however often they are asked.
+    /// This administrative action succeeds repeatedly.
     Action(String),
 }
 
 /// How many servers or clients have a capability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum WorkingShare {
-    /// Only this many, as if they had a role. Roles move, so their names do not matter.
+    /// Only this number of them, such as one leader. Their names are not stored, because leadership can move.
     Only(usize),
-    /// Each of them.
+    /// All servers or all clients.
     All,
 }
 
@@ -46,13 +46,13 @@ pub(crate) struct Measurement {
     pub(crate) share: WorkingShare,
 }
 
-/// What works without faults.
+/// The capabilities that the system has in a rehearsal, and so must regain after faults.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Baseline {
     pub(crate) measurements: Vec<Measurement>,
-    /// Whether as much works after the actions as before, so that none of them removes a server.
+    /// Whether the system works as well after the administrative actions as before, so no action removes a server.
     pub(crate) survives_actions: bool,
-    /// Whether the rehearsal has ended in a failure, which a redirected request may have caused.
+    /// Whether the rehearsal failed. A request that the harness redirected to another server may have caused that.
     pub(crate) has_failed: bool,
 }
 
@@ -61,7 +61,7 @@ impl Baseline {
         share_of(&self.measurements, capability)
     }
 
-    /// Adds the capabilities that it lacks.
+    /// Adds the measurements of those capabilities that the baseline does not have yet.
     pub(crate) fn extend(&mut self, measurements: &[Measurement]) {
         for new in measurements {
             if self.share_of(&new.capability).is_none() {
@@ -70,7 +70,7 @@ impl Baseline {
         }
     }
 
-    /// Returns whether more works without faults than one of these measurements has found.
+    /// Returns whether some capability in `found` works on more servers or clients in the baseline.
     pub(crate) fn exceeds(&self, found: &[Measurement]) -> bool {
         found.iter().any(|it| self.share_of(&it.capability) > Some(it.share))
     }
@@ -80,10 +80,10 @@ impl Baseline {
     }
 }
 
-/// How many servers or clients reply, read and write in the rehearsal, where not all do: for example, only a leader.
+/// The capabilities that only some servers or clients have in the rehearsal, as when only a leader accepts writes.
 ///
-/// Once as many work, a run asks the others only once and briefly. What it has found is still compared with
-/// the [`Baseline`] of its own settings.
+/// Once a run has found that number working, it probes the others only once, with a short timeout. Its measurements are
+/// still compared with the [`Baseline`] for its own settings.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RoleCounts(Vec<Measurement>);
 
@@ -91,21 +91,21 @@ fn share_of(measurements: &[Measurement], capability: &Capability) -> Option<Wor
     measurements.iter().find(|found| found.capability == *capability).map(|found| found.share)
 }
 
-/// How a run relates to the rehearsal of its test. Two passes of a seed differ only after the storm.
+/// How a run relates to the rehearsal of its test. A seed may run twice; the two passes differ only after the storm.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub enum RunPass {
     /// No rehearsal is available, as under a debugger. Only what the run sees before its first fault must work again.
     #[default]
     Only,
-    /// The run lists what does not work after the faults, without waiting for it.
+    /// The first pass lists what does not work after the faults, without waiting for it to recover.
     First,
-    /// Some of that works in the rehearsal, so the run waits for it, and reports it.
+    /// The second pass waits for everything in this baseline to recover, and reports what does not.
     Second(Baseline),
     /// The run is the rehearsal.
     Rehearsal {
         /// How often an action must succeed at least, to count as repeatable.
         repeats: u64,
-        /// How often these operations are performed first, because they may use something up.
+        /// How often to perform each operation before measuring, since it may exhaust a resource even without faults.
         operations: BTreeMap<String, u64>,
     },
 }
@@ -114,26 +114,27 @@ impl RunPass {
     pub(crate) const REHEARSAL: Self = Self::Rehearsal { repeats: 0, operations: BTreeMap::new() };
 }
 
-/// What a run hands to its worker besides its result.
+/// The observations of a rehearsal or a first pass, from which the worker decides whether a second pass is needed.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Examination {
-    /// What a first pass has found not to work everywhere.
+    /// The capabilities that some servers or clients lacked after the faults of a first pass.
     pub(crate) shortfalls: Vec<Measurement>,
-    /// How often the operations among these have succeeded before.
+    /// How often each operation in `shortfalls` succeeded earlier in the run.
     pub(crate) successes: BTreeMap<String, u64>,
-    /// Whether it has sent a request to another server than its adapter would choose.
+    /// Whether the run sent a request to a different server than the adapter would have chosen.
     pub(crate) has_redirected: bool,
-    /// The actions that it has repeated without knowing whether they can be.
+    /// The actions that the run repeated without knowing whether they are repeatable.
     pub(crate) repeated: Vec<String>,
     /// Whether the run is a rehearsal. A story that scripts its own faults ignores the request for one.
     pub(crate) has_begun: bool,
+    /// Whether a safety violation in the rehearsal keeps the campaign from passing.
     pub(crate) is_strict: bool,
     /// What a rehearsal has found to work, if it got that far.
     pub(crate) baseline: Option<Baseline>,
     pub(crate) transcript: Vec<RehearsalStep>,
     /// Why the test would pass without testing what it should.
     pub(crate) obstacle: Option<String>,
-    /// The doubts about the test that only a rehearsal can have.
+    /// Warnings about weaknesses of the test that the rehearsal has revealed.
     pub(crate) warnings: Vec<String>,
     /// The paths of the programs that the rehearsal has executed.
     pub(crate) executed: Vec<String>,
@@ -151,7 +152,7 @@ pub struct RehearsalStep {
 }
 
 impl RoleCounts {
-    /// Takes them from a rehearsal, unless that has failed.
+    /// Extracts the counts from the baseline of a rehearsal. They are empty if the rehearsal has failed.
     pub(crate) fn of(rehearsal: &Examination, failures: &[Failure]) -> RoleCounts {
         let (Some(baseline), []) = (&rehearsal.baseline, failures) else {
             return RoleCounts::default();

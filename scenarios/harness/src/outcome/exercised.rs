@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::is_default;
 
-/// Numbers of runs, which include zeros.
+/// The number of runs that used each feature of a story. An unused feature has an entry with a count of zero.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct UsageCounts {
@@ -31,7 +31,7 @@ pub(crate) struct ValueCounts {
 }
 
 impl UsageCounts {
-    /// Counts the one run as failed.
+    /// Marks the values of all settings as having failed. Call it on the counts of a single run that has failed.
     pub(crate) fn fail(&mut self) {
         self.settings.values_mut().flat_map(BTreeMap::values_mut).for_each(|it| it.failed = it.runs);
     }

@@ -12,7 +12,7 @@ pub struct Failure {
     pub verdict: Verdict,
     /// The violated claim and its witness.
     pub violation: Violation,
-    /// What tells this failure from others.
+    /// The signature, which distinguishes this failure from others.
     pub identity: FailureSignature,
     /// The coarser signature that an earlier version gave to this failure. Users' files may refer to it.
     pub former: Option<FailureSignature>,
@@ -25,7 +25,7 @@ pub(crate) enum Tolerance {
     SameBuild,
     /// Lines may have moved, and the earlier failure may be from an earlier version of Stormglass.
     OtherBuild,
-    /// Also, a program that failed silently may now print why.
+    /// Like `OtherBuild`, and a program that failed silently may now print an error message.
     EditedProgram,
     /// The later run was on the real kernel, where neither the stack of a crash nor the sockets are examined.
     RealKernel,
@@ -43,18 +43,18 @@ impl Failure {
         Failure { identity, ..self }
     }
 
-    /// Returns the failure with a finer signature, which its present one still covers in users' files.
+    /// Returns the failure with a more specific signature. The old one becomes `former`, so users' files still match.
     pub fn refined(self, identity: FailureSignature) -> Failure {
         Failure { former: Some(self.identity), identity, ..self }
     }
 
-    /// Identifies a stall by the role that is stuck, and by the last error that it printed.
+    /// Identifies a lack of progress by the role that is stuck, and by the last error that its program printed.
     pub(crate) fn stuck(self, role: &str, error: Option<String>) -> Failure {
         let claim = self.violation.claim.clone();
         self.refined(FailureSignature::Stall { claim, role: role.to_owned(), error, last_line: None })
     }
 
-    /// Adds to the signature of a stall without an error the last line of the program that keeps exiting.
+    /// Adds the last output line of a program that keeps exiting to a `Stall` signature that has no error message.
     pub(crate) fn after_line(mut self, line: Option<String>) -> Failure {
         if let FailureSignature::Stall { error: None, last_line, .. } = &mut self.identity {
             *last_line = line;
@@ -62,7 +62,7 @@ impl Failure {
         self
     }
 
-    /// Returns one failure for each signature, or this one if there is none.
+    /// Returns a copy of this failure for each signature, or the unchanged failure if `identities` is empty.
     pub fn split(self, identities: impl IntoIterator<Item = SignaturePair>) -> Vec<Failure> {
         let each = |SignaturePair { identity, former }| Failure { identity, former, ..self.clone() };
         let failures = Vec::from_iter(identities.into_iter().map(each));
@@ -76,12 +76,12 @@ impl Failure {
             || matches!(self.identity, FailureSignature::Stall { .. })
     }
 
-    /// Returns its signature, and then those of earlier versions.
+    /// Returns the current signature, followed by those that earlier versions gave to this failure.
     fn identities(&self) -> impl Iterator<Item = FailureSignature> {
         std::iter::once(self.identity.clone()).chain(self.identity.coarser()).chain(self.former.clone())
     }
 
-    /// Returns its id, and then its former ids.
+    /// Returns the current id, followed by those that earlier versions gave to this failure.
     pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
         self.identities().map(|it| it.id()).chain(self.identity.unmasked_id())
     }

@@ -7,13 +7,13 @@ use stormglass_sim::Schedule;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum RunOrigin {
-    /// The run of its seed.
+    /// An unmodified run, which its seed reproduces.
     #[default]
     Seed,
-    /// The result of shrinking the run of `seed`. Its own seed may be another one.
+    /// The result of shrinking the run of `seed`. The shrunk run itself may use a different seed.
     Shrunk {
         seed: u64,
-        /// The schedule of that run, unless its seed implies it.
+        /// The schedule of the original run, unless `seed` implies it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         schedule: Option<Schedule>,
     },

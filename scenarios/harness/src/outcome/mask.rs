@@ -54,8 +54,8 @@ pub(super) fn without_operands(message: &str) -> String {
     without_values(&Vec::from_iter(parts).join(" "))
 }
 
-/// Masks the numbers at the ends of names in a panic's message, as in `T7-N2` or `node3`. The source code of an assertion,
-/// Rust's types, and the labels of invariants (`I4`, or `SAFE2:` at the start) are constants, and stay.
+/// Masks the numbers at the ends of names in a panic's message, as in `T7-N2` or `node3`. The source code of an
+/// assertion, Rust's types, and the labels of invariants (`I4`, or `SAFE2:` at the start) are constants, and stay.
 pub(super) fn without_numbered_names(message: &str) -> String {
     if message.starts_with("assertion failed: ") {
         return message.to_owned();

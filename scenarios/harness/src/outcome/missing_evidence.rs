@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub enum MissingEvidence {
     /// The story asks for faults, and none took effect.
     NoFault,
-    /// The only faults were partitions that no message met.
+    /// The only faults were partitions that blocked no message.
     NoTrafficBlocked,
     /// The clients had finished before the storm began.
     ClientsEndedBeforeStorm,
@@ -88,7 +88,7 @@ pub enum MissingEvidence {
     NoWriteAfterRecovery,
     /// Other keys can be written after the recovery, but this one cannot.
     KeyNotWritable { key: String },
-    /// Fewer servers or clients have an ability after the recovery than before the faults. These have lost it.
+    /// Fewer servers or clients have an ability after the recovery than before the faults. Those in `names` lost it.
     FewerWork { ability: Ability, names: Vec<String> },
     /// A server gets messages, but has sent none since its restart, although it did before.
     SilentSinceRestart { name: String },
@@ -104,7 +104,7 @@ pub enum MissingEvidence {
     StateNeverChanges { group: String, state: String },
 }
 
-/// A kind of work for which servers or clients are counted. Losing one explains the loss of those after it.
+/// Something that a server or a client can do. Losing an ability explains the loss of those that are declared later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ability {
@@ -203,7 +203,7 @@ impl MissingEvidence {
         }
     }
 
-    /// Returns whether the errors of the operations explain it.
+    /// Returns whether the errors that operations returned may explain why this evidence is missing.
     pub(crate) fn is_about_errors(&self) -> bool {
         matches!(
             self,
@@ -211,7 +211,7 @@ impl MissingEvidence {
         )
     }
 
-    /// Returns the first of the gaps that weigh most.
+    /// Returns the most severe gap, or the first of several equally severe ones.
     pub(crate) fn worst(gaps: &[Self]) -> Option<&Self> {
         gaps.iter().rev().max_by_key(|gap| gap.weight())
     }

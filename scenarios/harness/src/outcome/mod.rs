@@ -71,7 +71,8 @@ pub enum Verdict {
     /// nothing.
     #[serde(rename = "excused")]
     Excused,
-    /// The checker reached its budget before it had a result.
+    /// The run neither passes nor fails: evidence that a pass needs is missing, such as an answered read, or a limit
+    /// was reached first, such as the checker's budget.
     #[serde(rename = "undecided")]
     Undecided,
     /// Something that must happen did not happen by its deadline.

@@ -10,11 +10,11 @@ use crate::faults::plan::repeat::TimeStretch;
 use crate::faults::{AppliedFault, Script, StrategyMix};
 use crate::support::versions::{FINDING_FORMAT, FormatSwitches};
 
-/// The switches of a run. Shrinking and verification keep them.
+/// The options of a run. The runs that shrink its failure or verify a fix inherit them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RunOptions {
-    /// The format of the findings whose behaviour the run has.
+    /// The format version of findings. A run with an older format behaves as the release that wrote that format did.
     pub(crate) format: u32,
     /// Whether all programs get the ext4 model, whatever the story says.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -28,13 +28,14 @@ pub struct RunOptions {
     /// The values of settings that do not come from the seed.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) settings: SettingRules,
-    /// The scripts that replace the planners of the first storms.
+    /// Recorded instructions for the fault injector. Storm `n` follows script `n`, if it exists, instead of a new plan.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) scripts: Vec<Script>,
-    /// The faults of another run that replace those of the strategy or of the scripts. Rates and periodic faults stay.
+    /// Faults copied from another run, which replace those of the strategy or the scripts. Faults that occur at a rate
+    /// or periodically are not replaced.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) steps: Option<Vec<AppliedFault>>,
-    /// How these faults are moved in time.
+    /// How the faults in `steps` are moved in time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) stretch: Option<TimeStretch>,
 }

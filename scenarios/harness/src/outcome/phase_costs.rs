@@ -1,11 +1,11 @@
-//! What the phases of a run or a campaign have cost, in counts that need no clock.
+//! Counts the work done in each phase of a run or a campaign. The counts do not depend on the speed of the host.
 
 use serde::{Deserialize, Serialize};
 use stormglass_sim::activity::Cost;
 
 use super::is_default;
 
-/// The key `costs` in the JSON of a run or a story. A run without a storm has only a start.
+/// The costs before, during and after the storm (`costs` in JSON). Without a storm, the whole run counts as `start`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PhaseCosts {

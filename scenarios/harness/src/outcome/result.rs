@@ -21,15 +21,15 @@ pub struct RunResult {
     pub story: String,
     /// The seed of the run.
     pub seed: u64,
-    /// The seed that reproduces its failure, if any does.
+    /// Whether this is the unmodified run of its seed, or a shrunk or altered one.
     pub lineage: RunOrigin,
     /// The name of the planted bug.
     pub bug: Option<String>,
     /// The schedule of the run.
     pub schedule: Schedule,
-    /// Whether the seed alone would have another schedule.
+    /// Whether `schedule` differs from the one that the seed would choose.
     pub has_explicit_schedule: bool,
-    /// The switches of the run.
+    /// The options of the run, such as its fault strategy and the known failures.
     pub rules: RunOptions,
     /// The kind of the story.
     pub profile: StoryKind,
@@ -53,7 +53,7 @@ pub struct RunResult {
     pub events: u64,
     /// What each phase has cost.
     pub costs: super::PhaseCosts,
-    /// What the run was told about the roles in the rehearsal.
+    /// How many servers and clients worked in the rehearsal. This is an input of the run, so a repetition needs it.
     pub role_counts: super::RoleCounts,
     /// The number of times that each `sometimes!` and `reachable!` event occurred.
     pub seen: EventCounts,
@@ -63,9 +63,9 @@ pub struct RunResult {
     pub faults: Vec<InjectedFault>,
     /// The duration of the longest fault of each kind, in nanoseconds.
     pub longest_faults_ns: BTreeMap<String, u64>,
-    /// The faults of the strategy that took effect, unless the run holds.
+    /// The faults of the fault strategy that took effect. The list is empty if the run passed.
     pub steps: Vec<AppliedFault>,
-    /// What the injector was told in each storm with a strategy, unless the run holds.
+    /// The injector's instructions for each storm that had a fault strategy. The list is empty if the run passed.
     pub scripts: Vec<Script>,
     /// The faults in words, for people.
     pub weather: Vec<String>,
@@ -75,12 +75,12 @@ pub struct RunResult {
     pub settings: BTreeMap<String, String>,
     /// The finding to replay, if story, seed, bug and schedule do not determine the run.
     pub file: Option<String>,
-    /// What the run has found out about the rehearsal, or as one.
+    /// What worked in this run if it is a rehearsal, and otherwise what must be compared with the rehearsal.
     pub examination: super::Examination,
 }
 
 impl RunResult {
-    /// Returns the roles with which to repeat the run, or `None` if its process died before it could tell them.
+    /// Returns the role counts with which to repeat the run, or `None` if its process died before reporting them.
     pub(crate) fn known_role_counts(&self) -> Option<super::RoleCounts> {
         self.digest.map(|_| self.role_counts.clone())
     }
@@ -132,17 +132,17 @@ impl RunResult {
         self.failures.first().map(|failure| &failure.violation)
     }
 
-    /// Returns the kind of that violation.
+    /// Returns the kind of the first violation.
     pub fn violation_kind(&self) -> Option<ViolationKind> {
         self.violation().map(Violation::kind)
     }
 
-    /// Returns the signature of that violation.
+    /// Returns the signature of the first violation.
     pub fn signature(&self) -> Option<String> {
         self.violation().map(Violation::signature)
     }
 
-    /// Returns the signatures of that violation.
+    /// Returns the signatures of all failures that share the first violation.
     pub(crate) fn identities(&self) -> Vec<FailureSignature> {
         let own = self.failures.iter().filter(|it| Some(&it.violation) == self.violation());
         own.map(|it| it.identity.clone()).collect()
@@ -166,8 +166,8 @@ impl RunResult {
         self.recurrences(earlier, tolerance).next().is_some()
     }
 
-    /// Returns the failures that repeat an earlier one. A coarse earlier signature does not claim a
-    /// failure that is known under its finer id.
+    /// Returns the failures that repeat `earlier`. A failure that is listed as known under a different id counts as
+    /// another bug, even if the less specific signature of `earlier` matches it.
     pub(crate) fn recurrences(
         &self,
         earlier: &Failure,

@@ -15,10 +15,10 @@ pub(crate) struct SettingRules {
     /// The values that the user has chosen.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) pinned: BTreeMap<String, String>,
-    /// The values of a finding. One that the story no longer lists is assigned again.
+    /// The values stored in a finding. If the story no longer lists a value, the seed chooses another.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) recalled: BTreeMap<String, String>,
-    /// The same, but these also win over overrides, so `shrink` cannot move them.
+    /// Like `recalled`, but these values take precedence over overrides, so `shrink` cannot change them.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) kept: BTreeMap<String, String>,
 }

@@ -34,7 +34,7 @@ pub enum FailureSignature {
         #[serde(flatten)]
         origin: ErrorOrigin,
     },
-    /// A sanitizer or a race detector reported an error. The message is its kind.
+    /// A sanitizer or a race detector reported an error. The message in `origin` is the kind of error.
     Sanitizer {
         role: String,
         detector: String,
@@ -89,11 +89,11 @@ pub enum HistorySymptom {
     NeverWritten,
     /// The final reads of a key all miss an acknowledged write.
     Lost,
-    /// They all miss a write that was not acknowledged, but that an earlier read had returned.
+    /// The final reads of a key all miss an unacknowledged write that an earlier read had returned.
     Undone,
     /// Any other read misses a write that was acknowledged or read.
     Stale,
-    /// Nothing is missing or foreign, but writes took effect twice or in no consistent order.
+    /// No value is missing or invented, but writes took effect twice or in no consistent order.
     Misordered,
 }
 
@@ -201,7 +201,7 @@ impl FailureSignature {
         self.id_with(comparable)
     }
 
-    /// Returns the id that a panic had while the numbers in its names counted, if that is another.
+    /// Returns the id that earlier versions gave to a panic, if it differs. They did not mask names such as `node3`.
     pub(super) fn unmasked_id(&self) -> Option<String> {
         Some(self.id_with(Violation::clone)).filter(|id| *id != self.id())
     }

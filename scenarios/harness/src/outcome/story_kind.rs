@@ -36,8 +36,8 @@ pub fn names_story_file(name: &str) -> bool {
 }
 
 impl StoryKind {
-    /// Infers the profile from the story's name. This is the fallback when no profile was stored,
-    /// as in files written by an earlier version or the outcome of a crashed worker.
+    /// Infers the kind from the story's name. This is the fallback when no kind was stored, as in files written by an
+    /// earlier version or the outcome of a crashed worker.
     pub(crate) fn of_stored_name(name: &str) -> Self {
         if name == EXEC || name.ends_with(COMMAND_SUFFIX) {
             Self::Command
@@ -50,8 +50,7 @@ impl StoryKind {
         }
     }
 
-    /// Returns the profile to record for a run: `Linked` becomes `Executables` if the run started
-    /// any executables, and other profiles are unchanged.
+    /// Returns the kind to record for a run: `Linked` becomes `Executables` if the run started any executables.
     pub(crate) fn of_run(self, has_executables: bool) -> Self {
         if self == Self::Linked && has_executables { Self::Executables } else { self }
     }
@@ -72,8 +71,7 @@ impl StoryKind {
         matches!(self, Self::StoryFile | Self::Command | Self::Maelstrom)
     }
 
-    /// Returns whether a run is better explained by the programs' logs than by their network
-    /// messages, which for these profiles are just raw bytes.
+    /// Returns whether the programs' logs explain a run better than their network messages, which are just raw bytes.
     pub(crate) fn is_explained_by_logs(self) -> bool {
         matches!(self, Self::Executables | Self::StoryFile | Self::Command)
     }

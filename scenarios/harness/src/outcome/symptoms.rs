@@ -6,7 +6,7 @@ use stormglass_sim::process::Exit;
 
 use super::signature::{ErrorOrigin, FailureSignature};
 
-/// One failure of a test. A test with several failed assertions has several.
+/// One failure of a test. Each failed assertion of the test is a separate failure.
 #[derive(Clone, Debug, Default)]
 pub struct FailedTest {
     /// The name of the test, including its suites and its subtest.

@@ -25,16 +25,16 @@ pub struct Tested {
     pub before_storm: Operations,
     /// The operations during the storm.
     pub during_storm: Operations,
-    /// The operations after it.
+    /// The operations after the storm.
     pub after_storm: Operations,
-    /// The requests of generated operations to each server. One that it did not answer is not `ok`, even if
-    /// the operation has succeeded on another server.
+    /// The outcomes of the generated requests to each server. A request that the server did not answer is not `ok`,
+    /// even if the operation then succeeded on another server.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub servers: BTreeMap<String, Operations>,
     /// The administrative actions, by name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub actions: BTreeMap<String, ActionCounts>,
-    /// The errors of each operation and action, and of `state`, with their numbers.
+    /// The errors of each operation, action and query of a replica's `state`, and how often each occurred.
     #[serde(skip_serializing_if = "ErrorCounts::is_empty")]
     pub(crate) errors: ErrorCounts,
     /// The number of runs that met each feature of Linux that is not simulated.

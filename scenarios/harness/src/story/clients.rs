@@ -9,7 +9,8 @@ use stormglass_sim::{NodeId, time};
 use super::stage::Stage;
 use crate::support::RandomStream;
 
-/// The bounds of a client's longest pause, in milliseconds. Hasty clients overlap, and slow ones outlast a storm.
+/// The range from which each client draws its maximum pause between steps, in milliseconds. Short pauses make
+/// operations overlap, and long ones keep a client active until after the storm.
 const LONGEST_PAUSE: std::ops::Range<f64> = 10.0..2000.0;
 
 /// A client that [`Stage::clients`] has started.
@@ -19,7 +20,7 @@ pub struct Client {
     steps: std::vec::IntoIter<Step>,
 }
 
-/// A step of a [`Client`].
+/// One iteration of a [`Client`]'s loop, in which it usually performs one operation.
 #[derive(Clone, Debug)]
 pub struct Step {
     number: u64,
@@ -42,7 +43,7 @@ impl Client {
 }
 
 impl Step {
-    /// Returns its number, from 0. A reduced run skips some.
+    /// Returns the number of the step, from 0. A shrunk run skips some numbers.
     pub fn number(&self) -> u64 {
         self.number
     }
@@ -81,8 +82,8 @@ impl Stage {
         self.context.clients.wait_until(within, claim, &condition, &describe, &Vec::new).await;
     }
 
-    /// Describes what a client is waiting for, by its name. The message of a client that did not finish
-    /// contains it.
+    /// Registers a function that gets a client's name and describes what that client is waiting for. The description
+    /// appears in the failure message if the client does not finish.
     pub fn describe_wait(&self, describe: impl Fn(&str) -> Option<String> + 'static) {
         self.context.clients.describe_wait(describe);
     }
@@ -106,8 +107,8 @@ impl Stage {
         self.context.clients.use_fair_schedule()
     }
 
-    /// Starts `count` clients with `steps` steps each, as [`client`](Stage::client) does, and returns their nodes. `shrink` leaves
-    /// out the clients, steps and pauses that a failure does not need.
+    /// Starts `count` clients with `steps` steps each, as [`client`](Stage::client) does, and returns their nodes.
+    /// `shrink` leaves out the clients, steps and pauses that a failure does not need.
     ///
     /// ```
     /// # fn story(stage: stormglass_harness::Stage) {
@@ -125,7 +126,7 @@ impl Stage {
         for _ in 0..count {
             let (client, work) = (self.next_client(steps), work.clone());
             let name = client.as_ref().map_or_else(Clone::clone, |client| client.name.clone());
-            // The node exists in any case, so that the others keep their addresses and faults.
+            // Create the node even if `shrink` has removed its client, so other nodes keep their addresses and faults.
             nodes.push(self.client(&name, async move {
                 if let Ok(client) = client {
                     work(client).await;
@@ -135,7 +136,7 @@ impl Stage {
         nodes
     }
 
-    /// Returns a new client, or only its name if it does not take part.
+    /// Returns a new client, or only its name if `shrink` has removed it.
     fn next_client(&self, steps: u64) -> Result<Client, String> {
         let name = self.context.clients.free_client_name();
         if !RandomStream::Clients.open(self.world()).happens() {

@@ -11,6 +11,7 @@ pub(crate) struct StoryRules {
     pub(crate) edition: Edition,
     /// Whether the story is a `#[story]` or runs under `check`.
     pub(crate) is_test: bool,
+    /// A caught panic is allowed if its message or source location contains one of these texts.
     pub(crate) supervised_panics: Vec<&'static str>,
 }
 

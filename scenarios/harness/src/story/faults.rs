@@ -22,8 +22,8 @@ impl Stage {
         self.context.faults.inject(strikes, servers, clients).await;
     }
 
-    /// Tells the storm how to find the leader, which faults prefer. Without an answer it is the server that has sent most to the
-    /// others in the last second.
+    /// Tells the storm how to find the leader, which is a preferred target of faults. If `find` returns `None`, the
+    /// server that has sent most to the others in the last second counts as the leader.
     pub fn find_leader_by<F: Future<Output = Option<NodeId>> + 'static>(
         &self,
         find: impl Fn() -> F + 'static,
@@ -36,13 +36,14 @@ impl Stage {
         self.context.faults.on_upgrade(Rc::new(upgrade));
     }
 
-    /// Sets what prepares a server for its restart after [`Kind::Wipes`](crate::weather::Kind::Wipes) has emptied its disk.
+    /// Sets the callback that prepares a server for its restart after [`Kind::Wipes`](crate::weather::Kind::Wipes) has
+    /// emptied its disk.
     pub fn on_wipe(&self, prepare: impl Fn(NodeId) + 'static) {
         self.context.faults.on_wipe(Rc::new(prepare));
     }
 
-    /// Adds a command for [`Kind::Commands`](crate::weather::Kind::Commands). It gets a server that is up, and starts its
-    /// work without waiting for it. An [action](crate::cluster::Cluster::action) of a cluster test is awaited.
+    /// Adds a command for [`Kind::Commands`](crate::weather::Kind::Commands). It gets a server that is up, and starts
+    /// its work without waiting for it. An [action](crate::cluster::Cluster::action) of a cluster test is awaited.
     pub fn add_command(&self, name: &str, command: impl Fn(NodeId) + 'static) {
         let perform: PerformAction = Rc::new(move |server, _| {
             command(server);

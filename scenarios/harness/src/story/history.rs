@@ -23,10 +23,10 @@ use crate::outcome::verdict::AnswerSummary;
 use crate::outcome::{Failure, Verdict, Violation};
 use crate::support::{nanos, span};
 
-/// The time of a call that is left out of the check.
+/// The sentinel call time that marks an operation as having had no effect, so that the check leaves it out.
 const WITHDRAWN: u64 = u64::MAX;
 
-/// The end of the witness of a cluster test whose check has no verdict.
+/// The advice that is appended to the witness when the checker reaches no verdict on a cluster test's history.
 const BUDGET_ADVICE: &str = "\nto shorten the search, partition the model: implement `Model::key`, and move on to new keys \
     during the run. Also return `OpError::Refused` if an operation has certainly had no effect. `Workload::budget` \
     allows more states";
@@ -40,7 +40,7 @@ struct HistoryState<M: Model> {
     recorder: Recorder<Operation<M::Input, M::Output>>,
     /// Whether a read was answered after a fault, or after a storm.
     has_read_after_fault: bool,
-    /// The budget of a cluster test, in states.
+    /// The maximum number of states that the checker may explore, if a cluster test has set it.
     budget: Option<u64>,
 }
 
@@ -216,8 +216,8 @@ impl<M: Model> History<M> {
         self.with(|shared| shared.recorder.operations.is_empty())
     }
 
-    /// Checks whether the history is linearizable. `keep` gets what is wrong with it. Reads from
-    /// the time `final_from` on show the final state.
+    /// Checks whether the history is linearizable, and if not, passes the contradicting operations to `keep`. Reads
+    /// from the time `final_from` on show the final state.
     pub(crate) fn check(&self, final_from: Option<u64>, keep: impl FnOnce(Dispute)) -> Vec<Failure> {
         let decision = self.with(|HistoryState { model, recorder, budget: states, .. }| {
             recorder.operations.retain(|op| op.call != WITHDRAWN);

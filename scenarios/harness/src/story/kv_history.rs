@@ -32,8 +32,8 @@ impl<T, E> WriteResult for Result<T, E> {
 
 /// Returns whether a value of any type is the `Err` of a `Result`.
 ///
-/// A write may return any reply, so `T` can have no bound, and stable Rust cannot specialize for `Result`. Discriminants of
-/// different types can only be compared by their hashes.
+/// A write may return any reply, so `T` can have no bound, and stable Rust cannot specialize for `Result`.
+/// Discriminants of different types can only be compared by their hashes.
 fn is_err<T>(value: &T) -> bool {
     let path = |name: &'static str| name.split('<').next();
     path(type_name::<T>()) == path(type_name::<Result<(), ()>>())
@@ -59,8 +59,8 @@ impl<T: ReadResult, E> ReadResult for Result<T, E> {
     }
 }
 
-/// Each of these awaits an operation, records it for the running node, and returns its result. Tasks of one node that overlap
-/// need [`record`](History::record), with a name for each.
+/// Each of these methods awaits an operation, records it under the running node's name, and returns its result.
+/// Concurrent tasks of one node must use [`record`](History::record) instead, each with its own client name.
 impl History<Kv> {
     /// Records a put: `history.put("x", "1", client.put("x", "1")).await`.
     pub async fn put<R: WriteResult>(&self, key: &str, value: &str, operation: impl Future<Output = R>) -> R {

@@ -4,8 +4,8 @@
 //! a [`Liar`], which withholds some, replays earlier ones, and falsifies others in a way that the system
 //! defines. So a node can equivocate, or stay silent towards some.
 //!
-//! The seed decides which nodes lie, to whom and how often. They collude: they treat a receiver alike, and
-//! tell each other the truth. Each lie is one decision, whose calm value is the truth: `shrink` finds the
+//! The seed decides which nodes lie, to whom and how often. They collude: they all use the same policy towards a
+//! receiver, and never lie to each other. Each lie is one random decision that `shrink` can undo, so it finds the
 //! fewest lies that a failure needs, and the outcome lists them. Lies do not end with the storm.
 
 use std::cell::RefCell;
@@ -22,7 +22,7 @@ use crate::support::RandomStream;
 /// The number of earlier messages that a Byzantine node can replay.
 const KEPT: usize = 50;
 
-/// The number of ways in which a message can be falsified.
+/// The exclusive upper bound of the random number that selects the kind of a lie and its details.
 const WAYS: u64 = 1 << 20;
 
 /// What a Byzantine node does with a message.
@@ -48,7 +48,7 @@ pub struct Lies(Rc<LiePlan>);
 struct LiePlan {
     stage: Stage,
     liars: Vec<String>,
-    /// The policy towards each candidate node, by name, and that towards all others.
+    /// The policy towards each honest node that was passed to `draw`. `others` applies to the remaining receivers.
     policies: BTreeMap<String, LiePolicy>,
     others: LiePolicy,
 }
@@ -117,6 +117,7 @@ impl LiePolicy {
             1 => Ratio::percent(100),
             _ => Ratio::from_f64(stream.log_uniform(0.01, 1.0)),
         };
+        // A bit mask that selects a non-empty subset of the three kinds of lies.
         let kinds = 1 + stream.below(7);
         let all = [(1, Lie::Withhold), (2, Lie::Repeat), (4, Lie::Falsify)];
         let lies = all.into_iter().filter(|(bit, _)| kinds & bit != 0).map(|(_, lie)| lie).collect();

@@ -42,13 +42,13 @@ pub struct Story {
     sometimes: Vec<&'static str>,
     /// The ids of the failures that do not fail its test or its campaigns.
     pub(crate) known: Vec<&'static str>,
-    /// Whether the name of its system selects it, where a command needs one story.
+    /// Whether a command that needs one story selects this one when it is given only the name of the system.
     #[doc(hidden)]
     pub is_main: bool,
     min_seeds: u64,
     limit: Duration,
     requires_fair_schedule: bool,
-    /// The schedule that its test has chosen in place of the portfolio.
+    /// The schedule that the story's test has fixed. Without one, each seed chooses its schedule.
     pub(crate) own_schedule: Option<Schedule>,
     /// Whether preempted threads may stall for long.
     has_stalls: bool,
@@ -59,6 +59,7 @@ pub struct Story {
     /// How seeds are grouped to share a startup phase, or `None` if the story's runs cannot
     /// continue from a snapshot.
     pub(crate) starts: Option<SharedStarts>,
+    /// Whether runs must first learn from a rehearsal how many servers answer clients.
     pub(crate) needs_role_counts: bool,
     profile: StoryKind,
     pub(crate) rules: StoryRules,
@@ -67,12 +68,12 @@ pub struct Story {
     pub(crate) run: StoryFn,
 }
 
-/// When the tasks of a story run in a fork, on threads of their own, where they may block and call tokio.
+/// When a story's tasks get threads of their own in a forked process, so that they may block and call tokio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ThreadPolicy {
-    /// If a first attempt without them fails for that reason.
+    /// Only after an attempt without threads has failed because a task needed one.
     AsNeeded,
-    /// If a trial without them, which also has a fork, does anything that works differently with them.
+    /// Only after a forked trial run without threads has done something that would behave differently with threads.
     AfterTrial,
     Never,
 }
@@ -138,7 +139,7 @@ impl Story {
         self
     }
 
-    /// Adds bugs that `--bug` accepts although the story need not catch them, such as those of a system below its own.
+    /// Adds bugs that `--bug` accepts although the story need not catch them, such as those of an underlying system.
     #[doc(hidden)]
     pub fn may_plant(mut self, bugs: impl IntoIterator<Item = &'static str>) -> Story {
         self.plantable.extend(bugs);
@@ -194,14 +195,15 @@ impl Story {
         Story { threads: if guard::COVERED { threads } else { ThreadPolicy::Never }, ..self }
     }
 
-    /// Declares that the story measures time from its first step. It then runs only under fair schedules. A
-    /// story with a storm does not need this: its calm is fair.
+    /// Declares that the story measures time from its first step. It then runs only under fair schedules. A story with
+    /// a storm does not need this, because the schedule becomes fair when the storm ends.
     pub fn requires_fair_schedule(mut self) -> Story {
         self.has_stalls = false;
         self.keeps_fair_schedule()
     }
 
-    /// Keeps to the fair schedules in campaigns. Preempted threads still stall: who builds with points asks for that.
+    /// Restricts the story to fair schedules, but still lets preempted threads stall, since that is the purpose of a
+    /// build with preemption points.
     pub(crate) fn keeps_fair_schedule(mut self) -> Story {
         self.requires_fair_schedule = true;
         self

@@ -94,7 +94,8 @@ impl ProcessLog {
         self.change(|process| process.current_start(record.at).children.push(record));
     }
 
-    /// Sets what returns the last error of the running process, which identifies a stall.
+    /// Sets the callback that reads the running process's last error. If the process gets stuck, that error becomes
+    /// part of the failure's signature.
     pub fn read_last_error_with(&self, read: impl Fn() -> Option<String> + 'static) {
         self.stage.context.evidence.read_last_error_with(self.index, Box::new(read));
     }

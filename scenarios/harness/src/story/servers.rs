@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use stormglass_sim::{NodeId, World};
 
-/// The servers of one cluster, by their index. Clones are the same servers.
+/// A handle to the servers of one cluster, by their index. Clones share their state.
 #[derive(Clone)]
 pub struct Servers {
     world: World,
@@ -15,7 +15,7 @@ pub struct Servers {
 }
 
 impl Servers {
-    /// Creates it from nodes that run already.
+    /// Creates a handle to nodes that are already running.
     pub fn new(world: World, nodes: Vec<NodeId>) -> Servers {
         Servers { world, connected: Rc::new(RefCell::new(vec![true; nodes.len()])), nodes: nodes.into() }
     }

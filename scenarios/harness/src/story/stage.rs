@@ -80,8 +80,8 @@ impl Stage {
     }
 
     /// Draws one of `values` for this run, such as a snapshot threshold or the number of servers. Consecutive seeds
-    /// take turns with the values. A failure shows its value, and `shrink` moves it towards the first value.
-    /// A further call with this name returns the same.
+    /// cycle through the values. A failure's report shows the value, and `shrink` prefers values earlier in the list.
+    /// Another call with the same name returns the same value.
     ///
     /// `let size = stage.setting("size", [3, 5]);`
     pub fn setting<T: Debug, const N: usize>(&self, name: &str, values: [T; N]) -> T {
@@ -97,7 +97,8 @@ impl Stage {
 
     /// Checks an invariant after every step of every task. Its first violation ends the run.
     ///
-    /// `check` cannot wait. A node may hold a lock between its steps, so use `try_lock`, and skip the check if that fails.
+    /// `check` cannot wait. A node may hold a lock between its steps, so use `try_lock`, and skip the check if that
+    /// fails.
     #[track_caller]
     pub fn watch(&self, check: impl Fn() -> Result<(), Violation> + 'static) {
         self.world.watch("story", self.context.evidence.recorded(check));

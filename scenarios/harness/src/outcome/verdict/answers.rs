@@ -22,6 +22,7 @@ pub struct AnswerSummary {
 }
 
 impl AnswerSummary {
+    /// Returns the most basic evidence that the answers lack. Their phases matter only if `has_faults` is set.
     pub(super) fn gap(self, activity: &Activity, has_faults: bool) -> Option<MissingEvidence> {
         let early = activity.operations(Phase::Before).ok + activity.operations(Phase::Storm).ok;
         Some(match self {

@@ -3,12 +3,12 @@
 /// The crates whose functions only pass a call on.
 const PASSING: [&str; 7] = ["std", "core", "alloc", "stormglass_sim", "libc", "rustix", "nix"];
 
-/// Returns the innermost function of a backtrace that is the program's own or of one of its libraries, and its line if known.
+/// Returns the innermost Rust function of a backtrace outside of the `PASSING` crates, with its location if known.
 pub(crate) fn caller(backtrace: &str) -> Option<String> {
     let mut lines = backtrace.lines().map(str::trim);
     let function = lines.find_map(|line| {
         let (number, function) = line.split_once(": ")?;
-        // Functions of C have no path.
+        // Skip C functions, whose names have no `::`.
         let (owner, _) = function.trim_start_matches(['<', '&']).split_once("::")?;
         (number.parse::<u32>().is_ok() && !PASSING.contains(&owner) && !owner.contains(' '))
             .then_some(function)

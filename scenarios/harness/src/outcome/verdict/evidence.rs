@@ -15,7 +15,6 @@ use crate::outcome::{ActionCounts, ErrorCounts, Operations, QuotedError, Tested}
 pub(crate) struct Evidence {
     pub(crate) processes: Vec<Process>,
     pub(crate) rust: RustStory,
-    /// What sanitizers have reported.
     pub(crate) sanitizers: super::SanitizerReports,
     /// The virtual time at the end of the run.
     pub(crate) ended_at: Duration,
@@ -34,9 +33,9 @@ pub(crate) struct Evidence {
     pub(crate) operations: BTreeMap<String, bool>,
     /// The errors of the operations and actions.
     pub(crate) errors: ErrorCounts,
-    /// What the system has last answered to a request that no longer works.
+    /// The error that the system returned for a request that no longer works after the faults.
     pub(crate) outage_error: Option<String>,
-    /// The programs that have run. Only final checks see them.
+    /// The programs that have run. The list is empty until the run is over.
     pub(crate) executed: Vec<stormglass_sim::process::Usage>,
     /// The longest time for which a thread was stalled, if the front end measures it.
     pub(crate) longest_stall: Duration,

@@ -48,7 +48,7 @@ pub(super) fn is_failure(process: &Process, start: &Execution, end: &ProcessEnd)
         _ if end.is_supervised => {
             (is_crash || end.is_programming_error) && start.prior_fault != Some(PriorFault::DiskError)
         }
-        // Other codes are those of panics.
+        // A node may exit with 1 when it is removed from its cluster. Any other error status suggests a panic.
         _ if process.subject == ProcessKind::Node && start.prior_fault == Some(PriorFault::Removal) => {
             end.exit != Exit::Code(1) || end.is_programming_error
         }
@@ -117,7 +117,7 @@ fn children(process: &Process) -> impl Iterator<Item = &ChildRecord> {
     })
 }
 
-/// Returns a failure for each process that has crashed below a node's program, such as a supervisor.
+/// Returns a failure for each crashed descendant of a node's program, such as a worker under a supervisor.
 pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Failure> {
     children(process).filter_map(|record| {
         let signal = unexplained_crash(process, record)?;
@@ -128,7 +128,7 @@ pub(super) fn crashes_of_children(process: &Process) -> impl Iterator<Item = Fai
             span(record.at)
         );
         let violation = Violation::new("claim", format!("no process of {} crashes", process.role), witness);
-        // The name of an interpreter ends in its version.
+        // Strip the version from a name such as `python3.12`, so that the signature does not depend on it.
         let role = format!(
             "{}/{}",
             process.identity_role,

@@ -4,7 +4,6 @@ use stormglass_sim::{Finding, FindingKind};
 
 use crate::outcome::{Failure, Verdict, Violation};
 
-/// Converts a finding of the world.
 pub(crate) fn failure_of(finding: &Finding) -> Failure {
     let (verdict, oracle, claim) = match finding.kind {
         FindingKind::Panic => (Verdict::Safety, "panic", None),

@@ -60,7 +60,6 @@ pub(crate) struct Conclusion {
     pub(crate) tested: Tested,
 }
 
-/// Returns the verdict on a run.
 pub(crate) fn conclude(record: RunRecord) -> Conclusion {
     let RunRecord { extent, evidence, activity, mut failures, rules, inconclusive } = record;
     let mut tested = Tested::of(&activity);

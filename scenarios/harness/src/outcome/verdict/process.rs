@@ -180,7 +180,7 @@ impl Process {
         Process { identity_role: role.into(), ..self }
     }
 
-    /// Sets whether it may never start, as that of a spare.
+    /// Sets whether the run can pass although the process never starts, as with a spare server.
     pub fn optional(self, is_optional: bool) -> Process {
         Process { is_optional, ..self }
     }
@@ -209,7 +209,8 @@ impl Process {
     /// Returns the error with which the process last ended by itself.
     pub(crate) fn last_exit_message(&self) -> Option<String> {
         let origin = &self.starts.iter().rev().find_map(Execution::own_end)?.symptoms.origin;
-        // The ids of stalls have no room for two messages, so they keep the one that users have listed.
+        // The id of a stall includes only one message. Prefer the superseded one, so that the ids in users' files of
+        // known failures stay valid.
         origin.superseded.as_deref().unwrap_or(origin).message.clone()
     }
 

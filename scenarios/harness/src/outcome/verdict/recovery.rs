@@ -113,6 +113,7 @@ fn unsettled_start(process: &Process) -> Option<&Execution> {
     process.starts[index + 1..].iter().all(|later| later.lasted < needed).then_some(start)
 }
 
+/// Returns how long a restarted process must run to count as recovered: well beyond the uptime at which it failed.
 fn stable_uptime(failed: &Execution) -> Duration {
     (2 * failed.lasted + MIN_STABLE_UPTIME).min(MAX_STABLE_UPTIME)
 }
@@ -121,7 +122,7 @@ fn problem(evidence: &Evidence, process: &Process) -> Option<ProcessProblem> {
     match process.expectation {
         Expectation::Workload => None,
         _ if process.is_unused() => None,
-        // The exit itself is reported.
+        // An exit that fails the run has already been reported, so do not add a second failure.
         _ if unsettled_start(process).is_some_and(|start| exits::has_failed(process, start)) => None,
         _ if process.subject != ProcessKind::Client && is_down_by_damage(evidence, process) => None,
         Expectation::Job | Expectation::Prerequisite => unfinished_job(evidence, process),
@@ -213,8 +214,8 @@ fn crash_loop(process: &Process) -> Option<ProcessProblem> {
     Some(stalled(process, format!("the node {} recovers", process.role), witness))
 }
 
-/// Returns whether the story's commands may have removed a server that has quit. Some of its peers must remain, and only
-/// as many commands can have removed most of them.
+/// Returns whether a server may have quit because one of the story's commands removed it from the cluster. At least one
+/// peer must remain. If more than half are gone, at least one command must have run for each of them.
 fn may_be_removed(evidence: &Evidence, process: &Process) -> bool {
     let mut peers: Vec<_> = replicas(evidence, process).collect();
     if peers.len() == 1 {

@@ -68,11 +68,13 @@ pub(crate) struct NodeRecord {
     pub(crate) is_native: bool,
     /// Whether a storm lists this node among its servers or clients.
     pub(crate) is_in_storm: bool,
+    /// Whether a fault has destroyed data that the node had synced.
     pub(crate) is_damaged: bool,
     pub(crate) has_listened: bool,
     pub(crate) has_listened_since_start: bool,
     pub(crate) is_listening: bool,
     pub(crate) traffic: Traffic,
+    /// An unsuccessful attempt of this node to reach a server.
     pub(crate) failed_attempt: Option<FailedAttempt>,
 }
 
@@ -157,7 +159,7 @@ impl RustStory {
         let mut warnings = Vec::new();
         if self.is_strict {
             if self.is_down() {
-                // The others wait in vain for that program.
+                // Drop the liveness violations, because the other nodes were waiting for the program that is down.
                 failures.retain(|failure| failure.verdict != Verdict::Liveness);
             }
             // List a failed exit first: the run continued after the exit, so the exit may have

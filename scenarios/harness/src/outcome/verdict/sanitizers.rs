@@ -10,7 +10,7 @@ use crate::support::span;
 pub struct SanitizerReport {
     /// The name of the node or client.
     pub name: String,
-    /// The name that it shares with its replicas.
+    /// The name that the node shares with its replicas: `db` for `db2`.
     pub role: String,
     /// The virtual time of the first line.
     pub at: Duration,
@@ -18,7 +18,8 @@ pub struct SanitizerReport {
     pub detector: String,
     /// The kind of error, and its frames.
     pub origin: ErrorOrigin,
-    /// The origin that an exit or a failed test has if this report is its reason.
+    /// The message and stack of an exit or a failed test that this report causes. They identify such a failure, so that
+    /// the error is not reported twice.
     pub origin_of_exit: ErrorOrigin,
     /// The first lines, each preceded by a newline.
     pub output: String,

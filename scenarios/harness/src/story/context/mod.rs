@@ -56,7 +56,8 @@ impl RunContext {
         matches!(self.setup.pass, RunPass::Rehearsal { .. })
     }
 
-    /// Notes that the test knows how to rehearse, if this run is to.
+    /// Records that the test supports rehearsals, if this run is one. With `is_strict`, a safety violation in the
+    /// rehearsal keeps the campaign from passing.
     pub fn begin_rehearsal(&self, is_strict: bool) {
         if self.is_rehearsal() {
             self.evidence.begin_rehearsal(is_strict);

@@ -1,5 +1,5 @@
-//! Draws the settings of the system under test, for `Stage::setting` and story files. Consecutive seeds get the values
-//! in shuffled rounds, so that a short campaign tries each.
+//! Draws the settings of the system under test, for `Stage::setting` and story files. Consecutive seeds form *rounds*,
+//! each of which uses every value once in a shuffled order, so that even a short campaign tries all values.
 
 use std::cell::Ref;
 use std::collections::BTreeMap;
@@ -19,11 +19,11 @@ impl DrawnSetting {
     }
 }
 
-/// A place in the order in which values are assigned: a seed, or a boot snapshot.
+/// A seed's position in the sequence in which values are assigned. Seeds with the same boot snapshot share a position.
 #[derive(Clone, Copy)]
 struct SeedPosition {
     number: u64,
-    /// The number of turns through which consecutive seeds cycle.
+    /// The number of boot snapshots through which consecutive seeds cycle, or 1 without snapshots.
     cycle: u64,
 }
 
@@ -34,9 +34,9 @@ impl SeedPosition {
         Self { number: seed / starts.block() * cycle + seed % cycle, cycle }
     }
 
-    /// Returns the position of the value that this turn gets of a setting with `count` values.
+    /// Returns the index of the value that this position gets, for a setting with `count` values.
     fn assign(self, name: &str, count: usize) -> usize {
-        // Each cycle begins a new round if one fits into it.
+        // If a cycle is long enough for all values, start a new round with each cycle, so that it covers them all.
         let place =
             if count as u64 <= self.cycle { self.number % self.cycle } else { self.number } % count as u64;
         let key = name.bytes().fold(mix(self.number - place), |key, byte| mix(key ^ u64::from(byte)));
@@ -89,7 +89,7 @@ impl RunContext {
         let assigned = setup.options.switches().rotates_settings.then(|| turn.assign(name, values.len()));
         let [recalled, kept] = [&rules.recalled, &rules.kept].map(|all| {
             let value = all.get(name)?;
-            // A list may have a value several times.
+            // Try the assigned index first, because the list may contain the same value several times.
             let index = assigned.into_iter().chain(0..values.len()).find(|index| values[*index] == *value);
             if index.is_none() {
                 self.evidence
@@ -97,7 +97,7 @@ impl RunContext {
             }
             index
         });
-        // Each step to the next value is a decision that `shrink` can take back.
+        // Reach the index by one random decision per increment, so that `shrink` can lower it by undoing a decision.
         let stream = RandomStream::Setting(name).open(self.world);
         let preset = recalled.or(assigned);
         let moves_on = |index: &usize| {
@@ -113,7 +113,7 @@ impl RunContext {
 
     fn pinned_index(&self, name: &str, values: &[String]) -> Option<usize> {
         let wanted = self.setup.options.settings.pinned.get(name)?.clone();
-        // A Rust test shows a text in quotes.
+        // A Rust test formats its values with `Debug`, which puts strings in quotes.
         let index = [wanted.clone(), format!("{wanted:?}")]
             .iter()
             .find_map(|text| values.iter().position(|value| value == text));

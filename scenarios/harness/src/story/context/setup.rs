@@ -29,5 +29,6 @@ pub(crate) struct RunSetup {
     pub(crate) has_front_end: bool,
     pub(crate) pass: RunPass,
     pub(crate) role_counts: RoleCounts,
+    /// Whether `--history` asks for an export of the run's history.
     pub(crate) wants_history: bool,
 }

@@ -1,6 +1,6 @@
 //! Owns the clients of a run, and what the story expects of each node.
 //!
-//! `Stage` starts its clients here. `roles.rs` decides which other nodes count as clients, and `waiting.rs` waits for them.
+//! `Stage` starts its clients here. `roles.rs` decides which other nodes are clients, and `waiting.rs` waits for them.
 
 mod roles;
 mod waiting;
@@ -19,10 +19,10 @@ use stormglass_sim::{NodeId, World};
 use super::{RunEvidence, RunSetup};
 use crate::support::RandomStream;
 
-/// Describes what a client is waiting for, if it knows the client.
+/// A callback that gets a client's name and describes what it is waiting for, or returns `None` if it cannot tell.
 type DescribeWait = Box<dyn Fn(&str) -> Option<String>>;
 
-/// How long a run waits for a further step after `shrink` has removed all that were due.
+/// How long a run keeps waiting for an operation while all steps of its clients are ones that `shrink` has removed.
 const MAX_IDLE: Duration = Duration::from_secs(1);
 
 /// The owner of a run's clients, and of the story's waits.
@@ -41,9 +41,11 @@ struct TrackerState {
     describe_wait: Vec<DescribeWait>,
     servers: Vec<NodeId>,
     clients: Vec<NodeId>,
+    /// The nodes that are not meant to finish.
     indefinite: Vec<NodeId>,
+    /// The nodes that may exit without failing the run.
     supervised: Vec<NodeId>,
-    /// The clients that the story has started next to a cluster test.
+    /// The clients that the story itself has started, in addition to those of a cluster test.
     administrators: Vec<NodeId>,
     /// The nodes created by `Stage::client` whose client task has completed.
     finished: Vec<NodeId>,
@@ -51,7 +53,7 @@ struct TrackerState {
     answers_at_calm: Option<u64>,
     /// The time at which the latest storm ended. It is only recorded in edition 2.
     calm_since: Option<Duration>,
-    /// When the current sequence of steps that `shrink` has removed began.
+    /// The time since which every step has been skipped because `shrink` removed it. `None` if the latest step ran.
     steps_removed_since: Option<Duration>,
     /// When a schedule that was not fair was replaced by the default; zero if none was.
     fair_from: Duration,

@@ -30,6 +30,7 @@ impl ClientTracker {
         self.state.borrow().servers.contains(&node) || self.state.borrow().clients.contains(&node)
     }
 
+    /// Records the time and the number of answers at the end of the faults, so that later answers can be detected.
     pub(crate) fn mark_calm(&self) {
         if self.setup.story.edition.awaits_programs {
             let answers = self.answers();
@@ -42,7 +43,7 @@ impl ClientTracker {
         self.state.borrow().calm_since
     }
 
-    /// Notes that the clients so far accompany a cluster test.
+    /// Marks the clients started so far as the story's own, as opposed to those that a cluster test starts.
     pub(crate) fn mark_administrators(&self) {
         let nodes = self.world.all_nodes().filter(|node| self.has_client_task(*node)).collect();
         self.state.borrow_mut().administrators = nodes;

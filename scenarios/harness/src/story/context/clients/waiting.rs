@@ -15,8 +15,8 @@ use crate::support::span;
 /// Virtual time between two evaluations of a condition that a story waits for.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// The longest time for which a story relies on being woken by a client. The end of a client wakes only one task, and
-/// none is woken if the story declares that the client runs indefinitely.
+/// The longest sleep before a wait for clients checks them again. A wake-up can be missed: a finishing client wakes
+/// only one task, and declaring that a client runs indefinitely wakes none.
 const LONGEST_SLEEP: Duration = Duration::from_millis(500);
 
 /// The timeout, in virtual time, for clients to finish and for servers to recover after the story's
@@ -69,7 +69,7 @@ impl ClientTracker {
         stuck: &dyn Fn() -> Vec<String>,
     ) {
         let start = self.world.now();
-        // Another wait may have replaced the schedule that was not fair.
+        // The timeout restarts when the schedule becomes fair, which a concurrent wait may also cause.
         let waited = || self.world.now().saturating_sub(start.max(self.state.borrow().fair_from));
         while !self.has_reached(goal) {
             if waited() >= within && !self.use_fair_schedule() {
@@ -112,8 +112,8 @@ impl ClientTracker {
         sleep(POLL_INTERVAL * polls as u32 - slept).await;
     }
 
-    /// Returns whether polls that cannot end a wait are left out. Each is an event that a schedule may reorder, so plain
-    /// stories of edition 1, older findings and exhaustive searches keep them, and with them their runs.
+    /// Returns whether a wait may skip the polls that cannot end it. Each poll is an event that a schedule may reorder,
+    /// so skipping would change the runs of plain edition 1 stories, older findings and exhaustive searches.
     fn skips_polls(&self) -> bool {
         self.setup.story.covers_native_nodes()
             && self.setup.options.switches().skips_polls
@@ -140,7 +140,7 @@ impl ClientTracker {
         }
     }
 
-    /// Waits for the clients that accompany a cluster test. One that repeats its work indefinitely looks like one that is
+    /// Waits for the clients that the story has added to a cluster test. A client that loops indefinitely looks
     /// stuck, so the run is undecided unless the story says which is meant.
     async fn administrators_finish(&self, limit: Duration) {
         let administrators = self.state.borrow().administrators.clone();

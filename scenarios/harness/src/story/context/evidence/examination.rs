@@ -57,18 +57,18 @@ impl RunEvidence {
         self.examination().baseline.get_or_insert_default().extend(found);
     }
 
-    /// Adds the actions that can be repeated, and whether as much works after them as before.
+    /// Adds the repeatable actions to the baseline. `survives` says that the system works as well after them as before.
     pub(crate) fn add_actions_to_baseline(&self, found: &[Measurement], survives: bool) {
         self.examination().baseline.get_or_insert_default().survives_actions = survives;
         self.extend_baseline(found);
     }
 
-    /// Adds what does not work on all servers or clients after the storm.
+    /// Records the capabilities that some servers or clients lack after the storm.
     pub(crate) fn add_shortfalls(&self, found: impl IntoIterator<Item = Measurement>) {
         self.examination().shortfalls.extend(found);
     }
 
-    /// Adds how often the operations that now fail have succeeded, since they may have used something up.
+    /// Records how often each failing operation succeeded earlier, since those calls may have exhausted a resource.
     pub(crate) fn add_earlier_successes(&self, counts: BTreeMap<String, u64>) {
         self.examination().successes.extend(counts);
     }

@@ -53,7 +53,7 @@ impl RunEvidence {
         verdict::has_failed_node(&self.facts())
     }
 
-    /// Says whether a run without any fault has tested nothing.
+    /// Sets whether the story asks for faults. If it does, a run without any fault counts as having tested nothing.
     pub fn expect_faults(&self, expects_faults: bool) {
         self.facts().expects_faults = expects_faults;
     }
@@ -68,7 +68,7 @@ impl RunEvidence {
         self.facts().answers = answers;
     }
 
-    /// Corrects the number of acknowledged writes in that summary whose key was not read afterwards.
+    /// Corrects the number of acknowledged writes whose key was not read afterwards. Call it after `set_answers`.
     pub fn set_unread_writes(&self, count: u64) {
         if let Some(answers) = &mut self.facts().answers {
             answers.unread_writes = count;
@@ -143,7 +143,7 @@ impl RunEvidence {
         }
     }
 
-    /// Returns these programs. They are known only in final checks.
+    /// Returns the programs that have run. The list is empty until the run is over, so call this in a final check.
     pub fn executed(&self) -> Vec<Usage> {
         self.facts().executed.clone()
     }

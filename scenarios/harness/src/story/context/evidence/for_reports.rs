@@ -25,7 +25,7 @@ impl RunEvidence {
         self.state.borrow_mut().collected.weather.push(line);
     }
 
-    /// Adds a lie to the outcome of the run, which lists the first ones.
+    /// Counts a message that a Byzantine node has tampered with. The first `MAX_LISTED_LIES` are also described.
     pub(crate) fn add_lie(&self, lie: String) {
         let (listed, number) = &mut self.state.borrow_mut().collected.lies;
         *number += 1;
@@ -34,21 +34,21 @@ impl RunEvidence {
         }
     }
 
-    /// Shows that a server has answered the running client.
+    /// Records in the trace that a server has answered the running client.
     pub(crate) fn show_answer_of(&self, server: NodeId) {
         if trace::is_written() {
             trace::state(ANSWERED_BY, self.world.name(server));
         }
     }
 
-    /// Keeps the file for `--history`, if that is wanted.
+    /// Stores the text that `--history` exports. Calls `file` only if the export was requested.
     pub fn keep_history(&self, file: impl FnOnce() -> String) {
         let history = self.setup.wants_history.then(file);
         self.state.borrow_mut().collected.history = history;
         self.state.borrow_mut().collected.prefers_violated_history = false;
     }
 
-    /// Lets a violated history of the story replace the file that was just kept.
+    /// Makes `--history` export a violated history of the story, if there is one, instead of the stored text.
     pub(crate) fn prefer_violated_history(&self) {
         self.state.borrow_mut().collected.prefers_violated_history = true;
     }
@@ -65,7 +65,7 @@ impl RunEvidence {
         }
     }
 
-    /// Shows a server as the leader, until it stops or another one is shown.
+    /// Marks a server as the leader in the trace, until it stops or another server is marked.
     pub fn show_leader(&self, node: NodeId) {
         if !trace::is_written() {
             return;
@@ -78,7 +78,7 @@ impl RunEvidence {
     }
 }
 
-/// Shows the stack of a thread of the running node, the innermost frame first.
+/// Records in the trace the stack of a thread of the running node, the innermost frame first.
 pub fn show_stack(thread: i32, frames: &[String]) {
     trace::state(FAILING_STACK, format!("{thread}\n{}", frames.join("\n")));
 }

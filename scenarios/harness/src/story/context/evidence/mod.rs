@@ -20,7 +20,7 @@ use crate::history::dispute::Dispute;
 use crate::outcome::verdict::Evidence;
 use crate::outcome::{Clue, EventCounts, Examination, Failure, Verdict, Violation};
 
-/// The number of failures beyond which the last step of a run adds no further ones.
+/// The step that ends a run may report further violations. They are dropped once the run has this number of failures.
 const MAX_FAILURES: usize = 20;
 
 type Diagnose = Box<dyn FnOnce(&Failure) -> Vec<Clue>>;
@@ -62,15 +62,19 @@ pub(crate) struct CollectedEvidence {
     pub(crate) clues: Vec<Clue>,
     /// Why the run is inconclusive, if it is.
     pub(crate) inconclusive: Option<String>,
+    /// How often each event that a campaign must reach has occurred.
     pub(crate) seen: EventCounts,
+    /// The lines that describe the run's random faults in reports.
     pub(crate) weather: Vec<String>,
-    /// The first lies, and the number of all.
+    /// Descriptions of the first few messages that Byzantine nodes tampered with, and the total number of such
+    /// messages.
     pub(crate) lies: (Vec<String>, usize),
     pub(crate) examination: Examination,
+    /// The operations that contradict each other, if a history is violated.
     pub(crate) dispute: Option<Dispute>,
-    /// The file for `--history`.
+    /// The text that `--history` exports.
     pub(crate) history: Option<String>,
-    /// Whether another history of the story replaces that file if it is violated.
+    /// Whether a violated history of the story, if there is one, is exported instead of `history`.
     pub(crate) prefers_violated_history: bool,
 }
 
@@ -149,14 +153,13 @@ impl RunEvidence {
         self.state.borrow_mut().final_checks.push(Box::new(check));
     }
 
-    /// Checks an invariant of what probes have observed, after every step in which one observed something. Its first
-    /// violation ends the run.
+    /// Checks an invariant after every step that calls `notify_watchers`. Its first violation ends the run.
     #[track_caller]
     pub fn watch_probes(self: &Rc<Self>, check: impl Fn() -> Result<(), Violation> + 'static) {
         self.world.watch_notified("story", self.recorded(check));
     }
 
-    /// Returns a check that records the violation for the outcome.
+    /// Wraps an invariant for the simulator, which takes only a message, so that the full violation is recorded too.
     pub(crate) fn recorded(
         self: &Rc<Self>,
         check: impl Fn() -> Result<(), Violation> + 'static,

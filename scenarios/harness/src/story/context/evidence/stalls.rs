@@ -74,7 +74,7 @@ struct StuckProcess {
     last_line: Option<String>,
 }
 
-/// Returns a failure for each suspect. One that printed no error is left out if another of its role did.
+/// Returns a failure for each stuck process. A process without an error message is left out if a replica has one.
 fn failures(claim: &str, witness: String, suspects: Vec<StuckProcess>) -> Vec<Failure> {
     let failure = Failure::new(Verdict::Liveness, Violation::new("converges", claim, witness));
     if suspects.is_empty() {

@@ -24,7 +24,7 @@ use crate::weather::Kind;
 
 /// The owner of a run's faults. It shares their state only with the injectors and administrators that it creates.
 ///
-/// Storms end in order, and a final restart follows the storm that has planned it.
+/// A storm may also plan a *final restart* of the servers, which takes place after the final reads.
 pub struct FaultControl {
     world: World,
     setup: Rc<RunSetup>,
@@ -64,7 +64,8 @@ impl FaultControl {
         self.with(|storm| storm.hooks.on_wipe = Some(prepare));
     }
 
-    /// Declares a cluster test's groups of replicas. `has_workload` says that its clients perform generated operations.
+    /// Declares a cluster test's groups of replicas, whether its clients perform generated operations, and whether it
+    /// checks that a connected majority makes progress during the storm.
     pub(crate) fn set_cluster(&self, groups: Vec<Vec<NodeId>>, has_workload: bool, checks_progress: bool) {
         let mut storm = self.storm.borrow_mut();
         storm.topology.groups = groups;
@@ -114,7 +115,7 @@ impl FaultControl {
         self.storm.borrow().active.has_wrong_clock()
     }
 
-    /// Returns, once, whether a server was killed because it outlasted a stop signal.
+    /// Returns whether a server was killed because it did not exit in time after a stop signal, and clears that flag.
     pub(crate) fn take_ignored_stop(&self, server: NodeId) -> bool {
         self.with(|storm| storm.overdue.remove(&server))
     }
@@ -130,12 +131,12 @@ impl FaultControl {
         self.with(|storm| storm.topology.exempt = peers);
     }
 
-    /// Sets what a failover does to its target. The function returns `None` if no name can move now.
+    /// Sets the callback that performs a failover of its target. It returns `None` if no failover is possible now.
     pub fn on_failover(&self, move_name: impl Fn(NodeId) -> Option<Failover> + 'static) {
         self.with(|storm| storm.hooks.on_failover = Some(Rc::new(move_name)));
     }
 
-    /// Returns the strike that keeps a server from working normally now.
+    /// Returns the kind of the active fault that keeps a server from working normally, if there is one.
     pub fn fault_of(&self, server: NodeId) -> Option<Kind> {
         self.with(|storm| storm.active.fault_of(server))
     }

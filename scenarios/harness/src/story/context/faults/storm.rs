@@ -1,5 +1,5 @@
-//! Runs one storm: chooses its plan from the seed or from a finding, hands that to the injector, and begins the calm.
-//! `Stage::storm`, `Stage::inject` and the phases of a cluster test call it.
+//! Runs one storm: chooses its plan from the seed or from a finding, hands the plan to the injector, and then begins
+//! the recovery phase.
 
 use std::time::Duration;
 
@@ -24,8 +24,8 @@ use crate::weather::{Kind, Strike, Target, Weather};
 const FINAL_DOWNTIME: Duration = Duration::from_millis(10);
 
 impl FaultControl {
-    /// Runs a storm in which most seeds strike only the `dependencies`, if there are any. It is boxed, so that it is
-    /// compiled here and not in each crate of stories.
+    /// Runs a storm. If there are `dependencies` (servers that the tested application relies on), most seeds inject
+    /// faults only into those. The future is boxed, so that it is compiled here and not in each crate of stories.
     pub fn storm_of_application<'a>(
         &'a self,
         weather: Weather,
@@ -68,7 +68,8 @@ impl FaultControl {
             plan.script.final_restart = final_restart;
             return plan;
         }
-        // A replay makes these draws too, because the runs that verify a fix may copy them.
+        // Draw a plan even if a recorded script replaces it below, because the runs that verify a fix may copy these
+        // random decisions.
         let mut plan = StormPlan::for_dependencies(context, rules.strategy, dependencies)
             .unwrap_or_else(|| StormPlan::with_strategy(context, rules.strategy));
         plan.script.final_restart = if plan.script.has_own_length { None } else { final_restart };
