@@ -1,5 +1,4 @@
-//! The administrative actions of a test, such as a compaction or a change of members, and their state. Used throughout
-//! the harness.
+//! The administrative actions of a test, such as a compaction or a change of members, and their state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -30,14 +29,14 @@ const FIRST_TIMEOUT: Duration = Duration::from_secs(3);
 /// Performs one attempt on a server, within a timeout.
 pub type PerformAction = Rc<dyn Fn(NodeId, Duration) -> LocalBoxFuture<'static, ActionEnd>>;
 
-/// How an attempt has ended. Each text is the predicate of a sentence about the server.
+/// How one attempt at an action has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ActionEnd {
     /// It has succeeded.
     Done,
     /// It has had no effect, and another server may accept it.
     Refused,
-    /// It has reported an error.
+    /// It has reported an error. The text continues a sentence that begins with the server's name.
     Failed(String),
     /// It has reported that it may still take effect.
     Uncertain,
@@ -73,7 +72,7 @@ pub struct Action {
     pub moves_on: bool,
     /// Whether it runs to its end, whatever its timeout.
     pub ignores_timeout: bool,
-    /// Performs it.
+    /// The function that makes one attempt.
     pub perform: PerformAction,
 }
 
@@ -100,7 +99,7 @@ impl Action {
 pub enum MemberChange {
     /// The cluster removes a member.
     Leave,
-    /// It adds one.
+    /// The cluster adds a member.
     Join,
 }
 
@@ -154,17 +153,17 @@ pub(crate) struct Actions {
     /// The number of actions that have begun, which is also the key of the latest.
     pub(super) begun: u64,
     pub(crate) running: BTreeMap<u64, RunningAction>,
-    /// How long each took when it last ended.
+    /// The latest duration of each action, by name.
     pub(crate) durations: BTreeMap<String, Duration>,
-    /// The server on which each has last timed out.
+    /// The server on which each action has last timed out.
     pub(crate) timed_out: BTreeMap<String, NodeId>,
     pub(crate) counts: BTreeMap<String, ActionCounts>,
     pub(crate) errors: ErrorCounts,
-    /// What the latest attempt has printed last.
+    /// The end of the latest attempt's output.
     pub(crate) output: String,
     /// The actions that have succeeded since the latest fault began.
     confirmed: BTreeSet<String>,
-    /// The latest attempt of each on each server, if it has not succeeded.
+    /// The pairs of action and server whose latest attempt has not succeeded.
     failures: Vec<ActionFailure>,
     /// For each server, the latest of its starts after which it was seen to be ready.
     pub(super) ready_starts: BTreeMap<NodeId, u64>,
@@ -236,7 +235,8 @@ impl Actions {
         }
     }
 
-    /// Returns whether an action could hang in a correct system: it may be endless, or a fault may have removed its peer.
+    /// Returns whether an action could hang in a correct system: it may be endless, or a fault may have removed its
+    /// peer.
     pub(crate) fn may_hang(&self, name: &str) -> bool {
         self.all.get(name).is_some_and(|action| action.ignores_timeout)
             && (self.has_had_fault || !self.durations.contains_key(name))
@@ -252,7 +252,7 @@ impl Actions {
     /// If a fault may have broken an action of this run, returns the servers on which it has last failed.
     pub(crate) fn in_doubt(&self, name: &str) -> Option<Vec<NodeId>> {
         let failing = Vec::from_iter(self.failures.iter().filter(|it| it.name == name).map(|it| it.server));
-        // One that takes no time has not asked the system, and may have changed the simulation instead.
+        // An action that takes no time has not contacted the system, and may have changed the simulation instead.
         let works = self.confirmed.contains(name) || self.durations.get(name)?.is_zero();
         (!works || !failing.is_empty()).then_some(failing)
     }

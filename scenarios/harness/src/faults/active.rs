@@ -20,11 +20,11 @@ use crate::weather::{FaultRates, Kind, NetworkCut, Setting, disk_fault};
 /// A lasting effect of a fault. A link leads from the first node to the second.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Effect {
-    /// The node counts towards `max_down`.
+    /// The node counts towards `max_down`, the limit on the servers that are unavailable at once.
     Outage(NodeId, Kind),
-    /// The node still counts, because it is not ready after its restart.
+    /// The node has restarted, but counts towards `max_down` until it is ready.
     Unready(NodeId),
-    /// The node is not restarted. Each kind of fault stops it in its own way.
+    /// The node stays down, and restarts when this effect ends. The fault must stop the node itself.
     Down(NodeId),
     Paused(NodeId),
     /// One of its threads is suspended.
@@ -35,8 +35,9 @@ pub(super) enum Effect {
     /// The disk has room for these bytes.
     Full(NodeId, u64),
     SlowDisk(NodeId, Duration),
-    /// The link is not healed. The partition cuts it together with its other links.
+    /// The link stays cut, and heals when this effect ends. `ActiveEffects::cut` makes the cut itself.
     Cut([NodeId; 2]),
+    /// The link holds its messages back until this effect ends.
     Held([NodeId; 2]),
     SlowLink([NodeId; 2], Duration),
     Lossy([NodeId; 2], Setting),
@@ -61,7 +62,7 @@ impl Effect {
         }
     }
 
-    /// Returns its rank among competing effects. Of those with the highest, the latest applies.
+    /// Returns the priority among effects on the same setting. The strongest applies, and on a tie the latest.
     fn strength(self) -> Duration {
         match self {
             Effect::SlowDisk(_, time) | Effect::SlowLink(_, time) | Effect::Stalled(_, time) => time,
@@ -257,7 +258,7 @@ pub(super) fn begin_rates(world: World, topology: &Topology, rates: &FaultRates)
     }
 }
 
-/// Ends the rates of a storm, and whatever its story has left. How long it takes to recover depends on the protocol alone.
+/// Ends all faults, including those that the story has injected itself, so that recovery depends on the protocol alone.
 pub(super) fn end_all(world: World, topology: &Topology, active: &ActiveEffects) {
     world.clear_crash_points();
     world.heal();

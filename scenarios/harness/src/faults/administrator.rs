@@ -36,19 +36,20 @@ pub(crate) struct Administrator {
 struct StartedAction {
     key: u64,
     target: NodeId,
-    /// Its index in the record of the storm.
+    /// The index of the action's entry in the fault log.
     entry: Option<usize>,
 }
 
 impl Administrator {
-    /// Takes charge of the members of one group, and stops its spares.
+    /// Begins to track the members of one group, and stops the spare servers, which are not members yet.
     pub(crate) fn manage(&self, rules: Membership, servers: &[NodeId], changes: MembershipHooks) {
         self.shared.borrow_mut().topology.member_list = Rc::new(MemberList::new(rules, servers));
         self.actions().changes = Some(changes);
         self.member_list().all(MemberStatus::Spare).into_iter().for_each(|spare| self.stop(spare));
     }
 
-    /// Starts an action. If its target refuses, the other servers are asked.
+    /// Starts an action. If its target refuses, the other servers are asked. With `awaits_ready`, a restarted target
+    /// first gets time to become ready. The outcome is appended to the fault log at the index `entry`.
     pub(super) fn act(&self, name: &str, target: NodeId, awaits_ready: bool, entry: Option<usize>) {
         let (this, job) = (self.clone(), self.begin(name, target, entry));
         let action = self.actions().all[name].clone();
@@ -93,7 +94,7 @@ impl Administrator {
         self.world.is_up(server)
     }
 
-    /// Starts an action that has timed out again, with more time at each attempt.
+    /// Retries an action that has timed out, and doubles the timeout after each attempt.
     pub(crate) fn repeat(&self, name: &str, target: NodeId) {
         let (this, job) = (self.clone(), self.begin(name, target, None));
         let action = self.actions().all[name].clone();
@@ -145,8 +146,8 @@ impl Administrator {
     /// Repeats a change until it succeeds, so that its outcome is known in the end.
     async fn request(&self, job: StartedAction, direction: MemberChange) {
         let (perform, member_list) = ((self.changes().request)(direction, job.target), self.member_list());
-        // The leader alone may accept the change. That may be the member that leaves, or the one that joins if an earlier
-        // attempt has taken effect.
+        // The leader alone may accept the change. That may be the member that leaves, or the one that joins if an
+        // earlier attempt has taken effect.
         let servers = || {
             let may_have_joined = direction == MemberChange::Join && member_list.is_doubtful(job.target);
             let mut servers = self.reachable(

@@ -26,8 +26,9 @@ pub(crate) struct FaultLog {
     pub(crate) scripts: Vec<Script>,
     pub(crate) entries: Vec<LoggedFault>,
     pub(crate) missed: Vec<SkipReason>,
-    /// The kinds that the story has asked for, and the kind of each fault that was injected.
+    /// The kinds of faults that the story has asked for.
     pub(crate) enabled: Vec<Kind>,
+    /// The kind of each fault that was injected.
     pub(crate) struck: Vec<Kind>,
 }
 
@@ -46,7 +47,7 @@ pub(crate) struct LoggedFault {
     pub(super) during: Range<Duration>,
     pub(super) is_active: bool,
     pub(super) text: String,
-    /// Its nodes, or each of its cuts.
+    /// The fault as entries of a fixed sequence. A partition has one entry for each of its cuts.
     pub(crate) parts: Vec<InjectedFault>,
     /// Its circumstances, if a strategy or a crash point has caused it.
     pub(crate) applied: Option<AppliedFault>,
@@ -71,8 +72,9 @@ pub struct AppliedFault {
     #[serde(rename = "end_ns", with = "nanos")]
     pub(crate) end: Duration,
     pub(crate) targets: Vec<usize>,
+    /// All servers, in the order from which the targets and the sides of a partition were chosen.
     pub(super) ranking: Vec<usize>,
-    /// The leader at that time, which gives the other indices their roles.
+    /// The leader at that time. A run that repeats the fault maps this index to its own leader.
     pub(super) leader: Option<usize>,
     /// Whether the story reported the leader. If not, it is the server that sent clearly the most data.
     pub(super) is_leader_named: bool,
@@ -88,6 +90,7 @@ pub struct AppliedFault {
     pub(crate) is_at_crash_point: bool,
 }
 
+/// A completed wait, recorded so that another run can repeat it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct FinishedWait {
     /// The position that the storm had to reach first.
@@ -127,7 +130,7 @@ pub struct InjectedFault {
     pub(crate) lasts_ns: u64,
     #[serde(flatten)]
     pub(crate) struck: FaultScope,
-    /// The source of its details, if they matter.
+    /// The random number that decides details such as the flipped bit, in hexadecimal, if the kind has any.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) variant: Option<String>,
 }
@@ -151,7 +154,7 @@ pub(crate) struct FaultScope {
 }
 
 impl FaultLog {
-    /// Corrects the faults that have outlasted their plan when the run ends.
+    /// Ends the faults that are still active when the run ends, at `now` or at their planned end, whichever is later.
     pub(crate) fn close(&mut self, now: Duration) {
         for fault in self.entries.iter_mut().filter(|fault| fault.is_active) {
             fault.end_at(now.max(fault.during.end));

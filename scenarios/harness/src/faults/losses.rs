@@ -13,7 +13,7 @@ pub(crate) struct DataLosses(Vec<DataLoss>);
 struct DataLoss {
     server: NodeId,
     kind: Kind,
-    /// The time in which it explains a failure of the server.
+    /// The period in which the server may fail because of this loss.
     during: Range<Duration>,
 }
 
@@ -38,8 +38,8 @@ impl DataLosses {
         self.0.iter().any(|loss| loss.server == server && loss.during.contains(&time))
     }
 
-    /// Notes that a server has been ready during this time. If it was wiped before, it has nothing left to refuse.
-    /// Other damage may be noticed at any later read.
+    /// Notes that a server has been ready during this time. It has then recovered from any earlier wipe, so the losses
+    /// up to that wipe explain no later failure. Damage after the wipe still does, since any read may discover it.
     pub(crate) fn note_ready(&mut self, server: NodeId, during: Range<Duration>) {
         let own = self.0.iter_mut().rev().filter(|it| it.server == server && it.during.start <= during.start);
         for loss in own.skip_while(|loss| loss.kind != Kind::Wipes) {

@@ -51,7 +51,7 @@ pub(crate) enum MemberStatus {
 struct MemberState {
     status: MemberStatus,
     was_spare: bool,
-    /// Whether an attempt to change it may still take effect, and would undo the opposite change.
+    /// Whether an old request to add or remove the server may still take effect, and so undo a later change.
     is_doubtful: bool,
     /// The times in which it was leaving.
     leaves: Vec<Range<Duration>>,

@@ -66,7 +66,7 @@ async fn overlap(world: World, kinds: [Kind; 2], second_node: usize, second_end:
     let strike = |kind, at: usize, from: u32, to: u32| {
         Strike::new(kind, from * length, (to - from) * length, [Target::Node(nodes[at])])
     };
-    // The last one keeps the storm going, whose end would repair everything.
+    // The last fault only prolongs the storm, because the end of a storm would repair everything.
     let strikes = vec![
         strike(kinds[0], 0, 1, 4),
         strike(kinds[1], second_node, 2, second_end),

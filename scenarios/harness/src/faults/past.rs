@@ -1,4 +1,6 @@
 //! Summarizes the earlier events of a storm, which decide whether a new event triggers a fault.
+//!
+//! The *shape* of an event is a hash that similar events share, such as log lines that differ only in numbers.
 
 use std::collections::BTreeMap;
 
@@ -56,6 +58,7 @@ impl PastEvents {
         self.counts.get(&event.shape).copied().unwrap_or_default()
     }
 
+    /// Decides whether this event triggers a fault. Events of a rare shape are more likely to.
     pub(super) fn chooses(&self, choice: &EventOdds, event: &Event, servers: &[NodeId]) -> bool {
         let is_of_source = match (choice.source, &event.action) {
             (EventSource::All, _)

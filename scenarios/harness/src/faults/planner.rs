@@ -11,9 +11,9 @@ use super::step::{FaultOrigin, PlanStep};
 use super::topology::Topology;
 use super::traffic::PeerTraffic;
 
-/// A source of steps. It must not change the world, or its steps alone would give another run.
+/// A source of steps. It must not change the world, because a replay takes the recorded steps without the planner.
 pub(crate) trait Planner {
-    /// Returns the next steps, once the injector has taken all earlier ones. `None` ends the track.
+    /// Returns the next steps, once the injector has taken all earlier ones, or `None` if the planner has finished.
     fn next(&mut self, view: &StormView<'_>) -> Option<Vec<PlanStep>>;
 
     /// Returns whether its faults are periodic.

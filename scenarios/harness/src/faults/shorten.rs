@@ -14,7 +14,7 @@ impl Script {
         self.shortened_from.map_or(self.lasts, |it| it.lasts)
     }
 
-    /// Ends the storm at this time, but never later than planned. Until then the run stays the same.
+    /// Ends the storm at this time, but never later than planned. The run does not change before that time.
     pub(crate) fn end_at(&mut self, time: Duration) {
         self.shortened_from.get_or_insert(StormLength { lasts: self.lasts, is_own: self.has_own_length });
         self.has_own_length = true;
@@ -28,7 +28,7 @@ impl Script {
         }
     }
 
-    /// Removes each rate that `keeps` rejects, and the periodic faults all together.
+    /// Calls `keeps` once for each fault rate and once for all periodic faults, and removes them if it returns false.
     pub(crate) fn retain_background(&mut self, mut keeps: impl FnMut() -> bool) {
         self.edit(|Script { rates, .. }| {
             rates.link.take_if(|_| !keeps());
@@ -61,13 +61,13 @@ pub(crate) struct MaxIntervals {
     pub(crate) before_first: Duration,
     pub(crate) between_faults: Duration,
     pub(crate) during_faults: Duration,
-    /// The factor by which the times during faults then grow. One long fault can do the work of several.
+    /// The factor that lengthens the intervals during faults after they are capped. One long fault can replace several.
     pub(crate) stretch: u32,
     /// What is added to the timeout of each wait for an event, which may come later in a changed run.
     pub(crate) extra_timeout: Duration,
 }
 
-/// Moves faults forward, in the same order. A wait for writes changes in proportion to its time.
+/// Moves faults to earlier times, in the same order. The number of writes in a wait scales with the wait's duration.
 pub(crate) fn close_gaps(faults: &mut [AppliedFault], gaps: MaxIntervals) {
     let times = BTreeSet::from_iter(faults.iter_mut().flat_map(AppliedFault::times_mut).map(|time| *time));
     let waits = Vec::from_iter(faults.iter().flat_map(|it| it.after.iter().chain(&it.until)));
@@ -132,8 +132,8 @@ pub(crate) fn bridge(faults: &mut [AppliedFault], gap: Duration) -> bool {
     has_grown
 }
 
-/// Makes faults depend less on luck: they come at fixed times, keep the roles of the first one, and disks begin to
-/// fail `margin` earlier than the other faults.
+/// Makes faults depend less on luck. They begin at fixed times instead of at events, only the first one looks up the
+/// leader, and all begin `margin` later except for disk faults, which thus get a head start.
 pub(crate) fn widen(faults: &mut [AppliedFault], margin: Duration) {
     for (index, fault) in faults.iter_mut().enumerate() {
         fault.after = None;

@@ -29,7 +29,7 @@ pub(crate) struct StormState {
     pub(crate) active: Rc<ActiveEffects>,
     pub(crate) record: FaultLog,
     pub(crate) losses: DataLosses,
-    /// The servers that were killed because they outlasted a stop signal, until that is recorded.
+    /// The servers that were killed because they did not stop in time after SIGTERM, until their exit is recorded.
     pub(crate) overdue: BTreeSet<NodeId>,
     /// The nodes of embedded libraries, which get as much time to close as executables.
     pub(crate) libraries: Vec<NodeId>,
@@ -37,7 +37,7 @@ pub(crate) struct StormState {
     /// Whether clients perform generated operations, and so report their `progress`.
     pub(crate) has_workload: bool,
     pub(crate) actions: Actions,
-    /// Keeps the servers down that are no members.
+    /// The effects that keep spare and removed servers down.
     pub(super) stopped: BTreeMap<NodeId, AppliedEffects>,
     /// Resolves when the story wants to end the storm early.
     pub(crate) early_end: Option<future::Shared<LocalBoxFuture<'static, ()>>>,
@@ -49,7 +49,7 @@ impl StormState {
     }
 }
 
-/// The parts of faults that only the story knows.
+/// The callbacks through which faults use what only the story knows.
 #[derive(Clone, Default)]
 pub(crate) struct FaultHooks {
     pub(crate) find_leader: Option<FindLeader>,
@@ -77,7 +77,7 @@ pub(crate) struct WorkloadProgress {
     pub(super) writes: u64,
     /// The latest time at which a write began that has been acknowledged.
     pub(crate) written_at: Cell<Duration>,
-    /// Is dropped at the next acknowledged write.
+    /// A sender that is dropped at the next acknowledged write, which wakes the injector.
     pub(super) next_write: Option<oneshot::Sender<()>>,
     /// The clients to notify when the next fault begins or ends.
     pub(crate) listeners: Vec<oneshot::Sender<()>>,
@@ -87,7 +87,8 @@ pub(crate) struct WorkloadProgress {
     pub(crate) wants_reads: bool,
     /// Whether the test has the check `progress`.
     pub(crate) is_checked: bool,
-    /// Whether that check waits for a connected majority that has stopped. The faults must then stay as they are.
+    /// Whether that check is waiting for a connected majority that has stopped serving. Meanwhile faults must not
+    /// change.
     pub(crate) is_stalled: bool,
     /// The total time of such waits in this storm.
     pub(crate) stalled_for: Duration,

@@ -1,5 +1,4 @@
-//! The steps that planners give to the injector. Findings store them, so their meaning must not change. Used throughout
-//! the harness.
+//! The steps that planners give to the injector. Findings store them, so their meaning must not change.
 
 use std::time::Duration;
 
@@ -15,13 +14,13 @@ use crate::weather::{FaultRates, Kind, PartitionShape, Setting};
 #[serde(default)]
 pub struct Script {
     pub(crate) strategies: Vec<String>,
-    /// The length, the rates and the periodic faults in words.
+    /// The lines that describe the storm's length, rates and periodic faults in reports.
     pub(crate) description: Vec<String>,
     #[serde(rename = "lasts_ns", with = "nanos")]
     pub(crate) lasts: Duration,
-    /// Whether it ends with its last fault, however long the story's storm is.
+    /// Whether a replay uses `lasts` as it is, instead of clamping it to the lengths that the story allows.
     pub(crate) has_own_length: bool,
-    /// Its length before `shrink` changed it. The verification of a fix needs that room for longer faults.
+    /// The length before `shrink` changed it. The verification of a fix restores it to have room for longer faults.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) shortened_from: Option<StormLength>,
     pub(super) rates: FaultRates,
@@ -31,7 +30,7 @@ pub struct Script {
     pub(crate) spared: Vec<String>,
     /// The index of the first server of the restart after the final reads, if there is one.
     pub(crate) final_restart: Option<usize>,
-    /// The steps of each planner. The injector follows all tracks at once.
+    /// One list of steps, or *track*, for each planner. The injector follows all tracks concurrently.
     pub(super) tracks: Vec<Vec<PlanStep>>,
 }
 
@@ -55,7 +54,7 @@ pub(crate) enum PlanStep {
     Sleep(#[serde(with = "nanos")] Duration),
     /// Asks the story which server leads.
     FindLeader,
-    /// Waits until another action may begin.
+    /// Waits until another administrative action may begin.
     AwaitTurn,
     Begin(Fault),
     /// Ends the faults of this track that have this label.
@@ -78,7 +77,7 @@ pub(crate) struct Wait {
     pub(super) timeout: Duration,
 }
 
-/// What recognises an event.
+/// A pattern for the event that ends a wait.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum EventPattern {
@@ -86,19 +85,20 @@ pub(super) enum EventPattern {
     Text(String),
     /// A log line that differs from this one only in numbers and dates.
     Line(String),
-    /// An event with this `Event::shape`.
+    /// An event with this *shape*: the hash `Event::shape`, which similar events share.
     Like(#[serde(with = "bits")] u64),
-    /// The same, as the released JSON of a result's `steps` has it.
+    /// Matches the same events as `Like`, but is stored as a plain number, as the released format of results requires.
     Shape(u64),
     /// The beginning of any sync.
     Sync,
-    /// A message to another server. One client is asked for a request, so that it comes soon.
+    /// A message to another server. One client is told to send a request, so that such a message comes soon.
     Send,
-    /// A random event. The script gets the shape of the one that was chosen.
+    /// A randomly chosen event. The script records it as `Like`, with the shape of the chosen event.
     Any(EventOdds),
 }
 
-/// The odds of a random event. Only the first event of each shape can be chosen, so frequent ones hide no others.
+/// The probabilities with which a wait chooses an event. It considers only each node's first event of each shape, so
+/// that frequent events do not crowd out rare ones.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct EventOdds {
     pub(super) source: EventSource,
@@ -135,7 +135,7 @@ pub(crate) struct Fault {
     /// If it is set, the fault lasts until [`PlanStep::End`] or the end of its track, and `lasts` is an estimate.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) label: Option<usize>,
-    /// The source of its details, such as the bit that flips.
+    /// The random number that decides the fault's details, such as the bit that flips.
     #[serde(with = "bits")]
     pub(super) random: u64,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -176,10 +176,10 @@ pub(super) struct FaultTargets {
     /// The other end of the links; if it is empty, all other servers.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) others: Vec<NodeSelector>,
-    /// The servers that get the first ranks; if it is empty, all.
+    /// The servers that come first in the order that `NodeSelector::Rank` indexes. An empty list means all servers.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) among: Vec<String>,
-    /// How these are ranked. Without it they keep their order.
+    /// How the servers of `among` are ordered. With `None` they keep their order.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) roles: Option<ServerOrder>,
 }
@@ -191,10 +191,12 @@ pub(super) enum NodeSelector {
     Node(String),
     Rank(usize),
     FormerLeader,
+    /// The server that printed the latest awaited log line.
     Printer,
 }
 
-/// An order of the servers. It is fixed at the first step that has it, so that later ones can return to the same server.
+/// An order of the servers. It is fixed at the first step that has it, so that later ones can return to the same
+/// server.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct ServerOrder {
     /// The number that shuffles them.
@@ -230,7 +232,8 @@ impl FaultTargets {
 }
 
 impl Fault {
-    /// The `random` of a disk that always fails, a hold at any change, and a one-way cut away from the targets.
+    /// The value of `random` that selects the simplest variant of a fault: a disk fails every operation, a thread
+    /// stalls at any disk change, and a one-way partition blocks what the targets send.
     pub(super) const PLAIN: u64 = 2;
 
     pub(super) fn new(kind: Kind, targets: FaultTargets, lasts: Duration, random: u64) -> Fault {

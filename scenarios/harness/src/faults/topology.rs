@@ -11,7 +11,7 @@ pub(crate) fn is_majority(count: usize, group: usize) -> bool {
     2 * count > group
 }
 
-/// Returns the most members that a group can spare.
+/// Returns the most members that a group of this size can lose and still have a majority.
 pub(crate) fn minority(group: usize) -> usize {
     group.saturating_sub(1) / 2
 }
@@ -40,7 +40,7 @@ impl Topology {
         self
     }
 
-    /// Returns the servers among which this one has a role. One without replicas counts among all.
+    /// Returns the present members of this server's group, including itself, or all servers if it has no replicas.
     pub(super) fn peers_of(&self, server: NodeId) -> impl Iterator<Item = &NodeId> + Clone {
         let group = self.groups.iter().find(|group| group.len() > 1 && group.contains(&server));
         group.unwrap_or(&self.servers).iter().filter(|peer| !self.member_list.is_absent(**peer))
@@ -50,7 +50,7 @@ impl Topology {
         self.groups.iter().all(|group| group.contains(&one) == group.contains(&other))
     }
 
-    /// Returns the groups that can spare a member, without their exempt and absent servers.
+    /// Returns the groups with at least three servers, after leaving out exempt servers and those that are no members.
     pub(super) fn quorum_groups(&self) -> Vec<Vec<NodeId>> {
         let mut groups = self.groups.clone();
         groups.iter_mut().for_each(|group| {
@@ -60,7 +60,7 @@ impl Topology {
         groups
     }
 
-    /// Returns one of those groups, or all servers if there is none.
+    /// Returns one of the `quorum_groups`, or all servers if there is none.
     pub(super) fn pick_group(&self, random: u64) -> Vec<NodeId> {
         let groups = self.quorum_groups();
         random.checked_rem(groups.len() as u64).map_or(&self.servers, |at| &groups[at as usize]).clone()
@@ -77,7 +77,8 @@ impl Topology {
         self.servers.iter().copied().filter(can_lead).collect()
     }
 
-    /// Returns whether the servers of a cluster test talk only to clients, so that a cut between them would block nothing.
+    /// Returns whether the servers of a cluster test talk only to clients, so that a cut between them would block
+    /// nothing.
     pub(super) fn are_peers_silent(&self, world: World) -> bool {
         let servers = self.groups.concat();
         let has_sent =

@@ -8,7 +8,7 @@ use std::time::Duration;
 use stormglass_sim::time::sleep;
 use stormglass_sim::{NodeId, World};
 
-/// The traffic of the last second counts.
+/// The time between two samples. `SAMPLES` of them cover the last second, on which the guess is based.
 const INTERVAL: Duration = Duration::from_millis(250);
 const SAMPLES: usize = 4;
 
@@ -43,7 +43,7 @@ impl PeerTraffic {
         }
     }
 
-    /// Returns the candidate that has sent most; of equal ones the first.
+    /// Returns the candidate that has recently sent the most bytes, and on a tie the first.
     pub(super) fn busiest(&self, candidates: &[NodeId]) -> Option<NodeId> {
         candidates.iter().copied().rev().max_by_key(self.recent_bytes())
     }

@@ -42,6 +42,7 @@ pub(crate) struct ClockFaults {
 }
 
 impl FaultPlan {
+    /// Returns a plan without faults.
     pub(crate) fn calm(lasts: Duration) -> FaultPlan {
         FaultPlan {
             lasts,
@@ -52,7 +53,8 @@ impl FaultPlan {
         }
     }
 
-    /// Draws the periodic faults and rates of a plan from the streams `weather/…` of the world. A storm may replace the periodic faults by episodes.
+    /// Draws the periodic faults and rates of a plan from the streams `weather/…` of the world. A storm may replace the
+    /// periodic faults by episodes, which are groups of related faults.
     pub fn draw(weather: &Weather, world: World) -> FaultPlan {
         let lasts =
             draw_duration(RandomStream::Weather("length").open(world), weather.lasts.0, weather.lasts.1);
@@ -108,7 +110,8 @@ impl FaultPlan {
             && self.rates.crash_points.is_empty()
     }
 
-    /// Gives a mild plan all the rates that the weather allows.
+    /// Turns on the message faults and crash points that the weather allows, if the storm might otherwise have no
+    /// fault.
     pub(crate) fn ensure_fault(&mut self, weather: &Weather, world: World) {
         if self.is_mild() {
             let all = EnabledKinds { world, probability: Ratio::ONE };
@@ -119,7 +122,8 @@ impl FaultPlan {
         }
     }
 
-    /// Leaves partitions and outages to another planner. Errors of all disks at once would hide what those of one disk do.
+    /// Removes the periodic partitions and outages, so that another planner can place its own. Unless `keeps_disks`,
+    /// also removes the disk rates, because errors on all disks would hide the effect of a fault on one.
     pub(crate) fn leave_room(&mut self, keeps_disks: bool) {
         self.periodic_faults.clear();
         self.rates.disks.retain(|_| keeps_disks);

@@ -43,21 +43,24 @@ const SPARED_FILES: &[&str] = &["*.pid", "*.lock"];
 /// The kinds of faults that a story tolerates during its storm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Weather {
+    /// The shortest and the longest duration of the storm.
     pub(crate) lasts: (Duration, Duration),
     /// One bit for each [`Kind`].
     kinds: u32,
+    /// Whether clock faults may stop a clock.
     pub(crate) freezes: bool,
     pub(crate) every_kind: bool,
     pub(crate) max_down: usize,
     pub(crate) may_outlast_clients: bool,
+    /// The duration that `minority_stays_down` has set.
     pub(crate) final_outage: Option<Duration>,
     pub(crate) leader_line: Option<&'static str>,
     pub(crate) spared_files: &'static [&'static str],
 }
 
 impl Default for Weather {
-    /// Returns the default faults of cluster tests and story files: ten seconds of message faults, partitions, crashes and
-    /// power losses, with at most one server down.
+    /// Returns the default faults of cluster tests and story files: ten seconds of message faults, partitions, crashes
+    /// and power losses, with at most one server down.
     fn default() -> Weather {
         DEFAULT_KINDS.into_iter().fold(Weather::lasting(DEFAULT_STORM, DEFAULT_STORM), Weather::with)
     }
@@ -93,8 +96,9 @@ impl Weather {
 
     /// Sets the files whose changes trigger no fault. A pattern is a file name, in which `*` stands for any text.
     ///
-    /// The default is `*.pid` and `*.lock`: many servers, such as PostgreSQL, need manual repair if a crash leaves such a
-    /// file empty, and that failure would hide all others. Faults at random times and at syncs can still hit these files.
+    /// The default is `*.pid` and `*.lock`: many servers, such as PostgreSQL, need manual repair if a crash leaves such
+    /// a file empty, and that failure would hide all others. Faults at random times and at syncs can still hit these
+    /// files.
     pub fn spared_files(self, patterns: &'static [&'static str]) -> Weather {
         Weather { spared_files: patterns, ..self }
     }
@@ -147,7 +151,7 @@ impl Weather {
         (self.has(kind) || is_included) && (self.max_down > 0 || !kind.is_outage())
     }
 
-    /// Returns whether a fault of another run is still allowed. A crash may have been one at a change of the disk.
+    /// Returns whether a fault that another run has recorded is allowed here. Crash points are recorded as crashes.
     pub(crate) fn may_repeat(&self, kind: Kind) -> bool {
         self.allows(kind) && kind.can_strike() || kind == Kind::Crashes && self.has(Kind::CrashPoints)
     }
@@ -222,7 +226,8 @@ impl Weather {
         self
     }
 
-    /// Returns the number of kinds of faults of which a seed has some and others not.
+    /// Returns the number of kinds that each seed turns on or off at random. Links count as three (loss, duplication
+    /// and reordering), and crash points as two.
     pub(crate) fn optional_kinds(&self) -> u64 {
         let count = |occurs| Kind::that(occurs).filter(|kind| self.has(*kind)).count() as u64;
         let recurring = if self.every_kind { 0 } else { count(Occurs::Periodic) };

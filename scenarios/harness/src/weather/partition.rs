@@ -26,8 +26,8 @@ impl PartitionShape {
     pub(crate) const ALL: [Self; 5] =
         [Self::IsolateOne, Self::Halves, Self::Bridge, Self::Ring, Self::OneWay];
 
-    /// Returns the links to cut between the targets and other nodes. If there are too few for the shape, the targets are
-    /// isolated. `is_outward` decides the direction of `OneWay`.
+    /// Returns the links to cut between the targets and other nodes. If there are too few for the shape, the targets
+    /// are isolated. `is_outward` decides the direction of `OneWay`.
     pub(crate) fn cuts(self, targets: &[NodeId], others: &[NodeId], is_outward: bool) -> Vec<NetworkCut> {
         let others = Vec::from_iter(others.iter().copied().filter(|it| !targets.contains(it)));
         let mut nodes = [targets, &others].concat();

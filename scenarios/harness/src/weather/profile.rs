@@ -13,11 +13,10 @@ pub enum Profile {
     /// The reliable network of the MIT 6.5840 labs, without loss and delay. The delay here is 1 µs instead of
     /// 0, so that time passes.
     LabReliable,
-    /// Their unreliable network: a request takes 0 to 26 ms and is lost with 10 %; its reply is lost with 10
-    /// % and takes no time. The caller does not learn of a loss, as on a real network; the labs' network
-    /// returns an error at once.
+    /// The labs' unreliable network: a request takes 0 to 26 ms, a reply takes no time, and 10 % of each are lost. As
+    /// on a real network, the caller does not learn of a loss, whereas the labs' network returns an error at once.
     LabUnreliable,
-    /// Their network with long reordering: unreliable, and two replies in three are 200 to 2200 ms late.
+    /// The labs' network with long reordering: it is unreliable, and two replies in three are 200 to 2200 ms late.
     LabReordering,
 }
 

@@ -32,9 +32,10 @@ pub(crate) struct PointCrashes {
     pub(crate) per_million: u64,
     /// The mean duration until the server restarts.
     pub(crate) lasts: Duration,
-    /// Whether the crash is a power loss of the host.
+    /// Whether the server also loses power, and so may lose unsynced data.
     pub(crate) power: bool,
-    /// If set, crashes begin at this time of the storm, and the probability is divided by the number of similar syncs so far.
+    /// If set, crashes begin at this time of the storm, and the probability is divided by the number of similar syncs
+    /// so far.
     pub(crate) prefers_rare_from: Option<Duration>,
 }
 

@@ -16,11 +16,11 @@ use super::partition::PartitionShape;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Target {
-    /// This one.
+    /// The node with this id.
     Node(NodeId),
     /// The [leader](crate::Stage::find_leader_by) at that time.
     Leader,
-    /// The server with this number, from 0, among the others. Those that are up come first.
+    /// The server at this position, from 0, among those that are not the leader. Servers that are up come first.
     Follower(usize),
     /// The most recent leader other than the current one. Only servers that were leader at the
     /// start of the sequence or at an earlier fault are considered.
@@ -74,8 +74,8 @@ impl fmt::Display for Setting {
 }
 
 impl Strike {
-    /// Creates a fault that begins `at` after the beginning of the sequence. A partition separates the targets from the other
-    /// servers; any other fault strikes each target.
+    /// Creates a fault that begins `at` after the beginning of the sequence. A partition separates the targets from the
+    /// other servers; any other fault strikes each target.
     ///
     /// # Panics
     /// Unless the kind [can strike](Kind::can_strike).

@@ -4,9 +4,9 @@
 //! continuations that fail is the probability of the failure at that moment. The decision at which it rises
 //! most is the one to look at.
 //!
-//! A moment is a number of decisions that are kept ([`Redraw`]), so a binary search finds the single
-//! decision. The continuations of all moments use the same salts, so two moments differ almost only in the
-//! decisions between them.
+//! A moment is given as the number of decisions that stay the same before a [`Redraw`] draws the rest again, so a
+//! binary search can find a single decision. The new decisions derive from a number, the *salt*. All moments use the
+//! same salts, so the continuations of two moments differ mainly in the decisions between these moments.
 
 mod plot;
 mod sentence;
@@ -37,7 +37,7 @@ pub(crate) struct ExplainBudget {
 pub(crate) struct FailureEstimate {
     /// Virtual time.
     pub(crate) at_ns: u64,
-    /// The number of decisions before it.
+    /// The number of decisions before this moment, which all continuations share.
     pub(crate) kept: u64,
     /// The number of continuations.
     pub(crate) futures: u64,
@@ -76,7 +76,7 @@ pub struct Explanation {
     pub(crate) runs: u64,
     #[serde(skip)]
     pub(crate) outcome: RunResult,
-    /// The overrides of a run that holds, and is the same until the decisive step.
+    /// The overrides of a passing run that equals the failing one until the decisive step.
     #[serde(skip)]
     pub(crate) holding: Option<Overrides>,
 }
@@ -171,7 +171,6 @@ fn grid(times: &[u64], end: u64, moments: u64) -> Vec<u64> {
     kept
 }
 
-/// Estimates probabilities.
 struct Estimator<'a> {
     pool: Pool,
     request: RunRequest,

@@ -42,7 +42,8 @@ impl NumberedEvents {
     }
 }
 
-/// Describes a decision, without a full stop at the end.
+/// Describes a decision, without a full stop at the end. Its field `calm` is the value that causes no fault, and
+/// `index` is its position in its random stream. `all` has all decisions of the run.
 pub(super) fn sentence(decision: &Decision, all: &[Decision], trace: &NumberedEvents) -> String {
     let Decision { stream, kind, value, calm, index, .. } = decision;
     let happened = if value == calm { "did not happen" } else { "happened" };

@@ -1,5 +1,5 @@
-//! Runs the smaller variants of a failing run that the shrinker proposes, and checks whether they have the same
-//! failure.
+//! Runs *candidates*, the smaller variants of a failing run that the shrinker proposes, and checks whether they have
+//! the same failure.
 
 use stormglass_sim::chance::{Decision, Overrides};
 
@@ -10,14 +10,13 @@ use crate::outcome::{Failure, RunOrigin, RunResult, StoryKind, Tolerance, Verdic
 use crate::run::MAX_EVENTS;
 use crate::support::{CommandError, LIKELY_CAUSE};
 
-/// The maximum number of events of a candidate, as a multiple of the failing run's. A longer one does not
-/// count.
+/// The most events that a candidate may have, as a multiple of the failing run's events.
 const MAX_GROWTH: u64 = 4;
 
-/// The virtual time that even a short run may gain, in nanoseconds. It allows for some timeouts of clients.
+/// A candidate may always last this many virtual nanoseconds longer than the failing run, so that clients can time out.
 const MIN_EXTRA_NS: u64 = 5_000_000_000;
 
-/// Failures count as rare after this many candidates without one.
+/// After this many candidates in a row have not failed, the next ones run without recording their decisions.
 const RARE_FAILURES: u64 = 3;
 
 /// Runs the candidates of a search, within its budget.
@@ -28,8 +27,8 @@ pub(super) trait Candidates {
     /// Returns the failures that every smaller run must have.
     fn goal(&self) -> ShrinkGoal;
 
-    /// Runs requests in order, and shows each with a safety violation or the same failure to `accepts`. Returns the index of the first that is
-    /// accepted. Stops when the part `deadline` of the budget is spent.
+    /// Runs requests in order, and passes each run with a safety violation or the original failure to `accepts`.
+    /// Returns the index of the first accepted run. Stops when `spent` reaches `deadline`, a fraction of the budget.
     fn first_accepted(
         &mut self,
         requests: &[RunRequest],
@@ -37,10 +36,10 @@ pub(super) trait Candidates {
         accepts: &mut dyn FnMut(RecordedRun) -> bool,
     ) -> Result<Option<usize>, CommandError>;
 
-    /// Makes a run that has the failure the subject.
+    /// Derives all later candidates from this run, which must have the failure.
     fn switch_to(&mut self, record: &RecordedRun) -> Result<(), CommandError>;
 
-    /// Stops reusing records and snapshots.
+    /// Stops reusing recorded runs and boot snapshots, which only pays off while runs are slow.
     fn treat_as_cheap(&mut self) {}
 
     /// Returns the index of the first of `count` candidates that has the same failure. `None` also if the
@@ -90,7 +89,7 @@ pub(super) trait Candidates {
 pub(crate) struct ShrinkGoal {
     verdict: Verdict,
     failures: Vec<Failure>,
-    /// Whether they are of the run's first violation. That must stay so, since reports explain it.
+    /// Whether the failures include the run's first violation. It must then stay the first, which reports explain.
     comes_first: bool,
 }
 
@@ -151,7 +150,7 @@ pub(super) struct WorkerCandidates<'a> {
     request: RunRequest,
     /// The limit on the events of a candidate, which is computed from the failing run.
     max_events: Option<u64>,
-    /// The same for its virtual time, in nanoseconds.
+    /// The limit on the virtual time of a candidate, in nanoseconds.
     max_ns: u64,
     failure: ShrinkGoal,
     pool: Pool,
@@ -162,7 +161,7 @@ pub(super) struct WorkerCandidates<'a> {
     runs: u64,
     /// The number of the latest run that `first_accepted` has seen fail.
     last_failure: u64,
-    /// The time of the search. Its last quarter counts as reserved.
+    /// The time budget of the search. While any runs are reserved, so is the last quarter of this time.
     time: TimeBudget,
     meter: BudgetClock,
     keeps_many_delays: bool,
@@ -350,7 +349,7 @@ impl Candidates for WorkerCandidates<'_> {
             if self.spent() >= deadline {
                 break;
             }
-            // Recording slows a run down, so while failures are rare it is cheaper to repeat them.
+            // Recording slows a run down. While few candidates fail, it is cheaper to run those a second time.
             let is_recorded = self.runs < self.last_failure + RARE_FAILURES;
             let batch = from..requests.len().min(from + self.workers);
             let sent = batch

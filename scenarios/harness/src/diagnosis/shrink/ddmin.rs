@@ -1,7 +1,7 @@
 //! Delta debugging: finds the necessary part of a list.
 
-/// Tests a number of candidates, which it creates one after another. Returns the index of the first that
-/// still fails.
+/// A callback that gets the number of candidate lists and a function that builds the `n`th of them. It returns the
+/// index of the first list with which the run still fails.
 pub(super) type FindFirst<'a, T, E> =
     dyn FnMut(usize, &dyn Fn(usize) -> Vec<T>) -> Result<Option<usize>, E> + 'a;
 

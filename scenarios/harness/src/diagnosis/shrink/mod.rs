@@ -1,10 +1,10 @@
 //! Reduces a failing run: finds the same failure with as few faults, operations and choices of the schedule as
 //! possible.
 //!
-//! A run is a seed with overrides. A smaller run has more of its decisions set to their calm values. Overrides name a
-//! decision by its stream and index, so they stay valid when other streams have more or fewer decisions. A candidate
-//! is accepted only if it fails with the same verdict and signature. [`storm`] first makes the run short, for which it may
-//! change the seed. [`passes`] lists what is tried, in order.
+//! A run is a seed with overrides. A smaller run has more of its random decisions set to their fault-free (*calm*)
+//! values. An override names a decision by its random stream and its position in that stream, so it stays valid when
+//! other streams change. A smaller run, or *candidate*, is accepted only if it fails with the same verdict and
+//! signature. [`storm`] first shortens the run, for which it may change the seed. [`passes`] lists all steps in order.
 
 mod candidates;
 mod ddmin;
@@ -28,17 +28,17 @@ use search::Shrinker;
 /// The resources of a search.
 pub(crate) struct ShrinkBudget {
     pub(crate) workers: Workers,
-    /// The most runs.
+    /// The maximum number of runs.
     pub(crate) budget: u64,
     /// The time after which no further candidate begins.
     pub(crate) time: TimeBudget,
-    /// Whether the story is known to have runs that take seconds. A large run of another story begins as a costly one.
+    /// Whether runs are known to take seconds. Even if not, a run with a large storm is at first treated as costly.
     pub(crate) is_costly: bool,
-    /// Whether the search ends with minimal faults and operations, if many single delays remain.
+    /// Whether to keep the delays of messages and tasks if there are too many to remove one by one.
     pub(crate) keeps_many_delays: bool,
 }
 
-/// Which budget of an [`ShrinkBudget`] ran out: the number of runs or the time.
+/// The limit of a [`ShrinkBudget`] that was reached.
 #[derive(Clone, Copy, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ExhaustedBudget {
@@ -46,7 +46,7 @@ pub(crate) enum ExhaustedBudget {
     Time,
 }
 
-/// What a search has shown to be necessary, one by one. Each variant includes those before it.
+/// The parts of a run from which no single decision can be removed. Each variant includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Minimality {
     Nothing,
@@ -80,7 +80,7 @@ pub(crate) struct OtherFailure {
 }
 
 impl ShrinkResult {
-    /// Returns all that the failure takes; `None` if it may need fewer faults.
+    /// Describes the faults and operations that the failure needs. Returns `None` if the faults may not be minimal.
     pub(crate) fn summary(&self) -> Option<String> {
         (self.minimal >= Minimality::Faults).then(|| self.after.to_string())
     }

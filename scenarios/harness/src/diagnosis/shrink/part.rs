@@ -1,5 +1,7 @@
 //! Classifies the random decisions of a run by what they control, such as faults or operations, and counts them to
 //! measure the size of the run.
+//!
+//! A decision is *calm* if it has its fault-free value, and to calm it is to override it with that value.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,7 +17,7 @@ pub(super) enum RunPart {
     Story,
     /// The kinds and rates of random faults, and whether each takes place.
     Weather,
-    /// Faults of single messages, of disks and of `buggify!` places, lies, and preemptions.
+    /// Faults of single messages, disk operations and `buggify!` calls, lies of Byzantine nodes, and preemptions.
     Fault,
     /// What the story draws for its workload.
     Workload,
@@ -60,8 +62,8 @@ impl RunPart {
         matches!(self, Self::Story | Self::Weather | Self::Fault)
     }
 
-    /// Returns whether single decisions of the part can be calmed. Those of the other parts have a meaning
-    /// only together: the times of faults, the values of a workload.
+    /// Returns whether the decisions of this part can be calmed one by one. The random values of workloads and nodes
+    /// have a meaning only together.
     pub(super) fn has_single_decisions(self) -> bool {
         self.is_environment() || self == Self::Schedule
     }
@@ -107,7 +109,7 @@ pub(super) fn is_delay(decision: &Decision) -> bool {
     matches!(decision.decision_kind(), Some(DecisionKind::Latency | DecisionKind::Task | DecisionKind::Event))
 }
 
-/// Up to this number of delays, each is worth a few runs, since the report gets much shorter.
+/// The most delays that are worth removing one by one. Each takes a few runs, but the report gets much shorter.
 const MANY_DELAYS: usize = 64;
 
 /// The size of a run: the number of decisions of each kind that are not calm.
@@ -139,8 +141,8 @@ impl RunSize {
         size
     }
 
-    /// Relabels the counted clients as "extra clients". In story files and cluster tests, the first client of each group
-    /// cannot be removed, so the count leaves it out.
+    /// Relabels the counted clients as "extra clients". In story files and cluster tests, the first client of each
+    /// group cannot be removed, so the count leaves it out.
     pub(super) fn with_fixed_clients(&self) -> Self {
         Self { clients: 0, extra_clients: self.clients, ..self.clone() }
     }

@@ -1,4 +1,8 @@
-//! The passes of the shrinker, in their order.
+//! Lists the passes of the shrinker, and chooses among them by how long a run takes.
+//!
+//! A *pass* tries one kind of simplification. It runs *candidates*, which are variants of the smallest failing run so
+//! far, and keeps those that still have the failure. Most passes *calm* random decisions, which means that they set
+//! them to their fault-free values. `search` joins the lists of passes below and runs them in order.
 
 use stormglass_sim::chance::{Decision, DecisionKind};
 
@@ -9,32 +13,38 @@ use super::shorter_run::MAX_SINGLE_DECISIONS;
 use super::{Minimality, ShrinkResult};
 use crate::support::CommandError;
 
-/// The number of attempts at each removal of faults from a costly run, the first without other changes.
+/// The number of attempts at each removal of large faults, such as crashes. The first attempt only removes the faults.
+/// The others also change some delays, because the failure may recur only with another timing.
 const CONTINUATIONS: usize = 3;
 
+/// How expensive it is to run one candidate.
 #[derive(Clone, Copy)]
 pub(super) enum CandidateCost {
-    /// Real servers take seconds, so there is time for some dozens of candidates.
+    /// A run of real servers takes seconds, so the budget allows only some dozens of candidates.
     High,
-    /// What remains of a large run of a Rust story is cheap.
+    /// The run is a large one of a Rust story, and becomes cheap once the first passes have shortened it.
     HighAtFirst,
     Low,
 }
 
 type ShrinkPass = fn(&mut Shrinker<'_>) -> PassResult;
 
-/// A costly run gains most from a shorter storm. A cheap one keeps the larger part of its budget for single decisions.
+/// The search for a shorter storm, whose argument is the share of the budget that it may use. A costly run gains most
+/// from this search, while a cheap run saves half of its budget for removing single decisions.
 const COSTLY_STORM: &[ShrinkPass] = &[|shrinker| shrinker.shrink_storm(1.0)];
 const CHEAP_STORM: &[ShrinkPass] = &[|shrinker| shrinker.shrink_storm(0.5)];
 
-/// This lets later passes remove more operations. A costly run has no time for that, and recurs more often with its waits.
+/// Gives fixed times to the faults that wait for a number of writes, so that removing operations does not move them.
+/// Costly runs skip this pass: it takes too long, and their failures recur more often if the faults wait for writes.
 const TIMES: &[ShrinkPass] = &[|shrinker| shrinker.detach_from_writes()];
 
-/// These remove the most with the fewest candidates: what follows the violation, faults, operations, and then the timing.
+/// The passes that remove the most with the fewest candidates. They cut off the run after its violation, and then
+/// remove faults, operations and delays. `remove(_, 1)` makes one attempt at each removal, and `reach` records which
+/// parts of the run are now minimal.
 const COARSE: &[ShrinkPass] = &[
     |shrinker| shrinker.forbid_growth(),
     |shrinker| shrinker.cut_after_violation(),
-    // Faults of single messages and blocks are too many to begin with one by one.
+    // There are many faults of single messages and disk operations, so first try to remove all of them at once.
     |shrinker| shrinker.calm_together(is_small_fault),
     remove_large_faults,
     |shrinker| shrinker.remove(is_small_fault, 1),
@@ -48,8 +58,8 @@ const COARSE: &[ShrinkPass] = &[
     remove_timing,
 ];
 
-/// These try everything. Whole streams come before single faults, since the result then depends on fewer decisions and
-/// still replays after more changes of the code.
+/// The passes for cheap runs, which can afford to test single decisions. They calm whole random streams first, because
+/// the result then depends on fewer decisions, and is more likely to replay after a change of the code.
 const THOROUGH: &[ShrinkPass] = &[
     begin_thoroughly,
     |shrinker| shrinker.find_other_run(),
@@ -83,7 +93,7 @@ pub(super) fn search(
 }
 
 impl Shrinker<'_> {
-    /// Repeats passes until they change nothing. A decision that was necessary may be unnecessary without another one.
+    /// Repeats passes until they change nothing, because removing one decision may make another unnecessary.
     fn repeat(&mut self, passes: &[ShrinkPass]) -> PassResult {
         loop {
             let (overrides, at_ns) = (self.overrides.clone(), self.outcome.at_ns);
@@ -95,6 +105,7 @@ impl Shrinker<'_> {
     }
 }
 
+/// Returns whether a decision causes a fault of a single message, disk operation or `buggify!` call.
 fn is_small_fault(decision: &Decision) -> bool {
     RunPart::of(&decision.stream) == RunPart::Fault && is_fault(decision)
 }
@@ -105,12 +116,13 @@ fn is_of_setup(decision: &Decision) -> bool {
 }
 
 fn remove_large_faults(search: &mut Shrinker<'_>) -> PassResult {
-    // The faults of a script have already been tried under other seeds.
+    // If the storm's steps were recorded, `shrink_storm` has already tried to remove them under other seeds.
     let attempts = if search.outcome.scripts.is_empty() { CONTINUATIONS } else { 1 };
     search.remove(|decision| is_fault(decision) && !is_small_fault(decision), attempts)
 }
 
-/// Calms single delays and choices if they are few. Without faults the failure is a race, and they are its cause.
+/// Removes message delays and choices of the schedule one by one, unless there are too many. A run without faults
+/// always gets this pass, because its failure is a race that these decisions cause.
 fn remove_timing(search: &mut Shrinker<'_>) -> PassResult {
     if search.remaining() > MAX_SINGLE_DECISIONS && search.decisions.iter().any(is_fault) {
         return Ok(());
@@ -120,7 +132,7 @@ fn remove_timing(search: &mut Shrinker<'_>) -> PassResult {
     search.reach(Minimality::Everything)
 }
 
-/// Reserves a part of the budget, so that faults and operations are still removed if the timing uses up the rest.
+/// Prepares the thorough passes. Reserves some runs for `use_reserve`, in case the delays use up all others.
 fn begin_thoroughly(search: &mut Shrinker<'_>) -> PassResult {
     if search.candidates.is_exhausted() {
         return Ok(());
@@ -132,6 +144,7 @@ fn begin_thoroughly(search: &mut Shrinker<'_>) -> PassResult {
     search.keep_periodic_faults()
 }
 
+/// Spends the reserved runs on removing faults and operations, unless these are already minimal.
 fn use_reserve(search: &mut Shrinker<'_>) -> PassResult {
     search.candidates.reserve(0);
     if search.minimal < Minimality::Operations {

@@ -18,15 +18,15 @@ pub(super) type PassResult = Result<(), CommandError>;
 /// The number of intervals into which the search for an earlier end divides a run.
 const PARTS: u64 = 16;
 
-/// One `SHARE`th of the remaining budget is reserved for the environment, and as much limits a search that
-/// may find nothing.
+/// The divisor of the remaining budget that gives both the runs that are reserved for removing faults and operations,
+/// and the number of attempts at finding a shorter run.
 pub(super) const SHARE: u64 = 8;
 
-/// The number of delays and choices that a continuation changes. All later ones then meet other messages.
+/// The number of delays and choices of the schedule that `remove` calms to give a further attempt another timing.
 const CHANGED: usize = 20;
 
-/// The virtual time that a costly run keeps after its violation, in nanoseconds. In a candidate the violation may come a
-/// little later, and servers often log its cause only afterwards.
+/// The virtual time that a costly run keeps after its violation, in nanoseconds. In a candidate the violation may come
+/// a little later, and servers often log its cause only afterwards.
 const AFTERMATH: u64 = 2_000_000_000;
 
 pub(super) struct Shrinker<'a> {
@@ -35,13 +35,14 @@ pub(super) struct Shrinker<'a> {
     pub(super) overrides: Overrides,
     pub(super) decisions: Vec<Decision>,
     pub(super) outcome: RunResult,
-    /// Whether every decision has an override, after redraws were replaced. Then single decisions of all
-    /// parts are calmed, so that no unnecessary override is left.
+    /// Whether `replace_redraws` has given every decision an override. If so, even the decisions of workloads and nodes
+    /// are calmed one by one, so that no unnecessary override is left.
     pub(super) all_overridden: bool,
     pub(super) minimal: Minimality,
     /// The most faults that an otherwise minimal run may have.
     pub(super) max_faults: usize,
-    /// The operations of the original run. A cluster with fewer faults completes more, but no result may have more.
+    /// The number of operations in the original run. It limits the result, since a cluster with fewer faults completes
+    /// more operations.
     pub(super) max_operations: usize,
     pub(super) other: Option<OtherFailure>,
     /// The latest run with the fewest faults. Removing one fault may delay the failure, so a later run can have more.
@@ -122,7 +123,7 @@ impl<'a> Shrinker<'a> {
         Ok(())
     }
 
-    /// Notes what the passes so far have shown, unless the budget has ended them.
+    /// Records that the run is minimal to this degree, unless the budget ran out during the passes so far.
     pub(super) fn reach(&mut self, minimal: Minimality) -> PassResult {
         if !self.candidates.is_exhausted() {
             self.minimal = self.minimal.max(minimal);
@@ -210,7 +211,8 @@ impl<'a> Shrinker<'a> {
         if fails < PARTS { self.refresh() } else { Ok(()) }
     }
 
-    /// Keeps a storm without episodes from getting some, as it would once its own kinds of faults are removed.
+    /// Pins a storm to periodic faults if it has no episodes (groups of related faults). Otherwise the planner would
+    /// add episodes once the periodic faults are removed.
     pub(super) fn keep_periodic_faults(&mut self) -> PassResult {
         if self.decisions.iter().any(|decision| decision.stream == EPISODES.to_string()) {
             return Ok(());
@@ -264,8 +266,9 @@ impl<'a> Shrinker<'a> {
         Ok(())
     }
 
-    /// Calms as many of these decisions as possible. Without a fault a real program takes another path, in which the
-    /// failure recurs only by chance. So further `attempts` at a removal also change some delays: *continuations*.
+    /// Calms as many of the wanted decisions as possible, and tries each removal up to `attempts` times. Once a fault
+    /// is removed, a real program takes another path, on which the failure recurs only by chance. Every attempt after
+    /// the first therefore also changes some delays.
     pub(super) fn remove(&mut self, is_wanted: impl Fn(&Decision) -> bool, attempts: usize) -> PassResult {
         let all = self.select(&is_wanted);
         if all.is_empty() || self.candidates.is_exhausted() {
@@ -281,7 +284,7 @@ impl<'a> Shrinker<'a> {
         let (candidates, mut round) = (RefCell::new(&mut *self.candidates), 0);
         let mut first = |count: usize, kept: &dyn Fn(usize) -> Vec<Decision>| {
             round += 1;
-            // A failure that needs no fault at all is rarely missed.
+            // Removing all at once gets one attempt, since a failure that needs no fault usually recurs.
             let attempts = if timing.is_empty() || kept(0).is_empty() { 1 } else { attempts };
             let candidate = |nth: usize| {
                 let mut overrides = keeping(&best.borrow(), &kept(nth % count));

@@ -1,9 +1,9 @@
 //! Finds a shorter run with the same failure.
 //!
-//! In a run of thousands of messages, a change of one decision changes everything after it, and the new run
-//! has the same failure only by chance. So single decisions cannot be calmed one after another. Instead, all
-//! decisions that are not calm are drawn again, many times, and each run is stopped when it has more events
-//! than the shortest one so far. On average each run that has the failure is half as long as the one before.
+//! In a run of thousands of messages, a change of one decision changes everything after it, and the new run has the
+//! same failure only by chance. So decisions cannot be *calmed* (set to their fault-free values) one by one. Instead,
+//! each attempt is a *redraw*: it keeps the fault plan and draws the later decisions again. It is stopped when it has
+//! as many events as the shortest failing run so far. On average each success halves the length of the run.
 
 use stormglass_sim::chance::{Decision, Overrides, Redraw};
 
@@ -12,7 +12,7 @@ use super::search::{PassResult, SHARE, Shrinker, keep_only};
 use crate::outcome::Verdict;
 use crate::support::CommandError;
 
-/// Up to this number of decisions, they are calmed one by one.
+/// The most decisions that are worth calming one by one.
 pub(super) const MAX_SINGLE_DECISIONS: usize = 200;
 
 /// The fewest attempts at finding the next shorter run. With a large budget there are more: a shorter run is
@@ -50,8 +50,8 @@ impl Shrinker<'_> {
         Ok(())
     }
 
-    /// Looks for a shorter run. `original` is a point of the run before
-    /// any of its decisions was calmed: the failure may be more likely with them.
+    /// Looks for a shorter run by redrawing the current one. If too many decisions remain, also redraws from
+    /// `original`, the run before its streams were calmed, in which the failure may be more likely.
     pub(super) fn find_shorter(&mut self, original: &RedrawPoint) -> PassResult {
         self.redraw_from(&self.redraw_point())?;
         let (remaining, before, all_overridden) =
@@ -61,7 +61,7 @@ impl Shrinker<'_> {
         }
         self.calm_all_streams()?;
         self.redraw_from(&self.redraw_point())?;
-        // It has fewer events, but may have more decisions that are not calm.
+        // The new run has fewer events, but may have more decisions left to calm. If so, return to the old one.
         if self.remaining() >= remaining {
             (self.overrides, self.all_overridden) = (before, all_overridden);
             self.refresh()?;
@@ -69,8 +69,8 @@ impl Shrinker<'_> {
         Ok(())
     }
 
-    /// Looks for a run with the same failure and without preemptions, if the current one has both them and faults. Each
-    /// preemption moves the later faults to other operations, so it seems necessary although it is not.
+    /// Looks for a run with the same failure and without preemptions, if the current run has preemptions and faults.
+    /// Removing a single preemption moves the later faults to other operations, so each one falsely seems necessary.
     pub(super) fn find_without_switches(&mut self) -> Result<(), CommandError> {
         let mut point = self.redraw_point();
         let switches: Vec<_> =
@@ -101,7 +101,8 @@ impl Shrinker<'_> {
 
     fn redraw_from(&mut self, point: &RedrawPoint) -> Result<bool, CommandError> {
         let (mut is_shorter, mut salt) = (false, 0);
-        // A liveness violation takes a certain time in any case, and a run that ended its process has no count of events.
+        // A liveness violation takes a certain time in any case, and a run that ended its process has no count of
+        // events.
         let can_be_shorter = self.outcome.verdict == Verdict::Safety && self.outcome.digest.is_some();
         while can_be_shorter && self.remaining() > MAX_SINGLE_DECISIONS {
             let events = self.outcome.events;

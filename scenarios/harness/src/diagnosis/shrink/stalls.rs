@@ -1,7 +1,8 @@
 //! The pass of the shrinker that removes the thread stalls of executables which a failure does not need.
 //!
-//! Each place in a program has its own stream. Without one stall a run reaches other places, which would draw new ones. So
-//! all of these streams are calmed at once, and a candidate lists its stalls.
+//! Each code location draws its stalls from its own random stream. Once a stall is removed, the run reaches other
+//! locations, which would draw new stalls. So this pass turns all of these streams off, and adds an override for each
+//! stall that it keeps.
 
 use stormglass_checker::Sort;
 use stormglass_sim::chance::{Decision, Overrides};
@@ -22,7 +23,7 @@ impl Shrinker<'_> {
         let mut base = self.overrides.clone();
         base.points.retain(|stream, _| !stream.starts_with("switches/"));
         base.calm(Overrides::SWITCHES);
-        // A calm schedule does not change with each stall that is removed.
+        // Prefer a schedule without random choices, since these would shift with each stall that is removed.
         let of_schedule = self.select(|decision| RunPart::of(&decision.stream) == RunPart::Schedule);
         let steady = keep_only(&base, &of_schedule, &[]);
         let bases = [steady, base];

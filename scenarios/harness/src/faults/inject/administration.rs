@@ -47,7 +47,8 @@ impl Injector {
         self.administrator().act(&name, node, due.fault.awaits_ready, entry);
     }
 
-    /// Lets the targets leave or join, one after the other. Without a direction, members leave and others join.
+    /// Lets the targets leave or join, one after the other. If the fault does not say which, a target leaves if it is a
+    /// member, and joins otherwise.
     pub(super) async fn change_members(&self, due: &DueFault) {
         let member_list = &self.topology.member_list;
         for &target in &due.nodes.targets {
@@ -61,7 +62,7 @@ impl Injector {
             let plain = if member_list.is_member(target) { MemberChange::Leave } else { MemberChange::Join };
             match due.fault.command.as_deref().and_then(MemberChange::named).unwrap_or(plain) {
                 MemberChange::Leave => self.remove(due, target),
-                // With other roles than in a recorded run, another server has left.
+                // When recorded faults are repeated, another server may have left. Add that one instead.
                 MemberChange::Join if member_list.is_member(target) => {
                     match member_list.all(MemberStatus::Removed).first() {
                         Some(removed) => self.add(due, *removed),

@@ -21,7 +21,7 @@ use crate::weather::{Kind, PointCrashes, about};
 struct CrashedServer {
     server: NodeId,
     crashes: PointCrashes,
-    /// Counts it as down until its fault has begun.
+    /// The effect that counts the server towards `max_down` until the injector takes over its outage.
     reservation: AppliedEffects,
 }
 

@@ -17,11 +17,11 @@ use crate::faults::step::{Fault, FaultOrigin, NodeSelector};
 use crate::support::span;
 use crate::weather::{Kind, NetworkCut, PartitionShape, Setting};
 
-/// The time that a server has between SIGTERM and SIGKILL. That of executables is Docker's.
+/// The time that a server has between SIGTERM and SIGKILL. Executables get Docker's default.
 const GRACE: Duration = Duration::from_secs(1);
 const GRACE_OF_EXECUTABLES: Duration = Duration::from_secs(10);
 
-/// Returns whether a fault holds the thread that is suspended at this event.
+/// Returns whether the fault is a thread stall (a *hold*) that applies to the thread which caused this event.
 pub(super) fn can_hold(fault: &Fault, nodes: &TargetNodes, event: &Event) -> bool {
     fault.kind == Kind::Holds
         && nodes.targets == [event.node]
@@ -34,13 +34,13 @@ impl Injector {
         nodes.iter().map(|node| self.world.name(*node)).collect()
     }
 
-    /// Names a node by its role, if it is known to lead.
+    /// Describes a node for the fault log: as "leader" if the story has just reported it as such, or else by name.
     pub(super) fn struck(&self, node: NodeId) -> FaultScope {
         let name = if self.named_leader() == Some(node) { "leader".into() } else { self.world.name(node) };
         FaultScope { nodes: vec![name], ..FaultScope::default() }
     }
 
-    /// Counts and traces a fault that is no event of the world.
+    /// Counts and traces a fault that the simulator does not record by itself.
     pub(super) fn mark(&self, due: &DueFault, node: NodeId, text: &str) {
         self.world.mark_fault(due.fault.kind.name().noun, node);
         self.world.note_on(node, &format!("fault: {text}"));
@@ -188,7 +188,7 @@ impl Injector {
         }
         active::stop(world, node, kind);
         if is_overdue {
-            // The server has brought this kill about itself.
+            // The server was killed because it did not stop in time, so this crash is not an injected fault.
             world.activity(|activity| activity.remove_fault(Kind::Crashes.name().noun));
         }
         let hooks = self.shared.borrow().hooks.clone();

@@ -30,7 +30,7 @@ impl Injector {
             _ if !due.is_drawn() => nodes.targets.clone(),
             Kind::ClientPauses => Vec::from_iter(due.pick(&self.topology.clients)),
             Kind::Clocks if nodes.ranking.is_empty() => Vec::from_iter(due.pick(&self.topology.clients)),
-            // A minority of the members at one time may be a majority at another.
+            // Only a minority may lose data, but after a change of members the same servers may be a majority.
             kind if kind.destroys_data() && self.topology.member_list.has_changed() => return,
             kind if kind.destroys_data() && !nodes.targets.iter().all(|it| self.may_lose_data(*it)) => {
                 Vec::from_iter(due.pick(&self.shared.borrow().losses.servers()))
@@ -98,7 +98,8 @@ impl Injector {
             return true;
         }
         let others = self.down().into_iter().filter(|other| *other != node).count();
-        // Members return only after the storm, which waits for its upgrades.
+        // Removed members rejoin only after the storm, and the storm waits for its upgrades. To avoid a deadlock, a
+        // late upgrade ignores that the cluster has shrunk.
         let follows_members = member_list.has(node) && !(kind == Kind::Upgrades && self.left().is_zero());
         let most = if follows_members {
             self.max_down_of(member_list.all(MemberStatus::Member).len())
@@ -113,7 +114,8 @@ impl Injector {
         self.active.down().into_iter().filter(|node| self.topology.member_list.is_member(*node)).collect()
     }
 
-    /// Applies `max_down` to this many members. If it has left a majority or one of the initial members up, it still does.
+    /// Adapts `max_down` to this number of members. A limit that kept a majority of the initial members up still keeps
+    /// a majority up, and one that kept at least one member up still does so.
     fn max_down_of(&self, members: usize) -> usize {
         match self.topology.member_list.initial_size() {
             initial if self.max_down <= minority(initial) => self.max_down.min(minority(members)),

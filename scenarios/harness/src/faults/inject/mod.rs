@@ -1,5 +1,8 @@
 //! The injector, which runs a storm: it asks each planner for steps, waits as they say, and begins and ends their
 //! faults.
+//!
+//! The steps of one planner form a *track*. The tracks are recorded in a *script*, from which the storm can be
+//! replayed.
 
 mod administration;
 mod crash_points;
@@ -50,17 +53,18 @@ pub(crate) struct Injector {
     pub(crate) max_down: usize,
     /// The time of the storm at which all faults end, if they are random.
     end: Option<Duration>,
-    /// Whether `shrink` can remove single faults. If not, the caller has made that decision.
+    /// Whether each fault gets a random decision that `shrink` can turn off. If not, the caller has drawn that
+    /// decision.
     decides: bool,
-    /// The number of the storm's script, if it has a strategy.
+    /// The index of the storm's script in the fault log. Only storms with a fault strategy record one.
     script: Option<usize>,
-    /// Whether the storm's time stands still while the check `progress` waits.
+    /// Whether the storm's clock stops while the check `progress` waits for a stalled majority to respond.
     waits_for_progress: bool,
-    /// Whether servers may still be stopped after the end.
+    /// Whether an upgrade or the final outage may stop servers after the end of the storm.
     has_late_outages: bool,
     /// The number of writes that were acknowledged before the storm.
     earlier_writes: u64,
-    /// The ranking of each `Roles` so far, by its random number.
+    /// The order of the servers that each `ServerOrder` has resolved to, by its field `random`.
     rankings: RefCell<BTreeMap<u64, Vec<NodeId>>>,
     /// The leader that the story reported when it was last asked.
     leader: Cell<Option<ReportedLeader>>,
@@ -68,7 +72,7 @@ pub(crate) struct Injector {
     leaders: RefCell<Vec<NodeId>>,
 }
 
-/// What the earlier steps of one planner have left for the next one.
+/// The state that the injector keeps between the steps of one planner.
 #[derive(Default)]
 struct PlannerState {
     cause: Option<FaultTrigger>,
@@ -77,15 +81,16 @@ struct PlannerState {
     waited: Option<FinishedWait>,
     /// The node whose log line was last awaited.
     printer: Option<NodeId>,
+    /// Whether the planner has ever waited for a number of acknowledged writes.
     follows_progress: bool,
-    /// The time in the world at which its latest `Until` ended or its latest `Wait` began.
-    /// The faults that follow have chosen their targets together.
+    /// The time in the world at which the planner's latest `Until` ended or its latest `Wait` began. Faults with the
+    /// same value count as having chosen their targets together.
     round: Duration,
     /// The ends of its active faults, by their labels.
     ends: BTreeMap<usize, FaultEnd>,
 }
 
-/// Is set when a step ends a fault, to what that step has waited for.
+/// A cell that is set to end a fault. Its value is the wait that came right before the end, if there was one.
 type FaultEnd = Rc<OnceCell<Option<FinishedWait>>>;
 
 /// A fault whose time has come.
@@ -96,7 +101,7 @@ struct DueFault {
     until: Duration,
     end: Option<FaultEnd>,
     cause: Option<FaultTrigger>,
-    /// The suspended thread that a hold has taken over.
+    /// The suspended thread, if the fault is a thread stall.
     held: Option<Occurrence>,
     after: Option<FinishedWait>,
     round: Duration,
@@ -107,7 +112,7 @@ struct DueFault {
 struct RunningFaults<'a>(Vec<LocalBoxFuture<'a, ()>>);
 
 impl RunningFaults<'_> {
-    /// Awaits `work`. The faults go first, so that one that ends makes room for the next.
+    /// Awaits `work` while driving the faults. They are polled first, so that one that ends makes room for the next.
     async fn during<T>(&mut self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         poll_fn(|context| {
@@ -215,7 +220,8 @@ impl Injector {
         .await;
     }
 
-    /// Returns false for a step that comes too late, or that `shrink` has removed. It then leaves no trace in the script.
+    /// Returns false for a step that comes too late, or that `shrink` has removed. It then leaves no trace in the
+    /// script.
     fn admits(&self, step: &PlanStep) -> bool {
         match step {
             _ if self.has_ended_early() => false,

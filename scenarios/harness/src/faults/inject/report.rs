@@ -16,7 +16,7 @@ use crate::support::{printable, span};
 use crate::weather::Kind;
 
 impl Injector {
-    /// Records that a fault takes effect now. The future completes when it ends, and corrects the record.
+    /// Logs that a fault takes effect now. The returned future waits until the fault ends, and logs the actual end.
     pub(super) fn report<'a>(
         &'a self,
         due: &'a DueFault,
@@ -56,7 +56,7 @@ impl Injector {
 
     pub(super) async fn end_of(&self, due: &DueFault) {
         match &due.end {
-            // The track polls its faults after each step, so this needs no waker.
+            // `Injector::follow` polls its faults after each step, so this needs no waker.
             Some(end) => poll_fn(|_| if end.get().is_some() { Poll::Ready(()) } else { Poll::Pending }).await,
             None => self.until(due.until).await,
         }

@@ -17,16 +17,17 @@ pub(super) struct ReportedLeader {
     pub(super) at: Duration,
 }
 
-/// The nodes that an [`FaultTargets`] stands for.
+/// The nodes that a [`FaultTargets`] stands for.
 pub(super) struct TargetNodes {
     pub(super) targets: Vec<NodeId>,
     pub(super) others: Vec<NodeId>,
-    /// All servers by their ranks.
+    /// All servers, in the order that `NodeSelector::Rank` indexes.
     pub(super) ranking: Vec<NodeId>,
 }
 
 impl Injector {
-    /// Returns `None` if no server has a role that depends on earlier events.
+    /// Resolves the targets. Returns `None` if they name a former leader or the server that printed an awaited log
+    /// line, and there is no such server.
     pub(super) async fn resolve(
         &self,
         targets: &FaultTargets,
@@ -37,7 +38,7 @@ impl Injector {
             targets.among.iter().filter_map(|name| self.world.id(name)).filter(|it| servers.contains(it));
         let mut ranking = if targets.among.is_empty() { servers.clone() } else { named.collect() };
         if let Some(roles) = targets.roles {
-            // A suspended server could not say that it leads.
+            // Resume the thread of the latest event, since a suspended server could not say that it leads.
             track.occurrence = None;
             ranking = self.rank(ranking, roles).await;
         }
@@ -60,7 +61,7 @@ impl Injector {
         Some(TargetNodes { targets: find_all(&targets.nodes)?, others: find_all(&targets.others)?, ranking })
     }
 
-    /// Shuffles the servers, with unavailable ones last and, if `roles.is_aimed`, the leader first.
+    /// Shuffles the servers, with unavailable ones last and, if `roles.is_targeted`, the leader first.
     async fn rank(&self, mut servers: Vec<NodeId>, roles: ServerOrder) -> Vec<NodeId> {
         if let Some(known) = self.rankings.borrow().get(&roles.random) {
             return known.clone();

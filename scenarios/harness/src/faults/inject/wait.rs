@@ -17,7 +17,8 @@ use crate::faults::step::{EventPattern, FaultTargets, Wait};
 /// A wait for at least this many writes asks the clients for a burst.
 const BURST: u64 = 16;
 
-/// After this many similar events, another run need not begin to wait early: the next one comes soon.
+/// An event is common once more than this many similar ones have occurred. A run that repeats a fault begins to wait
+/// early for a rare event, so as not to miss it. For a common event that is unnecessary.
 const COMMON: u64 = 20;
 
 /// The time from the beginning of a sync until its end, unless the disk has a fault.
@@ -59,7 +60,7 @@ impl Injector {
         self.shared.borrow().progress.writes - self.earlier_writes
     }
 
-    /// Waits. If that involved a random choice, returns the wait that has the same effect without one.
+    /// Performs a wait. If it was for a random event, returns a wait for the chosen event, which replays use instead.
     pub(super) async fn wait(self: &Rc<Self>, wait: Wait, track: &mut PlannerState) -> Option<Wait> {
         track.forget_wait();
         track.round = self.world.now();
@@ -77,6 +78,7 @@ impl Injector {
         track.cause = before(limit, self.next_cause(&wait, nodes, track)).await.flatten();
         let (to, event) = (position(), track.cause.as_ref().and_then(FaultTrigger::event));
         let awaited = track.cause.as_ref().and_then(|cause| self.awaited(cause));
+        // Choose where a run that repeats this fault will begin to wait.
         let from = match event {
             Some(_) if follows_progress => from,
             Some(event) if self.past.borrow().count(event) <= COMMON => {
@@ -173,7 +175,7 @@ impl Injector {
         Some(FinishedWait { from, event, to })
     }
 
-    /// Returns what recognises a cause in another run.
+    /// Returns the server and the pattern by which another run can recognise this trigger.
     fn awaited(&self, cause: &FaultTrigger) -> Option<AwaitedEvent> {
         if let FaultTrigger::Sync(node) = cause {
             return Some(AwaitedEvent { server: self.index_of(*node)?, like: EventPattern::Sync });

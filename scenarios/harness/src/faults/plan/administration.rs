@@ -23,8 +23,9 @@ const IMPATIENT: u64 = 15;
 /// The assumed duration of an action that has not ended yet in this run.
 const FIRST_GUESS: Duration = Duration::from_millis(20);
 
-/// The planner of one action, or without a name of the changes of members.
+/// The planner of one action, or of all changes of members.
 struct ActionPlanner {
+    /// The name of the action, or `None` for changes of members.
     name: Option<String>,
     weather: Weather,
     rng: SmallRng,
@@ -87,7 +88,7 @@ impl Planner for ActionPlanner {
             NextAction::Fault(action) if view.actions.is_running(action.command.as_ref()?) => {
                 [self.strike(&action, view).unwrap_or_default(), vec![PlanStep::AwaitTurn]].concat()
             }
-            // A fault was in its way.
+            // The action is not running, probably because a fault prevented it, so try again soon.
             NextAction::Fault(_) => {
                 self.next = NextAction::Action;
                 after(self.pause / 8)
@@ -139,7 +140,8 @@ impl ActionPlanner {
         ServerOrder::new(self.rng.below(u64::MAX), self.rng.percent(targeted))
     }
 
-    /// Plans a fault of the action's target or of another server. The action probably takes as long as it did last time.
+    /// Plans a fault of the action's target or of another server. The action probably takes as long as it did last
+    /// time.
     fn strike(&mut self, action: &Fault, view: &StormView<'_>) -> Option<Vec<PlanStep>> {
         use Kind::*;
         if !self.rng.percent(self.struck) {

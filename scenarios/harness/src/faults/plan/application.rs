@@ -56,7 +56,7 @@ fn interruptions(weather: &Weather, rng: &mut SmallRng, targets: FaultTargets) -
 }
 
 impl StormPlan {
-    /// Draws a plan that strikes only these servers. Returns `None` if this seed strikes all.
+    /// Draws a plan that strikes only the dependencies. Returns `None` if this seed may strike any server.
     pub(crate) fn for_dependencies(
         context: &PlanInputs<'_>,
         mix: StrategyMix,

@@ -14,7 +14,7 @@ use crate::faults::topology::minority;
 use crate::support::{FaultName, RandomStream, happens};
 use crate::weather::Kind;
 
-/// A restart of all servers after the final reads. What is wrong only on their disks shows in the next reads.
+/// A restart of all servers after the final reads. Reading again then reveals data that was correct only in memory.
 pub(crate) struct FinalRestart {
     pub(crate) kind: Kind,
     /// The servers in the order of their restarts, as many at once as `max_down` allows.
@@ -24,7 +24,7 @@ pub(crate) struct FinalRestart {
 }
 
 impl FinalRestart {
-    /// Draws whether there is one, and the index of its first server.
+    /// Draws whether the run has a final restart. If so, returns the index of the server that restarts first.
     pub(crate) fn draw(context: &PlanInputs<'_>, mix: StrategyMix) -> Option<usize> {
         let servers =
             Some(context.topology.servers.len() as u64).filter(|it| *it > 0 && context.has_workload)?;
@@ -36,7 +36,7 @@ impl FinalRestart {
         PlanInputs { world, weather, topology, .. }: &PlanInputs<'_>,
         first: usize,
     ) -> Option<FinalRestart> {
-        // The first of these kinds leaves a server the least.
+        // Take the harshest kind that the story allows.
         let kind = *weather.allowed(&[Kind::PowerLosses, Kind::Crashes, Kind::Restarts]).first()?;
         let mut servers = topology.servers.clone();
         servers.rotate_left(first.checked_rem(topology.servers.len())?);

@@ -1,6 +1,8 @@
 //! Draws episodes: a fault, and up to three more that strike with it, during it, or right after it.
 //!
-//! The timeouts of the system are unknown, but a story makes its storm several of them long. So durations are shares of the storm.
+//! The timeouts of the system are unknown, but a story's storm should last for several of them. The durations of faults
+//! are therefore fractions of the storm's length. A *strike* is one planned fault, and a *rank* is a position in a
+//! random order of the servers, in which the leader may be put first.
 
 use std::time::Duration;
 
@@ -13,12 +15,13 @@ use crate::faults::step::{EventPattern, Fault, FaultTargets, ServerOrder};
 use crate::support::{EPISODES, RandomStream};
 use crate::weather::{Kind, PartitionShape, draw_duration};
 
+/// The lower bound when the duration of a brief fault or a gap is drawn.
 const BLINK: Duration = Duration::from_millis(2);
 
 /// The number of strikes after which no further episode begins.
 const MAX_STRIKES: usize = 1000;
 
-/// The shapes of partitions, each as often as it is likely. Most published failures need only one isolated node.
+/// The shapes of partitions. Repeating one makes it more likely: most published failures need only one isolated node.
 const SHAPES: [PartitionShape; 8] = {
     use PartitionShape::*;
     [IsolateOne, IsolateOne, IsolateOne, Halves, Halves, Bridge, OneWay, Ring]
@@ -30,6 +33,7 @@ const SHORT_STORM: Duration = Duration::from_secs(10);
 
 struct EpisodePlanner {
     stream: Stream,
+    /// The stream for `Fault::random`, which decides details such as the bit that flips.
     details: Stream,
     storm: Duration,
     scale: Duration,
@@ -123,11 +127,11 @@ impl EpisodePlanner {
             if !self.percent(if self.unused.is_empty() { 50 } else { 85 }) {
                 break;
             }
-            // In the recovery, or right after the heal.
+            // This time falls into the recovery from the previous fault.
             let after = before.end() + draw_duration(self.stream, BLINK, self.pace / 2);
             let at = match self.stream.below(5) {
                 0 => before.at,
-                // In the election, or under the next leader.
+                // Strike during the previous fault, which may hit an election or the next leader.
                 1 | 2 => before.at + self.share(before.fault.lasts, 0, 100),
                 _ => after,
             };
@@ -146,15 +150,16 @@ impl EpisodePlanner {
         self.stream.pick(&Vec::from_iter(self.kinds.iter().copied().filter(|kind| fits(*kind)))).copied()
     }
 
-    /// Adds an `absence` or a `decline`, which random episodes rarely produce. Returns false if this seed's kinds allow neither.
+    /// Adds an `absence` or a `decline`, which random episodes rarely produce. Returns false if this seed's kinds allow
+    /// neither.
     fn pattern(&mut self, at: Duration) -> bool {
         let mut patterns = [Self::absence, Self::decline];
         self.stream.shuffle(&mut patterns);
         patterns.into_iter().any(|add| add(self, at).is_some())
     }
 
-    /// Adds two overlapping faults on one server: first a disk stall, slowness or clock skew, then a partition, pause, crash or
-    /// power loss. Returns `None` if this seed lacks the kinds for that.
+    /// Adds two overlapping faults on one server: first a disk stall, slowness or clock skew, then a partition, pause,
+    /// crash or power loss. Returns `None` if this seed lacks the kinds for that.
     fn decline(&mut self, at: Duration) -> Option<()> {
         use Kind::*;
         let first = self.pick(|kind| matches!(kind, Stalls | SlowNodes | Clocks))?;
@@ -167,8 +172,9 @@ impl EpisodePlanner {
         Some(())
     }
 
-    /// Isolates or stops one server while all others restart or run a command, so that it may need a snapshot to catch up. If the
-    /// fault destroys its data, the others act after it is back instead, which may get the damaged server elected.
+    /// Isolates or stops one server while all others restart or run a command, so that it may need a snapshot to catch
+    /// up. If the fault destroys its data, the others act after it is back instead, which may get the damaged server
+    /// elected.
     fn absence(&mut self, at: Duration) -> Option<()> {
         use Kind::*;
 
@@ -204,7 +210,8 @@ impl EpisodePlanner {
         self.strikes.push(TimedFault::new(at, Fault::new(kind, targets, lasts, self.details.next_u64())));
     }
 
-    /// Adds a fault of the server with this rank, and perhaps of the next ones. Returns it, unless there is no room for it.
+    /// Adds a fault of the server with this rank, and perhaps of the next ones. Returns it, unless there is no room for
+    /// it.
     fn add(&mut self, at: Duration, roles: ServerOrder, rank: usize) -> Option<TimedFault> {
         let kind = *self.unused.last().or_else(|| self.stream.pick(&self.kinds))?;
         let overlapping = || self.strikes.iter().filter(|other| other.end() >= at);

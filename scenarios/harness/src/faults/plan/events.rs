@@ -15,7 +15,7 @@ use crate::weather::{Kind, Weather};
 
 const MAX_DELAY: Duration = Duration::from_millis(64);
 
-/// Responds to the events of one source, one after the other.
+/// A planner that repeatedly waits for an event of one source, such as the disk, and responds with a fault.
 struct EventPlanner {
     weather: Weather,
     times: StormTimes,
@@ -26,6 +26,7 @@ struct EventPlanner {
     rng: SmallRng,
 }
 
+/// Returns the faults that suit the events of a source. Repeating a kind makes it more likely.
 fn preferred(source: EventSource) -> &'static [Kind] {
     use Kind::*;
     match source {

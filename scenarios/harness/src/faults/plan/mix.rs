@@ -30,8 +30,9 @@ const STRATEGIES: [Strategy; 6] = {
 };
 const NAMES: [&str; 6] = ["walk", "episodes", "events", "elections", "rotation", "catch-up"];
 
-/// The default weights for three or more replicas with generated operations, and for other stories.
+/// The default weights, in the order of `STRATEGIES`, for three or more replicas with generated operations.
 const WEIGHTS: [u64; 6] = [135, 0, 0, 5, 50, 10];
+/// The default weights for all other stories.
 const OTHER_WEIGHTS: [u64; 6] = [15, 20, 20, 5, 30, 10];
 const MAX_WEIGHT: u64 = 1000;
 
@@ -44,7 +45,7 @@ impl Strategy {
     }
 }
 
-/// How the seeds of a campaign are divided. `cargo xtask search` compares two such values.
+/// The shares of a campaign's seeds that get each strategy and the final restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub(crate) struct StrategyMix {

@@ -45,7 +45,7 @@ pub(crate) struct PlanInputs<'a> {
     pub(crate) checks_progress: bool,
 }
 
-/// A storm before it begins. The tracks of its script are still empty.
+/// A storm before it begins. Its script has the length and the rates, and gets the planners' steps as they are taken.
 pub(crate) struct StormPlan {
     pub(crate) script: Script,
     pub(crate) planners: Vec<Box<dyn Planner>>,
@@ -54,10 +54,11 @@ pub(crate) struct StormPlan {
 }
 
 impl StormPlan {
-    /// Draws periodic faults or episodes, for a story without strategies.
+    /// Draws periodic faults or episodes (groups of related faults), for a story without fault strategies.
     pub(crate) fn without_strategy(context: &PlanInputs<'_>) -> Self {
         let PlanInputs { world, weather, topology, .. } = context;
         let mut drawn = FaultPlan::draw(weather, *world);
+        // `style` is `None` only if shrinking has turned it off. 0 asks for episodes, and 1 keeps disk errors in them.
         let Some(style) = STYLE.open(*world).rarely_below(Ratio::ONE, 4) else {
             return Self::of(drawn, Vec::new());
         };
@@ -125,7 +126,7 @@ impl StormTimes {
 }
 
 impl Fault {
-    /// Draws how a partition cuts. This percentage of them cut only one direction or some of the links.
+    /// Draws the shape of a partition. `partial` is the percentage that cut only one direction or some of the links.
     fn with_drawn_cut(mut self, rng: &mut SmallRng, partial: u64) -> Fault {
         if self.kind == Kind::Partitions {
             self.divides_clients = rng.percent(DIVIDES_CLIENTS);
@@ -139,7 +140,7 @@ impl Fault {
     }
 }
 
-/// Picks a fault that the story allows: usually a preferred one, in which repeating a kind makes it more likely.
+/// Picks a kind of fault that the story allows, usually from `preferred`. Repeating a kind there makes it more likely.
 fn pick_kind(weather: &Weather, rng: &mut SmallRng, preferred: &[Kind]) -> Option<Kind> {
     let is_single = |kind: &Kind| kind.can_strike() && !matches!(kind, Kind::Upgrades | Kind::Membership);
     let any = rng.pick(&weather.allowed(&Vec::from_iter(Kind::all().filter(is_single))));

@@ -14,6 +14,7 @@ struct PeriodicPlanner {
     periodic: PeriodicFault,
     shapes: Vec<PartitionShape>,
     clocks: Option<ClockFaults>,
+    /// Whether the latest step was the pause before a fault. Pauses and faults alternate.
     is_due: bool,
 }
 
@@ -67,7 +68,7 @@ impl PeriodicPlanner {
             Kind::Partitions => {
                 let shape = stream.pick(&self.shapes).copied().unwrap_or_default();
                 stream.shuffle(&mut nodes);
-                // The first node is the bridge, and the target is at one of its ends.
+                // In a bridge partition the first node stays connected to both sides, so the second is the target.
                 let target = *nodes.get(usize::from(shape == PartitionShape::Bridge && nodes.len() > 2))?;
                 let mut fault = Fault { shape, ..fault_of(target) };
                 fault.targets.others = FaultTargets::at(world, &nodes).nodes;

@@ -19,11 +19,12 @@ use crate::faults::step::{EventPattern, Fault, FaultTargets, PlanStep, Wait};
 pub(crate) struct TimeStretch {
     /// Multiplies their durations and the times between them.
     pub(crate) factor: u32,
-    /// How far they move towards the beginning of the storm.
+    /// How far the faults move towards the beginning of the storm, from 0 (least) to 1000 (most).
     pub(crate) per_mille: u64,
 }
 
-/// The story promises nothing about longer storms, so only what fits into `storm` remains.
+/// Spreads the faults over a longer time. The storm keeps its length, since the story promises nothing about longer
+/// ones, so faults that no longer fit may be dropped.
 pub(crate) fn stretch(
     faults: &mut Vec<AppliedFault>,
     TimeStretch { factor, per_mille }: TimeStretch,
@@ -37,7 +38,7 @@ pub(crate) fn stretch(
     let lead = first.min(storm.saturating_sub(span).max(storm / 10)).mul_f64(1.0 - share * share / 5.0);
     let skipped = ((last - first) * factor).min(span.saturating_sub(storm)).mul_f64(share);
     for fault in faults.iter_mut() {
-        // A wait for progress would end as early as before.
+        // A wait for a number of writes would not stretch, so replace it with its time.
         if factor > 1 {
             fault.forget_progress();
         }
@@ -51,7 +52,7 @@ pub(crate) fn stretch(
     faults.retain(|it| skipped.is_zero() || it.end > lead);
 }
 
-/// A part of a fault, at its recorded time.
+/// One stage in repeating a fault, at its recorded time. `fault` is an index into `RepeatPlanner::faults`.
 struct TimedPart {
     at: Duration,
     fault: usize,
@@ -59,8 +60,9 @@ struct TimedPart {
 }
 
 enum FaultPart {
-    /// Reaches the position at which a wait or the fault began.
+    /// Waits for the time or the number of writes at which a recorded wait or fault began.
     Approach(StormPosition),
+    /// Maps the recorded leader to the leader of this run.
     Align,
     Await(FinishedWait),
     /// Notes that this position of the recorded run has been reached.
@@ -77,6 +79,7 @@ struct RepeatPlanner {
     servers: Vec<NodeId>,
     /// The indices of the servers that faults have already targeted.
     struck: BTreeSet<usize>,
+    /// The groups of faults (`AppliedFault::episode`) for which the leader has already been mapped.
     episodes: BTreeSet<u64>,
     /// Where the recorded run was at the end of the latest wait, and where this run was.
     recorded: StormPosition,
@@ -90,7 +93,7 @@ impl StormPlan {
         let (mut waits, mut others) = (Vec::<TimedPart>::new(), Vec::new());
         for (fault, AppliedFault { after, at, until, end, .. }) in faults.iter().enumerate() {
             for wait in after.iter().chain(until) {
-                // Several faults may have waited for the same thing. The last one stands for them.
+                // Several faults may share one wait, which must be repeated only once.
                 waits.retain(|entry| entry.at != wait.to.at);
                 let parts = [
                     FaultPart::Approach(wait.from),

@@ -14,7 +14,7 @@ use crate::faults::topology::minority;
 use crate::support::SmallRng;
 use crate::weather::{Kind, Weather};
 
-/// The ranks of the leader and the common server.
+/// The positions, in a turn's order of the servers, of the leader and of the server that is in both quorums.
 const LEADER: usize = 0;
 const COMMON_SERVER: usize = 1;
 
@@ -38,7 +38,7 @@ struct Rotation {
     scale: Duration,
 }
 
-/// Returns the faults that can make a minority unavailable, each as often as it is likely.
+/// Returns the faults that can make a minority unavailable. Repeating a kind makes it more likely.
 pub(super) fn absences(weather: &Weather, servers: usize) -> Vec<Kind> {
     let mut kinds = [&[Kind::Partitions; 5][..], &[Kind::Pauses; 4]].concat();
     // Crash the minority only if `max_down` still allows an additional, event-triggered crash.

@@ -14,7 +14,7 @@ use crate::faults::planner::Planner;
 use crate::support::{RandomStream, SmallRng};
 use crate::weather::{FaultPlan, Kind, PointCrashes, Weather, draw_duration};
 
-/// Up to this length of a storm, its faults grow with it. A longer one mostly has more faults instead.
+/// Up to this length of a storm, the durations of faults grow with it. A longer storm usually has more faults instead.
 const LONG_STORM: Duration = Duration::from_secs(40);
 
 /// The most times that a long storm repeats the faults of a short one.
@@ -33,6 +33,7 @@ impl StormPlan {
         }
         let mut drawn = FaultPlan::draw(&context.weather, context.world);
         let scale = draw_scale(&context, drawn.lasts, rng);
+        // Every strategy draws episodes (groups of related faults), but most keep only a few rare kinds from them.
         let mut timed = episodes::draw(&context, drawn.lasts, scale);
         let times =
             StormTimes { onset: timed.first().map_or(scale / 10, |it| it.at), scale, storm: drawn.lasts };
@@ -59,7 +60,7 @@ impl StormPlan {
                 planners.push(Box::new(WalkPlanner::draw(&context, strategy, times, rng)));
             }
         }
-        // The planned faults end early, so that those at events can also strike the recovery.
+        // Faults at planned times end before the storm does, so that event-triggered faults can strike the recovery.
         let healed = times.storm - scale / 11;
         for it in timed.iter_mut().filter(|it| it.at < healed && strategy != Strategy::Episodes) {
             it.fault.lasts = it.fault.lasts.min(healed - it.at);
@@ -98,7 +99,7 @@ fn obstacle(
     }
 }
 
-/// Returns whether a fault of the episodes stays when another strategy replaces them.
+/// Returns whether other planners rarely produce this kind, so that every strategy keeps it from the episodes.
 fn is_rare_elsewhere(kind: Kind) -> bool {
     matches!(kind, Kind::Upgrades | Kind::Failovers | Kind::ClientPauses) || kind.destroys_data()
 }
@@ -137,7 +138,7 @@ fn draw_rates(
     }
     let rates = &mut drawn.rates;
     if strategy != Strategy::Episodes && !episodes.is_empty() {
-        // They slow the cluster down, which leaves few writes and events to wait for.
+        // Faults at a rate slow the cluster down, which leaves few writes and events to wait for.
         rates.crash_points.clear();
         if rng.percent(if strategy == Strategy::Walk { 85 } else { 70 }) {
             rates.link = None;
@@ -168,8 +169,9 @@ fn draw_rates(
     }
 }
 
-/// Decides whether this seed crashes servers after unusual syncs, such as that of a snapshot. In half of these seeds the crashes
-/// start when the longest fault ends, to hit the affected server while it recovers; otherwise at a random time.
+/// Decides whether this seed crashes servers after unusual syncs, such as that of a snapshot. In half of these seeds
+/// the crashes start when the longest fault ends, to hit the affected server while it recovers; otherwise at a random
+/// time.
 fn draw_rare_crashes(
     weather: &Weather,
     episodes: &[TimedFault],

@@ -84,6 +84,7 @@ pub(crate) struct Timeline {
     due: Option<TimedFault>,
     /// The total time spent waiting for log lines. Later faults are postponed by this much.
     postponed: Duration,
+    /// Whether the initial leader must still be looked up, because a later fault targets the former leader.
     needs_first_leader: bool,
 }
 

@@ -1,7 +1,8 @@
 //! The *walk*: a strategy that draws each step from the state that the earlier ones have left.
 //!
-//! A deep bug needs lag, a fault at the right moment and a change of the quorum in one chain. Otherwise the leader
-//! repairs the damage before a client sees it. So a minority of the servers is *away* for most of a walk, and each round
+//! Many bugs need a lagging server, a fault at the right moment and a change of the quorum in close succession.
+//! Otherwise the leader repairs the damage before a client sees it. So for most of a walk a minority of the servers is
+//! *away* (paused, cut off, down or slow), and each round
 //!
 //! 1. waits for acknowledged writes, for a time, or for an event, preferably a rare one;
 //! 2. may hold the thread of that event, and may briefly strike one server, the *victim*;
@@ -116,7 +117,7 @@ const MANY_WRITES: u64 = 16;
 /// Without generated operations, this many writes stand for one `StormTimes::scale`.
 const WRITES_PER_SCALE: u32 = 300;
 
-/// A walk keeps to this many rounds in one `StormTimes::scale`, but may be [`ROUNDS_AHEAD`] ahead. Restarts are costly, and a
+/// The most rounds in one `StormTimes::scale`, which a walk may exceed by [`ROUNDS_AHEAD`]. Restarts are costly, and a
 /// cluster that is struck all the time acknowledges nothing.
 const ROUNDS_PER_SCALE: u32 = 24;
 const ROUNDS_AHEAD: u32 = 6;
@@ -127,7 +128,7 @@ const MAX_HOLD: Duration = Duration::from_millis(400);
 const ABSENCE: usize = 0;
 const HOLD: usize = 1;
 
-/// A walk has only a few kinds of faults, so that each strikes often.
+/// The planner of a walk. It uses only a few kinds of faults, so that each strikes often.
 pub(super) struct WalkPlanner {
     weather: Weather,
     has_workload: bool,
@@ -139,14 +140,14 @@ pub(super) struct WalkPlanner {
     minority: usize,
     absences: Vec<Kind>,
     brief_faults: Vec<Kind>,
-    /// The line of a new leader, if that is the event to wait for.
+    /// The text that a new leader logs, if that is the event to wait for.
     line: Option<&'static str>,
     /// Most rounds wait for fewer writes than two to this power.
     write_bits: u64,
     rng: SmallRng,
     rounds: u32,
     away: Vec<NodeId>,
-    /// The servers that were away before these.
+    /// The servers that have most recently returned from being away.
     returned: Vec<NodeId>,
     /// Whether the latest round has waited for many writes.
     has_lagged: bool,
@@ -196,7 +197,7 @@ impl Planner for WalkPlanner {
             self.times.scale / ROUNDS_PER_SCALE * self.rounds.saturating_sub(ROUNDS_AHEAD),
         ));
         steps.push(PlanStep::Wait(self.wait(view)));
-        // Asking a command for the leader would let the moment pass.
+        // Look up the leader only if the log names it. Running a command for that would delay the fault.
         steps.extend(self.weather.leader_line.map(|_| PlanStep::FindLeader));
         self.rounds += 1;
         Some(steps)

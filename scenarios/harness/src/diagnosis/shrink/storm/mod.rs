@@ -1,6 +1,6 @@
 //! Searches for a shorter storm with fewer faults that gives the same failure.
 //!
-//! Without one fault, servers take another path, and the failure recurs only by chance. So this search tries many
+//! Once a fault is removed, servers take another path, and the failure recurs only by chance. So this search tries many
 //! short [`variations`] of the smallest run so far, also under other seeds. A bug often has a second symptom that needs
 //! fewer faults, so the smallest run with any symptom is varied too.
 
@@ -18,6 +18,7 @@ use crate::faults::AppliedFault;
 use crate::outcome::{Failure, FailureSignature, RunOrigin, Verdict, ViolationKind};
 use crate::support::{CommandError, SmallRng};
 
+/// The number of seeds that test whether the failure occurs without any fault.
 const FAULT_FREE_SEEDS: usize = 3;
 const BISECTIONS: usize = 4;
 
@@ -27,7 +28,7 @@ const ROUND: usize = 16;
 /// The number of seeds with which faults are tried at fixed times.
 const TIMED_SEEDS: usize = 12;
 
-/// A reader can follow this many faults. From there on, fewer operations help as much.
+/// The number of faults that a reader can follow. With so few, removing operations helps as much as removing faults.
 const FEW_FAULTS: usize = 4;
 
 /// Below this number of operations, removing them one by one is faster.
@@ -44,9 +45,9 @@ enum ShrinkPhase {
 struct SmallestRuns {
     goal: ShrinkGoal,
     max_operations: usize,
-    /// It has the original failure, and no more operations than the original run.
+    /// The smallest run with the original failure, and with no more operations than the original run.
     own: FailingStorm,
-    /// It has fewer faults than `own`, but another failure or too many operations.
+    /// A run with fewer faults than `own`, but with another failure or too many operations.
     other: Option<FailingStorm>,
 }
 
@@ -61,7 +62,7 @@ struct StormSearch<'a, 'b> {
 }
 
 impl Shrinker<'_> {
-    /// Shrinks the last storm with a strategy, within this share of the budget.
+    /// Shrinks the last storm that a fault strategy has planned, within this share of the budget.
     pub(super) fn shrink_storm(&mut self, share: f64) -> PassResult {
         self.pin_scripts()?;
         let Some(own) = self.sample() else { return Ok(()) };
@@ -80,7 +81,7 @@ impl Shrinker<'_> {
         Ok(())
     }
 
-    /// Lets the faults of a walk wait for times instead of writes. Otherwise removing any write would move them.
+    /// Gives fixed times to the faults that wait for a number of writes. Otherwise removing any write would move them.
     pub(super) fn detach_from_writes(&mut self) -> PassResult {
         if !self.outcome.steps.iter().any(AppliedFault::follows_progress) {
             return Ok(());
@@ -97,7 +98,8 @@ impl Shrinker<'_> {
         found.map_or(Ok(()), |sample| self.switch_to(&sample.record))
     }
 
-    /// Replaces the planners with their scripts, so that removing one fault does not change the others.
+    /// Replaces the planners with their recorded steps (scripts), so that removing one fault does not change the
+    /// others.
     fn pin_scripts(&mut self) -> PassResult {
         if self.candidates.is_exhausted() {
             return Ok(());
@@ -138,7 +140,7 @@ impl StormSearch<'_, '_> {
         self.try_requests((0..seeds).map(|seed| own.without_faults(seed)).collect()).map(drop)
     }
 
-    /// Ends the storm soon after the damage is done.
+    /// Bisects for the shortest storm after which the run still fails.
     fn bisect_length(&mut self) -> PassResult {
         let mut too_short = Duration::ZERO;
         for _ in 0..BISECTIONS {
@@ -160,7 +162,7 @@ impl StormSearch<'_, '_> {
         loop {
             let SmallestRuns { own, other, max_operations, .. } = &self.smallest;
             let has_work = |sample: &&FailingStorm| idle_rounds < phase.max_idle_rounds(&sample.size);
-            // The other run is preferred while it is large too, since it is closer to a useful result.
+            // `other` is closer to a useful result, so it gets four times the weight while the phase can gain much.
             let preferred = other.iter().filter(|sample| {
                 sample.size.faults() > FEW_FAULTS || matches!(phase, ShrinkPhase::Operations)
             });
@@ -239,7 +241,7 @@ impl SmallestRuns {
         self.other.as_ref().unwrap_or(&self.own)
     }
 
-    /// Keeps a run if it is smaller than the one of its kind, and returns whether it is.
+    /// Stores a run as `own` or `other` if it is an improvement, and returns whether it was stored.
     fn offer(&mut self, record: RecordedRun) -> bool {
         let Some(sample) = FailingStorm::new(record) else { return false };
         let is_same = sample.has(&self.goal);
@@ -269,7 +271,8 @@ impl SmallestRuns {
     }
 }
 
-/// Returns whether a run has a new failure that a short storm cannot explain. A test's own check may just demand more work.
+/// Returns whether a run has a safety violation that is not a known failure. The test's own checks do not count, since
+/// they may fail merely because a shortened storm completes too little work.
 fn shows_bug(RecordedRun { request, outcome, .. }: &RecordedRun) -> bool {
     let is_of_test = |failure: &Failure| match &failure.identity {
         FailureSignature::Check { violation, .. } => violation.kind() == ViolationKind::Claim,

@@ -1,4 +1,7 @@
 //! Derives candidates from a failing run: a shorter storm, some of its faults at earlier times, fewer operations.
+//!
+//! A *step* is a recorded fault of nodes or links, such as a crash. *Background* faults are those that occur
+//! periodically or at a rate, such as lost messages. A *script* holds all that was planned for one storm.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -74,7 +77,8 @@ impl FailingStorm {
         edited(self.record.request.clone(), |script| script.retain_background(|| false))
     }
 
-    /// The seed 0 stands for the run's own. Healthy servers are the most costly to run, so other seeds get less time.
+    /// Returns a run without faults. A `seed` of 0 keeps the run's own seed. Other seeds get a storm of half the
+    /// length, because healthy servers do the most work and are the slowest to simulate.
     pub(super) fn without_faults(&self, seed: usize) -> RunRequest {
         edited(self.with_steps(Vec::new(), seed), |script| {
             script.retain_background(|| false);
@@ -96,7 +100,7 @@ impl FailingStorm {
             0..25 => self.moved_forward(self.window(rng), rng),
             25..60 => self.moved_forward(self.related(rng), rng),
             60..80 => self.moved_forward(self.thinned(rng), rng),
-            // A run that depends on many small faults is hard to vary, and a frequent bug has simpler ones.
+            // Many background faults are hard to vary, so try a new seed, which may fail in a simpler way.
             80..90 if self.size.faults() > self.steps.len() + WINDOW => {
                 self.similar.plain(below(rng, u32::MAX as usize))
             }
@@ -126,7 +130,8 @@ impl FailingStorm {
         self.ending_at(self.length() / 10 * (5 + rng.below(5) as u32))
     }
 
-    /// Calms some consecutive decisions of a kind. `choose` gets their number.
+    /// Sets consecutive decisions of a kind to their fault-free values. `choose` gets the count of all such decisions,
+    /// and returns the range to remove.
     fn without(
         &self,
         is_of_kind: fn(&Decision) -> bool,
@@ -227,12 +232,13 @@ impl FailingStorm {
         steps
     }
 
-    /// Returns the request of the times in variations. A story with slower servers has a longer storm.
+    /// Returns the unit of time for variations. It grows with the storm, which is longer for slower servers.
     fn beat(&self) -> Duration {
         self.script.planned_length() / 10
     }
 
-    /// Returns a run whose storm ends with these steps. Mostly it begins with them too, and has no other faults.
+    /// Returns a run whose storm has these steps and ends soon after them. Usually the steps are moved to earlier
+    /// times, and the background faults are removed.
     fn moved_forward(&self, mut steps: Vec<AppliedFault>, rng: &mut SmallRng) -> RunRequest {
         let beat = self.beat();
         let is_bridged = steps.len() < self.steps.len() && rng.percent(35) && bridge(&mut steps, beat);
@@ -270,7 +276,8 @@ impl FailingStorm {
         })
     }
 
-    /// Returns how many of a hundred variations keep some rates. If few faults remain, each is likely to be necessary.
+    /// Returns the percentage of variations that keep some background faults. The fewer faults remain, the more likely
+    /// each is to be necessary.
     fn percent_with_rates(&self) -> u64 {
         if self.steps.is_empty() {
             100

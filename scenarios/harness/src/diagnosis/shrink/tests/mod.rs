@@ -39,7 +39,7 @@ async fn two_failures(stage: Stage) {
     }
 }
 
-/// A mistake in the reduction.
+/// A bug that a test plants in the shrinker, to show that `check` detects it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ShrinkerBug {
     None,
@@ -269,7 +269,7 @@ async fn first_task() -> u64 {
     first.get().unwrap()
 }
 
-/// Fails if the second task was first often enough. Needs a step only if the first of these choices is calm.
+/// Fails if the second task wins enough races. If it also wins the first race, the failure needs step 3 as well.
 async fn many_choices(stage: Stage) {
     let steps: Vec<usize> = stage.each("c1", 0..12).collect();
     let first = first_task().await == 2;

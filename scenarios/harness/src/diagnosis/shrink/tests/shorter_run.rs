@@ -1,4 +1,4 @@
-//! Tests the search for a shorter run, where single decisions cannot be calmed.
+//! Tests the search for a shorter run, on stories whose decisions cannot be removed one by one.
 
 use std::cell::Cell;
 use std::rc::Rc;
