@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use super::{CampaignPlan, TimeSpent};
 
-/// A run is queued behind another only while this many would fit, since the other may take far longer than the mean.
+/// A run is queued at a busy worker only while this many average runs would fit into the budget, since the run ahead of
+/// it may take far longer than the mean.
 const QUEUE_MARGIN: u32 = 10;
 
-/// What the completed runs of a story have taken.
+/// The number and the total time of a story's completed runs.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct StoryCost {
     pub(crate) runs: u64,
@@ -33,14 +34,15 @@ pub(crate) struct AssignedRun {
     pub(crate) worker: u64,
 }
 
-/// The budgets of a campaign, and the claims on them. Each `now` is the time that the campaign has used so far.
+/// The time budgets of a campaign, and the time that is used or reserved. In all methods, `now` is the time that the
+/// campaign has used so far.
 pub(crate) struct BudgetGate {
     real_budget: Option<Duration>,
     cpu_budget: Option<Duration>,
     stories: Vec<StoryCost>,
     /// The time used before the first seed.
     preparation: TimeSpent,
-    /// The time set aside for second runs.
+    /// The time set aside for repeating seeds in the determinism check.
     reserved: TimeSpent,
     in_flight: Vec<AssignedRun>,
     /// The real time at which each worker began its current run.
@@ -50,7 +52,7 @@ pub(crate) struct BudgetGate {
 }
 
 impl BudgetGate {
-    /// `stories` have runs if the campaign was resumed.
+    /// Creates the gate. If the campaign was resumed, `stories` has the costs of its earlier runs.
     pub(crate) fn new(plan: &CampaignPlan, stories: Vec<StoryCost>, now: TimeSpent) -> Self {
         let repeated = stories.iter().filter(|story| story.has_second_run);
         Self {
@@ -87,7 +89,7 @@ impl BudgetGate {
             TimeSpent { real: now.real.saturating_sub(began), cpu: now.cpu.saturating_sub(self.charged) };
         self.charged = now.cpu;
         let story = &mut self.stories[run.story];
-        // Like the first run, the second has no boot snapshot.
+        // The determinism check costs as much as the first run, since neither starts from a boot snapshot.
         if story.runs == 0 && story.has_second_run {
             self.reserved = self.reserved + cost;
         }

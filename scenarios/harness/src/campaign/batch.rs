@@ -39,7 +39,6 @@ pub(crate) fn read_decisions(file: &Path) -> Result<Vec<Decision>, CommandError>
     Ok(lines.map(from_bytes).collect::<Result<_, _>>()?)
 }
 
-/// Returns the file to which a worker writes its decisions.
 fn decisions_file(request: &RunRequest) -> PathBuf {
     let story = request.story.replace('/', ".");
     std::env::temp_dir().join(format!("stormglass-{}-{story}-{}.json", std::process::id(), request.seed))

@@ -7,6 +7,7 @@ use crate::run::RunRequest;
 use crate::story::starts::SharedStarts;
 
 pub(super) struct SeedBlocks<I: Iterator> {
+    /// The requests that are not yet grouped into blocks.
     open: Peekable<I>,
     starts: Option<SharedStarts>,
     /// Whether the next blocks get only two seeds each. A campaign with a deadline begins this way,
@@ -30,7 +31,8 @@ impl<I: Iterator<Item = RunRequest>> SeedBlocks<I> {
         }
     }
 
-    /// Returns the next request of a worker, if it is admitted. When no block is left, it takes half of the longest rest.
+    /// Returns the next request for a worker, if `admit` accepts it. When no block is left, the worker takes half of
+    /// the seeds of the worker that has the most.
     pub(super) fn next_if(
         &mut self,
         worker: u64,

@@ -46,7 +46,7 @@ impl BudgetClock {
         Self { began: Stopwatch::start(), cpu_before: cpu.get(), cpu }
     }
 
-    /// Returns what remains of a budget that began with this meter.
+    /// Returns what remains of a budget that began when this clock started.
     pub(crate) fn left(&self, budget: TimeBudget) -> TimeBudget {
         let spent = match budget {
             TimeBudget::Real(_) => self.began.elapsed(),

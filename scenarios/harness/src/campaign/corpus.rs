@@ -23,8 +23,8 @@ pub(super) struct Corpus {
     without_story: usize,
     /// The number of findings of planted bugs, which are expected to fail.
     planted: usize,
-    /// Whether no finding runs in any shard, and the story of one is gone. A corpus of other stories that
-    /// exist is in order, since several campaigns may share it.
+    /// Whether no shard can run any of the findings, and at least one names a story that no longer exists. Findings of
+    /// existing stories outside this campaign are no problem, since several campaigns may share a corpus.
     pub(super) is_orphaned: bool,
     /// The findings that did not run or are undecided: the reason for each file.
     pub(super) skipped: BTreeMap<String, String>,
@@ -111,8 +111,8 @@ impl Corpus {
         resolve(&self.folder) != resolve(findings)
     }
 
-    /// Replays the findings. If one passes and the program has changed, it also tries similar runs. Calls
-    /// `done` with the finding of the corpus and that of each run that fails, and returns a summary.
+    /// Replays the findings, and returns a summary. If one passes and the program has changed, similar runs are tried
+    /// too. For each run that fails, calls `done` with the original finding and the new one.
     pub(super) fn run(
         &mut self,
         stories: &Catalog,
@@ -188,7 +188,7 @@ impl Corpus {
     }
 }
 
-/// Makes the tries for a finding whose replay has passed.
+/// Verifies the fix of a finding whose replay has passed, by making similar runs.
 fn search_around(
     finding: &SavedRun,
     path: &Path,
@@ -201,8 +201,8 @@ fn search_around(
     Ok(if finding.lacks_scripts() && is_unchanged { answer.without_change() } else { answer })
 }
 
-/// Makes the runs of a finding continue after the failures that are known now, except its own. If
-/// only some of its own are known, it stands for the others.
+/// Makes the runs of a finding continue past the failures in `known`, except for the finding's own. If `known` lists
+/// only some of the finding's failures, the finding keeps only the unlisted ones.
 pub(crate) fn tolerate(finding: &mut SavedRun, known: &KnownFailures) {
     let mut own = Vec::from_iter(finding.failures().into_iter().cloned());
     let is_unlisted = |failure: &Failure| known.entry(failure, &finding.story).is_none();

@@ -16,7 +16,7 @@ const DIGITS: usize = 3;
 const VOLATILE: [&str; 4] = ["_", "OLDPWD", "PWD", "SHLVL"];
 const VOLATILE_PREFIXES: [&str; 4] = ["CARGO_", "NEXTEST", "__NEXTEST", "STORMGLASS_"];
 
-/// The most names in a message.
+/// The maximum number of variables that a message names.
 const MAX_NAMED: usize = 20;
 
 /// A short hash of each variable's value, by name.

@@ -57,7 +57,7 @@ pub(super) fn outcome(
 pub(super) enum HangLimit {
     /// The run exceeded this limit on CPU time.
     Cpu(Duration),
-    /// This much real time, mostly blocked.
+    /// The run exceeded this limit on real time, usually because it was blocked.
     RealTime(Duration),
 }
 
@@ -78,7 +78,7 @@ pub(super) fn hung(hang: HangLimit, output: &str) -> Violation {
     Violation::new("hang", "every step returns", witness)
 }
 
-/// What the first line of the report on a blocked world contains.
+/// The text that marks the first line of the simulator's report on a blocked world.
 const IS_BLOCKED: &str = " is blocked: ";
 
 /// Returns whether the process ended because a node blocked the thread of its world.
@@ -86,7 +86,7 @@ pub(super) fn is_blocked(status: ExitStatus, output: &str) -> bool {
     status.code() == Some(stormglass_sim::guard::BLOCKED) && output.contains(IS_BLOCKED)
 }
 
-/// Returns the violation of such a run. `output` ends with the report.
+/// Returns the violation of a run in which a node blocked the world's thread. `output` ends with the report on it.
 pub(super) fn blocked(output: &str) -> Violation {
     let report: Vec<&str> = output.lines().skip_while(|line| !line.contains(IS_BLOCKED)).collect();
     Violation::new("hang", "every step returns", report.join("\n"))

@@ -65,9 +65,10 @@ struct FindingFile<'a> {
 /// `inputs` are set only if the story comes from a story file.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Attachments {
+    /// The hashes of the story file, its programs and their files.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) programs: Option<Hashes>,
-    /// The hash of the manifest of its recorded inputs.
+    /// The hash of the manifest, the file that lists the recorded inputs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) inputs: Option<String>,
     #[serde(default, skip_serializing_if = "Reproduction::is_unmeasured")]
@@ -82,7 +83,6 @@ impl Attachments {
         read_text(finding).ok().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
 
-    /// Creates attachments that contain only a reproduction rate.
     pub(crate) fn of(reproduction: Reproduction) -> Attachments {
         Attachments { reproduction, ..Attachments::default() }
     }
@@ -92,7 +92,7 @@ impl SavedRun {
     /// Creates the finding of a run.
     pub fn new(mut outcome: RunResult, overrides: Overrides) -> Self {
         if !outcome.scripts.is_empty() && !overrides.is_empty() && overrides.redraws.is_empty() {
-            // The recorded scripts replace these.
+            // A replay follows the fault scripts that the run has recorded, so those of its request are not needed.
             outcome.rules.scripts.clear();
         }
         Self {
@@ -119,13 +119,13 @@ impl SavedRun {
         self.expected.as_ref().map_or_else(|| StoryKind::of_stored_name(&self.story), |it| it.profile)
     }
 
-    /// Returns the run for a worker.
+    /// Returns the request that replays the finding with its recorded fault scripts and settings.
     pub(crate) fn request(&self) -> RunRequest {
         let Some(run) = &self.expected else { return self.original_request() };
         self.original_request().with_scripts(&run.scripts).with_settings(run.settings.clone())
     }
 
-    /// Returns the run as it was first made, which another version may plan differently.
+    /// Returns the request without the recorded scripts and settings. Another version may plan other faults for it.
     pub(crate) fn original_request(&self) -> RunRequest {
         let mut request = RunRequest {
             overrides: self.overrides.clone(),
@@ -161,8 +161,8 @@ impl SavedRun {
         self.stormglass == build() && self.profile() == StoryKind::Linked
     }
 
-    /// Explains why a replay that lacks the failure shows no fix, if this very program has saved the
-    /// finding in the file `path`.
+    /// Returns a message if the replay `outcome` lacks the failure although this same build saved the finding at
+    /// `path`. No fix can explain that, so the message names the likely cause.
     pub(crate) fn why_unexplained(&self, path: &Path, outcome: &RunResult) -> Option<String> {
         let is_repeatable = self.expected.as_ref().is_some_and(|it| !it.is_cut_short());
         if !self.is_of_bug() || !self.is_of_this_program() || !is_repeatable || self.is_repeated_by(outcome) {
@@ -217,7 +217,8 @@ impl SavedRun {
         Ok(crate::support::pretty(&stored)?.into_bytes())
     }
 
-    /// Returns the content of the file at `path`, and stores the inputs of a story file next to it. A stream gets none.
+    /// Returns the JSON to write to `path`. For a story file, it also stores the recorded inputs next to `path`, unless
+    /// that is stdout or not a regular file.
     #[doc(hidden)]
     pub fn text_with_inputs(&self, stories: &Catalog, path: &Path) -> io::Result<Vec<u8>> {
         self.text_with_baseline(stories, path, Reproduction::default())

@@ -1,7 +1,10 @@
 //! Lets a worker make a run in a forked process, which isolates code under test that has global state.
 //!
-//! A fork inherits all static variables and the heap. Each earlier run would change them, if only std's counter of threads,
-//! from which `fastrand` and `tempfile` derive their numbers. So a server makes the forks, which is copied before the first run.
+//! A fork inherits all static variables and the heap, and every run in the worker changes them: at least std's thread
+//! counter, from which `fastrand` and `tempfile` derive random numbers. So the forks are made by a *fork server*, a
+//! copy of the worker from before its first run.
+//!
+//! A *trial* is a run in which all tasks share one thread. It is abandoned if a task needs a thread of its own.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,11 +21,11 @@ use crate::run::{Catalog, ExecutionMode, ForkMode, RunAttempt, RunRequest, STACK
 use crate::story::{Story, ThreadPolicy};
 use crate::support::from_bytes;
 
-/// The number of consecutive trials that must pass before a fork is reused. Reuse does not pay where many fail, since
-/// those run twice.
+/// The number of consecutive trials that must pass before a fork is reused. A trial that fails in a reused fork is
+/// repeated in a new one, so reuse saves time only if most pass.
 const PASSES_BEFORE_REUSE: u32 = 3;
 
-/// What a fork is to do, with the fields that the JSON of a request lacks.
+/// A request to a fork. `timeout` and `memory` are separate because `RunRequest` does not serialize them.
 #[derive(Serialize, Deserialize)]
 struct ForkRequest<U> {
     #[serde(rename = "unit")]
@@ -33,11 +36,12 @@ struct ForkRequest<U> {
 }
 
 pub(super) struct WorkerForks {
-    /// An error is reported by the runs that need a fork.
+    /// The fork server. If it failed to start, only the runs that need a fork report the error.
     server: io::Result<Arc<ForkServer>>,
     output: Option<HeldOutput>,
     /// Whether the first step of a story needs threads, by the story's name.
     begins_on_threads: BTreeMap<String, bool>,
+    /// The number of consecutive trials that have passed.
     passes: u32,
 }
 
@@ -112,14 +116,15 @@ impl WorkerForks {
         self.begins_on_threads[story]
     }
 
-    /// Makes a trial in a fork that serves many. Returns `None` if a new fork must make it, as it must for any failure.
+    /// Makes a trial in a reusable fork. Returns `None` if a new fork must make it instead: reuse has not begun yet, or
+    /// the trial has failed in a fork that was used before.
     fn reusing_fork(&mut self, request: &RunRequest) -> Option<RunAttempt> {
         let server = self.server().filter(|_| self.passes >= PASSES_BEFORE_REUSE)?;
         let is_new = !server.has_waiting_fork();
         let attempt =
             self.with_forks(request, ForkServer::in_reused_fork, |forks| forks.once(ForkMode::Trial));
         if is_new && !server.has_waiting_fork() {
-            // Its snapshot was in vain.
+            // The fork could not be kept for reuse, so preparing it was wasted. Wait before trying again.
             self.passes = 0;
         }
         let has_passed = attempt.outcome.verdict == Verdict::Holds && attempt.outcome.failures.is_empty();

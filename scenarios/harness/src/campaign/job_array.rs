@@ -11,8 +11,8 @@ const OWN: &str = "STORMGLASS_SHARD";
 /// provide it.
 const PARTS: &str = "STORMGLASS_SHARDS";
 
-/// Environment variables with the number of a job, the lowest such number, and the variable with the number of
-/// jobs.
+/// For each scheduler: the environment variable with a job's index, the index of the first job, and the environment
+/// variable with the number of jobs.
 const JOBS: [(&str, u64, &str); 6] = [
     // GitLab
     ("CI_NODE_INDEX", 1, "CI_NODE_TOTAL"),
@@ -28,7 +28,7 @@ const JOBS: [(&str, u64, &str); 6] = [
     ("JOB_COMPLETION_INDEX", 0, PARTS),
 ];
 
-/// The environment variables of a process.
+/// A function that looks up an environment variable.
 type JobEnvironment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Returns this job's shard and the name of the environment variable that specifies it, or `None`

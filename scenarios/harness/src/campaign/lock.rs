@@ -45,7 +45,7 @@ impl Drop for StateLock {
     /// Removes the file of the lock, unless there is a state that can be continued.
     fn drop(&mut self) {
         if !self.state.exists() {
-            // If it stays, the next lock uses it.
+            // An error is harmless, since the next lock reuses the file.
             _ = fs::remove_file(self.state.with_extension("lock"));
         }
     }

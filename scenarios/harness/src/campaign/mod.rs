@@ -93,12 +93,12 @@ pub(crate) struct Campaign {
     /// The findings that run before the campaign's own seeds.
     corpus: Option<Corpus>,
     folder: PathBuf,
-    /// The file of the state.
+    /// The path of the state file.
     file: PathBuf,
     is_resumed: bool,
     /// The earliest run of each story file since this process began, by the name of the story.
     first_runs: BTreeMap<String, FirstRun>,
-    /// What the rehearsals have shown, by story. It spares each worker a rehearsal of its own.
+    /// For each story, how many servers and clients worked in its rehearsal. This spares each worker a rehearsal.
     role_counts: BTreeMap<String, RoleCounts>,
     /// Keeps other processes from running the same campaign.
     _lock: StateLock,
@@ -106,13 +106,13 @@ pub(crate) struct Campaign {
 
 /// What a campaign reports while it runs.
 pub(crate) enum CampaignEvent<'a> {
-    /// A failure that is new and not known, or one of the corpus; with the arguments of `replay`.
+    /// A run with a new failure that is not known, or a failed run of the corpus, and the arguments that replay it.
     Failure(&'a RunResult, &'a str),
     /// Another run was counted.
     Counted(&'a [StoryTally]),
 }
 
-/// Prints an [`CampaignEvent`].
+/// A callback that prints a [`CampaignEvent`].
 type ReportEvent<'a> = &'a mut dyn FnMut(CampaignEvent<'_>) -> io::Result<()>;
 
 impl Campaign {
@@ -218,12 +218,10 @@ impl Campaign {
         &self.state.plan
     }
 
-    /// Returns the number of runs that are done.
     pub(crate) fn done(&self) -> u64 {
         self.state.done()
     }
 
-    /// Returns whether it continues a campaign that was interrupted.
     pub(crate) fn is_resumed(&self) -> bool {
         self.is_resumed
     }
@@ -372,7 +370,7 @@ impl Campaign {
     ) -> Result<(), CommandError> {
         let known = outcome.failures.iter().filter(|it| outcome.rules.knows(it)).count();
         let is_unexpected = known < outcome.failures.len();
-        // The seed alone may give a run that ends at the known failure.
+        // A replay by seed alone may stop at the known failure and miss the others, so refer to the finding.
         if known > 0 && outcome.failures.len() > 1 {
             let name = RunRequest::of(&outcome).name() + ".json";
             outcome.file = Some(self.folder.join(name).display().to_string());
@@ -396,7 +394,8 @@ impl Campaign {
         Ok(report(CampaignEvent::Counted(&self.state.tallies))?)
     }
 
-    /// Saves and reports a run of the corpus that fails. The failures of `fixed` count even if they are known.
+    /// Saves and reports `new`, a failed run of the corpus. `fixed` is its original finding, if that bug counts as
+    /// fixed. A failure of `fixed` that recurs is a regression, even if it is listed as known.
     fn count_corpus_run(
         &mut self,
         fixed: Option<&SavedRun>,
@@ -424,7 +423,6 @@ impl Campaign {
         self.state.result().with_coverage(&self.file)
     }
 
-    /// Returns the stories of the plan.
     pub(crate) fn stories(&self) -> Result<Vec<Story>, CommandError> {
         Ok(find_stories(self.plan(), &self.stories)?.into_iter().cloned().collect())
     }
@@ -468,7 +466,6 @@ fn is_running(state: &Path) -> CommandError {
     ))
 }
 
-/// Returns the stories of the plan.
 fn find_stories<'a>(plan: &CampaignPlan, stories: &'a Catalog) -> Result<Vec<&'a Story>, CommandError> {
     let find = |name: &String| {
         if names_story_file(name) {

@@ -38,19 +38,19 @@ pub struct Pool {
     program: Option<PathBuf>,
     /// Whether the output of the code under test is shown.
     shows_output: bool,
-    /// Whether its stdout is shown on stdout.
+    /// Whether the stdout of the code under test goes to stdout instead of stderr.
     keeps_streams: bool,
     /// The number of workers that were started.
     started: u64,
     /// The total CPU time of the completed runs, in seconds.
     cpu_seconds: Rc<Cell<f64>>,
-    /// The same, with each part divided by the number of workers that shared it.
+    /// The CPU time of the completed runs, divided by the number of workers that ran in parallel.
     cpu_per_worker: Rc<Cell<Duration>>,
     /// Requests to reassign, because their worker ended before starting them.
     returned: VecDeque<RunRequest>,
     /// Requests whose worker was killed from outside. Each is run again while no other request is running.
     to_retry: VecDeque<RunRequest>,
-    /// The worker that runs a request again.
+    /// The id of the worker that is running a request from `to_retry`.
     retrying: Option<u64>,
     last_check: Stopwatch,
     events: Receiver<WorkerEvent>,
@@ -84,7 +84,7 @@ impl Pool {
         Pool { shows_output: true, ..self }
     }
 
-    /// Shows the output of the code under test, each stream on the same one of this process.
+    /// Forwards the stdout and stderr of the code under test to this process's stdout and stderr, respectively.
     pub fn with_streams(self) -> Pool {
         Pool { keeps_streams: true, ..self.with_output() }
     }
@@ -105,7 +105,7 @@ impl Pool {
         self.cpu_per_worker.clone()
     }
 
-    /// Returns what executables have cost in the present workers.
+    /// Returns the CPU time that executables have used in the current workers.
     pub(crate) fn costs(&self) -> CpuCosts {
         let mut costs = CpuCosts::default();
         self.workers.values().for_each(|worker| costs.add(&worker.costs));

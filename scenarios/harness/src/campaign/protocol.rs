@@ -20,7 +20,7 @@ pub(super) const HUNG: &str = "hung ";
 /// A worker sends this, followed by milliseconds, when the run in progress has another timeout than its [`Limits`].
 pub(super) const TIMEOUT: &str = "timeout ";
 
-/// A worker sends this, followed by JSON, before the outcome of a campaign's run of executables.
+/// A worker sends this before a run's outcome, followed by the CPU time of the run's executables as JSON.
 pub(super) const COSTS: &str = "costs ";
 
 /// Ends the line on stderr after which the output of the next run follows. It does not contain [`MARK`],
@@ -31,7 +31,7 @@ pub(super) const RUN_BEGINS: &str = "\u{2}stormglass begins";
 pub(super) fn command(program: &Path, limits: Limits) -> Command {
     let mut arguments = crate::support::prefix::prefix().to_vec();
     arguments.extend(["worker".into(), format!("--memory={}", limits.memory).into()]);
-    // The former name, which other builds also know.
+    // `--patience` is the former name of `--cpu-limit`. The worker may be an older build that knows only this name.
     arguments.extend(limits.timeout.map(|time| format!("--patience={}ms", time.as_millis().max(1)).into()));
     arguments.extend(limits.any_addresses.then(|| "--any-addresses".into()));
     let mut command = Command::new(program);

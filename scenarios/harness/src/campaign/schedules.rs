@@ -47,7 +47,7 @@ impl FromStr for Schedules {
     fn from_str(text: &str) -> Result<Schedules, String> {
         match text {
             "portfolio" => Ok(Schedules::Portfolio),
-            // The former coverage-guided campaigns.
+            // Earlier versions had coverage-guided campaigns. Their name is still accepted.
             "guided" => Ok(Schedules::One(Schedule::PctCp(3))),
             _ => text.parse().map(Schedules::One).map_err(|error| {
                 format!("{error}; or `portfolio`, a share of the seeds for each of several")

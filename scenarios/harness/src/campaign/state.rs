@@ -32,13 +32,13 @@ pub(super) struct CampaignState {
     beyond: BTreeSet<u64>,
     /// Real time that the campaign had taken when it was saved.
     spent: Duration,
-    /// The same for all its CPU time.
+    /// CPU time that the campaign had used when it was saved, including the work outside of runs.
     #[serde(default)]
     spent_cpu: Duration,
     /// CPU time of the runs, in milliseconds.
     #[serde(default)]
     pub(super) cpu_ms: u64,
-    /// The same for each story.
+    /// CPU time of each story's runs, in milliseconds.
     #[serde(default)]
     pub(super) story_cpu_ms: Vec<u64>,
     /// The folder of findings that must run before the campaign's own seeds.
@@ -48,6 +48,7 @@ pub(super) struct CampaignState {
     pub(super) corpus_skipped: BTreeMap<String, String>,
     #[serde(skip, default = "Timer::start")]
     pub(super) timer: Timer,
+    /// The time since the state was last written.
     #[serde(skip)]
     saved: Option<Stopwatch>,
 }
@@ -153,7 +154,6 @@ impl CampaignState {
         self.save(path)
     }
 
-    /// Writes the state.
     pub(super) fn save(&mut self, path: &Path) -> io::Result<()> {
         self.saved = Some(Stopwatch::start());
         let spent = self.timer.read();

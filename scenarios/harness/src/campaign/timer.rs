@@ -37,7 +37,8 @@ impl Add for TimeSpent {
     }
 }
 
-/// A running clock for this process and its workers.
+/// A running clock for this process and its workers. It starts at `earlier`, and the `_before` fields hold the CPU
+/// counters at that moment.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timer {
     earlier: TimeSpent,

@@ -32,8 +32,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// which the run counts as hanging.
 type InProgress = Mutex<Option<(u64, Duration)>>;
 
-/// The original stdout. If the code under test closed the only handle, the parent would wait in vain, since the fork
-/// server keeps the pipe open.
+/// A duplicate of the original stdout, for messages to the parent. The code under test may close stdout, and the parent
+/// would not notice, since the fork server (`campaign/forks.rs`) keeps the pipe open.
 static TO_PARENT: OnceLock<File> = OnceLock::new();
 
 /// Runs the requests from stdin until it ends, within these limits.
@@ -57,7 +57,8 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
     let snapshots = Arc::new(Mutex::new(BootSnapshots::default()));
     let used = snapshots.clone();
     let thread = |name: &str| std::thread::Builder::new().name(name.into());
-    // The threads get their arenas of malloc in a fixed order, because the heap addresses of a mutant's fork depend on it.
+    // malloc assigns an arena to a thread at its first allocation. Start the threads one after the other, so that the
+    // heap addresses in a mutant's fork are always the same.
     let (has_allocated, first_allocation) = channel();
     let started = thread("timeout")
         .spawn(move || {
@@ -85,9 +86,9 @@ pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandErro
             }
         }
     }
-    // Their processes would end anyway, but their time would count for no parent.
+    // End the snapshots' processes before exiting, or their CPU time would not be added to this process's.
     drop(snapshots.try_lock().map(|mut snapshots| std::mem::take(&mut *snapshots)));
-    // The lock keeps the runner from reporting the end of its fork as a result.
+    // Stopping the server ends the current fork. This lock keeps the runner thread from reporting that as a result.
     let _no_answer = begun.lock();
     server.inspect(|server| server.stop());
     std::process::exit(0)
@@ -142,7 +143,7 @@ fn work(
         // The code under test may have closed stderr.
         _ = io::stderr().write_all(format!("{RUN_BEGINS}\n").as_bytes());
         let mut perform = |request: &RunRequest| {
-            // A run that is only slow ends by itself at the timeout, and needs time to write its trace.
+            // Allow 50 % extra: a slow run ends by itself at the timeout, and then needs time to write its trace.
             set(Some((nth, cpu_time().saturating_add(timeout).saturating_add(timeout / 2))));
             let story = request.may_branch.then(|| stories.story_of(request).ok()).flatten();
             if let Some(attempt) = story.and_then(|story| snapshots.run(&story, request)) {
@@ -171,7 +172,7 @@ fn work(
     }
 }
 
-/// Runs one request; a world with processes in one of `forks`, or in this process if it is a fork itself.
+/// Runs one request. If it needs a fork, it runs in one of `forks`, or in this process if that is already a fork.
 fn run(stories: &Catalog, request: &RunRequest, forks: Option<&mut WorkerForks>) -> RunResult {
     let broken = |claim: &str, witness: String| {
         request.lost(Verdict::Broken, Violation::new("harness", claim, witness))
@@ -205,7 +206,7 @@ fn run(stories: &Catalog, request: &RunRequest, forks: Option<&mut WorkerForks>)
     if !mode::needs_fork(&outcome) || story.threads() == ThreadPolicy::Never {
         return outcome;
     }
-    // The fork writes the files again.
+    // Repeat the run in a fork, which overwrites the output files of the first attempt.
     match mode::needs_threads(&outcome) {
         true if request.is_first_attempt => outcome,
         true => forks.run(request, ForkMode::Threads),
@@ -236,7 +237,7 @@ fn attempt(story: &Story, request: &RunRequest, mode: ExecutionMode) -> RunAttem
         None => mutant::select(request.mutant),
     }
     let ran = crate::run::on_fresh_thread(story, request, mode.clone(), listener);
-    // A fork may have linked processes, which cannot start a second time.
+    // Restart after an endless loop, but not in a fork, whose linked processes cannot start a second time.
     if let Some(loops) = ran.retry_with(&request.loops).filter(|_| !guard::is_fork()) {
         if request.shows_logs {
             eprintln!(
@@ -262,7 +263,7 @@ fn attempt(story: &Story, request: &RunRequest, mode: ExecutionMode) -> RunAttem
     send_costs(request, ran.attempt)
 }
 
-/// Tells the parent which programs have taken the time of one run among many.
+/// Sends the CPU time of each executable to the parent, if the run may use a boot snapshot.
 fn send_costs(request: &RunRequest, attempt: RunAttempt) -> RunAttempt {
     if request.may_branch && !attempt.costs.is_empty() {
         // If the parent is gone, the reading thread ends the process.
@@ -290,7 +291,6 @@ fn record_decisions(file: File, failed: Arc<Mutex<Option<io::Error>>>) -> Decisi
     })
 }
 
-/// Sends a message to the parent.
 fn send(message: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     _ = out.flush();

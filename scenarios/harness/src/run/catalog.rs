@@ -20,7 +20,7 @@ pub trait StoryLoader: Sync {
     /// Returns the hashes of a story file, its programs and their files.
     fn hashes(&self, path: &str) -> Option<&'static Hashes>;
 
-    /// Returns the keys of those hashes that are of programs of the system's packages.
+    /// Returns the keys in `hashes` that belong to programs installed by the host's packages.
     fn installed(&self, path: &str) -> Vec<String>;
 
     /// Returns a warning to show the user before replaying the story at `path`, if there is one.
@@ -29,7 +29,7 @@ pub trait StoryLoader: Sync {
     /// Unpacks a bundle into an empty folder, and returns the path of its finding.
     fn unpack(&self, bundle: &Path, folder: &Path) -> Result<PathBuf, String>;
 
-    /// Returns what reads the debug information of executables.
+    /// Returns the function that reads the debug information of executables.
     fn line_reader(&self) -> LineReader;
 
     /// Returns the story that a worker runs for a request; `None` if it is one that is compiled in.
@@ -70,7 +70,7 @@ impl Catalog {
         inputs::claim_definition().map(|()| story)
     }
 
-    /// Returns the profile of the named story, loading its file if necessary.
+    /// Returns the kind of the named story, loading its file if necessary.
     pub(crate) fn profile(&self, name: &str) -> StoryKind {
         let story = self.stories.iter().find(|story| story.name() == name).or_else(|| self.file(name).ok());
         story.map_or_else(|| StoryKind::of_stored_name(name), Story::profile)
@@ -82,7 +82,7 @@ impl Catalog {
             .unpack(bundle, folder)
     }
 
-    /// Returns the front end, ready to read a story file.
+    /// Returns the front end if `name` is a story file, and records the following reads as inputs of that story.
     fn reader_of(&self, name: &str) -> Option<&'static dyn StoryLoader> {
         self.front_end.filter(|_| names_story_file(name)).inspect(|_| inputs::read_for(name))
     }

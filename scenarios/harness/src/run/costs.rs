@@ -8,15 +8,16 @@ use stormglass_sim::process::Usage;
 
 use crate::support::printable;
 
-/// The most programs that are named.
+/// The maximum number of programs that the summary names.
 const MAX_NAMED: usize = 5;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct CpuCosts {
-    /// The seconds of each program, with those of the simulator for its calls.
+    /// The CPU seconds of each program, including the simulator's time for its system calls.
     programs: BTreeMap<String, f64>,
-    /// The number of runs that have continued the snapshot of an earlier one, and the seconds that they have saved.
+    /// The number of runs that continued from the snapshot of an earlier run.
     branches: u64,
+    /// The CPU seconds that the snapshots have saved.
     saved: f64,
 }
 
@@ -27,7 +28,7 @@ impl CpuCosts {
         costs
     }
 
-    /// Takes away what an earlier run has paid for.
+    /// Subtracts the `usage` up to a snapshot, which an earlier run has reported, and counts it as saved.
     pub(super) fn subtract(&mut self, usage: &[Usage]) {
         self.branches += u64::from(!usage.is_empty());
         self.saved += usage.iter().map(|it| it.processor_time.as_secs_f64()).sum::<f64>();
@@ -48,7 +49,7 @@ impl CpuCosts {
         self.programs.is_empty()
     }
 
-    /// Names the largest shares; `None` if no program has run.
+    /// Lists the programs with the largest shares of the CPU time. Returns `None` if no program has run.
     pub(crate) fn describe(&self) -> Option<String> {
         let total: f64 = self.programs.values().sum();
         let mut shares =

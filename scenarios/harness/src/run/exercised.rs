@@ -8,7 +8,7 @@ use crate::story::context::RunContext;
 use crate::support::{Kind, Occurs};
 use crate::weather::disk_fault;
 
-/// Returns the counts of one run, as if it had passed.
+/// Returns what one run has used. The verdict is not known yet, so the run is not counted as failed.
 pub(super) fn of(context: &RunContext, evidence: &Evidence, activity: &Activity) -> UsageCounts {
     let mut run = UsageCounts::default();
     for (name, drawn) in &*context.settings() {
@@ -33,7 +33,8 @@ fn name_of(kind: Kind) -> String {
     serde_json::json!(kind).as_str().unwrap_or_default().to_owned()
 }
 
-/// Returns whether a fault has had an effect. One that is `injected` into links or disks has none without traffic.
+/// Returns whether a kind of fault has had an effect. For most faults of links and disks, being `injected` is not
+/// enough: they must have hit a message or a disk operation.
 fn has_struck(kind: Kind, injected: &[Kind], activity: &Activity) -> bool {
     let has = |noun| activity.faults.contains_key(noun);
     match kind {

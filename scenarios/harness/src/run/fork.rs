@@ -25,7 +25,8 @@ impl ForkMode {
             }
             Self::Probe { events, has_runtime } => {
                 silence();
-                // Also where it is not used: it changes static variables, which processes inherit.
+                // Build the runtime even if it is not used, so that both runs of `examine` start alike: building it
+                // changes static variables, which linked processes inherit.
                 let built = tokio::runtime::Builder::new_current_thread().enable_all().build();
                 let runtime = built.ok().map(|runtime| Box::leak(Box::new(runtime)).handle().clone());
                 ExecutionMode::Probe { events, runtime: runtime.filter(|_| has_runtime) }
@@ -34,7 +35,7 @@ impl ForkMode {
         serde_json::to_vec(&run(mode)).expect("an outcome can be written as JSON")
     }
 
-    /// Does the same in a new fork of this process.
+    /// Calls `perform` in a new fork of this process.
     pub(crate) fn launch(self, run: &dyn Fn(ExecutionMode) -> RunAttempt) -> Result<Vec<u8>, ForkError> {
         guard::in_fork(STEP, || self.perform(run))
     }
@@ -45,7 +46,7 @@ impl ForkMode {
 pub(crate) struct ForkedRuns<'a> {
     /// Has a fork [perform](ForkMode::perform) a run.
     pub(crate) launch: &'a dyn Fn(ForkMode) -> Result<Vec<u8>, ForkError>,
-    /// Returns the outcome of a run that does not end.
+    /// Builds the outcome of a run whose fork hangs or dies without a result.
     pub(crate) lost: &'a dyn Fn(Verdict, Violation) -> RunResult,
 }
 
@@ -66,10 +67,10 @@ impl ForkedRuns<'_> {
         self.examine(self.once(ForkMode::Tasks))
     }
 
-    /// Returns the outcome of an attempt: a refusal if it has panicked for want of a tokio runtime.
+    /// Returns the outcome of an attempt, changed to `NeedsThreads` if it panicked because it had no tokio runtime.
     ///
-    /// Such a panic differs from others only by its text, so an experiment decides. The run is repeated with a runtime that never
-    /// runs, and without. Nothing else differs between these two, so if only one has the panic, the code has asked for the runtime.
+    /// Only its text sets such a panic apart, so an experiment decides. The run is repeated once within an idle runtime
+    /// and once without one. If only the latter has the panic, the code needs a runtime.
     pub(crate) fn examine(self, RunAttempt { outcome, may_need_runtime, .. }: RunAttempt) -> RunResult {
         if !may_need_runtime {
             return outcome;

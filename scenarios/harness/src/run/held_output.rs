@@ -1,4 +1,4 @@
-//! Holds back what a fork prints, until its parent knows whether the run counts.
+//! Holds back what a fork prints, so that its parent can discard the output of a run that will be repeated.
 
 use std::fs::File;
 use std::io::{self, Seek};

@@ -52,7 +52,8 @@ fn exceeded(profile: StoryKind, resource: Resource, message: &str) -> (Verdict, 
     } else {
         (ViolationKind::OutOfMemory, "memory")
     };
-    // Without executables, only the memory that the simulator retains of crashed processes is reported here.
+    // Without executables, this limit only covers the memory that the simulator retains from crashed linked processes.
+    // The system under test is not to blame for that.
     let is_retained = profile == StoryKind::Linked && resource == Resource::Memory;
     let verdict = if profile.fails_at_resource_limit() && !is_retained {
         Verdict::Liveness

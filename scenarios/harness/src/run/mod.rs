@@ -48,10 +48,10 @@ use crate::support::{counted, nanos};
 /// Events after which a run that has not ended is a liveness violation. No story needs nearly as many.
 pub(crate) const MAX_EVENTS: u64 = 50_000_000;
 
-/// How often a run starts again because an executable is in an endless loop.
+/// The maximum number of times that a run restarts because an executable is in an endless loop.
 const MAX_LOOPS: usize = 8;
 
-/// The number of strikes that an outcome lists.
+/// The maximum number of injected faults that a result describes in words.
 const MAX_LISTED_FAULTS: usize = 12;
 
 /// The stack size of the thread on which a world runs, in bytes.
@@ -65,7 +65,8 @@ pub(crate) struct CompletedRun {
 }
 
 impl CompletedRun {
-    /// Returns the loops with which the run starts again, if one more than the `known` ones has ended it.
+    /// If an executable's endless loop has ended the run, returns `known` plus that loop. The run is then repeated, and
+    /// lets virtual time pass in these loops. Returns `None` if it is not to be repeated.
     pub(crate) fn retry_with(&self, known: &[process::EndlessLoop]) -> Option<Vec<process::EndlessLoop>> {
         if known.len() < MAX_LOOPS { self.endless_loop.map(|new| [known, &[new]].concat()) } else { None }
     }
@@ -89,7 +90,8 @@ pub(crate) fn on_fresh_thread(
             })
         })
     };
-    // That takes one of std's thread ids, from which programs derive random numbers. So in a fork every run does it.
+    // `without_capture` uses up one of std's thread ids, from which programs derive random numbers. So in a fork every
+    // run calls it, or tracing would change the run.
     if is_traced || guard::is_fork() { guard::without_capture(run) } else { run() }
 }
 
@@ -130,7 +132,7 @@ fn prepare(
         trace: request.trace.is_some(),
         max_time: Some(story.time_limit()),
         ends_at: request.until_ns.map(Duration::from_nanos),
-        // A search covers all orders of events, not all random decisions of the code under test.
+        // `Asynchronous` is the exhaustive search, which covers orders of events but not random decisions.
         buggify: request.schedule != Schedule::Asynchronous,
         max_events: Some(mode.max_events().or(request.max_events).unwrap_or(MAX_EVENTS)),
         epoch: story.start_of_clocks(),
@@ -373,7 +375,7 @@ fn failures(evidence: &RunEvidence, findings: &[Finding]) -> Vec<Failure> {
     let (mut found, final_checks) = evidence.take_failures();
     found.extend(of_world);
     if !branch::is_abandoned() && ended_by != Some(Verdict::Broken) {
-        // After a safety violation the state is incomplete, so a check can only show another wrong result.
+        // A safety violation has ended the run early, so only further safety violations are reliable.
         let counts =
             |failure: &Failure| ended_by != Some(Verdict::Safety) || failure.verdict == Verdict::Safety;
         found.extend(final_checks.into_iter().flat_map(run_final_check).filter(counts));

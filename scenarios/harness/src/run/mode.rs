@@ -1,12 +1,12 @@
 //! Selects whether a run's tasks share one thread or get a thread each, and detects when a run must be retried in a
 //! forked process.
 //!
-//! `#[stormglass::story]` begins each run with a trial in a fork, and repeats it on threads if that is abandoned.
-//! A story that needs threads in its first step has no trials. So the mode never follows from earlier runs.
+//! `#[stormglass::story]` begins each run with a *trial*: a run in a fork in which all tasks share one thread. If a
+//! task needs its own thread, the run is repeated with a thread per task. A story that needs threads in its first step
+//! skips the trials. The mode never depends on earlier runs.
 //!
-//! `check` and a plain `Story` first run all
-//! tasks on the world's thread, sharing memory with the caller. If that is not enough, the attempt
-//! ends with `NeedsFork` or `NeedsThreads`, and the seed is retried in a [fork](super::fork).
+//! `check` and a plain `Story` first run all tasks on the world's thread, sharing memory with the caller. If that is
+//! not enough, the attempt ends with `NeedsFork` or `NeedsThreads`, and the seed is retried in a [fork](super::fork).
 
 use std::future::Future;
 
@@ -25,9 +25,10 @@ pub(crate) enum ExecutionMode {
     /// On the thread of the world.
     #[default]
     Tasks,
-    /// The same, for an experiment: for at most a number of events, and within a tokio runtime if there is one.
+    /// On the world's thread, for at most `events` events and within `runtime` if it is set. This tests whether a panic
+    /// is due to a missing tokio runtime.
     Probe { events: u64, runtime: Option<Handle> },
-    /// The same, in a fork that ends as soon as a task does something for which it needs a thread.
+    /// On the world's thread, in a fork that ends as soon as a task needs a thread of its own.
     Trial,
     /// A trial that ends its fork after one step.
     FirstStep,
@@ -35,7 +36,7 @@ pub(crate) enum ExecutionMode {
     Threads,
 }
 
-/// The mode of a run in a fork, in the form in which it is sent there.
+/// The serializable form of `ExecutionMode`, which is sent to a fork.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) enum ForkMode {
     Tasks,
@@ -46,7 +47,6 @@ pub(crate) enum ForkMode {
 }
 
 impl ExecutionMode {
-    /// Returns the limit on the events of a run, if this mode has one.
     pub(crate) fn max_events(&self) -> Option<u64> {
         match self {
             ExecutionMode::Probe { events, .. } => Some(*events),
@@ -54,7 +54,6 @@ impl ExecutionMode {
         }
     }
 
-    /// Runs a test in this mode.
     pub(crate) fn run<F>(&self, sim: &mut Sim, test: impl FnOnce(World) -> F) -> stormglass_sim::Outcome<()>
     where
         F: Future<Output = ()> + 'static,
@@ -83,7 +82,7 @@ impl ExecutionMode {
     }
 }
 
-/// Returns the fork in which a run begins, unless it begins in its worker.
+/// Returns the mode of the fork for a run's first attempt, or `None` if the worker makes that attempt itself.
 pub(crate) fn first_fork(story: &Story, request: &RunRequest) -> Option<ForkMode> {
     match story.threads() {
         ThreadPolicy::AfterTrial if !request.rules.switches().tries_without_threads => {
@@ -98,13 +97,14 @@ pub(crate) fn first_fork(story: &Story, request: &RunRequest) -> Option<ForkMode
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct RunAttempt {
     pub(crate) outcome: RunResult,
-    /// Whether it has ended by a panic on the thread of the world, which may be that of tokio without a runtime.
+    /// Whether the run ended with a panic on the world's thread, which a missing tokio runtime may have caused.
     pub(crate) may_need_runtime: bool,
     pub(crate) costs: super::costs::CpuCosts,
 }
 
 impl RunAttempt {
-    /// Adds to an outcome what the run, which has just ended on this thread, has asked for.
+    /// Wraps the outcome of the run that has just ended on this thread. If the run needed a fork or threads, the
+    /// outcome becomes `NeedsFork` or `NeedsThreads`.
     pub(crate) fn new(outcome: RunResult, mode: &ExecutionMode) -> Self {
         let mut outcome = super::unsupported::explain(outcome);
         let needs = Needs::take();
@@ -138,7 +138,7 @@ pub(crate) fn request_for_fork() -> Violation {
     Violation::new(ViolationKind::NeedsFork.name(), "the world has no processes", process::NEEDS_FORK)
 }
 
-/// Turns a failure into the refusal of a run that needs threads.
+/// Replaces a run's failures by `NeedsThreads`, which signals that it must be retried with a thread per task.
 pub(crate) fn ask_for_threads(outcome: RunResult) -> RunResult {
     let refuse = |violation| Violation {
         oracle: ViolationKind::NeedsThreads.name().into(),

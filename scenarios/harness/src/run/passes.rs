@@ -1,12 +1,13 @@
-//! Compares a run with the rehearsal of its test, if something has not worked after the faults.
+//! Compares a run with the rehearsal of its test, if an operation does not work after the faults. A *pass* is one
+//! execution of the seed, and the *baseline* is what works in the rehearsal, which has no faults.
 //!
 //! ```text
 //! first pass ── all works ─────────────────────────────────────► result
 //!      └─► rehearsal ── that does not work without faults either ► result of the first pass
 //!               └─► second pass, which waits for it ────────────► result
 //! ```
-//! A story file with several servers is rehearsed first, so that its first pass need not wait for those that never answer.
-//! Each of these runs follows from the test and the seed, so the cache changes no result.
+//! A story file with several servers is rehearsed first, so that its first pass need not wait for servers that never
+//! answer. All these runs depend only on the test and the seed, so caching rehearsals changes no result.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +25,6 @@ const MAX_CACHED: usize = 1000;
 /// Makes one run.
 type PerformRun<'a> = &'a mut dyn FnMut(&RunRequest) -> RunResult;
 
-/// What a rehearsal has shown.
 #[derive(Clone)]
 struct RehearsalResult {
     baseline: Option<Baseline>,
@@ -36,7 +36,7 @@ struct RehearsalResult {
 pub(crate) struct RehearsalCache(BTreeMap<String, RehearsalResult>);
 
 impl RehearsalCache {
-    /// Gives a request the roles of the rehearsal with which a campaign begins, unless it has them.
+    /// Tells a request how many servers and clients work in the shared rehearsal, if it needs and lacks these counts.
     pub(crate) fn add_role_counts(
         &mut self,
         story: &Story,
@@ -55,7 +55,7 @@ impl RehearsalCache {
         }
     }
 
-    /// Returns the result of a request.
+    /// Runs a request, with the rehearsals and the second pass that it needs.
     pub(crate) fn run(&mut self, request: &RunRequest, perform: PerformRun<'_>) -> RunResult {
         if request.pass != RunPass::Only {
             let run = perform(request);
@@ -67,7 +67,8 @@ impl RehearsalCache {
         let mut first = perform(&RunRequest { pass: RunPass::First, ..request.clone() });
         let Examination { shortfalls, mut repeated, successes, mut has_redirected, .. } =
             std::mem::take(&mut first.examination);
-        // The history is complete before actions are repeated and requests redirected, so these cannot have caused its failures.
+        // The examination after the faults may repeat actions and redirect requests, which could itself cause failures.
+        // It cannot cause those of the history, which is complete by then.
         let mut identities = first.failures.iter().map(|failure| &failure.identity);
         if identities
             .all(|it| matches!(it, FailureSignature::History { .. } | FailureSignature::Anomaly { .. }))
@@ -78,6 +79,8 @@ impl RehearsalCache {
         if shortfalls.is_empty() && repeated.is_empty() && !has_redirected {
             return first;
         }
+        // The first pass stands if no more works without faults, and if the rehearsal shows that the redirected
+        // requests and repeated actions were harmless.
         let confirms = |baseline: &Baseline| {
             !(baseline.exceeds(&shortfalls) || has_redirected && baseline.has_failed)
                 && repeated.iter().all(|action| baseline.is_repeatable(action))
@@ -86,7 +89,8 @@ impl RehearsalCache {
         if self.rehearse(&shared, perform).baseline.as_ref().is_some_and(confirms) {
             return first;
         }
-        // A story may build another system for each seed, and an action may use something up.
+        // Rehearse again with this seed and at least as many actions: a story may build another system for each seed,
+        // and an action may succeed only a limited number of times.
         let most = first.tested.actions.values().map(|it| it.ok + it.unknown + 1).max().unwrap_or(0);
         let thorough = RunPass::Rehearsal { repeats: most, operations: successes };
         let own = rehearsal(request, &first.settings, request.seed, thorough);
@@ -127,7 +131,7 @@ fn key(rehearsal: &RunRequest) -> String {
     serde_json::to_string(rehearsal).expect("a rehearsal has no paths")
 }
 
-/// Returns the rehearsal of the system that a unit tests with these settings.
+/// Returns the request that rehearses the story of `request` with these settings.
 fn rehearsal(
     request: &RunRequest,
     settings: &BTreeMap<String, String>,

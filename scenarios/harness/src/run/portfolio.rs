@@ -20,7 +20,7 @@ pub(super) fn schedule_of(seed: u64) -> Schedule {
 }
 
 impl Story {
-    /// Returns the schedule of a seed that is given by its number alone.
+    /// Returns the schedule of a seed for which the command line names no schedule.
     pub(crate) fn schedule_of(&self, seed: u64) -> Schedule {
         match self.own_schedule {
             Some(schedule) => schedule,

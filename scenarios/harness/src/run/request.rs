@@ -22,7 +22,7 @@ use crate::support::{FaultName, RandomStream, of_steps};
 pub struct RunRequest {
     pub story: String,
     pub seed: u64,
-    /// The lineage of the finding that it repeats.
+    /// If the request repeats a finding, whether that finding is the run of a seed, or was shrunk or altered.
     #[serde(default, skip_serializing_if = "is_default")]
     pub inherited: RunOrigin,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -45,7 +45,7 @@ pub struct RunRequest {
     /// Whether the result lists its faults for a report, as that of a story file always does.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lists_faults: bool,
-    /// The value whose copies in messages and files the trace shows.
+    /// A value to search for in messages and files. The trace shows where it occurs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub follows: Option<String>,
     /// Whether the last line of the trace has the file for `--history`.
@@ -60,7 +60,7 @@ pub struct RunRequest {
     /// The folder in which executables record their coverage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub coverage: Option<PathBuf>,
-    /// What reads their debug information, set by the worker.
+    /// The function that reads the debug information of executables, set by the worker.
     #[serde(skip)]
     pub line_reader: Option<super::source_coverage::LineReader>,
     /// The number of events after which the run is a liveness violation; `MAX_EVENTS` by default.
@@ -73,10 +73,10 @@ pub struct RunRequest {
     /// it reached. If this is set, no mutant is active.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reached: Option<PathBuf>,
-    /// Whether a run that turns out to need threads ends there.
+    /// Whether a run that turns out to need a thread per task ends with `NeedsThreads` instead of being retried.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_first_attempt: bool,
-    /// Whether similar requests follow, so that a snapshot pays.
+    /// Whether the run may continue from a snapshot, which saves time if similar requests follow.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_branch: bool,
     /// The CPU time, in seconds, after which a run with a mutant counts as hanging.
@@ -88,10 +88,11 @@ pub struct RunRequest {
     /// Whether a story of executables prints their output.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_logs: bool,
-    /// How the run relates to the rehearsal of its test.
+    /// Whether the run is a rehearsal, or the first, second or only execution of its seed: see `run/passes.rs`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub pass: RunPass,
-    /// The roles in that rehearsal. If they are not known yet, the worker rehearses first.
+    /// How many servers and clients work in the rehearsal. If these counts are needed but not set, the worker rehearses
+    /// first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role_counts: Option<RoleCounts>,
     /// The run's maximum CPU time, set by the worker.
@@ -136,9 +137,10 @@ impl RunRequest {
         Self { schedule, ..self }
     }
 
-    /// Returns the request that repeats a run of this one from the scripts that it has recorded, if there are any.
+    /// Makes the request follow `scripts`, the recorded decisions of the fault planners, if there are any.
     pub(crate) fn with_scripts(mut self, scripts: &[Script]) -> Self {
-        // A redraw counts the decisions before it, of which a script makes fewer.
+        // A redraw draws all decisions after the first n again. A scripted run makes fewer decisions, which would move
+        // that point.
         if !scripts.is_empty() && self.overrides.redraws.is_empty() {
             self.restore_steps();
             self.rules.scripts = scripts.to_vec();
@@ -147,9 +149,9 @@ impl RunRequest {
         self
     }
 
-    /// Returns the request that gives its settings these values, wherever they are in their lists.
+    /// Makes the story's settings take these values, even if their lists of choices have been reordered.
     pub(crate) fn with_settings(mut self, values: BTreeMap<String, String>) -> Self {
-        // A redraw counts the decisions before it, so these must stay.
+        // The position of a redraw is a count of decisions, so the decisions that draw the settings must remain.
         if !self.overrides.redraws.is_empty() {
             self.rules.settings.kept.extend(values);
             return self;
@@ -171,7 +173,7 @@ impl RunRequest {
         self
     }
 
-    /// Drops the removals and the stretch of faults, which their record already reflects.
+    /// Drops the overrides that remove or lengthen faults, since recorded faults already reflect them.
     fn restore_steps(&mut self) {
         self.rules.stretch = None;
         for stream in FaultName::all().map(of_steps) {

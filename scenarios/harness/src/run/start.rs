@@ -36,7 +36,7 @@ impl SeedAndSchedule {
 }
 
 impl RunContext {
-    /// Returns whether other seeds have had the same run so far.
+    /// Returns whether the run is still in the startup phase that it shares with other seeds.
     pub fn shares_start(&self) -> bool {
         self.setup.shares_start.get()
     }

@@ -10,6 +10,7 @@ use crate::history::dispute::Dispute;
 use crate::outcome::{RunResult, Violation};
 use crate::workloads::checking::HistoryNote;
 
+/// The line of a trace that lists the operations that contradict each other.
 #[derive(Serialize)]
 struct OrderLine {
     at: u64,

@@ -25,7 +25,7 @@ pub(crate) fn visit(
     past_loops(story, &mut request, move |sim| sim.visit_at(time, visitor))
 }
 
-/// Repeats a run until the request knows all its endless loops.
+/// Makes a run. Whenever an executable's endless loop ends it, adds that loop to `request` and starts again.
 fn past_loops(
     story: &Story,
     request: &mut RunRequest,
@@ -75,7 +75,8 @@ pub struct ObservedRun {
 }
 
 impl ObservedRun {
-    /// Makes all the attempts and passes that a worker would, each with a new observer, and becomes the last of them.
+    /// Runs the request with all the retries and rehearsals that a worker would make. Each run but a rehearsal gets a
+    /// new observer. Keeps the request of the last observed run, so that `repeat` gives the same run.
     pub fn settle(
         &mut self,
         story_of: &dyn Fn(&RunRequest) -> Option<Story>,

@@ -3,12 +3,13 @@
 use serde_json::json;
 use stormglass_sim::{FindingKind, Outcome, Sim, Waiting};
 
-/// The most lines in a witness, and in a trace.
+/// The maximum number of waits that a witness lists, and that a trace lists.
 const IN_WITNESS: usize = 14;
 const IN_TRACE: usize = 200;
 
-/// Rewrites the finding of a deadlock or a limit with a line for each wait. Writes the waits into the trace, also if the story has
-/// found that the run `is_stalled`. `places` is that of [`Sim::waits`].
+/// If the run ended in a deadlock or at a limit, adds a line for each wait to that failure and to the trace. If only
+/// the story has reported the hang (`is_stalled`), only the trace gets them. With `places`, [`Sim::waits`] adds the
+/// function and line of each thread.
 pub(crate) fn add<T>(sim: &Sim, ran: &mut Outcome<T>, is_stalled: bool, places: bool) {
     let finding = ran
         .findings

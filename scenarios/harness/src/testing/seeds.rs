@@ -28,7 +28,6 @@ impl Seeds {
         Seeds { from: seeds.start, count: seeds.end.saturating_sub(seeds.start) }
     }
 
-    /// Returns `count` seeds, beginning with `from`.
     pub(crate) fn counted(from: u64, count: u64) -> Seeds {
         Seeds { from, count }
     }

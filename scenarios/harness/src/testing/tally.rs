@@ -39,7 +39,7 @@ pub(super) fn fails_test(outcome: &RunResult) -> bool {
 pub(super) fn conclude(tally: StoryTally, known: &KnownFailures) -> CampaignResult {
     let mut result = CampaignResult::new(CampaignPlan::default(), vec![tally], 0).accepting(known);
     if result.verdict.is_failure() {
-        // The test has stopped at its first failure, so it says nothing of what it has not seen.
+        // The test has stopped at its first failure, so warnings about what never occurred would mislead.
         result.unseen_known.clear();
         result.stories[0].warnings.clear();
     }
@@ -69,7 +69,7 @@ pub(super) fn print_summary(result: &CampaignResult, story: &Story, took: Durati
     let mut overview = Overview::new(result, std::slice::from_ref(story), None);
     overview.timer = Some(Timer::start_at(TimeSpent { real: took, ..TimeSpent::default() }));
     overview.rehearse = None;
-    // A test shrinks its failure itself.
+    // Suggest no next command, since a test shrinks its failure itself.
     overview.stories[0].failures.iter_mut().for_each(|failure| failure.next = None);
     print!("{}", strip_str(&(overview.summary(SummaryDetail::default()) + &overview.ending())));
 }

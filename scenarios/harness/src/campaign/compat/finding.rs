@@ -89,7 +89,7 @@ impl Finding {
 impl campaign::SavedRun {
     /// Makes `request` behave like the version that first saved this run.
     pub(crate) fn apply_format(&self, request: &mut RunRequest) {
-        // Format 6 has no scripts, but the faults that took effect.
+        // Format 6 stores the faults that took effect. Later formats store scripts, the planners' decisions.
         if let Some(run) =
             self.expected.as_ref().filter(|run| run.scripts.is_empty() && !run.steps.is_empty())
         {

@@ -1,5 +1,5 @@
-//! The JSON of a [`RunResult`]. It has every key that an earlier version wrote, and may lack every
-//! key that an earlier version did not write.
+//! Converts a [`RunResult`] to and from JSON. For compatibility, it writes every key that an earlier version wrote, and
+//! reads files that lack the newer keys.
 
 use std::collections::BTreeMap;
 
@@ -31,10 +31,10 @@ struct ResultJson {
     /// The violation of the first failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     fall: Option<Violation>,
-    /// The identities of `fall`, unless its claim identifies it.
+    /// The failure signatures of `fall`. Empty if the violated claim alone identifies the failure.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     identities: Vec<FailureSignature>,
-    /// Left out if the fields above describe the only failure in full.
+    /// All failures of the run. Left out if the fields above describe the only failure in full.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     failures: Vec<JsonFailure>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -76,7 +76,7 @@ struct ResultJson {
     settings: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     file: Option<String>,
-    /// It only travels between processes, and is never stored.
+    /// This field is only passed between processes, and is never stored in a file.
     #[serde(default, skip_serializing_if = "is_default")]
     examination: Examination,
 }
@@ -92,6 +92,7 @@ struct JsonFailure {
     /// Left out if the claim identifies the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     identity: Option<FailureSignature>,
+    /// The coarser signature that an earlier version gave to this failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     former: Option<FailureSignature>,
 }

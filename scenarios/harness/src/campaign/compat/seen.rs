@@ -1,5 +1,5 @@
-//! Keeps the JSON keys for which [`Outcome`](super::Outcome) has no field in its map of events, so that a program that
-//! loads and saves a finding loses nothing.
+//! [`Outcome`](super::Outcome) has no fields for the newer JSON keys of a run. This module stores them in its map of
+//! event counts, `seen`, so that a program that loads and saves a finding loses nothing.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ use serde_json::{Map, Value};
 
 use crate::outcome::{EventCounts, Tested};
 
-/// Begins a key that holds one count of [`Tested`].
+/// The prefix of the entries that each hold one count of [`Tested`].
 const TESTED: &str = "stormglass/tested/";
 
-/// Begins the key that holds all other JSON keys, as an object.
+/// The prefix of the entry for all other JSON keys. The rest of the entry's name is a JSON object with these keys.
 const OTHERS: &str = "stormglass/others/";
 
 #[derive(Serialize, Deserialize)]

@@ -41,7 +41,7 @@ pub(crate) struct Mutant {
     pub(crate) removed: Vec<String>,
     /// The lines that stand in their place.
     pub(crate) added: Vec<String>,
-    /// Why it is accepted, if a comment or the list of its crate says so.
+    /// The reason why tests need not notice this mutant, if a source comment or its crate's list gives one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) accepted: Option<String>,
 }

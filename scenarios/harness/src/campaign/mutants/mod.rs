@@ -1,6 +1,6 @@
 //! `stormglass mutants`: which small mistakes in the code under test do the stories notice?
 //!
-//! The program `stormglass-mutants` (folder `mutants/` of the workspace) builds a copy of the stories' program in which the
+//! The program `stormglass-mutants` (in `scenarios/mutants/`) builds a copy of the stories' program in which the
 //! mistakes, *mutants*, can be switched on one at a time. In that program:
 //!
 //! 1. `survey.rs` runs every story without a mutant, and records which mutants each run reaches. A run that does not reach a

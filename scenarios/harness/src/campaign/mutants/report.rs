@@ -16,8 +16,10 @@ pub(crate) struct MutantReport {
     /// The version of Stormglass and a hash of the program.
     pub(crate) stormglass: String,
     pub(crate) stories: Vec<String>,
+    /// The first seed.
     pub(crate) from: u64,
     pub(crate) seeds: u64,
+    /// The maximum number of runs per mutant.
     pub(crate) runs: usize,
     pub(crate) schedule: Schedules,
     /// The number of changes that do not compile.
@@ -58,12 +60,12 @@ pub(super) struct Survivor<'a> {
     pub(super) mutant: &'a Mutant,
     pub(super) stories: &'a [String],
     pub(super) runs: usize,
+    /// The number of runs that differed from the same run without the mutant.
     pub(super) changed: usize,
     undecided: usize,
 }
 
 impl MutantReport {
-    /// Returns whether a mutant was reached and not noticed.
     pub(crate) fn has_survivors(&self) -> bool {
         !self.survivors().is_empty()
     }

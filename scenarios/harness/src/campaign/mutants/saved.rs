@@ -21,7 +21,7 @@ pub(crate) struct SavedResults {
 }
 
 impl SavedResults {
-    /// Opens the file of this program and this search, which `what` describes.
+    /// Opens the results file for this build and for the command's options, which `what` lists.
     pub(crate) fn open(folder: &Path, what: &str) -> Result<Self, CommandError> {
         let path = folder.join(format!("mutants-{:013x}.state", seed_of(&format!("{} {what}", build()))));
         let error = |error| CommandError::Internal(format!("{}: {error}", path.display()));
@@ -73,7 +73,7 @@ pub(crate) enum MutantResult {
         schedule: Schedule,
         /// The check that failed, with the violated claim.
         check: String,
-        /// The number of runs until then.
+        /// The number of runs with the mutant, including the one that failed.
         runs: usize,
     },
     /// No run failed.
@@ -87,7 +87,7 @@ pub(crate) enum MutantResult {
     },
     /// No run reached the mutant.
     Unreached,
-    /// It is accepted, and was not tried.
+    /// The user has declared that tests need not notice the mutant, so it was not run.
     Accepted,
 }
 

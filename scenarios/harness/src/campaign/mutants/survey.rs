@@ -72,7 +72,7 @@ pub(crate) fn survey(
     }
 }
 
-/// Reads and removes the file that a worker has written.
+/// Reads and removes the file in which a worker has left a run's CPU milliseconds and the mutants that it reached.
 fn read(file: &Path) -> Result<(u64, Vec<u32>), CommandError> {
     let text = std::fs::read(file)?;
     std::fs::remove_file(file)?;

@@ -27,6 +27,7 @@ struct MutantTrial {
     /// The runs to repeat, by their index, and how many of them are done.
     plan: Vec<usize>,
     done: usize,
+    /// The number of runs that differed from the same run without the mutant.
     changed: usize,
     undecided: usize,
 }
@@ -78,7 +79,7 @@ pub(crate) fn trials(
     pool.drive(&mut next, &mut |request, outcome| {
         let trial = &mut trials.borrow_mut()[request.tag];
         match trial.answer(runs, outcome) {
-            // Stay with the same mutant, so that an interruption loses few.
+            // Finish this mutant first, since an interruption loses the runs of all unfinished mutants.
             None => waiting.borrow_mut().push_front(request.tag),
             Some(answer) => {
                 if let Err(error) = saved.add(mutants[trial.mutant].number, &answer) {

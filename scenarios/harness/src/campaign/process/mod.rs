@@ -72,9 +72,10 @@ pub(super) struct WorkerProcess {
     requests: VecDeque<RunRequest>,
     /// The number of answers.
     answered: u64,
-    /// Real time since the first request began, without the time in which the parent was stopped.
+    /// The real time since the current request began, excluding any time in which the parent was suspended.
     waited: Duration,
     ready: bool,
+    /// The exceeded limit, if the worker was killed because its run hung.
     hung: Option<HangLimit>,
     /// The maximum CPU time for the current run.
     timeout: Duration,
@@ -89,7 +90,7 @@ pub(super) struct WorkerProcess {
     begun: u64,
     /// The sum of the CPU time of all runs, in seconds.
     cpu_seconds: Rc<Cell<f64>>,
-    /// What the executables of its runs have cost. With any, it may hold snapshots.
+    /// The CPU time that executables have used in this worker's runs.
     pub(super) costs: CpuCosts,
 }
 
@@ -313,7 +314,7 @@ impl WorkerProcess {
 impl Drop for WorkerProcess {
     fn drop(&mut self) {
         drop(self.stdin.take());
-        // It writes its coverage, and waits for its own processes, whose CPU time would otherwise count for no parent.
+        // Give the worker time to write its coverage and to reap its children, whose CPU time would otherwise be lost.
         let _ = self.wait();
         let _ = self.child.kill();
         let _ = self.child.wait();

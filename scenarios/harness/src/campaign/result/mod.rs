@@ -27,7 +27,7 @@ pub(crate) struct CampaignResult {
     /// counted instead. Unlike the other fields, this value is not reproducible.
     #[serde(default)]
     pub(crate) cpu_ms: u64,
-    /// The same for each story, if it was measured. It is not stored.
+    /// The CPU time of each story in milliseconds, if it was measured.
     #[serde(skip)]
     pub(crate) story_cpu_ms: Vec<u64>,
     /// Why the campaign has ended early, such as a signal or a full disk.
@@ -50,7 +50,7 @@ pub(crate) struct CampaignResult {
     /// A message for each entry of the `--known` file whose failure did not occur in the campaign.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unseen_known: Vec<String>,
-    /// A message for each entry of that file whose failures have finer ids.
+    /// A message for each entry of the `--known` file that matches failures by an older, less specific id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) coarse_known: Vec<String>,
     /// The findings of the corpus that are undecided or did not run: the reason for each file.
@@ -153,7 +153,6 @@ impl CampaignResult {
         self.unseen_known.iter().chain(&self.coarse_known).cloned().chain(skipped)
     }
 
-    /// Returns whether every shard has finished.
     pub(crate) fn is_complete(&self) -> bool {
         self.missing.is_empty() && self.unfinished.is_empty()
     }

@@ -10,7 +10,7 @@ use crate::campaign::{CampaignResult, StoryTally};
 use crate::run::source_coverage::SourceCoverage;
 use crate::support::counted;
 
-/// The number of functions in the list, and the most characters of each name.
+/// The maximum number of functions in the list, and the maximum length of each name.
 const MAX_FUNCTIONS: usize = 30;
 const MAX_NAME: usize = 200;
 

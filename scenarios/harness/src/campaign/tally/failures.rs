@@ -16,7 +16,8 @@ pub(super) const SEEDS_PER_FAILURE: usize = 20;
 /// if its claims contain text that differs from run to run.
 pub(super) const MAX_FAILURES: usize = 1000;
 
-/// The number of lowest seeds of a failure that are saved as findings. Its smallest run is saved too.
+/// The number of runs per failure that are saved as findings, lowest seeds first. The run that is easiest to debug is
+/// saved too.
 const FILES_PER_FAILURE: usize = 3;
 
 /// One distinct failure, with statistics about all runs that failed with the same signature.
@@ -73,18 +74,18 @@ pub(crate) struct FailureReport<'a> {
     pub(crate) runs: Option<&'a FailureGroup>,
     /// The reason that the file of known failures gives for accepting this failure.
     pub(crate) known: Option<&'a String>,
-    /// The rate that this file states.
+    /// The failure rate that the file of known failures states.
     pub(crate) known_rate: Option<FailureRate>,
-    /// Why the failure is not accepted although that file lists it.
+    /// Why the failure is not accepted although it is listed as known.
     pub(crate) rejection: Option<Rejection>,
 }
 
-/// Why a listed failure fails a campaign.
+/// Why a failure fails a campaign although it is listed as known.
 #[derive(Clone, Copy)]
 pub(crate) enum Rejection {
-    /// It is clearly more frequent than this rate of its entry.
+    /// The failure is clearly more frequent than this rate, which its entry states.
     AboveRate(FailureRate),
-    /// The corpus has a finding of it, which marks it as fixed.
+    /// The failure has a finding in the corpus, so it was considered fixed and has come back.
     Regression,
 }
 

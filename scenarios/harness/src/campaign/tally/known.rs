@@ -76,7 +76,7 @@ impl KnownFailures {
         RunOptions { known: self.of(story).map(|entry| entry.id.clone()).collect(), ..RunOptions::default() }
     }
 
-    /// Returns the entry that lists a failure, preferably by its own id.
+    /// Returns the entry that lists a failure. An entry with its current id is preferred to one with an older id.
     pub(crate) fn entry<'a>(&'a self, failure: &Failure, story: &'a str) -> Option<&'a KnownFailure> {
         failure.listable_ids().find_map(|id| self.of(story).find(|entry| entry.id == id))
     }
@@ -90,7 +90,7 @@ impl KnownFailures {
         }).collect()
     }
 
-    /// Returns a message for each entry that accepts failures by their former id.
+    /// Returns a message for each entry that matches failures by the less specific id of an earlier version.
     pub(crate) fn coarse(&self, tally: &StoryTally) -> Vec<String> {
         let mut finer = BTreeMap::<_, Vec<String>>::new();
         for report in tally.failure_reports() {

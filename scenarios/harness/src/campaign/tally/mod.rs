@@ -38,9 +38,9 @@ pub(crate) struct StoryTally {
     pub(crate) safety_violated: u64,
     pub(crate) liveness_violated: u64,
     pub(crate) undecided: u64,
-    /// The number of inconclusive runs.
     #[serde(rename = "excused")]
     pub(crate) inconclusive: u64,
+    /// The number of runs that Stormglass could not carry out, for example because of an internal error.
     pub(crate) broken: u64,
     pub(crate) events: u64,
     /// Virtual time of all runs, in nanoseconds.
@@ -76,7 +76,7 @@ pub(crate) struct StoryTally {
     /// file.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) known: BTreeMap<String, String>,
-    /// The rates that the file states, by signature key.
+    /// The failure rates that the `--known` file states, by signature key.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     known_rates: BTreeMap<String, FailureRate>,
     /// The signature keys of the corpus's failures that have come back. No known entry accepts them.
@@ -88,14 +88,15 @@ pub(crate) struct StoryTally {
     /// The number of failed runs that have nevertheless reached all their checks.
     #[serde(default, skip_serializing_if = "is_default")]
     failed_with_all_checks: u64,
-    /// The number of runs that tested nothing only because no message met their partitions, or because no
-    /// read followed their faults.
+    /// The number of runs that tested nothing only because their partitions blocked no message, or because no read
+    /// followed their faults.
     #[serde(default, skip_serializing_if = "is_default")]
     unblocked: u64,
     /// The checks that did not run in some failed run.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     skipped_checks: BTreeSet<String>,
-    /// The number of failed runs that tested nothing else, by the reason.
+    /// The number of failed runs that also lacked the evidence for a pass, by the missing evidence. If all failures are
+    /// known, these count as runs that tested nothing.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     nothing_else: BTreeMap<String, u64>,
     /// The reasons why the story is undecided although no run failed.
@@ -237,7 +238,7 @@ impl StoryTally {
         self.count_failures(outcome)
     }
 
-    /// Counts the evidence that a run would still lack if its failures were known.
+    /// Records which evidence a failed run lacks. That matters if its failures are accepted as known.
     fn count_gaps_of_failed_run(&mut self, gaps: &[MissingEvidence]) {
         for gap in gaps {
             if let MissingEvidence::CheckSkipped { check } = gap {
@@ -262,8 +263,8 @@ impl StoryTally {
         self.failure_reports().all(|failure| failure.known.is_some())
     }
 
-    /// Counts the runs that tested nothing, by the reason. If all failures are known, the failed runs are among
-    /// them unless they tested something else.
+    /// Counts the runs that tested nothing, by reason. If all failures are known, this includes the failed runs that
+    /// lacked the evidence for a pass.
     pub(crate) fn untested(&self) -> BTreeMap<String, u64> {
         let mut nothing = self.tested.nothing.clone();
         if self.has_only_known_failures() {
@@ -272,8 +273,8 @@ impl StoryTally {
         nothing
     }
 
-    /// Returns whether too few runs tested something. Whether a partition meets a message is up to
-    /// the system, so the runs in which none did count neither way, provided that another run tested something.
+    /// Returns whether too few runs tested something. A test cannot control whether a partition blocks a message, so
+    /// the runs in `unblocked` are left out, provided that another run tested something.
     pub(crate) fn is_mostly_untested(&self) -> bool {
         let neutral = if self.unblocked < self.runs && self.tested_runs() > 0 { self.unblocked } else { 0 };
         is_mostly_untested(self.runs - neutral, self.untested().values().sum::<u64>().saturating_sub(neutral))
@@ -302,7 +303,7 @@ impl StoryTally {
         }))
     }
 
-    /// Returns whether there are no runs.
+    /// Returns whether the story has no runs, and neither the corpus nor the rehearsal has decided its verdict.
     pub(crate) fn is_untried(&self) -> bool {
         self.runs == 0 && self.corpus_failures.is_empty() && !self.cannot_work()
     }

@@ -8,8 +8,8 @@ use crate::outcome::{RunPass, RunResult, StoryKind, Verdict};
 use crate::run::passes::REHEARSAL_SEED;
 use crate::story::Story;
 
-/// If the rehearsal gets stuck, a campaign stops when none of this many seeds has passed. A fault or other settings may
-/// be all that the test needs.
+/// If the rehearsal gets stuck, the campaign still tries this many seeds, and gives up if none passes. The test may
+/// only need a fault, or other values of its settings, to make progress.
 const FIRST_RUNS: u64 = 3;
 const FIRST_RUNS_WITH_SETTINGS: u64 = 12;
 
@@ -17,13 +17,13 @@ const FIRST_RUNS_WITH_SETTINGS: u64 = 12;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct RehearsalSummary {
-    /// Why a pass would mean nothing.
+    /// The reason why the test cannot work, so that a passing seed would prove nothing.
     obstacle: Option<String>,
-    /// The titles of its failures.
+    /// The titles of the rehearsal's failures.
     failure: Option<String>,
-    /// Whether these prevent a pass even if no seed has them.
+    /// Whether the rehearsal's failures keep the story from passing even if no seed has them.
     prevents_pass: bool,
-    /// The number of runs after which to give up, if it got stuck.
+    /// The number of runs after which to give up. It is set only if the rehearsal got stuck.
     max_runs: Option<u64>,
     warnings: Vec<String>,
 }
@@ -40,14 +40,14 @@ pub(crate) fn request(story: &Story) -> RunRequest {
 }
 
 impl RehearsalSummary {
-    /// `titles` puts the failures of a run into words.
+    /// Summarizes the rehearsal `run`. `titles` describes the failures of a run.
     pub(crate) fn of(run: &RunResult, titles: fn(&RunResult) -> String) -> Self {
         let examination = &run.examination;
         let has_failed =
             examination.has_begun && run.failures.iter().any(|failure| !run.rules.knows(failure));
         let is_stuck = match run.verdict {
             Verdict::Undecided | Verdict::Broken => true,
-            // A server that never starts is a mistake of the test. After a later failure, all seeds still run.
+            // An empty transcript means that the test failed to start. After a later failure, all seeds still run.
             _ => examination.transcript.is_empty(),
         };
         let max_runs = if run.settings.is_empty() { FIRST_RUNS } else { FIRST_RUNS_WITH_SETTINGS };
@@ -62,7 +62,8 @@ impl RehearsalSummary {
 }
 
 impl StoryTally {
-    /// Returns whether further seeds would be wasted.
+    /// Returns whether further seeds would be wasted: the rehearsal has shown that the test cannot work, or it got
+    /// stuck and the first seeds have neither passed nor found a safety violation with faults.
     pub(crate) fn cannot_work(&self) -> bool {
         let RehearsalSummary { obstacle, max_runs, .. } = &self.rehearsal;
         obstacle.is_some()
@@ -91,13 +92,13 @@ impl StoryTally {
         Some(format!("the test also fails without faults, in its rehearsal: {titles}"))
     }
 
-    /// Returns what else the rehearsal has noticed.
+    /// Returns the rehearsal's warnings, and its failure if that does not keep the story from passing.
     pub(crate) fn rehearsal_warnings(&self) -> impl Iterator<Item = String> {
         let failure = if self.rehearsal_obstacle().is_none() { self.rehearsal_failure() } else { None };
         failure.into_iter().chain(self.rehearsal.warnings.iter().cloned())
     }
 
-    /// Returns whether the rehearsal is the best place to look first.
+    /// Returns whether the user should look at the rehearsal first to see why the story does not pass.
     pub(crate) fn needs_rehearsal(&self) -> bool {
         self.cannot_work() || self.rehearsal.prevents_pass && self.failures.is_empty()
     }

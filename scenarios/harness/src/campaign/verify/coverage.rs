@@ -12,18 +12,20 @@ use crate::support::span;
 /// The probability with which a failure at the excluded rate would have been seen.
 const CONFIDENCE: f64 = 0.95;
 
-/// The number of passing plain seeds that excludes a failure rate of 1 %.
+/// The number of passing plain seeds that rules out a failure rate of 1 %. A plain seed copies no decisions from the
+/// finding.
 pub(super) const ENOUGH_SEEDS: u64 = 300;
 
-/// The extent of the runs that have passed.
+/// How much the passing runs of a verification have tested.
 #[derive(Default, Serialize)]
 pub(crate) struct VerifiedExtent {
-    /// The number of those that copied nothing from the finding.
+    /// The number of plain seeds that passed.
     pub(super) plain_seeds: u64,
-    /// The share of all seeds above which the failure would probably have occurred in one of these.
+    /// The failure rate above which one of the plain seeds would probably have failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     excluded_rate: Option<f64>,
-    /// The longest fault of a kind that the finding has. A long fault of another kind tests no timeout of the fix.
+    /// The longest duration of a fault in the passing runs. Only the kinds of faults in the finding count, since other
+    /// kinds would not expose a fix that merely raises a timeout.
     #[serde(skip_serializing_if = "Option::is_none")]
     longest_fault_ns: Option<u64>,
 }
@@ -34,7 +36,7 @@ impl VerifiedExtent {
             self.plain_seeds += 1;
             self.excluded_rate = Some(1.0 - (1.0 - CONFIDENCE).powf(1.0 / self.plain_seeds as f64));
         }
-        // The findings of earlier versions do not list their kinds.
+        // Findings of earlier versions do not list their kinds of faults, so all kinds count for them.
         let kinds = finding.expected.as_ref().map(|it| &it.longest_faults_ns).filter(|it| !it.is_empty());
         let similar =
             run.longest_faults_ns.iter().filter(|(kind, _)| kinds.is_none_or(|it| it.contains_key(*kind)));

@@ -68,7 +68,7 @@ pub(crate) enum FixStatus {
 }
 
 impl FixStatus {
-    /// Returns the answer for unchanged programs, which cannot have been fixed.
+    /// Turns a status without a failure into `Unchanged`, for programs that are the same as when they failed.
     pub(crate) fn without_change(self) -> Self {
         match self {
             Self::NotSeen { passed, .. } | Self::Undecided { passed, .. } => Self::Unchanged { passed },
@@ -173,8 +173,8 @@ pub(crate) fn verify(
 }
 
 impl FixStatus {
-    /// Continues a successful verification with plain seeds. An incomplete fix often fails only under other
-    /// faults than the finding's.
+    /// Continues a successful verification with plain seeds, which copy no decisions from the finding. An incomplete
+    /// fix often fails only under other faults than the finding's.
     pub(crate) fn after_plain_seeds(
         self,
         finding: &SavedRun,

@@ -9,7 +9,7 @@ use crate::faults::plan::repeat::TimeStretch;
 use crate::outcome::RunOptions;
 use crate::support::{RandomStream, WORKLOAD_PHASES, versions};
 
-/// The factors by which the faults of a finding are stretched. A longer timeout would otherwise pass as a fix.
+/// The factors by which a finding's faults are lengthened, so that merely raising a timeout does not pass as a fix.
 const STRETCHES: [u32; 3] = [2, 4, 16];
 
 /// Which of the finding's decisions a generated run copies. All others come from a new seed,
@@ -30,6 +30,7 @@ const TURNS: [KeptDecisions; 4] =
     [KeptDecisions::Everything, KeptDecisions::Plan, KeptDecisions::Faults, KeptDecisions::Nothing];
 
 impl KeptDecisions {
+    /// Returns whether the decisions of the random stream `name` are copied.
     fn stream(self, name: &str) -> bool {
         use RandomStream::*;
         match RandomStream::from(name) {
@@ -54,7 +55,7 @@ impl KeptDecisions {
 pub(crate) struct SimilarRuns {
     /// The finding's run, with an override for each decision that a generated run may copy.
     request: RunRequest,
-    /// The steps that the finding has stored. A finding without strategies, or of an earlier format, has none.
+    /// The faults that took effect in the finding. Empty if it used no fault strategy or has an earlier format.
     steps: Vec<AppliedFault>,
 }
 
@@ -77,7 +78,7 @@ impl SimilarRuns {
         let keeps = TURNS[index % TURNS.len()];
         let mut request = self.keeping(keeps, index);
         if matches!(keeps, KeptDecisions::Everything | KeptDecisions::Faults) && !self.steps.is_empty() {
-            // Half of these runs keep the durations, and the others go through the longer ones.
+            // Half of these runs keep the faults' durations, and the others cycle through `STRETCHES`.
             let round = index / TURNS.len();
             let is_stretched = round.is_multiple_of(2) == (keeps == KeptDecisions::Faults);
             let factor = if is_stretched { STRETCHES[round % STRETCHES.len()] } else { 1 };
@@ -92,7 +93,7 @@ impl SimilarRuns {
         request
     }
 
-    /// Returns whether the similar run number `index` is a plain new seed.
+    /// Returns whether the similar run number `index` is a plain seed, which copies no decisions from the finding.
     pub(super) fn is_plain(index: usize) -> bool {
         TURNS[index % TURNS.len()] == KeptDecisions::Nothing
     }
@@ -103,7 +104,7 @@ impl SimilarRuns {
         RunRequest { seed, ..self.keeping(KeptDecisions::Nothing, index) }
     }
 
-    /// Returns a run with the finding's settings and a new seed, which is derived from `index`.
+    /// Returns a run with the finding's faults and settings, and a new seed that is derived from `index`.
     pub(crate) fn with_other_seed(&self, index: usize) -> RunRequest {
         self.keeping(KeptDecisions::Faults, index)
     }

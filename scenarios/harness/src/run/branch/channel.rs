@@ -1,4 +1,5 @@
-//! The messages between a world and the worker or snapshot that has created it: JSON lines on a socket.
+//! Carries requests to a boot snapshot or to a *branch*, a fork that continues from a snapshot, and carries the replies
+//! back. The messages are JSON lines on a socket.
 
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::net::Shutdown;
@@ -24,19 +25,19 @@ pub(super) struct BranchRequest {
     pub(super) loops: Vec<EndlessLoop>,
 }
 
-/// The answer to a request. The world then ends, unless it has a snapshot and the run was done.
+/// The reply to a request. The sender takes further requests only if it holds a snapshot.
 #[derive(Serialize, Deserialize)]
 pub(super) enum BranchReply {
     Done {
         attempt: Box<RunAttempt>,
-        /// If an endless loop has ended the run: the loops with which it starts again.
+        /// If an endless loop has ended the run, all loops found so far. The run must be repeated with this list.
         retry_with: Option<Vec<EndlessLoop>>,
         /// The CPU time of the processes in the sender's snapshot, if it has one.
         held_time: Option<Duration>,
     },
-    /// The request changes a decision before the snapshot.
+    /// The snapshot cannot be used, because the request changes a decision that was made before it.
     Unfit,
-    /// Only a run from time 0 can tell the outcome.
+    /// The branch gave no reliable result, so the request must run from time 0.
     Failed,
 }
 
@@ -49,7 +50,7 @@ impl BranchChannel {
         Ok([asking, answering].map(|end| Self(BufReader::new(end))))
     }
 
-    /// Sends a message. If the other end is gone, the next one to be received is missing.
+    /// Sends a message. Errors are ignored, since the next `receive` returns `None` if the other end is gone.
     pub(super) fn send(&mut self, message: &impl Serialize) {
         let line = serde_json::to_string(message).unwrap_or_default() + "\n";
         _ = self.0.get_mut().write_all(line.as_bytes());

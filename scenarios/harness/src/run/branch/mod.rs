@@ -5,8 +5,9 @@
 //! worker ──► boot snapshot: a world that has stopped ──► branch: a fork, which runs to the end
 //!                                                     └► or stops again, and has branches itself
 //! ```
-//! Requests travel to the latest snapshot that fits them, and the answer back. If anything unusual happens to a branch, the
-//! worker runs the request from time 0. This file is the worker's side, and `world` the other.
+//! A request is passed on to the latest snapshot whose past decisions it does not change. If anything unusual happens
+//! to a branch, the worker runs the request from time 0. This file is the worker's side, and `world.rs` is the side of
+//! the snapshots and branches.
 
 mod channel;
 mod world;
@@ -23,7 +24,7 @@ use super::mode::RunAttempt;
 use crate::story::Story;
 use crate::story::context::SeedAndSchedule;
 
-/// The most stories of which a worker keeps a cluster in memory.
+/// The maximum number of boot snapshots that a worker keeps. It keeps at most one per story.
 const MAX_SNAPSHOTS: usize = 4;
 
 /// The boot snapshots of a worker, by story.
@@ -31,19 +32,21 @@ const MAX_SNAPSHOTS: usize = 4;
 pub(crate) struct BootSnapshots(BTreeMap<String, SnapshotSlot>);
 
 struct SnapshotSlot {
-    /// What the requests of the boot snapshot have in common.
+    /// The result of the function `key` for all requests that can use this snapshot.
     key: String,
-    /// `None` after a branch has failed.
+    /// `None` after a branch has failed. Further requests with this key then run from time 0.
     snapshot: Option<BootSnapshot>,
 }
 
 struct BootSnapshot {
     channel: BranchChannel,
     thread: Option<JoinHandle<()>>,
+    /// The CPU time that the snapshot's suspended processes have used.
     held_time: Duration,
 }
 
-/// Returns what must be equal for requests to have one boot snapshot; `None` if this one runs from time 0.
+/// Returns a key that is equal for requests that can share a boot snapshot, or `None` if this request must run from
+/// time 0.
 fn key(story: &Story, request: &RunRequest) -> Option<String> {
     let has_output = [&request.trace, &request.decisions, &request.cores].iter().any(|path| path.is_some());
     story.starts.filter(|_| request.may_branch && !has_output && !request.shows_logs)?;
@@ -109,7 +112,7 @@ impl BootSnapshot {
 impl Drop for BootSnapshot {
     fn drop(&mut self) {
         self.channel.close();
-        // A panic has been answered as a failure.
+        // A panic of the thread has already resulted in `BranchReply::Failed`.
         _ = self.thread.take().map(JoinHandle::join);
     }
 }

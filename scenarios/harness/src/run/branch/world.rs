@@ -1,5 +1,8 @@
-//! The part of branching that runs in a simulation's process: it pauses the world as a snapshot, and forks a copy for
-//! each requested run.
+//! Pauses a world as a snapshot, and forks a copy of it, a *branch*, for each requested run. A branch may later become
+//! a snapshot itself, so the snapshots form a chain.
+//!
+//! A *redraw* is an override that keeps a run's first decisions and draws all later ones again. Runs that redraw at the
+//! same point can share a snapshot taken just before it.
 
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -20,7 +23,8 @@ use crate::support::os;
 /// The minimum CPU time between snapshots of a run that is being shrunk. The actual interval grows
 /// with the length of the run.
 const INTERVAL: Duration = Duration::from_millis(200);
-/// A snapshot is taken this many decisions before a redraw, if that saves [`LEAST_SAVING`]. One turn makes several.
+/// A snapshot is taken within this many decisions before a redraw, if that saves [`LEAST_SAVING`] of CPU time. The
+/// margin is needed because the world makes several decisions between two chances for a snapshot.
 const NEAR_REDRAW: u64 = 100;
 const LEAST_SAVING: Duration = Duration::from_millis(20);
 const MAX_DEPTH: u64 = 32;
@@ -30,15 +34,17 @@ thread_local! {
 }
 
 struct BranchState {
+    /// The channel to the worker or snapshot that has created this world.
     above: BranchChannel,
     request: BranchRequest,
     /// The number of snapshots before this world; 0 in a boot snapshot.
     depth: u64,
+    /// Whether the world is still in the startup phase that several seeds share.
     is_starting: bool,
     is_abandoned: bool,
     /// The CPU time of the run at its latest snapshot.
     snapshot_at: Duration,
-    /// What the programs had cost at a snapshot that an earlier answer has accounted for.
+    /// The programs' usage up to the snapshot, if an earlier reply has reported it. Later replies subtract it.
     reported: Vec<Usage>,
     timeout: Option<Duration>,
     memory: u64,
@@ -49,7 +55,7 @@ struct ForkedWorld {
     channel: BranchChannel,
 }
 
-/// Runs a request on a new thread, which answers `request` and all that follow it on `above`.
+/// Creates the world of `request` on a new thread, which answers `first` and all later requests from `above`.
 pub(super) fn run(story: &Story, request: &RunRequest, first: BranchRequest, above: BranchChannel) {
     let shared = SeedAndSchedule::shared(story, request);
     let seed = shared.map_or(request.seed, |start| start.seed);
@@ -77,7 +83,8 @@ pub(super) fn run(story: &Story, request: &RunRequest, first: BranchRequest, abo
     });
 }
 
-/// Takes a snapshot at the end of a shared start, if this world may. Returns the seed and schedule of the branch that continues.
+/// Takes the boot snapshot when the shared startup phase ends. Returns the seed and schedule with which the branch
+/// continues, or `None` if this world does not use snapshots.
 pub(crate) fn end_start() -> Option<SeedAndSchedule> {
     STATE.with_borrow_mut(|state| {
         let state = state.as_mut()?;
@@ -89,7 +96,7 @@ pub(crate) fn end_start() -> Option<SeedAndSchedule> {
     })
 }
 
-/// Returns whether the outcome of this thread's world is of no interest.
+/// Returns whether this thread's world has only served as a snapshot, so that its own outcome is discarded.
 pub(crate) fn is_abandoned() -> bool {
     STATE.with_borrow(|state| state.as_ref().is_some_and(|state| state.is_abandoned))
 }
@@ -105,12 +112,12 @@ fn processor_time() -> Duration {
 }
 
 impl BranchState {
-    /// Returns the number of decisions until the first redraw. No other run has those after it.
+    /// Returns the number of decisions until the first redraw. No other run could use a snapshot taken after it.
     fn before_redraw(&self) -> Option<u64> {
         self.request.overrides.redraws.first().map(|redraw| redraw.after.saturating_sub(branch::decisions()))
     }
 
-    /// Returns whether a snapshot at this moment is likely to pay, and fits into the memory of a worker.
+    /// Returns whether a snapshot at this moment is likely to save time, and fits into the memory of a worker.
     fn is_due(&self) -> bool {
         let saving = processor_time().saturating_sub(self.snapshot_at);
         let pays = match self.before_redraw() {
@@ -121,7 +128,8 @@ impl BranchState {
         pays && self.depth < MAX_DEPTH && self.depth * size() <= self.memory
     }
 
-    /// Stops this world, and answers requests with branches. Returns in each new branch, and here when no more are needed.
+    /// Pauses this world, and forks branches to answer requests. Like `fork`, it returns in each new branch. In the
+    /// snapshot itself, it returns when no more requests come.
     fn serve(&mut self) {
         self.snapshot_at = processor_time();
         let Ok(snapshot) = Snapshot::take() else { return };
@@ -176,7 +184,7 @@ impl BranchState {
     /// Sends the result of this world's own run, which is `None` after a panic. Ends the process of a branch.
     fn finish(mut self, ran: Option<CompletedRun>) {
         let is_final = |ran: &CompletedRun| {
-            // These may be due to the memory that snapshots take.
+            // In a branch, a lack of memory or a refusal may be due to the memory that the snapshots take.
             let kind = ran.attempt.outcome.violation_kind();
             let is_doubtful =
                 matches!(kind, Some(ViolationKind::OutOfMemory | ViolationKind::Refused)) && self.depth > 0;

@@ -24,13 +24,13 @@ pub(crate) struct InputChanges {
     pub(crate) variables: Vec<String>,
 }
 
-/// Returns whether a path belongs to the packages of the system. A change there is not taken for a fix.
+/// Returns whether a path belongs to the host's installed packages. A change there does not count as a fix.
 pub fn is_installed(path: &Path) -> bool {
     let tops = ["/bin", "/etc", "/lib", "/lib64", "/sbin", "/usr"];
     tops.iter().any(|top| path.starts_with(top)) && !path.starts_with("/usr/local")
 }
 
-/// Names some paths, if there are any.
+/// Formats paths as a short list for a message. Returns `None` if there are none.
 pub(crate) fn listed(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Option<String> {
     let mut seen = BTreeSet::new();
     let names =
@@ -72,7 +72,7 @@ pub(crate) fn hash_of_variables(stories: &[String]) -> Option<String> {
 }
 
 impl Manifest {
-    /// Names both machines, if this one is of another kind.
+    /// Returns a note if the host's CPU model or kernel differs from that of the recording.
     pub(crate) fn other_machine(&self) -> Option<String> {
         let here = machine();
         (self.machine != here)
@@ -109,7 +109,7 @@ impl InputChanges {
                 let [then, now] = [then, now].map(BTreeSet::from_iter);
                 self.others.extend(then.symmetric_difference(&now).map(|name| path.join(name)));
             }
-            // It could not be opened.
+            // The recorded run could not open the file, so there is no content to compare.
             (Answer::Errno(_), _) if query.kind == Kind::Content => {}
             (then, now) => self.others.extend((then != now).then_some(path)),
         }
@@ -120,7 +120,7 @@ impl InputChanges {
         self.edited.iter().filter(|path| !is_installed(path))
     }
 
-    /// Names the paths, the most telling first.
+    /// Lists the changed paths, beginning with the user's own edited files.
     pub(crate) fn describe(&self) -> Option<String> {
         listed(self.own().chain(&self.edited).chain(&self.missing).chain(&self.others))
     }

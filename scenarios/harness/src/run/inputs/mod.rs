@@ -4,7 +4,9 @@
 //! ```text
 //! command, workers, forks ──► journal ──► save ──► stormglass-inputs/ ──► replay_with ──► command, workers, forks
 //! ```
-//! A command has one journal and at most one recording, and passes both to its workers. [`stormglass_sim::inputs`] uses them.
+//! The *journal* is a temporary file that lists what the runs have read. A *recording* is a saved copy of these inputs,
+//! and its *manifest* lists them. A command has one journal and replays at most one recording. It passes both to its
+//! workers, where [`stormglass_sim::inputs`] uses them.
 
 pub(crate) mod changes;
 mod store;
@@ -26,8 +28,7 @@ pub(crate) use self::trust::TrustedStories;
 use crate::support::claims::{FileRole, claim};
 use crate::support::{os, print_note, printable};
 
-/// The environment variable that gives a worker the path of the journal, the file that lists the
-/// host inputs that runs have read.
+/// The environment variable that gives a worker the path of the journal.
 const JOURNAL: &str = "STORMGLASS_WORKER_JOURNAL";
 /// The environment variable that gives a worker the manifest path of the recording to replay.
 const MANIFEST: &str = "STORMGLASS_WORKER_MANIFEST";
@@ -41,7 +42,7 @@ const VARIABLE_MARK: &str = "environment variable ";
 
 #[derive(Default)]
 struct InputState {
-    /// It has no name, so that nothing is left of a command that is killed.
+    /// The journal is an unnamed file, so that a killed command leaves nothing behind.
     journal: Option<File>,
     replayed: Option<Manifest>,
     /// The folder with the content of a bundle.
@@ -95,7 +96,7 @@ impl InputState {
         }
     }
 
-    /// Stores a file, once for each version. If that is impossible, says so.
+    /// Copies a file into the store, unless this version is already there. On error, warns and returns `None`.
     fn copy(&mut self, store: &InputStore, query: &Query, version: Metadata) -> Option<Answer> {
         if self.copies.get(query).is_none_or(|copy| copy.version != version || copy.store != *store) {
             let warn = |why: &_| print_note(printable(&format!("{} is not recorded: {why}", query.name)));
@@ -195,7 +196,7 @@ pub(crate) fn pass_to(worker: &mut Command) {
     }
 }
 
-/// Takes over what the command has passed to this worker.
+/// Adopts the journal, the recording and the trusted story that `pass_to` has given to this worker.
 pub(crate) fn join() -> io::Result<()> {
     if let Some(story) = std::env::var_os(TRUSTED) {
         let trust =

@@ -1,4 +1,5 @@
-//! The folder of recorded inputs: contents and manifests, each in a file that is named by its hash.
+//! Stores recorded inputs in a folder: copies of the files that runs have read, and *manifests*, which list the inputs
+//! of a finding. Each file is named by its hash.
 
 use std::collections::BTreeMap;
 use std::env::consts::ARCH;
@@ -35,6 +36,7 @@ pub struct Manifest {
     pub machine: String,
     /// The CPU architecture of its programs, as Rust names it.
     architecture: String,
+    /// What the runs asked of the host, such as a file's content or metadata, and what they got.
     pub answers: BTreeMap<Query, Answer>,
 }
 
@@ -95,7 +97,7 @@ fn arm_machine(processors: &str) -> Option<String> {
     let part = processors.lines().find_map(|line| line.strip_prefix("CPU part\t: "))?;
     let mappings = fs::read_to_string("/proc/self/smaps").ok()?;
     let page_size = mappings.lines().find_map(|line| line.strip_prefix("KernelPageSize:"))?.trim();
-    // Stacks are in the upper half of the address space.
+    // Stacks are in the upper half of the address space, so a local variable's address gives the address width.
     let bits = (&raw const part).addr().ilog2() + 1;
     Some(format!("CPU part {part} with pages of {page_size} and {bits}-bit addresses"))
 }
@@ -118,7 +120,7 @@ impl InputStore {
         Ok(())
     }
 
-    /// Adds a content, or repairs it. Other processes may do the same at the same time.
+    /// Stores `content` unless an intact copy exists, and returns its hash. Other processes may do so concurrently.
     fn add(&self, mut content: impl Read + Seek) -> io::Result<String> {
         let hash = hash_of(&mut content)?;
         if !has_hash(&self.path(&hash), &hash) {

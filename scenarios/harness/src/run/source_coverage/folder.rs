@@ -1,7 +1,7 @@
 //! The folder next to a campaign's state in which its workers record coverage.
 //!
-//! For each file of code it has `KEY.json` with an [`ProgramCoverage`], and `KEY.code`, the copy with probes. The first worker
-//! that meets the file writes both.
+//! For each program or library it has `KEY.json` with a [`ProgramCoverage`], and `KEY.code`, a copy with a *probe* at
+//! each statement, which records that the statement ran. The first worker that loads the code writes both.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -31,7 +31,7 @@ pub(crate) fn of_state(state: &Path) -> PathBuf {
     state.with_extension("coverage")
 }
 
-/// Creates the folder of a campaign, or checks that one which `has_runs` still has it.
+/// Creates the coverage folder. Warns if it is missing although the campaign already has runs.
 pub(crate) fn prepare(state: &Path, has_runs: bool) -> io::Result<()> {
     let folder = of_state(state);
     refuse_link(&folder)?;
@@ -67,13 +67,13 @@ pub fn content_of(file: &File) -> io::Result<Vec<u8>> {
     fs::read(os::shared_path(file)?)
 }
 
-/// Returns a name for the present content of a file.
+/// Returns the `KEY` of a file, which changes when its content does.
 fn key(file: &File) -> io::Result<String> {
     #[cfg(unix)]
     {
         use std::os::unix::fs::MetadataExt;
         let it = file.metadata()?;
-        // A file without a name is a new copy of one on a node's disk.
+        // An unlinked file is a new copy of a file on a node's disk, so only its hash identifies it.
         if it.nlink() > 0 {
             return Ok(format!("{:x}-{:x}-{:x}-{:x}", it.dev(), it.ino(), it.ctime(), it.ctime_nsec()));
         }

@@ -1,4 +1,5 @@
-//! The source coverage of a campaign's executables. It is only reported, and never guides the search.
+//! The source coverage of a campaign's executables. It is only reported, and never guides the search. Runs execute a
+//! copy of each program with *probes*, which record the statements that are reached.
 //!
 //! ```text
 //! DWARF ──► line table ──► copy with probes, in the folder ──► runs ──► Coverage ──► JSON, LCOV

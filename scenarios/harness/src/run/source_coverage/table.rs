@@ -5,7 +5,8 @@ use std::fs::File;
 
 use serde::{Deserialize, Serialize};
 
-/// Reads the table of a file of code. It gets the file name of a program, and none for a library.
+/// Reads the line table of a program or library. The second argument is the program's file name, or `None` for a
+/// library.
 pub type LineReader = fn(&File, Option<&str>) -> Result<LineTable, NoCoverage>;
 
 /// The statements and functions of a program or library.
@@ -44,7 +45,7 @@ pub struct SourceFunction {
     pub line: u32,
     /// The number of its lines with statements.
     pub lines: u32,
-    /// The offsets at which its copies are entered.
+    /// The offsets of its entry points, one for each copy that the compiler has made.
     pub entries: Vec<u32>,
 }
 

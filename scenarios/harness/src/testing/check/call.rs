@@ -16,7 +16,7 @@ const MAIN: &str = "main";
 static THREADS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 thread_local! {
-    /// The results of the calls of `check` on this thread: the message of each that failed.
+    /// One entry for each finished `check` call on this thread: its failure message, or `None` if it passed.
     static RESULTS: RefCell<Vec<Option<String>>> = const { RefCell::new(Vec::new()) };
 }
 

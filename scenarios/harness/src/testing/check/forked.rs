@@ -27,8 +27,8 @@ pub(super) fn check(
     progress.finish()
 }
 
-/// Continues after a seed has not held outside of a fork. If that was a failure and does not repeat, all seeds run again, so that
-/// a failure that does repeat is reported instead.
+/// Continues in forks after `first`, a run outside of a fork, has failed or asked for a fork. If its failure does not
+/// repeat in a fork, all seeds run again, so that a reproducible failure is reported instead.
 pub(super) fn check_after(
     first: &RunResult,
     progress: &CheckProgress,
@@ -53,6 +53,7 @@ pub(super) fn check_after(
     let place = |outcome: &RunResult| outcome.violation().and_then(|violation| violation.place.clone());
     let message = failure_message(first);
     match mode::needs_fork(&second) {
+        // The first run failed at the very place that needs a fork or threads, so that failure does not count.
         true if place(first).is_some() && place(first) == place(&second) => return rest(&second),
         false if failure_message(&second) == message => return Err(message),
         false if fails_test(&second) => return Err(repeat(&second, false, run)),
@@ -92,7 +93,7 @@ pub(super) fn examine(attempt: RunAttempt, run: RunSeed<'_>) -> RunResult {
     in_forks(Seed(attempt.outcome.seed), run, |forks| forks.examine(attempt))
 }
 
-/// Runs a seed that has failed again. Returns the message of its failure.
+/// Reruns a failed seed. Returns its failure message, with a warning if the second run differs.
 fn repeat(outcome: &RunResult, mut on_threads: bool, run: RunSeed<'_>) -> String {
     let second = in_forks(Seed(outcome.seed), run, |forks| forks.as_needed(&mut on_threads));
     let mut message = failure_message(outcome);

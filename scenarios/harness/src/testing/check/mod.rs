@@ -41,19 +41,18 @@ const LIMIT: Duration = Duration::from_secs(3600);
 /// outside of the world is lost after each seed. The same happens if code of the test or of a node calls
 /// tokio, blocks, or uses threads, files or sockets of std: it then does so in the world.
 ///
-/// That process is used only if it arrives at this call with the same inputs: the values that
-/// `test` has captured, the static variables of the functions and modules around it, and the
-/// environment variables. If they differ, as under proptest, or own memory, as a `String` does, the
-/// seeds run in forks of this process, whose addresses differ from one test run to the next. So do
-/// those of a call on a thread that is neither the test's nor the main thread. Files and other
-/// static variables are not compared, so let `test` capture an input that varies.
+/// The other process is used only if it arrives at this call with the same inputs: the values that `test` has captured,
+/// the static variables of the functions and modules around it, and the environment variables. If these inputs differ,
+/// as under proptest, or point to the heap, as a `String` does, the seeds run in forks of this process, whose addresses
+/// differ from one test run to the next. They also do if `check` is called on a thread that is neither the test's nor
+/// the main thread. Files and other static variables are not compared, so let `test` capture an input that varies.
 ///
-/// Nodes cannot change the host, and the test only as [`guard`](guard#the-host) says.
+/// Nodes cannot change the host. [`guard`](guard#the-host) says what the test itself may change.
 ///
 /// This has the rules of edition 1; [`Story::check`] can have those of edition 2.
 ///
-/// A failing seed is repeated in that process before it is reported. The message says if the second run
-/// differs. A call starts the test program at most once.
+/// A failing seed is repeated in the other process before it is reported. The message says if the second run differs. A
+/// call starts the test program at most once.
 ///
 /// # Panics
 /// At the first seed for which a node or the test itself panics, a property or an invariant is violated, or
@@ -139,7 +138,7 @@ fn check_all(call: &CheckCall, mut progress: CheckProgress, run: RunSeed<'_>) ->
         progress.tally.count(&attempt.outcome);
     }
     progress.finish()?;
-    // The replayed failure may have come from a fresh process.
+    // The user is replaying a seed whose failure may occur only in a fresh process, so try it there too.
     if std::env::var_os(VARIABLE).is_some() { rerun::confirm_pass(call, start) } else { Ok(()) }
 }
 

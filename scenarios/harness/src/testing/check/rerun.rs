@@ -30,7 +30,7 @@ struct RerunRequest {
     /// The parent's seeds and its tally so far. The seeds are passed on because `Seeds::fresh`
     /// would draw different ones in the child.
     progress: CheckProgress,
-    /// The outcome of the first seed that has not held in the parent.
+    /// The outcome of the first seed that failed or needed a fork in the parent.
     first: Option<RunResult>,
 }
 
@@ -44,8 +44,8 @@ thread_local! {
     static VARIES: Cell<bool> = const { Cell::new(false) };
 }
 
-/// In a program that another one has started for a call on this thread: returns the result that an earlier call had there,
-/// and answers at that call, which ends the program. Returns `None` in all other cases.
+/// Handles a `check` call in the child. A call before the requested one returns the result that it had in the parent.
+/// The requested call runs, and then the process exits. Returns `None` in the parent and on other threads.
 pub(super) fn follow_request(call: &CheckCall, run: RunSeed<'_>) -> Option<Result<(), String>> {
     let request: RerunRequest = serde_json::from_str(&std::env::var(REQUEST).ok()?).ok()?;
     if request.call.thread != call.thread {
@@ -78,10 +78,10 @@ impl RerunOutput {
     }
 }
 
-/// Starts this test in a new program, which runs the request. Returns `None` if no such program can find the call.
+/// Re-executes the test binary to run the request. Returns `None` if a child cannot find the same call.
 fn run_again(request: &RerunRequest) -> Result<Option<RerunOutput>, String> {
     let call = &request.call;
-    // A program that was started again starts no further one.
+    // `CALL` is set in a child, which must not start another child.
     if call.inputs.is_none() || VARIES.get() || !call.is_unambiguous() || std::env::var_os(CALL).is_some() {
         return Ok(None);
     }
@@ -100,7 +100,7 @@ fn run_again(request: &RerunRequest) -> Result<Option<RerunOutput>, String> {
         VARIES.set(true);
         return Ok(None);
     }
-    // Another thread of the same name may have arrived meanwhile.
+    // Another thread of the same name may have called `check` meanwhile.
     if !call.is_unambiguous() {
         return Ok(None);
     }
@@ -118,7 +118,8 @@ fn run_again(request: &RerunRequest) -> Result<Option<RerunOutput>, String> {
     Ok(Some(RerunOutput { output: between(&stdout).0.to_owned(), errors: errors.to_owned(), result }))
 }
 
-/// Continues a call in forks after a seed has not held here: in those of another program if that can find the call.
+/// Continues a call after a seed has failed or asked for a fork. It uses a child if that can find the call, and
+/// otherwise forks of this process.
 pub(super) fn continue_after(
     call: &CheckCall,
     progress: &CheckProgress,
@@ -142,7 +143,7 @@ pub(super) fn continue_after(
         }
     }
     let first = forked::examine(first, run);
-    // A program that is no test may do more than this call, so a mere failure does not start it again.
+    // A program that is not a test may have other side effects, so it is re-executed only if it needs a fork.
     if !mode::needs_fork(&first) {
         return failure;
     }

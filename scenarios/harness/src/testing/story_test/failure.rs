@@ -13,18 +13,18 @@ use crate::run::mode;
 use crate::support::{CommandError, LIKELY_CAUSE, link, print_note, printable, shell_word};
 use crate::testing::seeds::VARIABLE;
 
-/// The most runs for reducing a failure, as in the command `shrink`.
+/// The maximum number of runs for shrinking a failure, as in the command `shrink`.
 const BUDGET: u64 = 5000;
 
 pub(super) struct FailedRun {
     pub(super) request: RunRequest,
     pub(super) outcome: RunResult,
-    /// The file of the corpus that describes it.
+    /// The run's finding in the corpus, if it has one.
     pub(super) kept: Option<CorpusFinding>,
 }
 
 impl FailedRun {
-    /// Returns the message of the test.
+    /// Shrinks, saves and explains the failure where that applies, and returns the test's failure message.
     pub(super) fn report(mut self, test: &StoryTest, settings: &Settings) -> Result<String, CommandError> {
         // Shrinking may move the failure to another seed.
         let seed = self.request.seed;
@@ -35,7 +35,7 @@ impl FailedRun {
             lines.push("This code needs threads of its own: remove `native = true`.".to_owned());
         } else if !test.should_panic && self.outcome.violation_kind() != Some(ViolationKind::Harness) {
             let kept = if self.kept.is_none() { self.reduce_and_keep(settings, &mut lines) } else { None };
-            // The seed alone would give the original run, and shrink it again.
+            // Prefer to replay the file, since the seed alone would give the original run and shrink it again.
             let replay = match self.kept.as_ref().filter(|kept| kept.path.is_file()) {
                 Some(kept) => {
                     let mut words = vec![format!("replay {}", shell_word(&kept.path.to_string_lossy()))];
@@ -77,7 +77,7 @@ impl FailedRun {
         printable(&text).replace('\n', "\n  ")
     }
 
-    /// Replaces the run by a smaller one, and saves it in the corpus. Returns the line that says so.
+    /// Shrinks the run, and saves it in the corpus. Returns the line of the failure message that names the file.
     fn reduce_and_keep(&mut self, settings: &Settings, lines: &mut Vec<String>) -> Option<String> {
         let mut finding = SavedRun::new(self.outcome.clone(), self.request.overrides.clone());
         let path = settings.corpus.join(finding.file_name());
@@ -144,7 +144,7 @@ impl FailedRun {
         let traced =
             RunRequest { trace: Some(file.clone()), follows, lists_faults: true, ..self.request.clone() };
         let traced = settings.limits.pool(1).run_all(vec![traced])?.remove(0);
-        // Only this run says where threads wait.
+        // Prefer the outcome of the traced run, since only that says where threads wait.
         if traced.digest.is_some() && traced.digest == self.outcome.digest {
             self.outcome = traced;
         }

@@ -1,6 +1,6 @@
 //! A story as a test of `cargo test`: what `#[stormglass::story]` expands to.
 //!
-//! The test is a small campaign. Its workers are further starts of the test program: see [`crate::support::test_program`].
+//! The test is a small campaign. It re-executes the test binary for its workers: see [`crate::support::test_program`].
 
 mod failure;
 mod profile;
@@ -20,7 +20,7 @@ use crate::story::stage::Stage;
 use crate::support::test_program::TestProgram;
 use crate::support::{CommandError, CommandResult};
 
-/// A test.
+/// A test that `#[stormglass::story]` has declared.
 #[derive(Debug)]
 pub struct StoryTest {
     /// Its name and place.
@@ -88,7 +88,7 @@ impl StoryTest {
             seeds::TestResult::Holds => Ok(None),
             seeds::TestResult::Undecided(why) => Ok(Some(format!("UNDECIDED: {why}"))),
             seeds::TestResult::Fails(failure) => match crate::run::unsupported::reason(&failure.outcome) {
-                // A test that should panic fails by returning.
+                // A panic would make a `#[should_panic]` test pass, so return normally to make it fail.
                 Some(why) if self.should_panic => {
                     crate::support::print_note(format!("the test could not run: {why}"));
                     Ok(None)

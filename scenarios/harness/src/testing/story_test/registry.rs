@@ -15,14 +15,15 @@ use crate::support::exit::report_error;
 use crate::support::test_program::{self, KEYWORD};
 use crate::support::{CommandError, os};
 
-/// The last test of a list. It owns no memory, which the processes of a world would share.
+/// The head of the linked list of tests. The list avoids the heap, which a world's linked processes would share.
 static LAST: Mutex<Option<&'static StoryTest>> = Mutex::new(None);
 
-/// The standard output, while the test runner prints its greeting elsewhere.
+/// The original stdout. It is set aside until a command starts, to hide the test runner's opening lines.
 static STDOUT: OnceLock<io::Result<File>> = OnceLock::new();
 
 impl StoryTest {
-    /// Adds the test to those of this program. Runs before `main`, where it can take a command from the test runner.
+    /// Registers the test before `main`. If the arguments are `stormglass COMMAND`, the first test to register
+    /// re-executes the program to run that command.
     pub fn register(&'static self) {
         if let Some(last) = LAST.lock().unwrap_or_else(PoisonError::into_inner).replace(self) {
             self.next.get_or_init(|| last);
@@ -30,7 +31,7 @@ impl StoryTest {
         }
         if let [name, keyword, command @ ..] = &arguments()[..]
             && keyword == KEYWORD
-            // Otherwise the word is a filter for tests.
+            // Without a command after it, the keyword is an ordinary filter for test names.
             && command.first().is_some_and(|word| !word.as_encoded_bytes().starts_with(b"-"))
         {
             // `cargo test -q` adds this for the test runner.
@@ -82,8 +83,8 @@ pub(super) fn tests() -> impl Iterator<Item = &'static StoryTest> {
     std::iter::successors(last, |test| test.next.get().copied())
 }
 
-/// Returns the stories of this program by name. Only a worker has those that are expected to fail, and leaves the report of wrong
-/// settings to their tests.
+/// Returns the stories of this program, sorted by name. Only a worker gets the `#[should_panic]` tests. A worker does
+/// not validate settings, since each test reports its own invalid ones.
 fn stories(is_worker: bool) -> Result<Vec<Story>, CommandError> {
     let mut stories = Vec::new();
     for test in tests() {

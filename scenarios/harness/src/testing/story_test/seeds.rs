@@ -33,7 +33,7 @@ const SHOW_REHEARSAL: &str = "STORMGLASS_REHEARSAL";
 /// The result of all runs.
 pub(super) enum TestResult {
     Holds,
-    /// No run has failed, but they show too little.
+    /// No run has failed, but the evidence is not enough for a pass. The text says why.
     Undecided(String),
     Fails(Box<FailedRun>),
 }
@@ -57,7 +57,7 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
         failure.kept = Some(corpus.swap_remove(failure.request.tag));
         return Ok(TestResult::Fails(failure));
     }
-    // After a change of the code, the whole run may still fail where the reduced one does not.
+    // After a code change, a finding's original seed may still fail although its shrunk run passes.
     let whole = corpus.iter().map(|kept| of_seed(kept.finding.seed));
     let requests = whole.chain(seeds(settings).map(of_seed));
     let mut tally = StoryTally::new(story);
@@ -112,7 +112,7 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     Ok(why_undecided(&result).map_or(TestResult::Holds, TestResult::Undecided))
 }
 
-/// Returns the seeds of a test. If it has a time, they end after that, but not before the first.
+/// Returns the seeds of a test. With the setting `time`, they end when that time is up, but there is at least one.
 fn seeds(settings: &Settings) -> impl Iterator<Item = u64> {
     let count = settings.max_seeds();
     let seeds = settings.from.map_or_else(|| Seeds::fresh(count), |from| Seeds::counted(from, count));
@@ -125,7 +125,7 @@ fn seeds(settings: &Settings) -> impl Iterator<Item = u64> {
     seeds.or_from_environment().iter().take_while(has_time).map(|seed| seed.0)
 }
 
-/// Returns the first of the requests that fails, however many workers run them. Its tag is its index.
+/// Returns the failing request with the lowest index, regardless of the number of workers. Its tag is that index.
 fn first_failure(
     pool: &mut Pool,
     requests: impl Iterator<Item = RunRequest>,

@@ -11,7 +11,7 @@ use crate::story::{Story, ThreadPolicy};
 use crate::support::versions::Edition;
 use crate::support::{date, duration};
 
-/// The number of seeds of a test that sets neither that nor a time.
+/// The number of seeds of a test that sets neither `seeds` nor `time`.
 const SEEDS: u64 = 100;
 
 /// The environment variables that replace the budget of every test.
@@ -120,7 +120,7 @@ impl Settings {
         self.set("timeout", duration(time), |settings, time| settings.limits.timeout = Some(time))
     }
 
-    /// The virtual time of a run.
+    /// The maximum virtual time of a run.
     pub fn limit(self, time: &str) -> Settings {
         self.set("limit", duration(time), |settings, time| settings.limit = Some(time))
     }
@@ -170,7 +170,6 @@ impl Settings {
         Ok(if seeds.is_some() || time.is_some() { Settings { seeds, time, ..self } } else { self })
     }
 
-    /// Returns the most seeds that the test runs.
     pub(super) fn max_seeds(&self) -> u64 {
         self.seeds.unwrap_or(if self.time.is_some() { u64::MAX } else { SEEDS })
     }
@@ -200,7 +199,7 @@ impl Settings {
         if let Schedules::One(schedule) = self.schedules {
             story.own_schedule = Some(schedule);
         }
-        // A test that has not asked for another schedule may measure time, also in a campaign.
+        // Such a test may measure durations, so a campaign must not give it a schedule that delays events.
         if matches!(self.schedules, Schedules::One(Schedule::Random | Schedule::Fifo)) {
             story = story.keeps_fair_schedule();
         }
