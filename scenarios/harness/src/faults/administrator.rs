@@ -261,7 +261,7 @@ impl Administrator {
     }
 
     fn changes(&self) -> MembershipHooks {
-        self.actions().changes.clone().expect("a test with a roster can change its members")
+        self.actions().changes.clone().expect("a test with a member list can change its members")
     }
 
     fn actions(&self) -> RefMut<'_, Actions> {

@@ -195,22 +195,22 @@ impl FailingStorm {
         if count == 0 {
             return Vec::new();
         }
-        let common_server = rng.skewed(self.steps.len());
+        let anchor = rng.skewed(self.steps.len());
         let mut lots = Vec::new();
         for (index, step) in self.steps.iter().enumerate() {
             let reasons = [
-                step.targets.iter().any(|target| self.steps[common_server].targets.contains(target)),
+                step.targets.iter().any(|target| self.steps[anchor].targets.contains(target)),
                 step.end.saturating_sub(step.at) > self.beat() / 2,
                 step.is_triggered(),
-                step.end >= self.steps[common_server].at,
-                index.abs_diff(common_server) < WINDOW,
+                step.end >= self.steps[anchor].at,
+                index.abs_diff(anchor) < WINDOW,
             ];
             lots.extend(std::iter::repeat_n(
                 index,
                 reasons.map(|applies| if applies { 3 } else { 1 }).iter().product(),
             ));
         }
-        let mut chosen = BTreeSet::from([common_server]);
+        let mut chosen = BTreeSet::from([anchor]);
         while chosen.len() < count {
             chosen.extend(rng.pick(&lots));
         }
