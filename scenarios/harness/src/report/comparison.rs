@@ -18,6 +18,7 @@ impl<'a> StoryOverview<'a> {
     fn compare(&mut self, earlier: Option<&'a StoryTally>) {
         let mut reports = Vec::from_iter(earlier.into_iter().flat_map(StoryTally::failure_reports));
         let runs = earlier.map_or(0, |it| it.runs);
+        // The code may have changed between the campaigns, so the match allows for moved source lines.
         let recurs = |then: &FailureReport<'_>, now: &FailureOverview<'_>| {
             then.failure.recurs_as(now.report.failure, Tolerance::OtherBuild)
         };
@@ -46,6 +47,7 @@ impl<'a> StoryOverview<'a> {
         }
         let mut facts =
             vec![format!("id {}, earlier in {}", report.failure.identity.id(), rate(&report, earlier_runs))];
+        // A failure that only the corpus had has no rate.
         if let Some(group) = report.runs {
             let chance = 100.0 * (1.0 - group.count as f64 / earlier_runs as f64).powf(runs as f64);
             let chance = if chance < 1.0 { "below 1".to_owned() } else { format!("{chance:.0}") };

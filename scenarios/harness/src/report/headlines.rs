@@ -73,6 +73,7 @@ fn of_check(verdict: Verdict, violation: &Violation) -> String {
     use ViolationKind::*;
     let Violation { oracle, claim, witness, place, .. } = violation;
     match violation.kind() {
+        // The witness says why the run has tested nothing.
         Untested if verdict == Verdict::Undecided => witness.lines().next().unwrap_or(claim).to_owned(),
         _ if verdict == Verdict::Undecided => format!("undecided ({oracle}) whether {claim}"),
         Linearizable => "the history is not linearizable".to_owned(),

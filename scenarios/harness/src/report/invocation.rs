@@ -9,11 +9,13 @@ use crate::support::test_program::{CARGO, KEYWORD, TestProgram};
 /// Returns a command line of this program with these arguments: through `cargo run` if cargo started it,
 /// since the binary is then not on the path.
 pub fn command(arguments: &str) -> String {
+    // A test binary acts as the command line if its first argument is `KEYWORD`.
     if let Some(program) = TestProgram::current() {
         return format!("{} -- {KEYWORD} {arguments}", program.cargo_test());
     }
     let program = std::env::args_os().next().unwrap_or_else(|| "stormglass".into());
     let by_cargo = std::env::var_os("CARGO").is_some();
+    // These arguments precede the subcommand, and make the program find the same stories.
     let prefix: String = prefix().iter().map(|word| shell_word(&word.to_string_lossy()) + " ").collect();
     spell(Path::new(&program), by_cargo, &(prefix + arguments))
 }

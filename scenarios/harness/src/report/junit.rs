@@ -43,6 +43,7 @@ pub(crate) fn junit(overview: &Overview<'_>) -> String {
         ..TestCase::default()
     };
     let obstacles = overview.obstacles().join("; ");
+    // An extra case reports a problem of the whole campaign, since all its stories may have passed.
     if result.is_nondeterministic {
         cases.push(without_runs("campaign", "each seed gives one run", "error", obstacles));
     } else if result.incomplete.is_some() {

@@ -73,6 +73,7 @@ impl<'a> Overview<'a> {
         };
         let stories = result.stories.iter().map(story).collect();
         let unready = result.stories.iter().find(|tally| tally.needs_rehearsal());
+        // The suggested command repeats the options that fixed the campaign's settings.
         let pins = PinnedSettings::arguments(&result.plan.settings);
         let rehearse = unready.map(|tally| command(&format!("rehearse {}{pins}", shell_word(&tally.story))));
         Overview {
@@ -185,10 +186,12 @@ impl<'a> FailureOverview<'a> {
         let finding = samples.filter_map(|it| Some(findings?.join(&it.file))).find(|path| path.is_file());
         let best =
             finding.as_ref().map_or_else(|| report.replay.clone(), |it| shell_word(&it.to_string_lossy()));
+        // `report.runs` is `None` if only the corpus has the failure.
         let next = match report.failure.verdict {
             Verdict::Safety | Verdict::Liveness if report.runs.is_some() => format!("shrink {best}"),
             _ => format!("replay {best} --logs"),
         };
+        // `report.kept` has the `replay` arguments of the corpus's findings with this failure.
         let kept = report.kept.iter().copied().filter(|kept| *kept != report.replay);
         let replays = [report.replay.as_str()].into_iter().chain(kept);
         FailureOverview {

@@ -62,6 +62,7 @@ impl From<Verdict> for OverallStatus {
     fn from(verdict: Verdict) -> Self {
         match verdict {
             Verdict::Holds => Self::Passed,
+            // `Excused` means inconclusive: the faults exceeded what the protocol tolerates.
             Verdict::Excused | Verdict::Undecided => Self::Undecided,
             Verdict::Liveness | Verdict::Safety => Self::Failed,
             Verdict::Broken => Self::Error,

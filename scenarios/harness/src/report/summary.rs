@@ -51,6 +51,7 @@ impl Overview<'_> {
     pub(crate) fn summary(&self, detail: SummaryDetail) -> String {
         let names_checks = self.stories.len() <= MAX_DETAILED;
         let never_tested = self.never_tested(detail);
+        // In a long list, stories that did not run and have nothing to report are only counted.
         let is_blank = |it: &&StoryOverview<'_>| {
             !names_checks
                 && !detail.is_verbose
@@ -80,6 +81,7 @@ impl Overview<'_> {
     /// Returns the commands to run next, and the line with the result.
     pub(crate) fn ending(&self) -> String {
         let unexpected = self.failures().filter(|it| !it.is_known());
+        // Prefer the command for a failed run to that for an undecided one.
         let next = unexpected
             .min_by_key(|it| !it.report.failure.verdict.is_failure())
             .and_then(|it| it.next.as_ref());
@@ -123,6 +125,7 @@ impl Overview<'_> {
         line(&first_that_fit("never tested: ", &titles, WIDTH).replace('\n', " "), 0)
     }
 
+    /// Suggests a line of the `--known` file for each unlisted failure, unless a bug was planted.
     fn known_lines(&self) -> String {
         let plan = &self.result.plan;
         let mut lines = String::new();
@@ -160,6 +163,7 @@ impl StoryOverview<'_> {
             text.extend(self.checked(2).iter().chain(&errors).map(|it| unwrapped_line(it)));
         }
         for failure in &self.failures {
+            // A failure without runs comes only from the corpus.
             let label =
                 failure.report.runs.map_or_else(|| "still fails:".to_owned(), |it| format!("{} ×", it.count));
             text += &failure.summary(&label, detail);

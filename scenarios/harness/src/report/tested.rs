@@ -83,6 +83,7 @@ pub(super) fn detail_lines(tested: &Tested) -> Vec<String> {
     lines.extend(listed(&tested.checks, &times).map(|check| format!("checked: {check}")));
     lines.extend(error_lines(tested).into_iter().take(MAX_LINES));
     let mut exits = tested.exits.clone();
+    // Exits that no fault explains are printed as warnings instead.
     exits.retain(|exit, _| !tested.unexplained_exits.contains_key(exit));
     lines.extend(listed(&exits, &times).map(|exit| format!("exit: {exit}")));
     if tested.unread_writes > 0 {

@@ -73,6 +73,7 @@ fn indented(lines: impl Iterator<Item = String>) -> String {
 
 fn evidence(outcome: &RunResult) -> Vec<String> {
     let Some(violation) = outcome.violation() else { return Vec::new() };
+    // `event` returns the witness's first line if the headline says what happened instead of the claim.
     let has_headline = event(violation, outcome.profile).is_some();
     let lines = failed_tests(outcome).into_iter().chain(witness(violation)).skip(usize::from(has_headline));
     let others = other_failures(outcome).map(|title| format!("also: {title}"));
@@ -131,6 +132,7 @@ pub fn headline(outcome: &RunResult) -> String {
     let label = label(outcome);
     let Some(Failure { verdict, violation, .. }) = outcome.failures.first() else { return label };
     let node = violation.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
+    // A run whose process died has no digest, and its time is unknown.
     let time =
         outcome.digest.map(|_| format!(" after {} (simulated)", span(outcome.at()))).unwrap_or_default();
     let claim = cut(&without_runs(&violation.claim), 200);

@@ -25,6 +25,7 @@ pub(crate) fn witness(violation: &Violation) -> Vec<String> {
             | Kind::Linearizable
     );
     let mut lines = Vec::new();
+    // The long values that a workload writes get short names, such as `v12`.
     let text = if violation.is_of_history() {
         super::with_aliases(&violation.witness)
     } else {

@@ -71,6 +71,7 @@ pub(crate) fn claim(path: &Path, role: FileRole) -> io::Result<()> {
             PathIdentity::Existing(FileId::of_path(path).or_else(|_| FileId::of_path(&resolved))?)
         }
         Ok(_) => PathIdentity::Special,
+        // An input that does not exist cannot be overwritten.
         Err(_) if role == FileRole::Input => return Ok(()),
         Err(_) => PathIdentity::New(resolved.clone()),
     };

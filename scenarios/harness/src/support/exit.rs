@@ -19,6 +19,7 @@ pub fn exit_code(result: CommandResult) -> ExitCode {
 
 /// Prints the error if there is one, and returns the exit code as a number, as `std::process::exit` needs it.
 pub(crate) fn report_error(result: CommandResult) -> u8 {
+    // After Ctrl-C or SIGTERM, the process ends here by that signal.
     super::interrupt::end_if_caught();
     let (code, text) = match result {
         Ok(code) => return code,

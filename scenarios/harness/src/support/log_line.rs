@@ -77,6 +77,7 @@ fn prefixed(text: &str) -> Option<LogLine> {
             // Redis marks the level with a symbol.
             "*" if place > 0 => Some(LogLevel::Info),
             "#" if place > 0 => Some(LogLevel::Warning),
+            // A single letter at the start, such as "I", may be an ordinary word.
             _ if place == 0 && word.len() == 1 => None,
             _ => LogLevel::named(word),
         };

@@ -9,6 +9,7 @@ pub fn shell_word(text: &str) -> String {
     if !text.contains(char::is_control) {
         return format!("'{}'", text.replace('\'', r"'\''"));
     }
+    // Only `$'…'` quotes can spell control characters as escapes.
     format!("$'{}'", text.as_bytes().escape_ascii())
 }
 

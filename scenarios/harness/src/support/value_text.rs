@@ -107,6 +107,7 @@ fn parts<'a>(rest: &mut &'a str, close: Option<char>, depth: usize) -> Vec<TextP
             return parts;
         }
         if mark == '"' {
+            // Starting as escaped skips the opening quote.
             let mut is_escaped = true;
             let is_end = |c: char| {
                 let was_escaped = std::mem::replace(&mut is_escaped, false);
@@ -211,6 +212,7 @@ impl ValueStyle {
             return text::span(duration);
         }
         let is_record = *open == '{' && !name.is_empty();
+        // A wrapper around one item, such as `Some(1)`, is shown as that item.
         let is_transparent = items.len() == 1
             && (*name == "Some" || self.form != ValueForm::Debug && *open == '{' && name.is_empty());
         let below = level + usize::from(!is_transparent);
@@ -229,6 +231,7 @@ impl ValueStyle {
         let mut shown: Vec<String> = items.iter().enumerate().map(item).collect();
         shown.dedup_by(|one, other| one == other && one == "…");
         let is_long = shown.len() > ITEMS && shown.iter().map(String::len).sum::<usize>() > STRING / 2;
+        // A long list, set or map keeps its first two and last three items. Tuples and structs stay whole.
         if *open != '(' && !is_record && is_long && (*open == '[' || self.form == ValueForm::Debug) {
             let left_out = shown.len() - 5;
             shown.splice(2..2 + left_out, [format!("… {left_out} more")]);

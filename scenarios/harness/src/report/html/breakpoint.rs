@@ -12,6 +12,7 @@ const LEAD: u64 = 1_000_000;
 pub(super) fn debug_options(run: &ParsedRun<'_>, outcome: Option<&RunResult>) -> Option<String> {
     outcome.filter(|run| cfg!(target_os = "linux") && run.verdict == Verdict::Safety)?;
     let ParsedRun { trace, past, .. } = run;
+    // For a violated history, stop at the call of the first wrong read, or else of the operation at fault.
     let (node, at) = match &past.explained {
         Some(explained) => {
             let mut reads = explained.dispute.disputed.iter().flat_map(|value| &value.reads);
@@ -32,5 +33,6 @@ pub(super) fn debug_options(run: &ParsedRun<'_>, outcome: Option<&RunResult>) ->
     let millis = at / 1_000_000;
     let time =
         if millis == 0 { String::new() } else { format!(" --at {}.{:03}s", millis / 1000, millis % 1000) };
+    // Node 0 is the test itself.
     (node != 0).then(|| printable(&format!("--node {}{time}", shell_word(&trace.nodes[node]))))
 }

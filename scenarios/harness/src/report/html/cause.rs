@@ -60,8 +60,10 @@ pub(super) fn of_linked_run(
 /// Returns the text for a run of executables.
 pub(super) fn of_cluster(run: &ParsedRun<'_>, steps: &[ReportStep], cluster: &ClusterView) -> String {
     let titled = |subject| cluster.trail(subject).map(|trail| titled_trail(run.trace, trail));
+    // Begin with the trail of a value that a client named, or of a crash, or else with the top steps.
     let first = match titled(TrailSubject::Ending) {
         _ if cluster.is_explained_by_trail => Some(trail(run, steps, &cluster.trails[0])),
+        // The failure is a violated history, so its trail, which is added below, is enough.
         None if run.past.explained.is_some() && cluster.trail(TrailSubject::Dispute).is_some() => None,
         // Leave out the waiting threads, because a server has many idle ones that explain nothing.
         ending => ending.or_else(|| Some(cause(run, steps, &[]))),

@@ -41,6 +41,7 @@ pub(super) fn mark_difference(
         Ordering::Greater => format!("{own}, {apart} later"),
     };
     let text = format!("the runs differ from here on: {text}");
+    // The high score keeps this step visible.
     let step = ReportStep::new(StepKind::Difference, difference, trace.events[difference].node, text, 1e6);
     let place = steps.partition_point(|step| step.first < difference);
     steps.insert(place, step);
@@ -56,6 +57,7 @@ pub(super) fn second_run(
     until: u64,
 ) -> RunData {
     let messages = Messages::of(trace);
+    // Only the trace of the passing run is given: it comes with no result and no violation.
     let spans = spans(trace, None);
     let mut past = past(trace, &spans, None, messages.usual_delay);
     let until = until.max(trace.events[difference].at + 50 * messages.usual_delay);

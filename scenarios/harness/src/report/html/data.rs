@@ -48,6 +48,7 @@ pub(super) fn run_data(
     }
     let waits = keep_waits(trace, &mut kept, messages.usual_delay);
     let is_named = |index: usize| is_cause(trace.events[index].kind) || waits.contains(&index);
+    // Maps the index of an event in the trace to its index in the report.
     let places: FxHashMap<usize, usize> =
         kept.iter().enumerate().map(|(place, index)| (*index, place)).collect();
     let total_steps = steps.len();

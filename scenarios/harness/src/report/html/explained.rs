@@ -32,6 +32,7 @@ impl LocatedDispute {
     pub(super) fn of(trace: &Trace<'_>, all: &[Span]) -> Option<Self> {
         let line = trace.events.iter().rposition(|event| event.kind == EventKind::Order)?;
         let dispute: Dispute = serde_json::from_str(trace.line(line)).ok()?;
+        // Without timestamps, the history has the trace's operations in order, except those that failed.
         let spans = if dispute.stamps.is_empty() {
             let is_checked = |index: &usize| {
                 all[*index].what == SpanKind::Operation && all[*index].answer != SpanEnd::Failed

@@ -16,6 +16,7 @@ pub(super) struct PrintedFailure {
 pub(super) fn failures(outcome: &RunResult) -> Vec<PrintedFailure> {
     let describe = |mut failure: crate::outcome::Failure| match &mut failure.identity {
         FailureSignature::Test { assertion, .. } => {
+            // Taking the assertion out keeps the title from repeating it.
             let message = assertion.take();
             Some(PrintedFailure { title: title(&failure, outcome), message })
         }

@@ -39,6 +39,7 @@ impl FileActivity {
         {
             let detail = trace.detail(event);
             let effect = match (&*detail.op, &*detail.message) {
+                // A rename is two events: this one has the old path, and `rename_to` the new one.
                 ("rename", _) => {
                     from = Some(detail.path.into_owned());
                     continue;

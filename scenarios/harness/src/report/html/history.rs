@@ -175,6 +175,7 @@ impl HistoryPage<'_> {
             if call == event {
                 let is_shown =
                     if wrong.is_empty() { ranks[index] < FIRST_SHOWN } else { wrong.contains(index) };
+                // The operations to show at first score above 3. The fraction orders each group by rank.
                 let score = if is_shown || faults.contains(index) { 3.0 } else { 2.0 }
                     + 1.0 / (1.0 + ranks[index] as f32);
                 let step = StepData { score, wrong: wrong.contains(index), ..self.step(*index) };

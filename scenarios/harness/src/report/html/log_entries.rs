@@ -56,6 +56,7 @@ impl LogEntry {
 pub(super) fn entries(trace: &Trace<'_>) -> Vec<LogEntry> {
     let clients: BTreeSet<usize> = trace.of_kind(EventKind::Client).map(|(_, event)| event.node).collect();
     let mut entries: Vec<LogEntry> = Vec::new();
+    // The index of each node's latest entry, which its next line may continue.
     let mut latest: BTreeMap<usize, usize> = BTreeMap::new();
     for (index, event) in trace.of_kind(EventKind::Log) {
         let detail = trace.detail(index);

@@ -200,6 +200,7 @@ impl MessageReader<'_, '_> {
         }
     }
 
+    /// Returns the message that a delivery or a loss is about. The cause of such an event is the send.
     fn message(&self, index: usize) -> Option<usize> {
         self.sent.get(&self.trace.events[index].cause?).copied()
     }

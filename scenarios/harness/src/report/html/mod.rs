@@ -167,6 +167,7 @@ impl HtmlReport<'_> {
         let messages = Messages::of(&trace);
         let spans = spans(&trace, self.outcome);
         let mut past = past(&trace, &spans, violation, messages.usual_delay);
+        // This also reduces `past.known` to the peers whose silence may explain the failure.
         let silence =
             silence::confirm(&mut past, &trace, &messages, &spans, other.as_ref().map(|(_, other)| other));
         let witness = violation.map(report::witness).unwrap_or_default();
@@ -273,6 +274,7 @@ impl HtmlReport<'_> {
         let Some(outcome) = self.outcome.filter(|outcome| outcome.verdict.is_failure()) else { return false };
         let is_explained =
             |run: &ParsedRun<'_>| ClusterView::of(run, None, self.outcome).is_explained_by_trail;
+        // The comparison is left out only if the trail of a value that a client named explains the failure.
         !outcome.profile.is_explained_by_logs()
             || outcome.violation().is_some_and(Violation::is_of_history)
             || self.with_run(is_explained) != Ok(true)

@@ -40,6 +40,7 @@ pub(super) fn past(
     let mut past = CausalPast { end: trace.events.len() - 1, ..CausalPast::default() };
     let found = trace.events.iter().position(|event| event.kind == EventKind::Finding);
     let Some(violation) = violation else { return past };
+    // Use the checker's evidence only if the violated history is the failure that is being explained.
     let is_its_own = |dispute: &LocatedDispute| {
         violation.is_of_history() || found.is_none() && !dispute.dispute.is_secondary
     };

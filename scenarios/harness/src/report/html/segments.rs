@@ -71,10 +71,12 @@ impl TcpConnections {
                 self.opened.insert(back, true);
                 SegmentRole::Control
             }
+            // A reset before the server has accepted refuses the connection.
             "tcp rst" if self.opened.get(&back) == Some(&false) => SegmentRole::Refusal,
             "tcp rst" => SegmentRole::Reset,
             "tcp data" if detail.seq.is_some_and(|seq| !self.sent.insert((flow, seq))) => SegmentRole::Resent,
             "tcp data" => {
+                // Data from the side that connected is a request, and data from the other side answers it.
                 if self.opened.contains_key(&flow) {
                     continues = self.unanswered.insert(flow, message);
                 } else {

@@ -20,6 +20,7 @@ pub(super) fn confirm(
     let now = trace.events[end].at;
     let is_client = |node| spans.iter().any(|span| span.what == SpanKind::Operation && span.node == node);
     let other = other.map(|other| (other, Messages::of(other)));
+    // `known` has each peer's last event that could have influenced `decided_by`, the node at fault.
     past.known.retain(|node, last| {
         let since = trace.events[*last].at;
         // A node that was down missed messages for another reason.

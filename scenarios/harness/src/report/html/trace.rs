@@ -14,16 +14,19 @@ use crate::support::LogLine;
 #[serde(rename_all = "lowercase")]
 pub(super) enum EventKind {
     Spawn,
+    /// One poll of a task.
     Run,
     Exit,
     Timer,
     Send,
     Deliver,
     Drop,
+    /// A change in the life of a node, such as a start, a pause or a crash.
     Node,
     Clock,
     Link,
     Disk,
+    /// The call or the end of an operation.
     Client,
     Property,
     Finding,
@@ -42,7 +45,9 @@ pub(super) enum EventKind {
     Syscall,
     Note,
     Error,
+    /// What a task of a stalled run waits for.
     Wait,
+    /// A preemption, or the place at which a thread continues.
     Thread,
     /// A result of the search for a value in messages and files.
     Found,

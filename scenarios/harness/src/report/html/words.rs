@@ -59,6 +59,7 @@ pub(super) fn clock_fault(what: &str) -> Option<(String, &'static str)> {
         "Drift" | "Offset" if is_zero => return None,
         "Drift" => {
             let pace = if is_positive { "fast" } else { "slow" };
+            // A drift is given in parts per million.
             let percent = size as f64 / 1e4;
             (format!("has a clock that runs {percent} % too {pace}"), "clock runs wrong")
         }

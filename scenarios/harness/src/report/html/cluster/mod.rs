@@ -68,6 +68,7 @@ impl ClusterView {
             trails.splice(..0, disputed_trail(run, &logs, outcome));
             ending = outcome.and_then(|result| ending_trail(run, &logs, result));
         }
+        // These trails already quote the log, so they need no key lines.
         let has_own_lines = is_explained_by_trail || ending.is_some();
         if let Some(ending) = ending {
             trails.retain(|trail| trail.value.is_some() || trail.title.is_some());
@@ -91,6 +92,7 @@ impl ClusterView {
         let chosen: Vec<usize> = chosen.into_iter().map(|index| logs[index].event).collect();
         let left_out = logs.len().saturating_sub(MAX_ENTRIES);
         if left_out > 0 {
+            // Keep the key lines, and then the entries nearest to the failure.
             logs.order_by_key(|entry| (!chosen.contains(&entry.event), entry.event.abs_diff(run.past.end)));
             logs.truncate(MAX_ENTRIES);
             logs.order_by_key(|entry| entry.event);
@@ -145,6 +147,7 @@ impl ClusterView {
                 {
                     step.score /= 2.0
                 }
+                // The further back a loss of data is, the lower it ranks.
                 StepKind::Loss if step.score > FOLDED => {
                     losses += 1.0;
                     step.score /= losses;
@@ -183,6 +186,7 @@ fn bars(run: &ParsedRun<'_>) -> Vec<LaneBar> {
         text: cut(&span.text, 160),
     };
     let mut bars = lives(trace);
+    // A long run shows only a sample of its ordinary operations, and of its lost writes (`missing`).
     let stride = spans.len().div_ceil(MAX_OPERATIONS);
     let missing = past
         .explained

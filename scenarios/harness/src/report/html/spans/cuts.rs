@@ -90,6 +90,7 @@ pub(super) fn most_affected(links: &[(usize, usize)]) -> Option<usize> {
 
 /// Says from whom a node is cut off, in which direction.
 pub(super) fn losses(trace: &Trace<'_>, node: usize, links: &[(usize, usize)]) -> String {
+    // For each peer: whether the link to it is cut, and whether the link from it is.
     let mut peers: BTreeMap<usize, (bool, bool)> = BTreeMap::new();
     for (from, to) in links {
         if *from == node {

@@ -42,6 +42,7 @@ impl InjectedSpans {
             let own = self.faults.iter().filter(|fault| {
                 fault.storm_began_ns + fault.at_ns == at && fault.struck.nodes.iter().any(may_name)
             });
+            // If several faults match the note, its end stays unknown.
             if let [fault] = own.collect::<Vec<_>>()[..]
                 && fault.lasts_ns > 0
                 && !fault.kind.is_instant()
@@ -62,6 +63,7 @@ impl InjectedSpans {
             let lasting = links
                 .iter()
                 .filter(|link| at(link.first) <= from && link.last.is_none_or(|last| at(last) >= until));
+            // The partition cuts `struck.nodes` off from `struck.from`.
             let mut sides = [&fault.struck.nodes, &fault.struck.from]
                 .map(|side| side.iter().filter_map(|name| trace.node(name)).collect::<Vec<_>>());
             // The log does not name the other side, so assume that the node which lost most links was isolated.

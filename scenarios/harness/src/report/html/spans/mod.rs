@@ -121,12 +121,14 @@ pub(super) fn spans(trace: &Trace<'_>, outcome: Option<&RunResult>) -> Vec<Span>
 /// The subject of a span. A node has at most one open span per subject.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum SpanSubject {
+    /// The time for which a node is down.
     Life,
     Pause,
     Drift,
     Offset,
     Freeze,
     State(String),
+    /// The client and the number of its operation.
     Operation(u64, u64),
 }
 
@@ -153,6 +155,7 @@ impl SpanReader<'_, '_> {
         }
     }
 
+    /// Adds a fault without a duration.
     fn moment(&mut self, index: usize, text: String, short: &str) {
         let node = self.trace.events[index].node;
         let moment = Span::new(SpanKind::Fault, node, index, text, short);
@@ -213,6 +216,7 @@ impl SpanReader<'_, '_> {
 
     fn clock(&mut self, index: usize) {
         let what = self.trace.detail(index).what;
+        // `clock_fault` returns `None` for an event that ends a fault.
         let Some((text, short)) = clock_fault(&what) else {
             let topic = match first_word(&what) {
                 "Drift" => SpanSubject::Drift,

@@ -24,6 +24,7 @@ pub(super) fn disk_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
     let mut open: BTreeMap<usize, (usize, usize)> = BTreeMap::new();
     let mut prepared = BTreeMap::new();
     for (index, event) in trace.events.iter().enumerate() {
+        // A log line, a start or stop, or a message with data ends the node's series.
         if matches!(event.kind, EventKind::Log | EventKind::Node)
             || event.kind == EventKind::Send && !trace.detail(index).payload.is_empty()
         {
@@ -63,6 +64,7 @@ pub(super) fn disk_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
             continue;
         }
         let Some(text) = operation(&detail) else { continue };
+        // An operation with two paths is two events, which must stay in one step.
         let is_second_half = matches!(&*detail.op, "rename_to" | "hard_link_from" | "exchange_with");
         let continues = |(step, count): &&mut (usize, usize)| {
             is_second_half

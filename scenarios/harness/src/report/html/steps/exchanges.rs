@@ -82,6 +82,7 @@ impl<'a> TrafficStats<'a> {
         step.last = ends.flatten().max().unwrap_or(first);
         let (sort, novelty) = self.sorts[index];
         let alike = self.often[&sort] - 1;
+        // Only the first of many similar, uneventful exchanges mentions the others.
         step.alike = if novelty > 0.0 && alike > 2 && !is_remarkable { alike } else { 0 };
         step.messages = messages;
         step.said = said(run, exchange);

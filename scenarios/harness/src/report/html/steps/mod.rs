@@ -125,11 +125,13 @@ pub(super) fn steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
         steps.push(ReportStep::new(StepKind::Violation, run.past.end, run.past.node, text, f64::MAX));
     }
     steps.order_by_key(|step| (step.first, step.look));
+    // For a violated history, use the same short names of values as its witness, such as `v12`.
     if run.past.explained.is_some() {
         for step in &mut steps {
             (step.text, step.said) = (with_aliases(&step.text), with_aliases(&step.said));
         }
     }
+    // Raise the scores of the steps that are related to the failure.
     weigh(run, &mut steps);
     steps
 }
@@ -342,6 +344,7 @@ fn calls_of_the_test(run: &ParsedRun<'_>) -> Vec<ReportStep> {
                 .iter()
                 .any(|event| event.kind == EventKind::Node && event.node == index.node)
         };
+        // Setting up the run, or starting a node, does not count as a call.
         if !is_call || cause.at == 0 || starts_it() {
             return None;
         }

@@ -18,6 +18,7 @@ pub(super) fn switch_steps(run: &ParsedRun<'_>) -> Vec<ReportStep> {
             let text = format!("{}: {}", run.trace.called(event.node), detail.message);
             steps.push(ReportStep::new(StepKind::Note, index, event.node, text, 0.2));
         } else if let Some(step) = steps.iter_mut().rfind(|step| step.node == event.node) {
+            // The event says where a thread continued, which completes the node's latest preemption.
             step.text = format!("{}; {}", step.text, detail.message);
         }
     }

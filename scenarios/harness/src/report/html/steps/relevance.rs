@@ -16,6 +16,7 @@ pub(super) fn weigh(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     for step in later.iter_mut() {
         step.score = step.score.min(0.1);
     }
+    // The ids and values in the first line of the witness, except the names of nodes.
     let mut wanted = values(run.witness.first().map_or("", String::as_str));
     wanted.retain(|value| run.trace.node(value).is_none());
     let wanted: Vec<_> = wanted.into_iter().collect();
@@ -82,6 +83,7 @@ fn by_operations(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
 /// Raises the last log lines, disk operations and messages of the node that made the wrong decision.
 fn by_node(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
     let node = run.past.decided_by;
+    // Node 0 is the test itself.
     if run.violation.is_none() || node == 0 {
         return;
     }
@@ -103,6 +105,7 @@ fn by_node(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
 
 /// Raises what has truncated, replaced or deleted a file that the failing node then reads.
 fn by_files(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
+    // A violated history is explained by its operations instead.
     if run.past.explained.is_some() {
         return;
     }
@@ -124,6 +127,7 @@ fn by_files(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
 /// Raises the last messages before the failure, and the last lines that were logged.
 fn by_recency(steps: &mut [ReportStep]) {
     for (look, weight) in [(StepKind::Message, 2.0), (StepKind::Note, 3.5)] {
+        // Steps that score 0.3 or less are routine, and stay low.
         let latest = steps.iter_mut().rev().filter(|step| step.look == look && step.score > 0.3);
         for (rank, step) in latest.take(16).enumerate() {
             step.score += weight / (1.0 + rank as f64 / 6.0);
@@ -196,6 +200,7 @@ fn by_repetition(run: &ParsedRun<'_>, steps: &mut [ReportStep]) {
         };
         let later = *count.and_modify(|count| *count += 1).or_default();
         match look {
+            // More faults keep their score on a node that is on the violation's chain of causes.
             StepKind::Fault if later < FAULTS || later < 3 * FAULTS && is_involved(*node) => {}
             StepKind::Fault => *score /= 3.0,
             _ => *score /= 1.0 + later.min(4) as f64 / 4.0,

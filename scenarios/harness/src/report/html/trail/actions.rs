@@ -88,6 +88,7 @@ fn messages(run: &ParsedRun<'_>) -> Vec<NodeOutput> {
         let detail = run.trace.detail(message.sent);
         let from = NodePort { node: message.from, port: detail.from_port };
         let to = NodePort { node: message.to, port: detail.to_port };
+        // A retransmission adds no text, but may deliver the lost segments that it covers.
         if message.role == SegmentRole::Resent {
             let first = detail.seq.unwrap_or(0);
             for (_, index) in
@@ -107,6 +108,7 @@ fn messages(run: &ParsedRun<'_>) -> Vec<NodeOutput> {
             }
             continue;
         }
+        // A TCP segment (it has `seq`) extends the last message, unless the other side has sent one since.
         let is_continued = |index: &usize| {
             detail.seq.is_some()
                 && opposite < Some(*index)
@@ -117,6 +119,7 @@ fn messages(run: &ParsedRun<'_>) -> Vec<NodeOutput> {
         let index = latest.get(&[from, to]).copied().filter(is_continued).unwrap_or(actions.len());
         clients.extend(opposite.is_none().then_some([from, to]));
         if index == actions.len() {
+            // A server's message answers the client's latest one, unless that already has an answer.
             let request = opposite
                 .filter(|index| !clients.contains(&[from, to]) && Some(index) > latest.get(&[from, to]));
             let transfer =

@@ -267,6 +267,7 @@ impl<'a> ValueCopies<'a> {
             let text = format!("writes {name} to {path}{}", if file.durable == 0 { "" } else { " durably" });
             return (file.readable != 0).then(|| row(before.is_empty(), text));
         };
+        // The value is no longer in the file.
         if file.readable == 0 {
             let is_last = after.is_empty() || is_durable(before) && !is_durable(after);
             let rest = match after.values().next() {
@@ -331,6 +332,7 @@ impl<'a> ValueCopies<'a> {
                 _ => DiskChange::Unknown,
             }
         };
+        // Of several causes, the one that `DiskChange` lists first wins.
         (0..=file.event).rev().take_while(is_near).map(cause).min().unwrap_or(DiskChange::Unknown)
     }
 }

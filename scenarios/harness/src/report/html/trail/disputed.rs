@@ -86,6 +86,7 @@ pub(in crate::report) fn disputed_trail(
         row.remarks.extend(period.last_sender(row, &servers));
     }
     let subject = subject(run, disputed, &removals);
+    // The write and the contradicting reads come first; without a disputed value, all contradicting operations.
     let is_central = |op: &DisputedOp<'_>| {
         op.is_write || op.row.rank == RowRank::Contradiction && (op.is_reading || disputed.is_none())
     };
@@ -174,6 +175,7 @@ fn joined(run: &ParsedRun<'_>, mut steps: Vec<Row>, barriers: &BTreeSet<usize>) 
     for step in steps {
         let may_pass_sender = run.trace.events[step.event].kind == EventKind::Deliver
             && rows.last().is_some_and(|row| row.node != step.node);
+        // A removal, the highest rank among these steps, always keeps its own row.
         let continues = |row: &&mut Row| {
             row.rank.max(step.rank) != RowRank::Removal
                 && step.at.abs_diff(row.at) <= TOGETHER
@@ -251,6 +253,7 @@ impl<'a> AnomalyPeriod<'a> {
         let mut faults: Vec<_> = earlier
             .filter(|span| run.is_reduced || !is_over(span) || last_outages.contains(&span.first))
             .collect();
+        // `false` sorts first: prefer faults of servers, then ongoing ones, outages, related and near ones.
         faults.order_by_key(|span| {
             let is_related = self.suspects.contains(&span.node) || span.outage == Some(OutageKind::CutOff);
             (!servers.contains(&span.node), is_over(span), !is_outage(span), !is_related, self.distance(span))
@@ -327,6 +330,7 @@ fn note(
     name: &str,
     profile: Option<StoryKind>,
 ) -> Option<String> {
+    // Only a long, unique value can be recognised among other bytes.
     if !dispute.disputed.as_ref().filter(|value| value.write.is_some())?.is_distinctive {
         let setting = match profile? {
             StoryKind::StoryFile => "values = \"distinctive\" in [workload]",

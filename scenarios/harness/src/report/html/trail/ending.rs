@@ -43,6 +43,7 @@ pub(in crate::report) fn ending_trail(
         _ => false,
     };
     let failed = run.past.node;
+    // Only the failure of a server gets this table. Node 0 is the test itself.
     if !is_of_program || failed == 0 || outcome.profile == StoryKind::Command {
         return None;
     }
@@ -128,6 +129,7 @@ fn stack(run: &ParsedRun<'_>) -> Option<String> {
     let call = own(EventKind::Syscall).find(|call| trace.events[*call].cause == trace.events[last].cause);
     let running = call.and_then(|call| trace.detail(call).thread).map(|id| id.to_string());
     let mut texts = stacks.iter().rev().map(|event| trace.detail(*event).value);
+    // The first line of a stack is the id of its thread.
     let text = texts.find(|text| running.is_none() || text.lines().next() == running.as_deref())?;
     Some(text.split_once('\n')?.1.replace('\n', ", from "))
 }

@@ -82,6 +82,7 @@ pub(super) fn trails(run: &ParsedRun<'_>, logs: &[LogEntry], identities: &[Failu
     let found = candidates.into_iter().filter_map(|value| follow(run, &actions, value));
     let mut trails: Vec<_> = found.take(MAX_TRAILS).collect();
     if trails.is_empty() && is_of_client {
+        // No value could be followed, so show only the last faults and the steps before them.
         let rows = rows(run, &actions, &[], &suspects::latest(run), None);
         trails.extend((!rows.is_empty()).then_some(Trail { rows, ..Trail::default() }));
     }
@@ -129,6 +130,7 @@ fn candidates<'a>(
         }
         FailureSignature::Assertion { message } => {
             let mut all = values::of_assertion(witness);
+            // Ids that the assertion's message names come first.
             all.order_by_key(|value| !values::is_id(value) || values::find(message, value).is_none());
             all
         }

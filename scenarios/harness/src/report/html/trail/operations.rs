@@ -31,6 +31,7 @@ pub(super) struct DisputedOp<'a> {
 
 /// Returns the nodes that are not only clients.
 pub(super) fn servers(run: &ParsedRun<'_>) -> BTreeSet<usize> {
+    // Node 0 is the test itself.
     let mut servers: BTreeSet<_> = (1..run.trace.nodes.len()).collect();
     for (_, event) in run.trace.of_kind(EventKind::Client) {
         _ = servers.remove(&event.node);
@@ -141,6 +142,8 @@ fn reply<'a>(run: &'a ParsedRun<'_>, span: &Span, is_on_server: bool) -> Option<
             && other.last > Some(during.start)
     };
     let is_alone = run.spans.iter().filter(overlaps).count() == 1;
+    // A client on a server's node must be answered by that node. Other clients need a single open operation or a single
+    // sender.
     let is_certain = if is_on_server {
         last.from == span.node
     } else {

@@ -92,6 +92,7 @@ pub(super) fn rows(
         let request = mention.transfer.and_then(|transfer| transfer.request);
         let is_echo =
             request.zip(value).is_some_and(|(action, value)| find(&actions[action].text, value).is_some());
+        // A message that is sent twice may be a retry, and is notable. Further copies and repeated log lines are not.
         row.rank = match earlier {
             _ if index == 0 || index + 1 == mentions.len() => RowRank::Notable,
             2.. => RowRank::Repetition,

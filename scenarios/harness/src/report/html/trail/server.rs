@@ -147,6 +147,7 @@ impl<'a> ServerRows<'a> {
         let life = self.start_before(event)..event;
         let next_life = restart..self.starts().find(|start| *start > restart).unwrap_or(self.run.past.end);
         let changes = self.last_changes(&life);
+        // A change of a file just before the stop suggests that the work was unfinished.
         let is_interrupted = changes.first().is_some_and(|last| last.at + WORK / 10 >= self.at(event));
         let losses = self.losses(event..restart);
         let recovery: Vec<_> = self.logs.iter().filter(|entry| next_life.contains(&entry.event)).collect();

@@ -124,6 +124,7 @@ pub(super) fn of_value<'a>(
     best(faults(run).map(suspect).collect())
 }
 
+/// Keeps up to `MAX_FAULTS` suspects with more than a quarter of the top score. The later fault wins a tie.
 fn best(mut suspects: Vec<SuspectedFault<'_>>) -> Vec<SuspectedFault<'_>> {
     suspects.order_by_key(|suspect| Reverse(suspect.fault.first));
     suspects.sort_by(|a, b| b.score.total_cmp(&a.score));
@@ -143,6 +144,7 @@ fn work(
     value: &str,
 ) -> Vec<ProcessingPeriod> {
     let events = &run.trace.events;
+    // A sibling is another id of the same form, such as `order-107` for `order-106`.
     let siblings: Vec<_> = actions.iter().filter(|action| has_sibling(&action.text, value)).collect();
     let mut all = Vec::new();
     for node in 0..run.trace.nodes.len() {

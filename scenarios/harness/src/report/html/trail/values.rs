@@ -146,6 +146,7 @@ fn lists(text: &str) -> Vec<Vec<&str>> {
             // Split at spaces if there are no commas or quotes, because Go prints slices as
             // `[a b c]`.
             let separator = if content.contains([',', '\'', '"']) { ',' } else { ' ' };
+            // Error codes, such as Python's `[Errno 2]`, are not lists.
             if !content.starts_with("Errno ") && !content.starts_with("ERR_") {
                 lists.push(content.split(separator).map(str::trim).collect());
             }
