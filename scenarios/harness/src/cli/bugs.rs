@@ -102,6 +102,7 @@ impl BugsCommand {
             print_line(&table(&searches))?;
             print_line(&summary(&searches))?;
         }
+        // Exit with 1 if a bug was missed, or a harmless variant was reported.
         Ok(u8::from(searches.iter().any(|search| search.caught == search.harmless)))
     }
 }

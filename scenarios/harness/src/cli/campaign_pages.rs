@@ -59,6 +59,7 @@ fn write_failure(
     stories: &[Story],
     workers: Workers,
 ) -> Result<String, CommandError> {
+    // `runs` is `None` if only a finding of the corpus had this failure.
     let request = match outcome.file.as_ref().filter(|_| runs.is_none()) {
         Some(file) => SavedRun::load(Path::new(file)).map_err(CommandError::Usage)?.request(),
         None => RunRequest::of(outcome),
@@ -75,6 +76,7 @@ fn write_failure(
     let request = shrunk.map_or(request, |shrunk| shrunk.finding.request());
     let comparison = FaultFreeRun::new(true)?;
     let (mut outcome, trace) = repeat_with_trace(comparison.recording(&request), Limits::default(), None)?;
+    // Move this failure to the front, since the report explains the first one.
     outcome.failures.order_by_key(|it| !failure.recurs_as(it, Tolerance::SameBuild));
     let other = comparison.run_if_needed(&request, Limits::default(), &outcome, trace.as_deref())?;
     let other = other.as_deref().map(|trace| (WITHOUT_FAULTS, trace));

@@ -117,6 +117,7 @@ impl Confirmation {
         // Findings up to format 5 store no steps, but their replay has them.
         let stored = finding.expected.as_ref().filter(|run| !run.steps.is_empty());
         let mut steps = stored.unwrap_or(&outcome).steps.clone();
+        // A failed run under a fault strategy lists all its steps, so there an empty list is repeated too.
         let has_steps =
             !steps.is_empty() || !outcome.tested.strategies.is_empty() && outcome.verdict.is_failure();
         steps.retain(|step| can_inject(step.kind.name()) && !step.is_at_crash_point);
@@ -124,6 +125,7 @@ impl Confirmation {
             decisions.into_iter().filter(|decision| decision.value != decision.calm).collect();
         let has_jitter = taken.iter().any(|decision| decision.decision_kind() == Some(DecisionKind::Latency));
         let mut missing = missing_faults(finding.expected.as_ref().unwrap_or(&outcome), &taken);
+        // A real cluster shows no disk operations or messages, so faults that waited for one get its time instead.
         let untimed = steps.iter_mut().filter_map(|step| step.forget_hidden_events().then_some(step.kind));
         missing.extend(untimed.map(|kind| MissingFault {
             fault: format!("{} at a certain disk operation or message", kind.name().noun),
@@ -132,6 +134,7 @@ impl Confirmation {
         if has_steps {
             request = request.with_scripts(&outcome.scripts).with_steps(steps);
         }
+        // Switch off the planned faults of every kind that cannot be injected.
         for name in FaultName::all().filter(|name| !can_inject(*name)) {
             request.overrides.calm(of_steps(name));
         }

@@ -73,6 +73,7 @@ impl DebugCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let subject = self.run.subject(stories)?;
         let request = &subject.request;
+        // The story is no Rust story if it is not in the list, or if a front end has set a command prefix.
         let has_only_executables =
             stories.iter().all(|story| story.name() != request.story) || !prefix().is_empty();
         if let Some(how) = &self.here {
@@ -92,6 +93,7 @@ impl DebugCommand {
         if has_only_executables {
             return self.write_cores(stories, subject, Path::new("cores"));
         }
+        // A trial run shows whether the Rust story starts executables, and whether its tasks need threads.
         let attempt = RunRequest { is_first_attempt: true, ..request.clone() };
         let first = self.limits.pool(1).run_all(vec![attempt])?.remove(0);
         if self.has_moment() && first.profile == StoryKind::Executables {
@@ -115,6 +117,7 @@ impl DebugCommand {
             return Err(refuse("stepping through an executable needs Linux on x86-64"));
         }
         let story = stories.story_of(&request).map_err(CommandError::Usage)?;
+        // This policy marks a Rust test whose tasks may need real threads.
         if story.threads() == ThreadPolicy::AfterTrial {
             return Err(CommandError::usage(
                 "--listen and --process are for story files; without them, `debug` runs this test under gdb",
@@ -194,6 +197,7 @@ impl DebugCommand {
         if self.has_moment() {
             debugger::stop_at(self.node.clone(), at);
         }
+        // Use this process instead of a fork, since it is the one that gdb watches.
         let ran = guard::in_place_of_fork(|| run::on_fresh_thread(story, &request, mode, None));
         let outcome = ran.map_err(|error| CommandError::Internal(error.to_string()))?.attempt.outcome;
         print_line(&self.describe(stories, &outcome))?;

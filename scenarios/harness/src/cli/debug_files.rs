@@ -42,6 +42,7 @@ impl<'a> DebugFiles<'a> {
             fs::hard_link(target, folder.join(path.file_name()?)).ok()
         };
         files.iter().for_each(|file| _ = link(file.query.path(), file.hash));
+        // Also provide each file under the names of the recorded symbolic links to it.
         for (query, answer) in &manifest.answers {
             if let (Kind::Link | Kind::Canonical, Answer::Text(target)) = (query.kind, answer) {
                 link(query.path(), target);

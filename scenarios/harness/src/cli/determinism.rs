@@ -140,6 +140,7 @@ impl DeterminismCommand {
     /// Returns the runs to compare.
     fn requests(&self, stories: &Catalog) -> Result<Vec<RunRequest>, CommandError> {
         let bug = self.bug.as_deref();
+        // A seed, in any of its spellings, or a finding selects a single run.
         if let [what, rest @ ..] = &self.stories[..]
             && (self.seed.is_some()
                 || rest.iter().any(|word| args::seed(word).is_ok())
@@ -170,6 +171,7 @@ impl DeterminismCommand {
         progress: &Progress,
     ) -> Result<BTreeMap<RunKey, RunResult>, CommandError> {
         let mut outcomes = BTreeMap::new();
+        // Runs that need a fork, as linked processes do, are repeated below at fixed addresses.
         let mut with_processes = Vec::new();
         let mut order = requests.iter().cloned();
         let mut done = |request: &RunRequest, outcome: RunResult| {

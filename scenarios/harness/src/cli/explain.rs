@@ -100,6 +100,7 @@ impl ExplainCommand {
             print_line(&report::command_line("replay", &format!("replay {replay}")))?;
         }
         if let Some(path) = &self.html {
+            // Compare with a passing run that the search has found, or else with the run without faults.
             let other = match &found.holding {
                 Some(overrides) => {
                     let holding = RunRequest { overrides: overrides.clone(), ..request };
@@ -137,6 +138,7 @@ fn print_curve(found: &Explanation, verbosity: Verbosity) -> std::io::Result<()>
 /// Returns the index of the first moment after the decisive step.
 fn decisive_moment(found: &Explanation) -> Option<usize> {
     let step = found.step.as_ref()?;
+    // `kept` is the number of decisions before a moment.
     found.curve.iter().position(|moment| moment.kept >= step.after.kept)
 }
 
@@ -165,6 +167,7 @@ fn text(found: &Explanation) -> String {
             percent(*after),
         ),
     };
+    // A decision that adds less than 20 percentage points explains only part of the failure.
     let rise = |step: &DecisiveStep| step.after.probability() - step.before.probability();
     if found.step.as_ref().is_some_and(|step| rise(step) < 0.2) {
         text.push_str(&format!("  but {gradually}"));

@@ -64,6 +64,7 @@ impl ExploreCommand {
             ));
         }
         let story = select::story(stories, &story)?;
+        // This policy marks a test whose tasks may need real threads.
         if story.threads() == ThreadPolicy::AfterTrial {
             return Err(CommandError::usage(format!(
                 "{}: only a test with the setting `native = true` can be explored",

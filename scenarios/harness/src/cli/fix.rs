@@ -71,7 +71,9 @@ impl FixSearch {
         let meter = BudgetClock::start(pool);
         let left = || meter.left(time);
         let progress = Progress::searching();
+        // `baseline` is how often similar runs failed before the change, which decides how many must pass now.
         let mut baseline = Attachments::read(path).reproduction;
+        // Without a manifest, the replay uses the host's programs rather than the recorded ones.
         if baseline.failed < FEW_FAILURES && self.tries.is_none() && source.manifest.is_none() {
             progress.message("measuring how often the recorded programs fail".to_owned());
             let measured = measure_recorded(path, workers, time.map(|it| it / 3))?;
@@ -85,6 +87,7 @@ impl FixSearch {
             answer = answer.after_plain_seeds(finding, pool, rest, &show)?;
         }
         if is_unchanged(finding, source) {
+            // Passing runs prove no fix here, so they give the status `Unchanged`.
             answer = answer.without_change();
         }
         let failure = finding.expected.as_ref().map(report::titles).unwrap_or_default();
@@ -92,6 +95,7 @@ impl FixSearch {
         // Skip the measurement if the finding records its programs, because it can then be measured later.
         let time =
             left().map(|it| if fresh.profile().is_loaded_from_file() { Duration::ZERO } else { it / 10 });
+        // Measure how often the new finding recurs, with no limit on the number of runs.
         let baseline = measure(fresh, pool, u64::MAX, time)?;
         let file = Path::new("findings").join(fresh.file_name());
         let saved = fresh

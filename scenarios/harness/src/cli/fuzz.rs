@@ -137,10 +137,12 @@ impl FuzzCommand {
     /// Runs the campaign and reports its result, even if it ends early.
     pub fn execute(mut self, stories: &Catalog) -> CommandResult {
         self.refuse_story_as_output(stories)?;
+        // The known failures are those of `--known`, and those that the stories list themselves.
         let known = stories
             .iter()
             .fold(self.publish.reports.known()?.unwrap_or_default(), KnownFailures::with_those_of);
         let earlier = self.publish.earlier()?;
+        // A corpus that does not exist yet is skipped, with this warning.
         let no_corpus = self.corpus.as_deref().map_or(Ok(None), missing_inputs::missing_corpus)?;
         self.corpus.take_if(|_| no_corpus.is_some());
         let plan = self.resume.is_none().then(|| self.plan(stories)).transpose()?;
@@ -152,6 +154,7 @@ impl FuzzCommand {
             .run(&mut campaign, &known, &mut corpus)
             .and_then(|()| story_files_repeat(stories, self.workers, &campaign));
         let result = self.result(&campaign, &known, &repeats).with_unreached(stories);
+        // After an error before the first run, there is nothing to report or to resume.
         let is_empty = result.stories.iter().all(|tally| tally.is_untried()) && interrupt::signal().is_none();
         let ending = match repeats {
             Err(error) if is_empty => {
@@ -190,6 +193,7 @@ impl FuzzCommand {
         let Some(name) = self.publish.json.as_deref().and_then(|path| path.to_str()) else { return Ok(()) };
         let is_alone = self.stories.is_empty() && self.resume.is_none();
         let spelled = name.replace('-', "_");
+        // A full name is always refused. A file, a system or a prefix is refused only if no story was given.
         let is_story = names_story_file(name) && is_alone
             || stories.iter().any(|story| {
                 let is_prefix =
@@ -249,6 +253,7 @@ impl FuzzCommand {
             opening += &format!("; continues after {}", counted(campaign.done(), "run"));
         }
         print_line(&wrapped(&opening, 0))?;
+        // This records the current build, and returns whether another one began the campaign.
         if campaign.add_build() {
             print_note(
                 "warning: this program was built again since the campaign began;\n    earlier findings may not replay",
@@ -340,6 +345,7 @@ impl FuzzCommand {
         }
         campaign.rehearse(pool, known, report::titles)?;
         let plan = campaign.plan();
+        // Only a campaign without a time budget needs an estimate of its duration.
         let mut awaits_estimate = plan.time_ms.or(plan.cpu_budget_ms).is_none();
         let progress = Progress::of_campaign(plan.total().filter(|_| awaits_estimate), is_verbose);
         progress.skip(campaign.done());

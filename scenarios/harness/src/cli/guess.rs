@@ -44,6 +44,7 @@ pub(super) fn correction(root: &Command, error: &clap::Error) -> Option<String> 
     if error.kind() != ErrorKind::UnknownArgument {
         return None;
     }
+    // The values of these options are positional. For any other option, look for a related command that has it.
     if ["--story", "--system", "--finding", "--file"].contains(&&*unknown) {
         words.remove(words.iter().position(|word| *word == unknown)?);
     } else {

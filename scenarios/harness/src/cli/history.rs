@@ -23,6 +23,7 @@ impl HistoryExport {
         let Some(path) = &self.history else { return Ok(()) };
         let (_, trace) =
             repeat_with_trace(RunRequest { traces_history: true, ..request.clone() }, limits, None)?;
+        // With `traces_history`, the last line of the trace holds the history.
         let last: Option<Value> =
             trace.and_then(|trace| serde_json::from_str(trace.lines().next_back()?).ok());
         let history = last.as_ref().and_then(|line| line["history"].as_str()).ok_or_else(|| {

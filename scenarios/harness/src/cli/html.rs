@@ -87,6 +87,7 @@ pub(super) fn excerpt(
     summary: Option<&str>,
     trace: Option<&str>,
 ) -> Result<TraceExcerpt, CommandError> {
+    // Only a shrunk finding has a summary, which says what its failure needs.
     if let Some(needs) = summary.filter(|_| outcome.violation().is_some()) {
         let needs = wrapped(&printable(&format!("shrunk to: {needs}")), 2);
         let mut excerpt = cause(outcome, summary, trace)?;

@@ -28,9 +28,11 @@ pub(crate) struct MergeCommand {
 
 impl MergeCommand {
     pub(crate) fn execute(self, stories: &[Story]) -> CommandResult {
+        // Do not let `--json` overwrite the result of a shard.
         self.publish.json.as_deref().map_or(Ok(()), ShardResult::refuse_as_output)?;
         let parts =
             self.files.iter().map(|path| ShardResult::load(path)).collect::<Result<Vec<ShardResult>, _>>()?;
+        // `with_unreached` adds what no run of any shard has reached.
         let mut result = merge(&parts, self.mixed_builds)?.with_unreached(stories);
         if let Some(known) = self.publish.reports.known()? {
             result = result.accepting(&known);

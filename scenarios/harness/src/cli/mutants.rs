@@ -95,6 +95,7 @@ pub(crate) struct MutantsCommand {
 impl MutantsCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let chosen = select::stories(stories, &self.stories)?;
+        // This environment variable is set only for the build with mutants, and names the file that lists them.
         match std::env::var_os(CATALOGUE) {
             Some(catalogue) => self.search(&chosen, MutantList::load(Path::new(&catalogue))?),
             None => Err(self.build_and_continue()),
@@ -173,6 +174,7 @@ impl MutantsCommand {
             mutants.retain(|_| index.next().is_some_and(|index| shard.has(index)));
         }
         let reached: BTreeSet<u32> = runs.iter().flat_map(|run| run.reached.iter().copied()).collect();
+        // A mutant is `accepted` if the user has declared that no test needs to notice it.
         let is_tried = |mutant: &Mutant| mutant.accepted.is_none() && reached.contains(&mutant.number);
         let all = mutants.iter().filter(|mutant| is_tried(mutant)).count();
         let sample = self.sample.unwrap_or(all).min(all);

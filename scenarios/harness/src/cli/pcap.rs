@@ -25,6 +25,7 @@ pub(super) fn write(path: &Path, trace: Option<&str>) -> Result<(), CommandError
     for line in trace.lines().filter(|line| line.contains(r#""event":"packet""#)) {
         let Packet { at, hex } = serde_json::from_str(line)?;
         let length = hex.len() as u32 / 2;
+        // The header of a record: seconds, nanoseconds, captured length and original length.
         file.extend(
             [(at / SECOND) as u32, (at % SECOND) as u32, length, length].map(u32::to_le_bytes).concat(),
         );

@@ -58,8 +58,10 @@ impl ExecCampaign {
         cpu: Option<Duration>,
         reports: &ReportOptions,
     ) -> Result<Self, CommandError> {
+        // This story never runs. It only gives the counts and reports a name and a claim.
         let story = Story::new(EXEC, crate::outcome::verdict::COMMAND_CLAIM, |_| async {});
         let mut known = reports.known()?.unwrap_or_default();
+        // A known failure that is listed under the name of one program applies to all of them.
         names.iter().for_each(|name| known.add_alias(name, EXEC));
         Ok(Self {
             tallies: vec![StoryTally::new(&story); names.len()],
@@ -109,6 +111,7 @@ impl ExecCampaign {
         let admission = RefCell::new(self.admission(program));
         let mut next = |worker| {
             requests.next_if(|request| {
+                // Each program has its own `BudgetGate`, in which it is the only story.
                 let run = AssignedRun { tag: request.tag, story: 0, worker };
                 failed.get().is_none() && admission.borrow_mut().admit(run, timer.read())
             })
@@ -134,6 +137,7 @@ impl ExecCampaign {
 
     fn admission(&self, program: usize) -> BudgetGate {
         let share = self.cpu_left.map(|left| millis(left) / (self.tallies.len() - program) as u64);
+        // Reserve time for running one seed again, which checks its determinism.
         let cost = StoryCost { has_second_run: true, ..StoryCost::default() };
         let plan = CampaignPlan { cpu_budget_ms: share, ..CampaignPlan::default() };
         BudgetGate::new(&plan, vec![cost], TimeSpent::default())
@@ -193,6 +197,7 @@ impl ExecCampaign {
         result.verdict = result.stories.iter().map(StoryTally::verdict).fold(Verdict::Holds, Verdict::max);
         result.story_cpu_ms.clone_from(&self.cpu_ms);
         result.is_nondeterministic = self.is_nondeterministic;
+        // An incomplete or nondeterministic campaign cannot pass.
         result.with_obstacles()
     }
 

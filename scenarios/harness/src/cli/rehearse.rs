@@ -36,6 +36,7 @@ impl RehearseCommand {
         let request = RunRequest { pass: RunPass::REHEARSAL, shows_logs: self.logs, rules, ..plain };
         let outcome = run_one(request, self.limits)?;
         let (examination, story) = (&outcome.examination, shell_word(&seed.story));
+        // A story that supports no rehearsal ignores the request for one, and leaves `has_begun` unset.
         if !examination.has_begun && outcome.violation().is_none() {
             let run = report::command(&format!("run {story}"));
             return Err(CommandError::usage(format!(
@@ -77,6 +78,7 @@ impl RehearseCommand {
 
     fn cost(&self, seed: RunRequest) -> Result<Duration, CommandError> {
         let mut pool = self.limits.pool(1);
+        // A first pass alone is the seed with its faults, without a comparison with the rehearsal.
         pool.run_all(vec![RunRequest { pass: RunPass::First, ..seed }])?;
         Ok(Duration::from_secs_f64(pool.cpu_seconds().get()))
     }

@@ -115,6 +115,7 @@ impl ReplayCommand {
         match (verification, file) {
             (Some(verification), Some((_, finding))) => {
                 if outcome.verdict.is_failure() {
+                    // A manifest means that the recorded inputs were used. A linked story runs no executables.
                     let has_same_inputs = source.manifest.is_some() || finding.profile() == StoryKind::Linked;
                     difference(&finding, &outcome, has_same_inputs).into_iter().for_each(print_note);
                 }
@@ -203,6 +204,7 @@ fn compare(
         ));
         return Ok(INTERNAL);
     }
+    // No fix can explain a pass if this same build saved the finding.
     if let Some(why) = finding.why_unexplained(path, outcome).filter(|_| is_fixed(finding, outcome)) {
         print_note(format!("undecided: {why}"));
         return Ok(Verdict::Undecided.exit_code());
@@ -225,6 +227,7 @@ fn compare(
         print_likely_source(request, outcome, source, limits)?;
     }
     let has_changed = source.differs || finding.stormglass != build();
+    // A fix, or a failure of changed programs, explains the difference. Anything else is an internal error.
     let is_explained = is_fixed(finding, outcome) || has_changed && outcome.verdict.is_failure();
     Ok(if is_explained { outcome.verdict.exit_code() } else { INTERNAL })
 }

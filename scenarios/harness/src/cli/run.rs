@@ -49,6 +49,7 @@ impl RunCommand {
     pub(crate) fn execute(self, stories: &Catalog) -> CommandResult {
         let SelectedRun { request, file, .. } = self.run.subject_or(stories, Some(Seed::fresh().0))?;
         let profile = stories.profile(&request.story);
+        // Only a shrunk finding has a summary. Its excerpt of events needs a trace.
         let summary = file.as_ref().and_then(|(_, finding)| finding.summary.as_deref());
         let comparison = FaultFreeRun::new(self.html.is_some())?;
         let (outcome, trace) = match (&self.trace, &self.html) {

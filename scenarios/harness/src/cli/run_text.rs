@@ -43,6 +43,7 @@ pub(super) fn body(
         text += &format!("  checked: \"{}\"\n", printable(story.claim()));
     }
     if verbose {
+        // The last argument is the number of runs that the counts cover.
         text += &report::tested_lines(&outcome.tested, 1);
         text.extend(report::cost_lines(&outcome.costs).iter().map(|line| format!("  {line}\n")));
         text += &format!(

@@ -41,6 +41,7 @@ pub fn save_failure(
     time: TimeBudget,
 ) -> Result<SavedFailure, CommandError> {
     let request = RunRequest::new(&outcome.story, outcome.seed, None);
+    // A run cannot be repeated if its process died, which leaves no digest, or it ran out of CPU time or memory.
     let is_repeatable = outcome.digest.is_some() && !outcome.is_cut_short();
     let profile = stories.file(&request.story).map_err(CommandError::Usage)?.profile();
     // This run also records the inputs.
@@ -50,6 +51,7 @@ pub fn save_failure(
             outcome = again;
         }
     }
+    // Here `baseline` is how often similar runs fail, which `replay` needs to verify a fix.
     let write = |path: &Path, finding: &SavedRun, baseline| {
         let text = if is_repeatable {
             finding.text_with_baseline(stories, path, baseline)

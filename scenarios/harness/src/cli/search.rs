@@ -40,6 +40,7 @@ pub fn search(story: &Story, bug: Option<&str>, seeds: u64) -> Result<SeedSearch
         events += outcome.events;
         let mut failure = failure.borrow_mut();
         let first = failure.as_ref().is_none_or(|failure| outcome.seed < failure.seed);
+        // Verdicts are ordered by severity. This selects undecided, violated and broken runs.
         if outcome.verdict > Verdict::Excused && first {
             *failure = Some(outcome);
         }

@@ -13,6 +13,7 @@ pub fn repeats(workers: Workers, request: &RunRequest, first: &RunResult) -> Res
     if !differ(first, &second) {
         return Ok(true);
     }
+    // Attribute the next reads of host files to this story, so that `read_here` can list those that changed.
     inputs::read_for(&request.story);
     let folder = tempfile::tempdir()?;
     let record = |name: &str| -> Result<TracedRun, CommandError> {
@@ -56,6 +57,7 @@ pub(super) fn story_files_repeat(
     for story in campaign.tried_stories().filter(|story| stories.profile(story).is_loaded_from_file()) {
         let request = match campaign.first_run(story) {
             Some(FirstRun { request, outcome }) => {
+                // Without `may_branch`, the run uses no boot snapshot.
                 let alone = RunRequest { may_branch: false, ..request.clone() };
                 if comparable_digest(outcome).is_none()
                     || !differ(outcome, &workers.one().run_all(vec![alone.clone()])?[0])

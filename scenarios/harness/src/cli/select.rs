@@ -40,6 +40,7 @@ fn by_name<'a>(stories: &'a [Story], patterns: &[String]) -> Result<Vec<&'a Stor
         let matches = |test: &dyn Fn(&str) -> bool| -> Vec<usize> {
             stories.iter().enumerate().filter(|(_, story)| test(story.name())).map(|(at, _)| at).collect()
         };
+        // The first rule that matches any story wins: the whole name, a system, a prefix.
         let found = [
             matches(&|name| name == wanted),
             matches(&|name| name.starts_with(&folder)),

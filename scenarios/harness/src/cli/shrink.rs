@@ -146,6 +146,7 @@ fn ids_to_keep(
     let finding = subject.file.as_ref().map(|(_, finding)| finding).filter(|it| it.is_of_bug());
     let stored = finding.map(SavedRun::failures).unwrap_or_default();
     let has_changed = finding.is_some_and(|it| subject.source.differs || it.stormglass != build());
+    // With the same build and inputs the stored ids are still valid. Otherwise a new run must supply them.
     if wanted.is_none() && !has_changed {
         return Ok(stored.into_iter().map(id).collect());
     }
@@ -228,7 +229,9 @@ impl ShrinkCommand {
         let shrunk = self.search(subject, &ids, &effort, stories, &path)?;
         let outcome = shrunk.finding.expected.clone().expect("a new finding has an outcome");
         let finding = SavedRun { summary: shrunk.summary(), ..shrunk.finding.clone() };
+        // Here `baseline` is how often similar runs fail, which `replay` needs to verify a fix.
         write(&path, &finding.text_with_baseline(stories, &path, shrunk.baseline.clone())?)?;
+        // Find out whether the failure also occurs under the ext4 model of the file system.
         let on_ext4 = OnExt4::of(&finding, &shrunk.baseline, self.workers, effort.time)?;
         let other = shrunk.other.as_ref().and_then(|other| {
             let warn = |why: &_| {
@@ -256,6 +259,7 @@ impl ShrinkCommand {
             let lines = self.summary_lines(&shrunk, effort.is_costly, on_ext4);
             self.show(&finding, &outcome, &lines, stories, &path)?;
         }
+        // Suggest shrinking again if a fault or an operation may still be removable.
         if !self.json && shrunk.minimal < Minimality::Operations {
             print_line(&report::command_line("next", &format!("shrink {}", self.reference(&path))))?;
         }

@@ -128,6 +128,7 @@ impl RunArgs {
             return Err(CommandError::usage(format!("--inputs recorded: {what} has no recorded inputs")));
         }
         let story = select::story(stories, &subject.request.story)?;
+        // This only checks that the bug can be planted in the story.
         select::with_bug(stories, vec![story], subject.request.bug.as_deref())?;
         subject.request.story = story.name().into();
         stories.advice(story.name()).into_iter().for_each(print_note);
@@ -213,6 +214,7 @@ impl RunArgs {
                 "{what}: {error}; `--inputs current` uses the files of the host"
             )))
         };
+        // A bundle uses its recorded inputs by default.
         let wanted = self.inputs.or(unpacked.as_ref().map(|_| InputArgs::Recorded));
         let manifest = match manifest_of(&path) {
             Err(_) if wanted == Some(InputArgs::Current) => None,
@@ -224,12 +226,15 @@ impl RunArgs {
             changes: manifest.as_ref().map(InputChanges::since).unwrap_or_default(),
             ..InputSource::default()
         };
+        // `here` names the story on the host. A story file is also looked up in the folders above the finding.
         let (here, Attachments { programs, inputs, .. }) =
             (story_near(given, &finding.story), Attachments::read(&path));
         if !self.allow_host_commands {
+            // A story that came with the finding must not run commands on the host.
             inputs::set_trust(TrustedStories::of_finding(given, Path::new(&here)));
         }
         let changed = |except: &[String]| changes(programs.as_ref()?, stories.hashes(&here)?, except);
+        // A change of the user's own files or programs, unlike one of installed packages, suggests a fix.
         let tries_fix =
             || source.changes.own().next().is_some() || changed(&stories.installed(&here)).is_some();
         let different = source.changes.describe();

@@ -85,6 +85,7 @@ pub(super) fn trace_diff(a: &TracedRun, b: &TracedRun) -> Option<TraceDiff> {
                 decision: decision_diff(&a.decisions, &b.decisions),
             });
         }
+        // Return `None` if both traces have ended.
         one?;
         line += 1;
     }

@@ -157,6 +157,7 @@ impl RoleCounts {
         let (Some(baseline), []) = (&rehearsal.baseline, failures) else {
             return RoleCounts::default();
         };
+        // Keep what not all can do. An operation other than a plain read or write must work for at least one.
         let is_role = |found: &&Measurement| match found.capability {
             Capability::Replies
             | Capability::Servers(RequestKind::Read | RequestKind::Write)

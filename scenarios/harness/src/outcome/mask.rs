@@ -13,6 +13,7 @@ pub fn without_values(message: &str) -> String {
     while let Some(first) = rest.chars().next() {
         let length = match value_length(rest) {
             Some(length) => {
+                // Values with only separators between them share one `#`.
                 let before = masked.trim_end_matches([' ', ',', '.', ':', '-', '/']);
                 match before.ends_with('#') {
                     true => masked.truncate(before.len()),

@@ -164,6 +164,7 @@ impl Violation {
         let mut signature = format!("{}: ", self.oracle);
         let mut before = ' ';
         for c in without_ids(&self.claim).chars().take(SIGNATURE_CHARS) {
+            // A digit of a name leaves `before` unchanged, so all digits of `I42` stay.
             let in_name = before.is_ascii_alphabetic();
             match c {
                 '0'..='9' if before == '#' => {}

@@ -182,6 +182,7 @@ impl FailureSignature {
     /// Returns the coarser signature that version 0.2.2 gave to this failure, if there was one.
     pub(super) fn coarser(&self) -> Option<Self> {
         let mut coarser = self.clone();
+        // That version counted `Undone` as `Lost`, used the superseded origin, and ignored the last line.
         match &mut coarser {
             Self::History { symptom: symptom @ HistorySymptom::Undone } => *symptom = HistorySymptom::Lost,
             Self::Exit { origin, .. } | Self::Signal { origin, .. } if origin.superseded.is_some() => {

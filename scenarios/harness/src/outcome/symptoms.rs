@@ -106,6 +106,7 @@ impl Symptoms {
         // A shell exits with 128 + N if signal N has killed its child. Mocha exits with its number of failures.
         let is_crash =
             matches!(exit, Exit::Signal(_)) || matches!(exit, Exit::Code(129..160)) && failures.len() < 129;
+        // Failed tests explain the exit, unless the program has crashed.
         let has_own_reason = is_crash || failures.is_empty() && !has_unnamed;
         let origins = match has_own_reason {
             true => Vec::from_iter([&self.origin].into_iter().chain(&self.further_origins)),
@@ -119,6 +120,7 @@ impl Symptoms {
             tests.chain(ends.map(|identity| SignaturePair { identity, former: former_end.clone() })),
         );
         let mut keys = BTreeSet::new();
+        // Remove duplicates, and each former signature that equals the current one.
         all.retain_mut(|SignaturePair { identity, former }| {
             let key = identity.key();
             former.take_if(|former| former.key() == key);

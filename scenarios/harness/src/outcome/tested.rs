@@ -130,6 +130,7 @@ impl Tested {
     pub fn add(&mut self, other: &Tested) {
         other.for_each(|group, name, count| self.count(group, name, count));
         self.exercised.add(&other.exercised);
+        // Drop the texts that sort last, so that the result does not depend on the order of the runs.
         for texts in [&mut self.exits, &mut self.unexplained_exits, &mut self.notes] {
             while texts.len() > Tested::MAX_TEXTS {
                 texts.pop_last();

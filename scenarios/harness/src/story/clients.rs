@@ -79,6 +79,7 @@ impl Stage {
         condition: impl Fn() -> bool,
         describe: impl Fn() -> String,
     ) {
+        // The last argument lists the processes that are stuck, of which none are known here.
         self.context.clients.wait_until(within, claim, &condition, &describe, &Vec::new).await;
     }
 

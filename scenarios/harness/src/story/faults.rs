@@ -14,6 +14,7 @@ impl Stage {
     /// Runs the storm: draws the faults from the seed, injects them, and ends them all. The clients keep
     /// running. In edition 2, and for executables, most seeds also inject faults at the servers' events.
     pub async fn storm(&self, weather: Weather, servers: &[NodeId], clients: &[NodeId]) {
+        // The empty list means that no servers are dependencies, on which faults would concentrate.
         self.context.faults.storm_of_application(weather, servers, clients, &[]).await;
     }
 
@@ -49,6 +50,7 @@ impl Stage {
             command(server);
             Box::pin(ready(ActionEnd::Unknown))
         });
+        // The effect of the command is unknown, so assume that it may remove a server from its cluster.
         let action = Action { may_remove_members: true, ..Action::new(Vec::new(), perform) };
         self.context.faults.add_action(name, action);
     }

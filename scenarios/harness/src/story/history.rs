@@ -180,6 +180,7 @@ impl<M: Model> History<M> {
                 answers.answered += 1;
                 if !model.read_only(input, Some(output)) {
                     answers.writes += 1;
+                    // `Before` stands for any phase, here and below.
                     answers.first_write = Some(Phase::Before);
                     *unread.entry(model.key(input)).or_default() += 1;
                 }
@@ -204,6 +205,7 @@ impl<M: Model> History<M> {
                 let last_call = operations().map(|it| it.call).filter(|at| *at != WITHDRAWN).max()?;
                 last_call.checked_sub(start).filter(|_| !is_answered).map(Duration::from_nanos)
             };
+            // The longer outage, of reads or of writes.
             outage(true).max(outage(false))
         })
     }

@@ -148,6 +148,7 @@ impl<M: Clone + fmt::Display> Liar<M> {
             stage.world().stream(&stream).rarely_below(policy.rate, WAYS)
         };
         let kinds = policy.lies.len() as u64;
+        // One number decides both: its remainder selects the kind of lie, and its quotient the details.
         let lie = drawn
             .and_then(|drawn| self.lie(policy.lies[(drawn % kinds) as usize], drawn / kinds, to, &message));
         let mut sent = self.sent.borrow_mut();

@@ -192,6 +192,7 @@ impl Story {
     }
 
     pub(crate) fn with_threads(self, threads: ThreadPolicy) -> Story {
+        // Threads need the interception of libc, which only `COVERED` platforms have.
         Story { threads: if guard::COVERED { threads } else { ThreadPolicy::Never }, ..self }
     }
 
@@ -263,6 +264,7 @@ impl Story {
     /// Returns the schedule under which the story runs if this one is asked for.
     pub(crate) fn schedule(&self, requested: Schedule) -> Schedule {
         match requested {
+            // These two schedules are fair.
             Schedule::Fifo | Schedule::Random => requested,
             _ if self.requires_fair_schedule => Schedule::default(),
             _ => requested,
@@ -283,9 +285,11 @@ impl Story {
 
     pub(crate) fn run(&self, stage: Stage) -> LocalBoxFuture<'static, ()> {
         if !self.has_stalls {
+            // This also switches off the stalls of preempted threads.
             stage.use_fair_schedule();
         }
         let function = (self.run)(stage.clone());
+        // A plain story of edition 1 ends with its function. Any other then waits for its clients.
         if !self.rules.covers_native_nodes() {
             return function;
         }

@@ -56,6 +56,7 @@ impl ProcessLog {
         let now = self.stage.world().now();
         let node =
             self.change(|process| if process.subject == ProcessKind::Node { process.node } else { None });
+        // This is false for a node that had closed its listeners before a fault stopped it.
         let had_port = node.is_some_and(|node| !self.stage.world().was_stopped_without_port(node));
         let had_listening_peers = had_port && self.are_peers_listening();
         let ignored_stop = node.is_some_and(|node| self.stage.context.faults.take_ignored_stop(node));
@@ -67,6 +68,7 @@ impl ProcessLog {
         });
         let evidence = &self.stage.context.evidence;
         match evidence.failures_of_last_exit(self.index) {
+            // Unlike `end_with`, `report` lets the run continue if all these failures are known.
             Some(found) if self.change(|own| verdict::survives_last_exit(own)) => evidence.report(found),
             Some(found) => evidence.end_with(found),
             None => {}

@@ -123,6 +123,7 @@ impl Stage {
             stage.context.record_history(&checked);
             let failures =
                 checked.check(final_from(), |dispute| stage.context.evidence.keep_dispute(dispute));
+            // The check counts as done only if it had an answer to examine, and reached a verdict.
             if checked.answered() > 0 && failures.iter().all(|failure| failure.verdict != Verdict::Undecided)
             {
                 stage.context.evidence.check_ran("the history (linearizable)");
@@ -150,6 +151,7 @@ impl Stage {
 
     /// Checks a safety claim: unless it holds, the run ends with the witness.
     pub fn claim(&self, holds: bool, claim: &str, witness: impl FnOnce() -> String) {
+        // Even a claim that holds is evidence that the run has tested something.
         self.context.evidence.note_claim();
         if !holds {
             self.fail(claim, witness());

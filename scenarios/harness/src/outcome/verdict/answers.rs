@@ -32,6 +32,7 @@ impl AnswerSummary {
             _ if self.writes > 0 && self.unread_writes == self.writes => MissingEvidence::NoWriteReadBack,
             _ if !has_faults => return None,
             Self { last_read: Some(Phase::Before), .. } => MissingEvidence::NoReadAfterFaults,
+            // No operation, or no write, succeeded until the storm was over.
             _ if early == 0 || self.first_write == Some(Phase::Calm) => MissingEvidence::LateOperations,
             _ => return None,
         })

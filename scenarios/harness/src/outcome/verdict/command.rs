@@ -47,6 +47,7 @@ impl Hang {
 
 /// Returns the claim that a failing exit violates.
 pub(super) fn claim(end: &ProcessEnd) -> String {
+    // `tests` names the failed tests in the program's output.
     match (end.symptoms.tests.first(), end.exit) {
         (Some(name), _) => format!("{name} passes"),
         (None, Exit::Signal(_)) => format!("the program does not end with {}", end.exit),

@@ -176,6 +176,7 @@ pub(super) fn tolerated(process: &Process) -> impl Iterator<Item = ToleratedExit
     process.starts.iter().filter_map(|start| {
         let (end, title) = (start.end.as_ref()?, process.title(&process.role));
         if start.ignored_stop {
+            // In `output`, the program's own lines begin with `| `.
             let last_line = quoted(end.output.lines().rev().find_map(|line| line.strip_prefix("| ")));
             let text =
                 format!("{title} was killed because it still ran long after its stop signal{last_line}");

@@ -5,6 +5,7 @@ use stormglass_sim::{Finding, FindingKind};
 use crate::outcome::{Failure, Verdict, Violation};
 
 pub(crate) fn failure_of(finding: &Finding) -> Failure {
+    // `oracle` is the name of the check. If `claim` is `None`, it is taken from the message.
     let (verdict, oracle, claim) = match finding.kind {
         FindingKind::Panic => (Verdict::Safety, "panic", None),
         FindingKind::Always => (Verdict::Safety, "always", None),
@@ -21,6 +22,7 @@ pub(crate) fn failure_of(finding: &Finding) -> Failure {
     let is_panic = finding.kind == FindingKind::Panic;
     let (text, place) = if is_panic { split_place(message) } else { (head, None) };
     let claim = claim.map_or_else(|| first_line(text), str::to_owned);
+    // Leave out the head of the message if it is already the claim.
     let witness = if is_panic || claim != head { message } else { detail };
     let caller = if finding.kind == FindingKind::Refused {
         finding.backtrace.as_deref().and_then(super::caller::caller)

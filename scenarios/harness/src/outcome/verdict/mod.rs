@@ -90,11 +90,13 @@ pub(crate) fn conclude(record: RunRecord) -> Conclusion {
     }
 
     if inconclusive.is_some() {
+        // Verdicts are ordered by severity, so only `Safety` and `Broken` remain.
         failures.retain(|failure| failure.verdict > Verdict::Liveness);
         if failures.is_empty() {
             return Conclusion { verdict: Verdict::Excused, failures, gaps, inconclusive, tested };
         }
     }
+    // A gap that suggests a broken system is always reported. Any other counts only if nothing has failed.
     let suspicious = gaps.iter().filter(|gap| gap.weight() == Severity::Suspicious);
     failures.extend(suspicious.map(|gap| failure_of_gap(gap, &evidence)));
     if let Some(gap) = MissingEvidence::worst(&gaps)

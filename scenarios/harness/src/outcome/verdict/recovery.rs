@@ -49,6 +49,7 @@ pub(super) fn check(evidence: &Evidence, failures: &mut Vec<Failure>, gaps: &mut
 /// Returns whether some node has a problem from which it may recover with more time.
 pub(crate) fn is_recovering(evidence: &Evidence) -> bool {
     evidence.processes.iter().filter(|process| process.subject != ProcessKind::Client).any(|process| {
+        // The process still runs, or will be started again.
         let is_alive = process.expectation == Expectation::Companion
             || process.last_end().is_none_or(|end| end.is_supervised);
         is_alive && quiet_exit(evidence, process).is_none() && problem(evidence, process).is_some()
@@ -89,6 +90,7 @@ fn replicas<'a>(evidence: &'a Evidence, process: &'a Process) -> impl Iterator<I
 /// Returns whether this process's node is down because its program or setup command exited after a
 /// fault had damaged its data.
 fn is_down_by_damage(evidence: &Evidence, process: &Process) -> bool {
+    // The exit of a `started` command says nothing about the other processes of its node.
     let is_relevant =
         |other: &&Process| other.subject != ProcessKind::Started || process.subject == ProcessKind::Started;
     evidence.processes.iter().filter(|other| other.name == process.name).filter(is_relevant).any(|other| {
@@ -148,6 +150,7 @@ fn unfinished_job(evidence: &Evidence, process: &Process) -> Option<ProcessProbl
     }
     let name = process.title(&process.name);
     if process.starts.last().is_some_and(|start| start.prior_fault == Some(PriorFault::Damage)) {
+        // A job that lost its data to a fault need not finish, as long as one of its replicas has.
         let is_covered = replicas(evidence, process).any(Process::has_succeeded);
         return (!is_covered).then_some(ProcessProblem::Gap(MissingEvidence::CheckSkipped { check: name }));
     }
@@ -260,6 +263,7 @@ fn seems_down(evidence: &Evidence, process: &Process) -> Option<MissingEvidence>
         || !did_all_listen
             && replicas(evidence, process)
                 .any(|process| process.starts.last().is_some_and(|start| start.has_listened));
+    // It need not listen if it has ended, has lost data to a fault, or has passed a readiness probe.
     let is_excepted = last.end.is_some() || last.prior_fault == Some(PriorFault::Damage) || last.was_probed;
     (has_listened && !is_served && !is_excepted).then_some(MissingEvidence::StoppedListening { name })
 }

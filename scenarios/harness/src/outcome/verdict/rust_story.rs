@@ -102,6 +102,7 @@ impl NodeRecord {
         let end = self.failure()?.end;
         let starts = &self.process.starts;
         let has_succeeded = self.process.has_succeeded();
+        // The program never worked if it received nothing and never succeeded. A server must also have ended early.
         let is_early =
             starts.iter().all(|start| start.lasted < STARTUP) || self.process.subject == ProcessKind::Client;
         (is_early && !has_succeeded && self.traffic.received == 0)
@@ -284,6 +285,7 @@ impl RustStory {
 
     /// Checks for missing evidence that only edition 2 requires, such as reading back a write.
     fn lacking(&self, activity: &Activity) -> Option<MissingEvidence> {
+        // `false` skips the rules about phases, which these summaries do not record.
         if let Some(gap) = self.histories.iter().find_map(|answers| answers.gap(activity, false)) {
             return Some(gap);
         }
@@ -295,6 +297,7 @@ impl RustStory {
                 check: self.clients().next()?.process.name.clone(),
             });
         }
+        // `accepted` shows that a client has reached a server, and `received` that it got a reply.
         let has_sent = self.clients().any(|client| client.is_in_storm && client.traffic.accepted > 0);
         (has_sent && self.clients().all(|client| client.traffic.received == 0))
             .then_some(MissingEvidence::NoReply)

@@ -21,6 +21,7 @@ impl RunContext {
         }
         let world = self.world;
         let rules = &self.setup.story;
+        // Only a plain `Story` of edition 1 whose nodes are all native records none of them.
         let is_recorded =
             rules.covers_native_nodes() || world.all_nodes().any(|node| !self.clients.is_native(node));
         let nodes = if is_recorded {

@@ -39,6 +39,7 @@ impl SeedPosition {
         // If a cycle is long enough for all values, start a new round with each cycle, so that it covers them all.
         let place =
             if count as u64 <= self.cycle { self.number % self.cycle } else { self.number } % count as u64;
+        // Shuffle the values in a way that depends only on the setting's name and the round.
         let key = name.bytes().fold(mix(self.number - place), |key, byte| mix(key ^ u64::from(byte)));
         let mut round: Vec<_> = (0..count).collect();
         for last in 1..count {
@@ -86,7 +87,9 @@ impl RunContext {
             setup.random.get().seed,
             if setup.shares_start.get() { setup.starts } else { None },
         );
+        // This is `None` when an older finding is replayed, whose values were drawn at random.
         let assigned = setup.options.switches().rotates_settings.then(|| turn.assign(name, values.len()));
+        // Both are values from a finding. `shrink` may change a recalled value, but not a kept one.
         let [recalled, kept] = [&rules.recalled, &rules.kept].map(|all| {
             let value = all.get(name)?;
             // Try the assigned index first, because the list may contain the same value several times.

@@ -117,6 +117,7 @@ impl ClientTracker {
     }
 
     pub(crate) fn step_enabled(&self, step: &str) -> bool {
+        // This is true unless `shrink` has removed the step.
         let is_enabled = RandomStream::Step(step).open(self.world).happens();
         let since = &mut self.state.borrow_mut().steps_removed_since;
         *since = (!is_enabled).then(|| since.unwrap_or_else(|| self.world.now()));

@@ -89,6 +89,7 @@ impl ClientTracker {
 
     pub(crate) fn program_state(&self, node: NodeId) -> ProgramState {
         let world = self.world;
+        // The program has ended if its last exit belongs to the node's latest start.
         let has_ended = world.endings(node).last().is_some_and(|ending| ending.start == world.starts(node));
         if has_ended || self.state.borrow().finished.contains(&node) {
             ProgramState::Ended

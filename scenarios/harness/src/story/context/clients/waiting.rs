@@ -34,6 +34,7 @@ enum WaitGoal<'a> {
 }
 
 impl ClientTracker {
+    /// Switches to the default schedule, which is fair. Returns whether that has changed anything.
     pub(crate) fn use_fair_schedule(&self) -> bool {
         let replaced = self.world.default_schedule();
         if replaced {
@@ -72,6 +73,7 @@ impl ClientTracker {
         // The timeout restarts when the schedule becomes fair, which a concurrent wait may also cause.
         let waited = || self.world.now().saturating_sub(start.max(self.state.borrow().fair_from));
         while !self.has_reached(goal) {
+            // At the timeout, an unfair schedule is replaced and the wait continues. Under a fair one, the run ends.
             if waited() >= within && !self.use_fair_schedule() {
                 let mut parts = vec![describe()];
                 parts.extend(self.world.errors());
@@ -166,6 +168,7 @@ impl ClientTracker {
             return self.run_while(duration, limit, &|| true).await;
         }
         self.use_fair_schedule();
+        // `run_while` also stops one interval before its deadline.
         sleep(duration - POLL_INTERVAL).await;
     }
 

@@ -126,6 +126,7 @@ impl RunEvidence {
             return;
         }
         let message = format!("{}: {}", first.violation.claim, first.violation.witness);
+        // Look for clues only once, and only if the system under test has misbehaved.
         let diagnose = self.state.borrow_mut().diagnose.take_if(|_| first.is_of_system());
         let clues = diagnose.map(|diagnose| diagnose(first)).unwrap_or_default();
         self.state.borrow_mut().collected.clues.extend(clues);

@@ -24,6 +24,7 @@ impl RunEvidence {
     pub async fn stall(&self, claim: &str, mut witness: String, stuck: &[String]) {
         let suspects = self.suspects(stuck);
         let diagnostics = std::mem::take(&mut self.state.borrow_mut().stall_diagnostics);
+        // Asking a program may kill it, so failures are ignored while this flag is set.
         self.state.borrow_mut().is_diagnosing = true;
         let answers = join_all(diagnostics).await.concat();
         self.state.borrow_mut().is_diagnosing = false;
@@ -43,6 +44,7 @@ impl RunEvidence {
         let now = self.world.now();
         let state = &mut *self.state.borrow_mut();
         let processes = &mut state.collected.facts.processes;
+        // Update the uptimes, from which `keeps_failing` tells whether a process has recovered.
         for process in processes.iter_mut().filter(|process| process.is_running()) {
             let start = process.current_start(now);
             start.lasted = now - start.at;

@@ -78,6 +78,7 @@ impl FaultControl {
         self.with(|storm| storm.progress.update(writes));
     }
 
+    /// Keeps the latest time at which an acknowledged write was called.
     pub(crate) fn note_acknowledged_write(&self, called_at: Duration) {
         self.storm.borrow().progress.written_at.update(|at| at.max(called_at));
     }
@@ -107,6 +108,7 @@ impl FaultControl {
         self.storm.borrow().has_workload
     }
 
+    /// Names the nodes of embedded libraries, which get as much time to close as executables.
     pub(crate) fn add_libraries(&self, nodes: &[NodeId]) {
         self.with(|storm| storm.libraries.extend(nodes));
     }
@@ -161,6 +163,7 @@ impl FaultControl {
         self.was_damaged(server, self.world.now())
     }
 
+    /// Returns whether a fault that destroyed data of this server explains a failure at the time `at`.
     pub(crate) fn was_damaged(&self, server: NodeId, at: Duration) -> bool {
         self.with(|storm| storm.losses.explain(server, at))
     }

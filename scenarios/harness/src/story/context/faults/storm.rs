@@ -46,6 +46,7 @@ impl FaultControl {
             let restart = plan.script.final_restart.and_then(|first| FinalRestart::new(&context, first));
             self.with(|storm| storm.final_restart = restart);
             self.follow(plan, context.topology, Some(&weather)).await;
+            // With `minority_stays_down`, the storm ends with one more crash.
             if let Some(outage) = final_outage(&context) {
                 let mut injector = self.injector(context.topology.clone());
                 injector.max_down = weather.max_down;
@@ -58,6 +59,7 @@ impl FaultControl {
     fn plan(&self, context: &PlanInputs<'_>, dependencies: &[NodeId]) -> StormPlan {
         let (PlanInputs { world, weather, topology, .. }, rules) = (context, &self.setup.options);
         if self.setup.story.edition.has_fault_strategies {
+            // Fault strategies wait for events, which native nodes emit only on request.
             include_native_nodes();
         }
         let final_restart = FinalRestart::draw(context, rules.strategy);
@@ -73,10 +75,12 @@ impl FaultControl {
         let mut plan = StormPlan::for_dependencies(context, rules.strategy, dependencies)
             .unwrap_or_else(|| StormPlan::with_strategy(context, rules.strategy));
         plan.script.final_restart = if plan.script.has_own_length { None } else { final_restart };
+        // The index of this storm among those with a fault strategy, each of which records a script.
         let number = self.with(|storm| storm.record.scripts.len());
         if let Some(script) = rules.scripts.get(number) {
             plan = StormPlan::of_script(script.clone(), weather);
         }
+        // Faults copied from another run replace the planned ones, as far as this weather allows them.
         if let Some(mut faults) = rules.steps.clone() {
             faults.retain(|fault| fault.storm == number && weather.may_repeat(fault.kind));
             rules.stretch.inspect(|by| stretch(&mut faults, *by, plan.script.lasts));
@@ -124,6 +128,7 @@ impl FaultControl {
     }
 
     fn end_storm(&self) {
+        // A fault whose log line or target role never appeared is missing evidence.
         for missed in self.with(|storm| std::mem::take(&mut storm.record.missed)) {
             let gap = match missed {
                 SkipReason::Line(text) => MissingEvidence::TriggerUnmatched { text },
@@ -148,6 +153,7 @@ impl FaultControl {
     /// Returns the restart that is planned after the final reads, unless `shrink` has removed it.
     pub(crate) fn take_final_restart(&self) -> Option<FinalRestart> {
         let restart = self.with(|storm| storm.final_restart.take())?;
+        // Skip the restart if a fault has destroyed data of a server.
         let is_intact = self.with(|storm| storm.losses.servers().is_empty());
         (is_intact && happens(self.world, FaultName::FINAL_RESTART)).then_some(restart)
     }
