@@ -124,6 +124,7 @@ impl BudgetGate {
             real: now.real.saturating_sub(self.preparation.real),
             cpu: now.cpu.saturating_sub(self.preparation.cpu),
         };
+        // The very first run, before which `began` is empty, is always admitted.
         self.began.is_empty() || self.fits(of_seeds)
     }
 

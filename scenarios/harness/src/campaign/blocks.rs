@@ -9,6 +9,7 @@ use crate::story::starts::SharedStarts;
 pub(super) struct SeedBlocks<I: Iterator> {
     /// The requests that are not yet grouped into blocks.
     open: Peekable<I>,
+    /// Which seeds share a boot snapshot. `None` if none do, so that requests are handed out in order.
     starts: Option<SharedStarts>,
     /// Whether the next blocks get only two seeds each. A campaign with a deadline begins this way,
     /// so that it tries each shared startup phase before time runs out.
@@ -55,6 +56,7 @@ impl<I: Iterator<Item = RunRequest>> SeedBlocks<I> {
     fn next_block(&mut self) -> Option<VecDeque<RunRequest>> {
         if self.waiting.is_empty() {
             let (starts, first) = (self.starts?, self.open.peek()?.seed);
+            // Group the next range of `starts.block()` seeds, which alternate between `starts.interleaved` snapshots.
             let most = if std::mem::take(&mut self.is_sampling) { 2 * starts.interleaved } else { u64::MAX };
             let is_near = |request: &RunRequest| {
                 request.seed / starts.block() == first / starts.block() && request.seed - first < most

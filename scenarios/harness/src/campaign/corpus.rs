@@ -196,8 +196,11 @@ fn search_around(
     pool: &mut Pool,
 ) -> Result<FixStatus, CommandError> {
     let Attachments { reproduction, programs, .. } = Attachments::read(path);
+    // `None` lets the stored reproduction rate decide how many runs must pass, and `drop` discards the progress notes.
     let answer = verify(finding, &reproduction, None, pool, SEARCH_TIME, &drop)?;
     let is_unchanged = programs.is_some() && programs.as_ref() == stories.hashes(&finding.story);
+    // An old finding without fault scripts may pass only because its faults differ now. If the programs are the same,
+    // that shows no fix, so the answer becomes undecided.
     Ok(if finding.lacks_scripts() && is_unchanged { answer.without_change() } else { answer })
 }
 

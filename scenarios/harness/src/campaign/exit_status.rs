@@ -108,6 +108,7 @@ pub(super) fn ended(status: ExitStatus, output: &str) -> Violation {
         let witness = "a thread overflowed its stack, which ended the process".to_owned();
         ("stack overflow", "the stack suffices", witness)
     } else if let Some(signal) = os::fatal_signal(status) {
+        // Signal 6 is SIGABRT.
         let oracle = if signal == 6 { "abort" } else { "signal" };
         (oracle, "the process survives", format!("the process was ended by {status}"))
     } else {

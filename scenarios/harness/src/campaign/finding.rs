@@ -91,6 +91,7 @@ impl Attachments {
 impl SavedRun {
     /// Creates the finding of a run.
     pub fn new(mut outcome: RunResult, overrides: Overrides) -> Self {
+        // A run with redraws, which draw all decisions after some point again, does not replay from recorded scripts.
         if !outcome.scripts.is_empty() && !overrides.is_empty() && overrides.redraws.is_empty() {
             // A replay follows the fault scripts that the run has recorded, so those of its request are not needed.
             outcome.rules.scripts.clear();
@@ -191,7 +192,9 @@ impl SavedRun {
         match (expected.violation(), outcome.violation()) {
             (Some(stored), Some(now)) => {
                 let is_same_event = (expected.at_ns, expected.events) == (outcome.at_ns, outcome.events);
+                // Such a signature consists only of the check and the words of its claim.
                 let is_worded = matches!(expected.identities()[..], [FailureSignature::Check { .. }]);
+                // A run without a digest lost its process, so its last event is unknown.
                 self.recurs_in(outcome, Tolerance::OtherBuild)
                     || is_worded && stored.oracle == now.oracle && is_same_event && expected.digest.is_some()
             }

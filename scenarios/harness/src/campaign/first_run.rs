@@ -10,6 +10,7 @@ pub(crate) struct FirstRun {
 }
 
 impl Campaign {
+    /// Keeps a story file's run if it is the earliest so far. A request's tag is its index in the campaign.
     pub(super) fn keep_if_first(&mut self, request: &RunRequest, outcome: &RunResult) {
         if names_story_file(&request.story)
             && self.first_run(&request.story).is_none_or(|first| request.tag < first.request.tag)

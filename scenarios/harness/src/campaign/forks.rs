@@ -38,6 +38,7 @@ struct ForkRequest<U> {
 pub(super) struct WorkerForks {
     /// The fork server. If it failed to start, only the runs that need a fork report the error.
     server: io::Result<Arc<ForkServer>>,
+    /// Holds back what a trial prints, until it is known whether the trial is repeated.
     output: Option<HeldOutput>,
     /// Whether the first step of a story needs threads, by the story's name.
     begins_on_threads: BTreeMap<String, bool>,
@@ -77,13 +78,14 @@ impl WorkerForks {
             ForkMode::Trial => self.trial(request),
             _ => self.examine(request, self.attempt(request, fork)),
         };
+        // With `is_first_attempt`, the caller has asked for no retry.
         if mode::needs_threads(&outcome) && !request.is_first_attempt {
             return self.attempt(request, ForkMode::Threads).outcome;
         }
         outcome
     }
 
-    /// See [`ForkedRuns::examine`].
+    /// Returns the attempt's outcome, changed to `NeedsThreads` if it panicked for lack of a tokio runtime.
     pub(super) fn examine(&self, request: &RunRequest, attempt: RunAttempt) -> RunResult {
         self.with_forks(request, ForkServer::in_new_fork, |forks| forks.examine(attempt))
     }

@@ -85,6 +85,7 @@ fn slurm(environment: JobEnvironment<'_>) -> Result<Option<(Shard, &'static str)
         ));
     };
     let last = first.saturating_add(count.saturating_sub(1).saturating_mul(step));
+    // Only an array of several tasks, evenly numbered from 0 or 1, is taken to be a whole campaign.
     if count < 2 || first > 1 || read("MAX")?.is_some_and(|max| max != last) {
         return Err(format!(
             "{TASK} is {task}, in an array of {count}, which may be only some shards of a campaign; number the tasks from 1 and \

@@ -97,6 +97,7 @@ impl ShardResult {
 /// Reads a result, or a state with the number of runs that are done.
 fn read(text: &[u8]) -> Result<(CampaignResult, Option<u64>), String> {
     let content: Value = from_bytes(text).map_err(|error| error.to_string())?;
+    // Only a state has the key `tallies`.
     if content.get("tallies").is_none() {
         let result = CampaignResult::read(text)?;
         let done = result.incomplete.is_some().then(|| result.unfinished.values().sum());
@@ -155,6 +156,7 @@ pub(crate) fn merge(parts: &[ShardResult], mixed_builds: bool) -> Result<Campaig
     let is_nondeterministic = present.values().any(|part| part.result.is_nondeterministic);
     let coverage =
         present.values().filter_map(|part| part.result.coverage.clone()).reduce(SourceCoverage::merged);
+    // `without` records the missing and unfinished shards, which keep the campaign from passing.
     Ok(CampaignResult { corpus_skipped, coverage, is_nondeterministic, ..sum }
         .without(missing.collect(), unfinished.collect()))
 }

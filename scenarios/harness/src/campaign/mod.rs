@@ -322,6 +322,7 @@ impl Campaign {
                 ..request
             })
         });
+        // Group the seeds by boot snapshot, following the story that shares snapshots over the widest range of seeds.
         let widest = starts.iter().flatten().copied().max_by_key(|starts| starts.block());
         let mut blocks = blocks::SeedBlocks::new(open, widest, plan.time_ms.or(plan.cpu_budget_ms).is_some());
         let clock = CpuClock::start(pool, self.state.cpu_ms);
@@ -406,6 +407,7 @@ impl Campaign {
         let path = self.save(new)?;
         let tally = self.state.tallies.iter_mut().find(|tally| tally.story == new.story);
         let Some((tally, mut outcome)) = tally.zip(new.expected.clone()) else { return Ok(()) };
+        // Refer to the file, unless story, seed, bug and schedule are enough to replay the run.
         outcome.file = (!new.original_request().is_plain()).then(|| path.display().to_string());
         let fixed = fixed.map(SavedRun::failures).unwrap_or_default();
         let back =

@@ -132,6 +132,7 @@ impl Pool {
         done: &mut dyn FnMut(&RunRequest, RunResult),
         is_cancelled: &dyn Fn() -> bool,
     ) -> io::Result<()> {
+        // The largest number of workers that were busy at once.
         let mut busy = 1;
         loop {
             self.stop_if_interrupted()?;
@@ -177,6 +178,7 @@ impl Pool {
         loop {
             let able = self.workers.iter().filter(|(_, worker)| worker.accepts_requests());
             let least = able.map(|(id, worker)| (worker.requests(), *id)).min();
+            // Prefer an idle worker, then a new one (`None`), then a busy one with room in its queue.
             let chosen = match least {
                 Some((0, id)) => Some(id),
                 _ if self.workers.len() < self.max_workers => None,

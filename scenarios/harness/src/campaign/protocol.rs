@@ -29,6 +29,7 @@ pub(super) const RUN_BEGINS: &str = "\u{2}stormglass begins";
 
 /// Returns the command that starts a build of this program as a worker.
 pub(super) fn command(program: &Path, limits: Limits) -> Command {
+    // Begin with the words that this program needs before a subcommand of Stormglass, if any.
     let mut arguments = crate::support::prefix::prefix().to_vec();
     arguments.extend(["worker".into(), format!("--memory={}", limits.memory).into()]);
     // `--patience` is the former name of `--cpu-limit`. The worker may be an older build that knows only this name.
@@ -36,6 +37,7 @@ pub(super) fn command(program: &Path, limits: Limits) -> Command {
     arguments.extend(limits.any_addresses.then(|| "--any-addresses".into()));
     let mut command = Command::new(program);
     pass_arguments(&mut command, &arguments);
+    // Tell the worker where to record what it reads from the host, and which recorded inputs to replay.
     crate::run::inputs::pass_to(&mut command);
     os::pass_program_name(&mut command);
     command

@@ -53,6 +53,7 @@ impl FailureRate {
         if failed * passed_before <= MIN_ODDS_RATIO * failed_before * passed {
             return false;
         }
+        // The p-value is `at_least / (at_least + fewer)`: the chance of at least this many failures at an equal rate.
         let at_least = 1.0 + relative_tail([passed, failed_before], [failed, passed_before]);
         let fewer = relative_tail([failed, passed_before], [passed, failed_before]);
         at_least < RISK * (at_least + fewer)

@@ -27,6 +27,7 @@ impl Schedules {
             Schedules::One(schedule) => schedule,
             Schedules::Portfolio => story.schedule_of(seed),
         };
+        // Let the run continue past the failures that the story lists as known.
         let rules = KnownFailures::default().with_those_of(story).rules(story.name());
         RunRequest { schedule, rules, ..RunRequest::new(story.name(), seed, bug) }
     }

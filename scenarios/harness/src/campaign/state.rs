@@ -135,6 +135,7 @@ impl CampaignState {
 
     /// Returns what the runs of each story have taken so far. Their CPU time stands in for their real time.
     pub(super) fn costs(&self, stories: &[Story]) -> Vec<StoryCost> {
+        // Only a story file has a second run, which checks its determinism.
         let cost = |index: usize| {
             let cpu = Duration::from_millis(self.story_cpu_ms.get(index).copied().unwrap_or(0));
             StoryCost {

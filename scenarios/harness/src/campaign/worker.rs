@@ -42,8 +42,10 @@ static TO_PARENT: OnceLock<File> = OnceLock::new();
 /// once, even if a run hangs.
 pub(crate) fn serve(stories: &Catalog, limits: Limits) -> Result<u8, CommandError> {
     limit_memory(limits.memory)?;
+    // Record or replay the reads from the host as the parent does.
     crate::run::inputs::join()?;
     _ = TO_PARENT.set(os::duplicate_stdout()?);
+    // Forks are for linked processes, which need fixed addresses.
     let forks = (!limits.any_addresses).then(|| WorkerForks::start(stories, attempt));
     let server = forks.as_ref().and_then(WorkerForks::server);
     if send(READY).is_err() {
@@ -188,6 +190,8 @@ fn run(stories: &Catalog, request: &RunRequest, forks: Option<&mut WorkerForks>)
         Err(why) => return broken("the worker knows the story", why),
     };
     let attempt = |mode| attempt(story, request, mode);
+    // A story that begins in a fork runs in one of `forks`, or here if this is a fork. Any other story is first tried
+    // in this process, where `examine` finds out whether a panic was due to a missing tokio runtime.
     let forks = match (forks, mode::first_fork(story, request)) {
         (Some(forks), Some(fork)) => return forks.run(request, fork),
         (None, Some(_)) if !guard::is_fork() => {
@@ -216,6 +220,7 @@ fn run(stories: &Catalog, request: &RunRequest, forks: Option<&mut WorkerForks>)
 
 /// Makes a run in this process, and writes the files that the request asks for.
 fn attempt(story: &Story, request: &RunRequest, mode: ExecutionMode) -> RunAttempt {
+    // A `Probe` only repeats a run to examine its panic, and must not overwrite that run's files.
     let request = &match mode {
         ExecutionMode::Probe { .. } => {
             RunRequest { trace: None, decisions: None, cores: None, ..request.clone() }
@@ -232,6 +237,7 @@ fn attempt(story: &Story, request: &RunRequest, mode: ExecutionMode) -> RunAttem
         Some((_, Ok(file))) => Some(record_decisions(file, failed.clone())),
         Some((path, Err(error))) => return cannot_write("the decisions are written", path, &error),
     };
+    // Either record which mutants the run reaches, or switch on the requested one.
     match request.reached {
         Some(_) => mutant::record(),
         None => mutant::select(request.mutant),

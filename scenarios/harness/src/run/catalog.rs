@@ -67,6 +67,7 @@ impl Catalog {
         let missing =
             || format!("{path}: this program does not read story files: use the command `stormglass`");
         let story = self.reader_of(path).ok_or_else(missing)?.file(path)?;
+        // Fail if an output of this command would overwrite a file that defines the story.
         inputs::claim_definition().map(|()| story)
     }
 
@@ -113,6 +114,7 @@ impl Catalog {
 
     /// Returns the story that a worker runs for a request.
     pub(crate) fn story_of(&self, request: &RunRequest) -> Result<Story, String> {
+        // Reads from the host are recorded only for story files and for the command of `stormglass exec`.
         let has_inputs = names_story_file(&request.story) || request.command.is_some();
         stormglass_sim::inputs::read_for(has_inputs.then(|| inputs::key(&request.story)));
         self.front_end.and_then(|front_end| front_end.story_of(request)).unwrap_or_else(|| {

@@ -43,6 +43,7 @@ fn has_struck(kind: Kind, injected: &[Kind], activity: &Activity) -> bool {
             .any(has),
         Kind::Partitions => has(kind.name().noun),
         Kind::Stalls if injected.contains(&kind) => true,
+        // The kinds that hit disk operations at some rate.
         _ if Kind::that(Occurs::DiskRate).any(|it| it == kind) => {
             activity.disk_faults.contains(&disk_fault(kind).kind())
         }

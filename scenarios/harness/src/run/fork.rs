@@ -99,10 +99,12 @@ impl ForkedRuns<'_> {
                 Ok(attempt) => return attempt,
                 Err(error) => failed(Verdict::Broken, "process", &error),
             },
+            // A zero duration means that a native node has blocked the world's thread.
             Err(ForkError::Hangs(step, Duration::ZERO)) => {
                 (self.lost)(Verdict::Liveness, Violation::new("hang", "every step returns", step))
             }
             Err(error @ ForkError::Hangs(..)) => failed(Verdict::Liveness, "process", &error),
+            // A native node has called `exit`, or the fork has given up running all tasks on one thread.
             Err(ForkError::Ended(how)) if how == guard::EXIT => {
                 mode::ask_for_threads(failed(Verdict::Broken, "refused", &how))
             }

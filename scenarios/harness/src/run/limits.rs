@@ -30,6 +30,7 @@ pub(super) fn take_violation(
         ));
     }
     let limit = |claim: &str, witness: String| Violation::new(ViolationKind::Limit.name(), claim, witness);
+    // For a story whose code is all linked into the test, too many events remain a liveness violation.
     let violation = if report.has_busy_thread {
         let advice = "the simulator cannot tell a long computation from an endless loop: shorten it, or let it sleep or yield";
         let Finding { message, node, .. } = take(FindingKind::Livelock)?;

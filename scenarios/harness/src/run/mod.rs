@@ -152,6 +152,7 @@ fn prepare(
     if request.traces_packets {
         sim.trace_packets();
     }
+    // Let the trace show the messages and files that contain the value that the report follows.
     request.follows.as_deref().inspect(|value| sim.trace_bytes(&crate::history::dispute::patterns(value)));
     request.timeout.inspect(|timeout| sim.limit_cpu_time(*timeout));
     for endless in &request.loops {
@@ -203,8 +204,10 @@ fn perform(
     mode: &ExecutionMode,
     new_sim: impl FnOnce(Config) -> Sim,
 ) -> CompletedRun {
+    // Keep nodes from changing the host's files.
     guard::refuse_files();
     let own = SeedAndSchedule::of(story, request);
+    // If seeds share a boot snapshot, the world boots with `start` and continues with `own`.
     let start = SeedAndSchedule::shared(story, request);
     let context = new_context(story, request);
     let evidence = &context.evidence;
@@ -224,6 +227,7 @@ fn perform(
     let file_system = sim.file_system_relied_on();
     let profile = story.profile().of_run(!executables.usage.is_empty());
     let exceeded = limits::take_violation(profile, &executables, ran.events, &mut ran.findings);
+    // If the run hangs, add what each task waits for to its failure and its trace.
     waits::add(&sim, &mut ran, is_stalled, request.captures_stacks || request.trace.is_some());
     drop(sim);
     if let Some((verdict, violation)) = exceeded
@@ -318,6 +322,7 @@ fn result_of<T>(
     let lists_faults = story.profile() == StoryKind::StoryFile || request.lists_faults;
     let listed = if lists_faults { &injected.entries[..] } else { &[] };
     let faults = listed.iter().flat_map(|entry| entry.parts.clone()).collect();
+    // The result of a passing run omits the steps and scripts that would replay its faults.
     let kept = if verdict == Verdict::Holds { Default::default() } else { injected };
     let mut seen: EventCounts = record.seen;
     for (name, counts) in &ran.properties {
@@ -374,6 +379,7 @@ fn failures(evidence: &RunEvidence, findings: &[Finding]) -> Vec<Failure> {
     let ended_by = of_world.iter().map(|failure| failure.verdict).chain(ended_by).max();
     let (mut found, final_checks) = evidence.take_failures();
     found.extend(of_world);
+    // Skip the final checks if the world has only served as a snapshot, or if the run could not be carried out.
     if !branch::is_abandoned() && ended_by != Some(Verdict::Broken) {
         // A safety violation has ended the run early, so only further safety violations are reliable.
         let counts =

@@ -64,6 +64,7 @@ impl ExecutionMode {
                 let has_one_step = matches!(self, ExecutionMode::FirstStep);
                 return guard::as_trial(|check| {
                     sim.run(|world| {
+                        // After each step, `check` ends the fork if a task has needed a thread of its own.
                         world.watch("tasks can share a thread", move || {
                             check();
                             if has_one_step {
@@ -85,6 +86,7 @@ impl ExecutionMode {
 /// Returns the mode of the fork for a run's first attempt, or `None` if the worker makes that attempt itself.
 pub(crate) fn first_fork(story: &Story, request: &RunRequest) -> Option<ForkMode> {
     match story.threads() {
+        // A finding of an earlier format replays without a trial.
         ThreadPolicy::AfterTrial if !request.rules.switches().tries_without_threads => {
             Some(ForkMode::Threads)
         }
@@ -107,9 +109,11 @@ impl RunAttempt {
     /// outcome becomes `NeedsFork` or `NeedsThreads`.
     pub(crate) fn new(outcome: RunResult, mode: &ExecutionMode) -> Self {
         let mut outcome = super::unsupported::explain(outcome);
+        // What the code on this thread has asked for during the run, such as a fork or a simulated kernel.
         let needs = Needs::take();
         let is_refused = outcome.violation_kind() == Some(ViolationKind::Refused);
         let is_panic = outcome.violation_kind() == Some(ViolationKind::Panic);
+        // No retry can help if the platform does not intercept libc, or if the run already had threads.
         if !guard::COVERED || matches!(mode, ExecutionMode::Threads) {
             return outcome.into();
         }

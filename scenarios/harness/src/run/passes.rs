@@ -57,6 +57,7 @@ impl RehearsalCache {
 
     /// Runs a request, with the rehearsals and the second pass that it needs.
     pub(crate) fn run(&mut self, request: &RunRequest, perform: PerformRun<'_>) -> RunResult {
+        // `Only` is the default. A request that names another pass runs just that one.
         if request.pass != RunPass::Only {
             let run = perform(request);
             if request.pass == RunPass::REHEARSAL {
@@ -65,6 +66,7 @@ impl RehearsalCache {
             return run;
         }
         let mut first = perform(&RunRequest { pass: RunPass::First, ..request.clone() });
+        // `shortfalls` is what did not work after the faults.
         let Examination { shortfalls, mut repeated, successes, mut has_redirected, .. } =
             std::mem::take(&mut first.examination);
         // The examination after the faults may repeat actions and redirect requests, which could itself cause failures.

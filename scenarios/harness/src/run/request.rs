@@ -156,6 +156,7 @@ impl RunRequest {
             self.rules.settings.kept.extend(values);
             return self;
         }
+        // Values in `kept` take precedence over overrides. Those in `recalled` do not, so their overrides are removed.
         self.rules.settings.kept.clear();
         for name in values.keys() {
             let stream = RandomStream::Setting(name).to_string();
@@ -182,6 +183,7 @@ impl RunRequest {
         }
     }
 
+    /// Returns the inherited origin, or `Altered` if this request changes the plain run of a seed.
     pub(crate) fn lineage(&self) -> RunOrigin {
         let is_altered =
             !self.overrides.is_empty() || self.until_ns.is_some() || self.rules.stretch.is_some();

@@ -22,11 +22,13 @@ impl SeedAndSchedule {
     /// Returns the seed and schedule of a run's start; `None` if it shares none.
     pub(super) fn shared(story: &Story, request: &RunRequest) -> Option<Self> {
         let mut starts = story.starts.filter(|starts| starts.seeds > 1)?;
+        // The switches are off for findings of earlier formats, which must replay as they were saved.
         if !request.rules.switches().interleaves_starts {
             starts.interleaved = 1;
         }
         let schedule = match request.schedule {
             _ if !request.rules.switches().shares_starts => return None,
+            // This is the exhaustive search, which must control the order of events from time 0.
             Schedule::Asynchronous => return None,
             Schedule::Fifo => Schedule::Fifo,
             _ => Schedule::default(),
@@ -57,6 +59,7 @@ impl RunContext {
         if !self.setup.shares_start.take() {
             return;
         }
+        // Take the boot snapshot, if the worker uses one. Each branch returns from this call with its own seed.
         let own = guard::unguarded(super::branch::end_start).unwrap_or_else(|| self.setup.random.get());
         self.setup.random.set(own);
         reseed(Seed(own.seed), own.schedule).await;

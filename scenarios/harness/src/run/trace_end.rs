@@ -21,6 +21,7 @@ struct OrderLine {
     dispute: Dispute,
 }
 
+/// Sets the outcome's disputed value, and appends the dispute and the history to the trace, if there is one.
 pub(super) fn finish(
     request: &RunRequest,
     outcome: &mut RunResult,
@@ -29,10 +30,12 @@ pub(super) fn finish(
     history: Option<String>,
 ) {
     let dispute = dispute.filter(|_| !outcome.failures.is_empty());
+    // The dispute is secondary if the run's main failure is not about the history.
     let is_secondary =
         outcome.failures.len() > 1 && !outcome.violation().is_some_and(Violation::is_of_history);
     outcome.disputed_value = dispute.as_ref().and_then(Dispute::searchable_value);
     let Some(trace) = trace else { return };
+    // Whether this run has searched its messages and files for the disputed value.
     let is_searched = request.follows.is_some() && request.follows == outcome.disputed_value;
     let dispute = dispute.map(|dispute| Dispute { is_secondary, is_searched, ..dispute });
     let order = dispute.map(|dispute| {
@@ -45,6 +48,7 @@ pub(super) fn finish(
 
 /// Returns the file for `--history` of a story in Rust.
 pub(super) fn history_file(Export { arguments, lines, clients, .. }: Export) -> String {
+    // These are the arguments for `stormglass check`. A model that the command lacks gets a placeholder.
     let arguments = arguments.unwrap_or_else(|| vec!["--model-program".into(), "PROGRAM".into()]);
     let mut note = HistoryNote { complete: true, arguments, ..HistoryNote::default() };
     note.name_clients(&clients);

@@ -20,6 +20,7 @@ pub(crate) fn add<T>(sim: &Sim, ran: &mut Outcome<T>, is_stalled: bool, places: 
     }
     let waits = sim.waits(places);
     if let Some(finding) = finding {
+        // Keep the first clause of the simulator's message, and replace the rest by the waits.
         finding.message = witness(finding.message.split("; ").next().unwrap_or_default(), &waits);
     }
     let Some(trace) = &mut ran.trace else { return };

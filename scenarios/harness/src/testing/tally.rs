@@ -37,6 +37,7 @@ pub(super) fn fails_test(outcome: &RunResult) -> bool {
 
 /// Returns the result of a test's runs, and prints its warnings.
 pub(super) fn conclude(tally: StoryTally, known: &KnownFailures) -> CampaignResult {
+    // Treat the test as a campaign of one story, with an empty plan and no CPU time.
     let mut result = CampaignResult::new(CampaignPlan::default(), vec![tally], 0).accepting(known);
     if result.verdict.is_failure() {
         // The test has stopped at its first failure, so warnings about what never occurred would mislead.
@@ -74,6 +75,7 @@ pub(super) fn print_summary(result: &CampaignResult, story: &Story, took: Durati
     print!("{}", strip_str(&(overview.summary(SummaryDetail::default()) + &overview.ending())));
 }
 
+/// Prints a line to stderr, unless this thread has already shown it.
 pub(super) fn show_line(line: &str) {
     if SHOWN.with_borrow_mut(|shown| shown.insert(line.to_owned())) {
         // Write directly, because the test runner captures `eprintln!`. A closed stream must not fail the

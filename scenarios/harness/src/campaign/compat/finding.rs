@@ -95,6 +95,7 @@ impl campaign::SavedRun {
         {
             *request = request.clone().with_steps(run.steps.clone());
         }
+        // Early versions marked the original format by a made-up stream in the overrides. Remove that marker.
         request.rules.format =
             original_format(self.format, |name| request.overrides.calm_streams.remove(name));
     }

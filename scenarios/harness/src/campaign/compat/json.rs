@@ -97,6 +97,7 @@ struct JsonFailure {
     former: Option<FailureSignature>,
 }
 
+/// Returns whether a signature says more than which check and claim were violated.
 fn is_specific(identity: &FailureSignature) -> bool {
     !matches!(identity, FailureSignature::Check { .. })
 }
@@ -134,6 +135,7 @@ impl Serialize for RunResult {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let mut run = self.clone();
         let identities: Vec<_> = self.identities().into_iter().filter(is_specific).collect();
+        // Leave out `failures` if a reader can rebuild it from `fall` and `identities`.
         if let [only] = &run.failures[..]
             && run.failures == failures_of(run.verdict, only.violation.clone(), identities.clone())
         {

@@ -122,6 +122,7 @@ impl Outcome {
 
     /// Returns the arguments with which `replay` repeats the run: `STORY:SEED[:BUG]` with its options, or a file.
     pub fn reference(&self) -> String {
+        // Build a placeholder result, only to call its `reference`.
         let run = RunResult::lost(
             &self.story,
             self.seed,

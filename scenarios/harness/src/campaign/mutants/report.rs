@@ -104,6 +104,7 @@ impl MutantReport {
         let mut found: Vec<((&str, &str), String, usize)> = Vec::new();
         for TestedMutant { mutant, .. } in all() {
             let Mutant { file, function, line, .. } = mutant;
+            // A part of which nothing was reached gets one entry, instead of one for each function.
             let is_whole = !reached.contains(mutant.part());
             let key = if is_whole { (mutant.part(), "") } else { (file.as_str(), function.as_str()) };
             match found.iter_mut().find(|(known, ..)| *known == key) {
@@ -127,6 +128,7 @@ impl MutantReport {
             (self.unchanged, "on unchanged lines"),
             (self.untried, "not tried"),
         ];
+        // The first two counts are shown even if they are zero.
         let is_shown = |(index, (count, _)): &(usize, (usize, &str))| *index < 2 || *count > 0;
         let parts = parts
             .into_iter()

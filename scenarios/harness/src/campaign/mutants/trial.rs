@@ -57,6 +57,7 @@ pub(crate) fn trials(
             }
         }
     }
+    // Report as progress the mutants that need no runs.
     step(mutants.len() - trials.len());
     let waiting: RefCell<VecDeque<usize>> = RefCell::new((0..trials.len()).collect());
     let (trials, failed) = (RefCell::new(trials), RefCell::new(None));

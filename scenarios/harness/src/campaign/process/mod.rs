@@ -205,6 +205,7 @@ impl WorkerProcess {
     }
 
     fn receive(&mut self, message: &str) -> io::Result<Option<(RunRequest, RunResult)>> {
+        // A message is the result of a run unless it begins with one of the keywords of `campaign/protocol.rs`.
         if message == READY {
             (self.ready, self.waited) = (true, Duration::ZERO);
             return Ok(None);
@@ -272,6 +273,7 @@ impl WorkerProcess {
         }
         let output = self.output.make_contiguous().join("\n");
         let from_outside = ended_itself && self.hung.is_none() && exit_status::is_from_outside(status);
+        // A failed start is an error of the command, except for a first kill from outside, which is retried.
         if !self.ready && (!from_outside || is_retry) {
             return Err(io::Error::other(format!(
                 "a worker process ended before it was ready ({status}): {output}"

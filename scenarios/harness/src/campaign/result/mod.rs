@@ -72,6 +72,7 @@ impl CampaignResult {
                 tally.warn_of_missed_assertions();
             }
         }
+        // Verdicts are ordered by severity.
         let worst = stories.iter().map(StoryTally::verdict).max().unwrap_or(Verdict::Holds);
         // A story without any runs makes a whole campaign undecided. It does not affect a single
         // shard, since other shards may have run the story.
@@ -165,6 +166,7 @@ impl CampaignResult {
         let is_whole = self.plan.is_whole() && self.is_complete() && self.plan.stormglass == build();
         if is_whole && self.plan.bug.is_none() && !stories.is_empty() && stories.iter().all(ran_enough) {
             let seen = |name: &str| self.stories.iter().any(|tally| tally.seen.contains_key(name));
+            // `stated` lists the assertions that are linked into this program.
             let unseen = stated().into_iter().filter(|stated| !seen(stated.name));
             self.unreached = unseen.map(|stated| format!("{} ({})", stated.name, stated.module)).collect();
             self.unreached.dedup();

@@ -129,6 +129,7 @@ impl StoryTally {
         let mut is_uncounted = false;
         for key in outcome.failures.iter().map(|it| it.identity.key()) {
             if let Some(failure) = self.failures.get_mut(&key) {
+                // Save the run if it is the easiest to debug so far, or has one of the lowest seeds.
                 counted.needs_file |= failure.findings.iter().all(|saved| run.findings[0] < *saved);
                 failure.merge(&run);
                 counted.needs_file |=

@@ -233,6 +233,7 @@ impl StoryTally {
         } += 1;
         if outcome.failures.iter().any(|it| it.is_of_system()) {
             self.count_gaps_of_failed_run(&outcome.gaps);
+            // A run without a digest lost its process, and so did not reach its checks.
             self.failed_with_all_checks += u64::from(outcome.gaps.is_empty() && outcome.digest.is_some());
         }
         self.count_failures(outcome)
@@ -360,6 +361,7 @@ impl StoryTally {
     pub(crate) fn warn_of_missed_assertions(&mut self) {
         let is_file =
             self.profile.unwrap_or_else(|| StoryKind::of_stored_name(&self.story)).is_loaded_from_file();
+        // A story file must reach all its events. A cluster test lists the required ones that it lacks in `missed`.
         let is_required = |event| is_file || self.tested.missed.contains_key(event);
         for (event, _) in self.seen.iter().filter(|(event, times)| **times == 0 && is_required(*event)) {
             self.warnings.push(format!("never seen in {} runs: {}", self.runs, printable(event)));
@@ -369,6 +371,8 @@ impl StoryTally {
     /// Returns the most severe verdict of all runs, ignoring known failures. If the story has a
     /// warning, the verdict is undecided or worse.
     pub(crate) fn verdict(&self) -> Verdict {
+        // The counts include known failures. If there are any, use the distinct failures instead, provided that none
+        // was dropped.
         let has_known = !self.known.is_empty() && self.uncounted_failures == 0;
         let unless_known = |count| if has_known { 0 } else { count };
         let unexpected = self.failure_reports().filter(|failure| failure.known.is_none());

@@ -34,6 +34,7 @@ pub(crate) fn is_possible(story: &Story) -> bool {
         || story.profile() == StoryKind::Linked && story.rules.edition.has_cluster_tests
 }
 
+/// Returns the request for a story's rehearsal, without a planted bug and with the story's known failures.
 pub(crate) fn request(story: &Story) -> RunRequest {
     let rules = KnownFailures::default().with_those_of(story).rules(story.name());
     RunRequest { pass: RunPass::REHEARSAL, rules, ..RunRequest::new(story.name(), REHEARSAL_SEED, None) }

@@ -47,10 +47,12 @@ impl OnExt4 {
         }
         let mut finding = finding.clone();
         finding.expected.iter_mut().for_each(|it| it.rules.forces_ext4 = true);
+        // `baseline` is the failure rate under the POSIX model. If it is unknown, passing runs decide nothing.
         let needed = baseline.needed_tries();
         let goal = needed.unwrap_or(0).max(MIN_TRIES);
         let mut passed = 0;
         let mut fails = false;
+        // Allow twice the needed runs, since some neither pass nor have this failure.
         search(
             &finding,
             SimilarRuns::nth,

@@ -3,7 +3,7 @@
 //! After any edit of a program, the same seed gives a different run, so one passing replay proves nothing.
 //! [`verify`] therefore makes runs that are similar to the finding, called *tries*. [`measure`] makes such
 //! tries with the program that had the failure, and their failure rate determines how many passing tries are
-//! enough.
+//! enough. In this module, that rate is called the *baseline*.
 
 mod coverage;
 mod file_system;
@@ -128,6 +128,7 @@ pub(crate) fn measure(
 ) -> Result<Reproduction, CommandError> {
     let mut baseline = Reproduction::default();
     // Do not measure hangs, because each reproduction would run until the timeout.
+    // Such a run has exhausted its CPU time or memory, or was killed and so has no digest.
     let hangs = |it: &RunResult| it.is_cut_short() || it.digest.is_none() && it.verdict == Verdict::Liveness;
     if !finding.is_of_bug() || finding.expected.as_ref().is_some_and(hangs) {
         return Ok(baseline);
@@ -229,6 +230,7 @@ impl VerificationRuns {
             }
             _ => false,
         };
+        // Compare a new failure more loosely: a program that failed silently may print an error since the edit.
         if finding.recurs_in(&outcome, if has_new { Tolerance::EditedProgram } else { Tolerance::OtherBuild })
         {
             self.same = Some(Box::new(SavedRun::new(outcome, request.overrides)));

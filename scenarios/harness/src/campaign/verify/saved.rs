@@ -16,6 +16,7 @@ impl Campaign {
     /// Measures how often each Rust finding reproduces, before a rebuild replaces the failing
     /// binary. Findings from story files record their programs, so `replay` can measure them later.
     pub(crate) fn measure_findings(&self, pool: &mut Pool) -> Result<(), CommandError> {
+        // A planted bug has no fix to verify.
         if self.plan().bug.is_some() {
             return Ok(());
         }

@@ -65,6 +65,7 @@ impl SimilarRuns {
         steps.retain(|step| !step.is_at_crash_point);
         for decision in decisions.iter().filter(|decision| KeptDecisions::Everything.stream(&decision.stream))
         {
+            // A stream that is calm as a whole needs no overrides of single decisions.
             if !request.overrides.calms(&decision.stream) {
                 request.overrides.set(decision.stream.clone(), decision.index, decision.value);
             }
@@ -84,10 +85,12 @@ impl SimilarRuns {
             let factor = if is_stretched { STRETCHES[round % STRETCHES.len()] } else { 1 };
             request = request.with_steps(self.steps.clone());
             if is_stretched {
+                // Undo any shortening of the storm, to make room for the longer faults.
                 for script in request.rules.scripts.iter_mut() {
                     script.restore_length();
                 }
             }
+            // `per_mille` says how far the faults move towards the beginning of the storm.
             request.rules.stretch = Some(TimeStretch { factor, per_mille: self.draw("shift", index) % 1000 });
         }
         request
@@ -124,6 +127,7 @@ impl SimilarRuns {
             rules.scripts.clear();
         }
         if keeps == KeptDecisions::Nothing {
+            // Forget the finding's settings, except for those that the user has pinned.
             rules.settings.recalled.clear();
             rules.settings.kept.clear();
         }

@@ -51,6 +51,7 @@ fn key(story: &Story, request: &RunRequest) -> Option<String> {
     let has_output = [&request.trace, &request.decisions, &request.cores].iter().any(|path| path.is_some());
     story.starts.filter(|_| request.may_branch && !has_output && !request.shows_logs)?;
     let shared = SeedAndSchedule::shared(story, request);
+    // Runs without overrides share a snapshot across seeds. Those with overrides share one only within a seed.
     let is_plain = request.overrides.is_empty();
     let SeedAndSchedule { seed, schedule } =
         if is_plain { shared? } else { SeedAndSchedule::of(story, request) };
@@ -75,6 +76,7 @@ impl BootSnapshots {
         let mut snapshot = known.and_then(|slot| slot.snapshot);
         let mut answer =
             snapshot.as_mut().map_or(BranchReply::Failed, |snapshot| snapshot.channel.ask(&branch, &|| ()));
+        // Boot a new snapshot if this key is new, or if the request changes a decision from before the old snapshot.
         if !is_known || matches!(answer, BranchReply::Unfit) {
             drop(snapshot);
             snapshot = BootSnapshot::start(story, request, branch).ok();
@@ -86,10 +88,12 @@ impl BootSnapshots {
             self.0.insert(request.story.clone(), SnapshotSlot { key, snapshot: None });
             return None;
         };
+        // A reply has this time only if the world has taken a snapshot, and so accepts further requests.
         if let Some(held_time) = held_time {
             snapshot.held_time = held_time;
             self.0.insert(request.story.clone(), SnapshotSlot { key, snapshot: Some(snapshot) });
         }
+        // If an executable's endless loop has ended the run, repeat it with that loop known.
         retry_with.map_or(Some(*attempt), |loops| self.run(story, &RunRequest { loops, ..request.clone() }))
     }
 

@@ -27,6 +27,7 @@ const INTERVAL: Duration = Duration::from_millis(200);
 /// margin is needed because the world makes several decisions between two chances for a snapshot.
 const NEAR_REDRAW: u64 = 100;
 const LEAST_SAVING: Duration = Duration::from_millis(20);
+/// The maximum number of snapshots in a chain.
 const MAX_DEPTH: u64 = 32;
 
 thread_local! {
@@ -101,6 +102,7 @@ pub(crate) fn is_abandoned() -> bool {
     STATE.with_borrow(|state| state.as_ref().is_some_and(|state| state.is_abandoned))
 }
 
+/// Takes a snapshot if one is due. The simulator calls this whenever it could take one.
 fn before_turn() {
     STATE.with_borrow_mut(|state| {
         state.iter_mut().filter(|state| state.is_due()).for_each(BranchState::serve)
@@ -140,6 +142,8 @@ impl BranchState {
         };
         let mut below: Option<ForkedWorld> = None;
         loop {
+            // Ask the next snapshot of the chain first. If there is none that fits, fork here, provided that the new
+            // overrides change no decision made so far.
             let mut answer =
                 below.as_mut().map_or(BranchReply::Unfit, |it| it.channel.ask(&self.request, &reap));
             if matches!(answer, BranchReply::Unfit) && branch::replace_overrides(&self.request.overrides) {
@@ -150,6 +154,7 @@ impl BranchState {
                     Err(_) => BranchReply::Failed,
                 };
             }
+            // Keep the branch only if it has become a snapshot itself.
             if !matches!(answer, BranchReply::Done { held_time: Some(_), .. }) {
                 end(below.take());
             }

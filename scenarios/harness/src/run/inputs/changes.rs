@@ -91,12 +91,14 @@ impl InputChanges {
         let variables =
             manifest.answers.iter().filter(|(query, then)| is_setting(query) && query.ask() != **then);
         changes.variables = variables.map(|(query, _)| query.name.clone()).collect();
+        // Ignore the folders that contain the recording, since saving it may have changed them.
         changes.others.retain(|path| !manifest.path().starts_with(path));
         changes
     }
 
     fn compare(&mut self, query: &Query, then: &Answer) {
         let path = query.path();
+        // `ask` puts the query to the host now. For a file's content, it returns only the metadata.
         match (then, &query.ask()) {
             (Answer::Stored { hash, size }, Answer::Metadata(now)) => {
                 self.edited.extend((now.size != *size || !has_hash(&path, hash)).then_some(path));

@@ -182,6 +182,7 @@ pub fn end() {
     *state() = InputState::default();
 }
 
+/// Gives a worker the journal, the recording and, if it must check that itself, the trusted story.
 pub(crate) fn pass_to(worker: &mut Command) {
     let state = state();
     worker.envs(state.journal.as_ref().and_then(|journal| Some((JOURNAL, os::shared_path(journal).ok()?))));
@@ -226,6 +227,7 @@ pub(crate) fn save(story: &str, store: &InputStore) -> io::Result<String> {
         }
     }
     for (query, noted) in inputs::noted(key(story)) {
+        // For a file that was read, the journal has only the metadata, so its content is copied now.
         let answer = match noted.answer {
             Answer::Metadata(version) if query.kind == Kind::Content => state.copy(store, &query, version),
             answer => Some(answer),

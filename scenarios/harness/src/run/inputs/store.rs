@@ -19,6 +19,7 @@ pub const FOLDER: &str = "stormglass-inputs";
 /// The format of manifests.
 const FORMAT: u32 = 1;
 
+/// The maximum sizes of a recorded file and of a manifest, in bytes.
 const MAX_FILE: u64 = 2 << 30;
 const MAX_MANIFEST: u64 = 256 << 20;
 
@@ -144,6 +145,7 @@ impl InputStore {
             return Err(io::Error::other(format!("it has more than {} GiB", MAX_FILE >> 30)));
         }
         let is_unchanged = || version.is_file() && query.ask() == Answer::Metadata(version);
+        // Check before and after copying, since the file may change meanwhile.
         let hash = is_unchanged().then(|| self.add_file(&File::open(query.path())?)).transpose()?;
         let hash = match hash {
             Some(hash) if is_unchanged() => hash,

@@ -81,6 +81,7 @@ fn key(file: &File) -> io::Result<String> {
     Ok(format!("{:016x}", stormglass_sim::inputs::hash(reopen(file)?)?))
 }
 
+/// Returns the copy of `file` with probes, creating it if no worker has yet. Returns `None` if it cannot have one.
 fn copy_of(
     folder: &Path,
     file: &File,
@@ -146,6 +147,7 @@ pub(crate) fn read(folder: &Path) -> io::Result<SourceCoverage> {
             (Err(why @ NoCoverage::Error(_)), None) => {
                 _ = coverage.not_covered.insert("a library".into(), why)
             }
+            // A library that merely lacks debug information is not reported.
             (Err(_), None) => {}
         }
     }

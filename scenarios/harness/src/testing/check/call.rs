@@ -31,6 +31,7 @@ pub(super) struct CheckCall {
     /// The [fingerprint](super::inputs) of the test closure's inputs, or `None` if they cannot be
     /// compared across processes.
     pub(super) inputs: Option<u64>,
+    /// The story's rules, its limit on virtual time and the start of its clocks, as text for comparison.
     settings: String,
 }
 

@@ -55,8 +55,10 @@ pub(super) fn check_after(
     match mode::needs_fork(&second) {
         // The first run failed at the very place that needs a fork or threads, so that failure does not count.
         true if place(first).is_some() && place(first) == place(&second) => return rest(&second),
+        // The fork has failed too, in the same way or in another.
         false if failure_message(&second) == message => return Err(message),
         false if fails_test(&second) => return Err(repeat(&second, false, run)),
+        // The failure has not repeated. Try all seeds in forks, at first without a thread per task.
         _ => check(progress.clone(), false, run)?,
     }
     Err(format!(
@@ -88,7 +90,7 @@ pub(super) fn check_here(
     result
 }
 
-/// See [`ForkedRuns::examine`].
+/// Returns the attempt's outcome, changed to `NeedsThreads` if it panicked for lack of a tokio runtime.
 pub(super) fn examine(attempt: RunAttempt, run: RunSeed<'_>) -> RunResult {
     in_forks(Seed(attempt.outcome.seed), run, |forks| forks.examine(attempt))
 }

@@ -25,6 +25,7 @@ const MAX_SIZE: usize = 1 << 16;
 /// Returns `None` if one of these points to memory that may differ in another process.
 pub(super) fn fingerprint<F: ?Sized>(closure: &F, path: &str) -> Option<u64> {
     let mut hasher = DefaultHasher::new();
+    // Leave out the two environment variables that only the re-executed binary has.
     let mut environment =
         Vec::from_iter(std::env::vars_os().filter(|(name, _)| name != CALL && name != REQUEST));
     environment.order();
@@ -71,6 +72,7 @@ enum PortableWord {
 fn portable(word: usize, mappings: &[MemoryMapping<'_>]) -> Option<PortableWord> {
     let containing = |address: usize| mappings.iter().find(|mapping| mapping.memory.contains(&address));
     let Some(target) = containing(word) else { return Some(PortableWord::Number(word)) };
+    // Any string constant serves to find the mapping of this executable.
     let program = containing(CALL.as_ptr().addr())?;
     let is_constant = !target.is_writable && target.inode == program.inode;
     is_constant.then(|| PortableWord::Constant(word.wrapping_sub(program.memory.start)))

@@ -81,6 +81,7 @@ impl Story {
         let mut story = self.clone();
         story.rules.is_test = true;
         let run = |seed, mode| run_once(&story, seed, mode);
+        // A re-executed test program does what its parent asks for. Otherwise the seeds run here.
         let result = rerun::follow_request(&call, &run).unwrap_or_else(|| {
             check_all(
                 &call,
@@ -100,6 +101,7 @@ fn run_once(story: &Story, seed: Seed, mode: ExecutionMode) -> RunAttempt {
     let ran = guard::on_watched_thread(seed.0, run::STACK, fork::STEP / 2, move || {
         run::for_check(&story, seed, &mode)
     });
+    // A step did not return: it hangs, or a node has called `exit`, which works only with a thread per task.
     ran.unwrap_or_else(|step| {
         let has_exited = step == guard::EXIT;
         let violation = Violation::new("hang", "every step ends", step);
@@ -139,6 +141,7 @@ fn check_all(call: &CheckCall, mut progress: CheckProgress, run: RunSeed<'_>) ->
     }
     progress.finish()?;
     // The user is replaying a seed whose failure may occur only in a fresh process, so try it there too.
+    // `VARIABLE` is `STORMGLASS_SEED`, which names that seed.
     if std::env::var_os(VARIABLE).is_some() { rerun::confirm_pass(call, start) } else { Ok(()) }
 }
 

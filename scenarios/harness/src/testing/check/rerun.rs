@@ -54,6 +54,7 @@ pub(super) fn follow_request(call: &CheckCall, run: RunSeed<'_>) -> Option<Resul
     if let Some(earlier) = request.call.earlier.get(call.number()) {
         return Some(earlier.clone().map_or(Ok(()), Err));
     }
+    // The child has reached another call than its parent, which notices that from the missing `BEGIN`.
     if request.call != *call {
         std::process::exit(0);
     }
@@ -142,6 +143,7 @@ pub(super) fn continue_after(
             Ok(None) | Err(_) => {}
         }
     }
+    // Find out whether a panic was only due to a missing tokio runtime, which a fork can provide.
     let first = forked::examine(first, run);
     // A program that is not a test may have other side effects, so it is re-executed only if it needs a fork.
     if !mode::needs_fork(&first) {
@@ -174,6 +176,7 @@ fn answer(request: &RerunRequest, run: RunSeed<'_>) -> ! {
     eprint!("{BEGIN}");
     let result = match &request.first {
         Some(first) => forked::check_after(first, &request.progress, run),
+        // `false`: the tasks share one thread until a seed needs more.
         None => forked::check(request.progress.clone(), false, run),
     };
     let message = result.err().unwrap_or_default();

@@ -28,9 +28,11 @@ impl FailedRun {
     pub(super) fn report(mut self, test: &StoryTest, settings: &Settings) -> Result<String, CommandError> {
         // Shrinking may move the failure to another seed.
         let seed = self.request.seed;
+        // `VARIABLE` is `STORMGLASS_SEED`, which makes a test run only that seed.
         let by_seed = format!("{VARIABLE}={seed} {} {}", test.program.cargo_test(), test.program.test());
         let mut lines =
             Vec::from_iter(report::other_failures(&self.outcome).map(|title| format!("also: {title}")));
+        // Nothing is shrunk or saved for a wrong setting, an expected failure or an error of the harness.
         if mode::needs_fork(&self.outcome) && !settings.has_threads() {
             lines.push("This code needs threads of its own: remove `native = true`.".to_owned());
         } else if !test.should_panic && self.outcome.violation_kind() != Some(ViolationKind::Harness) {
@@ -107,6 +109,7 @@ impl FailedRun {
             };
             match shrink(self.request.clone(), &[], &effort, &mut progress) {
                 Ok(shrunk) => {
+                    // Shrinking minimises the faults, then the operations, then all else. `minimal` is how far it got.
                     let rest = match shrunk.minimal >= Minimality::Operations {
                         false => "; not minimal yet, raise the setting `shrink`",
                         true if shrunk.after.has_many_delays() => "; the command `shrink` may remove delays",

@@ -64,7 +64,9 @@ impl StoryTest {
     /// If the test fails.
     #[track_caller]
     pub fn run(&'static self) {
+        // Make this test the entry point of workers, unless another test already is.
         self.program.adopt();
+        // This does not return if the program was started as a worker or for another command.
         registry::run_command(self);
         let message = match self.check() {
             Ok(None) => return,

@@ -37,11 +37,13 @@ impl StoryTest {
             // `cargo test -q` adds this for the test runner.
             let command = command.strip_suffix(&["--quiet".into()]).unwrap_or(command);
             let mut again = Command::new(std::env::current_exe().unwrap_or_else(|_| name.into()));
+            // Make the new process select only this test, which then runs the command.
             self.program.pass(&mut again, command);
             let error =
                 CommandError::Internal(format!("cannot start this program again: {}", os::exec(&mut again)));
             std::process::exit(report_error(Err(error)).into());
         }
+        // Only a process that was started for a command has passed arguments.
         if test_program::passed().is_some() {
             STDOUT.get_or_init(hide_stdout);
         }

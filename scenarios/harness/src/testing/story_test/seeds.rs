@@ -44,10 +44,13 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     let mut pool = settings.limits.pool(cores());
     let known = KnownFailures::default().with_those_of(story);
     let of_seed = |seed| Schedules::default().request(story, seed, None);
+    // `VARIABLE` is `STORMGLASS_SEED`, with which the user replays one seed.
     let is_replay = std::env::var_os(VARIABLE).is_some();
     let mut corpus = if is_replay { Vec::new() } else { read_corpus(&settings.corpus, story)? };
+    // Let each finding's run continue past the known failures, except for the one that it was saved for.
     corpus.iter_mut().for_each(|kept| tolerate(&mut kept.finding, &known));
     let reduced = corpus.iter().map(|kept| kept.finding.request());
+    // The findings that no longer fail although this same build saved them, each with the likely cause.
     let mut unexplained = BTreeMap::new();
     let mut compare = |request: &RunRequest, outcome: &RunResult| {
         let CorpusFinding { path, finding } = &corpus[request.tag];
@@ -84,6 +87,7 @@ pub(super) fn run(story: &Story, settings: &Settings) -> Result<TestResult, Comm
     // After a code change, a saved finding gives a different run, which may miss a bug that is still there.
     // So similar runs are tried too.
     for CorpusFinding { path, finding } in corpus.iter().filter(|kept| kept.finding.is_of_bug()) {
+        // How often similar runs failed before the change. With `None`, this rate decides how many must pass now.
         let baseline = Attachments::read(path).reproduction;
         let answer = verify(finding, &baseline, None, &mut pool, SEARCH_TIME, &|text| progress.note(text))?;
         match &answer {

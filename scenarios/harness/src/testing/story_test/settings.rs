@@ -183,6 +183,7 @@ impl Settings {
     }
 
     pub(super) fn apply(&self, story: Story) -> Story {
+        // A `sometimes` event counts as missed only after `min_seeds` runs, so never in the replay of a single seed.
         let story = story
             .catches(self.catches.clone())
             .tolerates(self.tolerates.clone())
